@@ -31,7 +31,7 @@ export const methodsPage = (): string =>
       SchemaRegistry: methods('schema-registry/src/schema-registry.ts SchemaRegistry'),
       KafkaStreams: methods('streams/src/runtime/kafka-streams.ts KafkaStreams'),
       ProcessorContext: methods('streams/src/processor/types.ts ProcessorContext ProcessingContext'),
-      'Metrics of processors': methods('streams/src/processor/own-metrics.ts StreamsMetrics ExtensibleSensor'),
+      'Metrics of processors': methods('streams/src/processor/custom-metrics.ts StreamsMetrics ExtensibleSensor'),
       BytesStore: methods('streams/src/state/state-store.ts BytesStore'),
       TopologyTestDriver: methods('streams/src/testing/topology-test-driver.ts TopologyTestDriver')
     }

@@ -22,11 +22,11 @@ import {
 } from './group-offsets.ts'
 import { LogReader } from './log-reader.ts'
 import { OffsetSyncs } from './offset-syncs.ts'
-import { checkPair, Pair, unmatchedPatterns } from './pair.ts'
+import { ClusterPair, checkPair, unmatchedPatterns } from './pair.ts'
 import { Poller } from './poller.ts'
-import { isScheduled, Schedule, untilStarted } from './schedule.ts'
+import { isScheduled, retryStartup, Schedule } from './schedule.ts'
 import { mirrorSettings } from './settings.ts'
-import { idInHeaders, isOtherTopic, knownId, topicIdHeaders, type WithTopicId } from './topic-ids.ts'
+import { isOtherTopic, parseTopicId, topicIdFromHeaders, topicIdHeaders, type WithTopicId } from './topic-ids.ts'
 
 const POLL_MS = 200
 /** The longest time for which a partition without a leader delays the checkpoints of other partitions. */
@@ -46,7 +46,7 @@ export function mirrorCheckpoints(world: World, version: string): SourceConnecto
     check: checkPair,
     async *read({ settings, signal, log }) {
       if (!mirrorSettings.get(settings, 'enabled') || !isScheduled(settings, 'emit.checkpoints')) return
-      const pair = new Pair(world, settings)
+      const pair = new ClusterPair(world, settings)
       const groups = new Groups(world, pair, log)
       const schedule = new Schedule(world, { settings, log })
       const translate = async (): Promise<Checkpoint[]> => {
@@ -57,7 +57,7 @@ export function mirrorCheckpoints(world: World, version: string): SourceConnecto
       const ended = new AbortController()
       const standingBy = syncWithoutSource(world, groups, { settings, log, signal: ended.signal })
       try {
-        await untilStarted(world, { signal, log }, () => groups.start())
+        await retryStartup(world, { signal, log }, () => groups.start())
         while (!signal.aborted) {
           await groups.readSyncs(signal)
           await schedule.runIfDue('sync.group.offsets', async () => groups.syncGroupOffsets(await translate()))
@@ -93,7 +93,7 @@ async function syncWithoutSource(
   }
 }
 
-function toRecord(pair: Pair, checkpoint: Checkpoint): SourceRecord {
+function toRecord(pair: ClusterPair, checkpoint: Checkpoint): SourceRecord {
   const { group, topic, partition } = checkpoint
   return {
     topic: pair.policy.checkpointsTopic(pair.source),
@@ -123,7 +123,7 @@ export class Groups {
   /** The time since which the task has been waiting for a translation. */
   waitingSinceMs: number | undefined
   readonly #world: World
-  readonly #pair: Pair
+  readonly #pair: ClusterPair
   readonly #log: SourceContext['log']
   readonly #syncs = new OffsetSyncs()
   readonly #isCopied: (topic: string) => boolean
@@ -140,7 +140,7 @@ export class Groups {
    */
   #latest: readonly Checkpoint[] | undefined
 
-  constructor(world: World, pair: Pair, log: SourceContext['log']) {
+  constructor(world: World, pair: ClusterPair, log: SourceContext['log']) {
     this.#world = world
     this.#pair = pair
     this.#log = log
@@ -178,7 +178,7 @@ export class Groups {
   #parse(record: ConsumerRecord, use: (bytes: KeyAndValue, topicId: string | undefined) => void): void {
     const { topic, offset, rawKey, rawValue } = record
     try {
-      if (rawKey !== null && rawValue !== null) use({ key: rawKey, value: rawValue }, idInHeaders(record))
+      if (rawKey !== null && rawValue !== null) use({ key: rawKey, value: rawValue }, topicIdFromHeaders(record))
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
       this.#log(`offset ${offset} of ${topic} is not a MirrorMaker record, and is skipped`, 'WARN')
@@ -216,7 +216,7 @@ export class Groups {
 
   /** Applies the latest checkpoints. Needs only the target cluster. */
   async syncLatest(): Promise<void> {
-    await this.syncGroupOffsets(await this.#withinCopies(this.#lastCheckpoints()))
+    await this.syncGroupOffsets(await this.#withinTargetLogs(this.#lastCheckpoints()))
   }
 
   #lastCheckpoints(): readonly Checkpoint[] {
@@ -234,7 +234,7 @@ export class Groups {
     for (const group of groups) {
       for (const committed of values.get(group.group)?.values() ?? []) {
         if (committed === null || !this.#isCopied(committed.topic)) continue
-        const position = { ...committed, ...group, topicId: knownId(topics.get(committed.topic)?.topicId) }
+        const position = { ...committed, ...group, topicId: parseTopicId(topics.get(committed.topic)?.topicId) }
         const translated = this.#syncs.translate(position, position.offset)
         if (translated !== undefined) checkpoints.push(this.#toCheckpoint(position, translated))
         else if (topics.has(position.topic)) unpaired.push(position)
@@ -244,14 +244,14 @@ export class Groups {
 
     // Keep the last checkpoints of a group whose coordinator is temporarily unavailable in the source.
     const kept = this.#lastCheckpoints().filter(({ group }) => errors.get(group)?.retriable)
-    return await this.#withinCopies([...checkpoints, ...kept])
+    return await this.#withinTargetLogs([...checkpoints, ...kept])
   }
 
   /**
    * Drops checkpoints beyond the end of their target topic. The offset syncs of a deleted target topic remain until its
    * next record, and would move groups past the records of the recreated topic.
    */
-  async #withinCopies(checkpoints: readonly Checkpoint[]): Promise<Checkpoint[]> {
+  async #withinTargetLogs(checkpoints: readonly Checkpoint[]): Promise<Checkpoint[]> {
     if (checkpoints.length === 0) return []
     const existing = await this.#target.listTopics()
     const copies = checkpoints.filter(({ topic }) => existing.has(topic))

@@ -3,7 +3,7 @@
 
 import { findWeakenedSettings } from '@odradek/config'
 import type { Settings } from '@odradek/connect'
-import { selection } from './pair.ts'
+import { patternMatcher } from './pair.ts'
 
 export type Configs = Readonly<Record<string, string>>
 
@@ -65,7 +65,7 @@ export function findRequiredSettings({ source, copy }: { source: TopicFacts; cop
 export function isLeftToTarget(settings: Settings, name: string): boolean {
   if (settings['use.defaults.from']?.trim().toLowerCase() === 'target') return true
   if (REPLICATION_SETTINGS.includes(name) && !('config.properties.exclude' in settings)) return false
-  return selection(settings, 'config.properties.exclude')(name)
+  return patternMatcher(settings, 'config.properties.exclude')(name)
 }
 
 /**

@@ -3,9 +3,9 @@
 import { type SourceConnector, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { formatHeartbeat } from './formats.ts'
-import { checkPair, Pair } from './pair.ts'
+import { ClusterPair, checkPair } from './pair.ts'
 import { HEARTBEATS } from './policy.ts'
-import { isScheduled, readIntervalMs, untilStarted } from './schedule.ts'
+import { isScheduled, readIntervalMs, retryStartup } from './schedule.ts'
 
 export function mirrorHeartbeats(world: World, version: string): SourceConnector {
   return {
@@ -16,11 +16,11 @@ export function mirrorHeartbeats(world: World, version: string): SourceConnector
     check: checkPair,
     async *read({ settings, signal, log }) {
       if (!isScheduled(settings, 'emit.heartbeats')) return
-      const pair = new Pair(world, settings)
+      const pair = new ClusterPair(world, settings)
       const { source, target } = pair
       const intervalMs = readIntervalMs(settings, 'emit.heartbeats')
       try {
-        await untilStarted(world, { signal, log }, () =>
+        await retryStartup(world, { signal, log }, () =>
           pair.createInternalTopic(pair.targetKafka, HEARTBEATS, 'heartbeats.topic.replication.factor')
         )
         while (!signal.aborted) {

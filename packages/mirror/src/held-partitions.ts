@@ -7,7 +7,7 @@ import type { Consumer, TopicPartition } from '@odradek/client'
 import type { Refusal, SourceRecord } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import type { Incident } from './incidents.ts'
-import { knownId } from './topic-ids.ts'
+import { parseTopicId } from './topic-ids.ts'
 
 const RETRY_MS = 2000
 /** The timeout for the delivery of an attempt, because a record that a transform drops is never delivered. */
@@ -58,7 +58,7 @@ export class HeldPartitions {
         kind: 'refusal',
         offset,
         reason: error.message,
-        topicId: knownId(record.offset.topicId) ?? null
+        topicId: parseTopicId(record.offset.topicId) ?? null
       }
     hold.isRefused = true
     hold.last = Math.max(hold.last, offset)

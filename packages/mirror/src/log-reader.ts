@@ -5,7 +5,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import { type Consumer, type ConsumerRecord, type Kafka, KafkaError, type TopicPartition } from '@odradek/client'
 import type { World } from '@odradek/world'
-import type { Pair } from './pair.ts'
+import type { ClusterPair } from './pair.ts'
 
 /** Short, because a poll that skips only transaction markers waits for its full timeout. */
 const POLL_MS = 10
@@ -26,7 +26,12 @@ export class LogReader {
   readonly #consumer: Consumer
 
   /** The isolation level defaults to the flow's. Closing the pair closes the reader. */
-  constructor({ clock }: World, pair: Pair, kafka: Kafka, isolationLevel?: 'read_committed' | 'read_uncommitted') {
+  constructor(
+    { clock }: World,
+    pair: ClusterPair,
+    kafka: Kafka,
+    isolationLevel?: 'read_committed' | 'read_uncommitted'
+  ) {
     this.#clock = clock
     this.#consumer = pair.consumer(kafka, {
       'auto.offset.reset': 'earliest',

@@ -23,13 +23,13 @@ import type { World } from '@odradek/world'
 import { mirrorCheckpoints } from './checkpoints.ts'
 import { mirrorHeartbeats } from './heartbeats.ts'
 import { LogReader } from './log-reader.ts'
-import { checkPair, clientSettings, Pair } from './pair.ts'
-import { adviseOnReversal, findNewlyReversedTopics } from './reversal.ts'
+import { ClusterPair, checkPair, clientSettings } from './pair.ts'
+import { findNewlyReversedTopics, reversalAdvice } from './reversal.ts'
 import { isScheduled } from './schedule.ts'
 import { topicSettings } from './settings.ts'
 import { mirrorSource } from './source.ts'
 import { TaskRestarts } from './task-restarts.ts'
-import { findRefusals } from './warnings.ts'
+import { findFatalSettings } from './warnings.ts'
 import { readWorkerState, summarizeTrace } from './worker-state.ts'
 
 const BYTES = 'org.apache.kafka.connect.converters.ByteArrayConverter'
@@ -183,10 +183,10 @@ export class MirrorMaker {
     const kafka = new Kafka({ ...clients, world: this.#world })
     this.#clients.push(kafka)
     const worker = workerSettings(source, settings)
-    const pair = new Pair(this.#world, worker)
+    const pair = new ClusterPair(this.#world, worker)
     try {
-      if (route.isEnabled) await refuseIfNew(kafka, route, worker['config.storage.topic'])
-      if (route.isEnabled) await refuseIfReversed(this.#world, source, settings)
+      if (route.isEnabled) await rejectIfNew(kafka, route, worker['config.storage.topic'])
+      if (route.isEnabled) await rejectIfReversed(this.#world, source, settings)
       await Promise.all([
         pair.createInternalTopic(
           kafka,
@@ -290,8 +290,8 @@ export class MirrorMaker {
 }
 
 /** Rejects a new flow whose settings cannot be ignored safely. A flow that has already run continues, with warnings. */
-async function refuseIfNew(kafka: Kafka, { source, target, settings }: Route, configTopic: string): Promise<void> {
-  const refusals = findRefusals(settings)
+async function rejectIfNew(kafka: Kafka, { source, target, settings }: Route, configTopic: string): Promise<void> {
+  const refusals = findFatalSettings(settings)
   if (refusals.length === 0) return
   await using admin = kafka.admin()
   if (!(await admin.listTopics()).has(configTopic))
@@ -299,8 +299,8 @@ async function refuseIfNew(kafka: Kafka, { source, target, settings }: Route, co
 }
 
 /** Rejects a flow that would append replicated records to the topics that they originally came from. */
-async function refuseIfReversed(world: World, source: string, settings: Settings): Promise<void> {
-  const pair = new Pair(world, { 'admin.timeout.ms': '15000', ...settings })
+async function rejectIfReversed(world: World, source: string, settings: Settings): Promise<void> {
+  const pair = new ClusterPair(world, { 'admin.timeout.ms': '15000', ...settings })
   const flow = `${pair.source}->${pair.target}`
   try {
     const keepsNames = pair.copyName('topic') === 'topic'
@@ -312,7 +312,7 @@ async function refuseIfReversed(world: World, source: string, settings: Settings
     if (reversed.length === 0) return
 
     const problem = `${flow} would append copies to their originals in ${reversed.join(', ')}`
-    throw new ConfigError(`${problem}. ${adviseOnReversal(source)}`)
+    throw new ConfigError(`${problem}. ${reversalAdvice(source)}`)
   } catch (error) {
     // MirrorMaker has to start while its source is unavailable.
     if (!(error instanceof KafkaError)) throw error

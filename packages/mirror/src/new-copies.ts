@@ -6,7 +6,7 @@
 import type { Admin } from '@odradek/client'
 import { planOverrides } from './copy-safety.ts'
 import { listPartitions } from './log-reader.ts'
-import type { Pair } from './pair.ts'
+import type { ClusterPair } from './pair.ts'
 import { readTopicFacts } from './topic-facts.ts'
 import type { Topics } from './topics.ts'
 
@@ -14,14 +14,14 @@ import type { Topics } from './topics.ts'
 const END_OFFSETS_MS = 5000
 
 export class NewCopies {
-  readonly #pair: Pair
+  readonly #pair: ClusterPair
   readonly #topics: Topics
   readonly #source: Admin
   readonly #target: Admin
   /** By source topic, the id of the target topic that has been handled. */
   readonly #handledIds = new Map<string, string | undefined>()
 
-  constructor(pair: Pair, topics: Topics) {
+  constructor(pair: ClusterPair, topics: Topics) {
     this.#pair = pair
     this.#topics = topics
     this.#source = pair.admin(pair.sourceKafka)

@@ -38,16 +38,16 @@ export function checkPair(settings: Settings): void {
     if (name in settings) oneOf(settings, name, [only])
   }
   mirrorSettings.read(settings)
-  for (const name of SELECTIONS) selection(settings, name)
+  for (const name of SELECTIONS) patternMatcher(settings, name)
 }
 
 /** The settings of one kind of client. More specific prefixes take precedence. */
-export function settingsOfClient(settings: Settings, side: Side, kind: keyof typeof CLIENTS): Settings {
+export function resolveClientSettings(settings: Settings, side: Side, kind: keyof typeof CLIENTS): Settings {
   const prefixes = [`${kind}.`, `${side}.cluster.${kind}.`, `${side}.${kind}.`]
   return Object.assign({}, ...prefixes.map((prefix) => clientSettings(settings, prefix, CLIENTS[kind])))
 }
 
-export class Pair {
+export class ClusterPair {
   readonly settings: Settings
   readonly source: string
   readonly target: string
@@ -81,7 +81,7 @@ export class Pair {
   }
 
   #clientSettings(kafka: Kafka, kind: keyof typeof CLIENTS): Settings {
-    return settingsOfClient(this.settings, kafka === this.sourceKafka ? 'source' : 'target', kind)
+    return resolveClientSettings(this.settings, kafka === this.sourceKafka ? 'source' : 'target', kind)
   }
 
   admin(kafka: Kafka): Admin {
@@ -131,11 +131,11 @@ export class Pair {
    * replicated from the target.
    */
   topicFilter(): (topic: string) => boolean {
-    const isAsked = patternFilter(this.settings, 'topics')
+    const isConfigured = patternFilter(this.settings, 'topics')
     const withHeartbeats = mirrorSettings.get(this.settings, 'heartbeats.replication.enabled')
     const { policy } = this
     return (topic) => {
-      const isWanted = isAsked(topic) || (withHeartbeats && policy.isHeartbeats(topic))
+      const isWanted = isConfigured(topic) || (withHeartbeats && policy.isHeartbeats(topic))
       return isWanted && !policy.isInternal(topic) && !this.#comesFromTarget(topic)
     }
   }
@@ -224,7 +224,7 @@ export function clientSettings(
 }
 
 /** Returns a predicate for a setting that lists comma-separated regular expressions. */
-export function selection(settings: Settings, name: (typeof SELECTIONS)[number]): (text: string) => boolean {
+export function patternMatcher(settings: Settings, name: (typeof SELECTIONS)[number]): (text: string) => boolean {
   const pattern = wholePattern({ [name]: mirrorSettings.get(settings, name).join('|') || '(?!)' }, name)
   return (text) => pattern.test(text)
 }
@@ -233,7 +233,7 @@ export function selection(settings: Settings, name: (typeof SELECTIONS)[number])
 export function unmatchedPatterns(settings: Settings, name: 'topics' | 'groups', names: readonly string[]): string[] {
   return list(settings[name]).filter((pattern) => {
     try {
-      return pattern !== '.*' && !names.some(selection({ [name]: pattern }, name))
+      return pattern !== '.*' && !names.some(patternMatcher({ [name]: pattern }, name))
     } catch {
       // A comma inside a group or a repetition leaves parts that are not valid patterns by themselves.
       return false
@@ -242,7 +242,7 @@ export function unmatchedPatterns(settings: Settings, name: 'topics' | 'groups',
 }
 
 function patternFilter(settings: Settings, name: 'topics' | 'groups'): (text: string) => boolean {
-  const isIncluded = selection(settings, name)
-  const isExcluded = selection(settings, `${name}.exclude`)
+  const isIncluded = patternMatcher(settings, name)
+  const isExcluded = patternMatcher(settings, `${name}.exclude`)
   return (text) => isIncluded(text) && !isExcluded(text)
 }

@@ -6,15 +6,15 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { LogReader } from './log-reader.ts'
-import { type Pair, settingsOfClient } from './pair.ts'
-import { isOtherTopic, knownId } from './topic-ids.ts'
+import { type ClusterPair, resolveClientSettings } from './pair.ts'
+import { isOtherTopic, parseTopicId } from './topic-ids.ts'
 import { readSourceOffsets, type SourceOffset } from './worker-state.ts'
 
 const OFFSETS_TOPIC = /^mm2-offsets\..*\.internal$/
 /** The longest delay for a standby that restarts while its source cluster is unavailable. */
 const RESTART_TIMEOUT_MS = 3000
 
-export const adviseOnReversal = (source: string): string =>
+export const reversalAdvice = (source: string): string =>
   `To migrate back, first delete these topics in the target cluster. To copy only new records, set ${source}.consumer.auto.offset.reset=latest.`
 
 /**
@@ -23,21 +23,25 @@ export const adviseOnReversal = (source: string): string =>
  */
 export async function findNewlyReversedTopics(
   world: World,
-  pair: Pair,
+  pair: ClusterPair,
   own: readonly SourceOffset[]
 ): Promise<string[]> {
   await using source = pair.admin(pair.sourceKafka)
   const topics = await source.listTopics(own.length > 0 ? { timeoutMs: RESTART_TIMEOUT_MS } : {})
   const current = own.filter(
-    ({ topic, stored }) => !isOtherTopic(knownId(stored.topicId), knownId(topics.get(topic)?.topicId))
+    ({ topic, stored }) => !isOtherTopic(parseTopicId(stored.topicId), parseTopicId(topics.get(topic)?.topicId))
   )
   const started = new Set(current.map(({ topic }) => topic))
   return (await findReversedTopics(world, pair, current)).filter((topic) => !started.has(topic))
 }
 
 /** Returns the affected topics. `own` are the positions that this flow has stored. */
-export async function findReversedTopics(world: World, pair: Pair, own: readonly SourceOffset[]): Promise<string[]> {
-  if (settingsOfClient(pair.settings, 'source', 'consumer')['auto.offset.reset']?.trim() === 'latest') return []
+export async function findReversedTopics(
+  world: World,
+  pair: ClusterPair,
+  own: readonly SourceOffset[]
+): Promise<string[]> {
+  if (resolveClientSettings(pair.settings, 'source', 'consumer')['auto.offset.reset']?.trim() === 'latest') return []
 
   await using target = pair.admin(pair.targetKafka)
   const isSelected = pair.topicFilter()
@@ -60,7 +64,7 @@ export async function findReversedTopics(world: World, pair: Pair, own: readonly
     // Java's positions have no topic id. Until this flow writes to the topic, it counts as the original if its log
     // reaches the position.
     const isOriginal =
-      knownId(stored.topicId) === undefined
+      parseTopicId(stored.topicId) === undefined
         ? cluster === pair.target && !started.has(topic) && (await readOffset('latest')) > stored.offset
         : stored.topicId === originals.get(topic)?.topicId
     // Records that have expired in the original cannot be duplicated there.

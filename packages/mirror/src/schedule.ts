@@ -19,7 +19,7 @@ export function isScheduled(settings: Settings, work: Work): boolean {
 }
 
 /** Retries a task's startup while a cluster is unavailable, until the task is stopped. */
-export async function untilStarted(
+export async function retryStartup(
   world: World,
   { signal, log }: Pick<SourceContext, 'signal' | 'log'>,
   start: () => Promise<void>

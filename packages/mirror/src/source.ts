@@ -15,11 +15,11 @@ import { formatOffsetSync } from './formats.ts'
 import { HeldPartitions } from './held-partitions.ts'
 import { describeIncident, type Incident, incidentRecord } from './incidents.ts'
 import { SyncPlan } from './offset-syncs.ts'
-import { checkPair, Pair, settingsOfClient } from './pair.ts'
+import { ClusterPair, checkPair, resolveClientSettings } from './pair.ts'
 import { Poller } from './poller.ts'
-import { untilStarted } from './schedule.ts'
+import { retryStartup } from './schedule.ts'
 import { mirrorSettings, taskSettings } from './settings.ts'
-import { isOtherTopic, knownId, topicIdHeaders, type WithTopicId } from './topic-ids.ts'
+import { isOtherTopic, parseTopicId, topicIdHeaders, type WithTopicId } from './topic-ids.ts'
 import { TopicRefresher } from './topic-refresher.ts'
 
 const POLL_MS = 500
@@ -39,7 +39,7 @@ export function mirrorSource(world: World, version: string): SourceConnector {
     check: checkPair,
     // Records of aborted transactions would be copied otherwise.
     isExactlyOnce: (settings) =>
-      settingsOfClient(settings, 'source', 'consumer')['isolation.level']?.trim() === 'read_committed',
+      resolveClientSettings(settings, 'source', 'consumer')['isolation.level']?.trim() === 'read_committed',
     checkOffsets(_, offsets) {
       for (const { partition, offset } of offsets) {
         if (offset === null) continue
@@ -51,7 +51,7 @@ export function mirrorSource(world: World, version: string): SourceConnector {
           throw new Error('A source partition needs the strings "cluster" and "topic", and the number "partition"')
         if (!Number.isInteger(offset.offset) || Number(offset.offset) < 0)
           throw new Error('A source offset needs the number "offset", which is not negative')
-        if ((offset.topicId ?? null) !== null && knownId(offset.topicId) === undefined)
+        if ((offset.topicId ?? null) !== null && parseTopicId(offset.topicId) === undefined)
           throw new Error(
             'The "topicId" of a source offset is the id that kafka-topics --describe shows; it can be left out'
           )
@@ -66,21 +66,21 @@ export function mirrorSource(world: World, version: string): SourceConnector {
       })),
     async *read({ settings, signal, offsetOf, onDelivered, onRefused, log }) {
       if (!mirrorSettings.get(settings, 'enabled')) return
-      const pair = new Pair(world, settings)
-      const copier = new Copier(world, pair, log)
-      onDelivered((record, { offset }) => copier.delivered(record, offset))
-      onRefused?.((refusal) => copier.refused(refusal))
+      const pair = new ClusterPair(world, settings)
+      const replicator = new Replicator(world, pair, log)
+      onDelivered((record, { offset }) => replicator.delivered(record, offset))
+      onRefused?.((refusal) => replicator.refused(refusal))
       try {
-        await untilStarted(world, { signal, log }, () => copier.start())
+        await retryStartup(world, { signal, log }, () => replicator.start())
         while (!signal.aborted) {
-          const completed = await copier.refresh(offsetOf)
+          const completed = await replicator.refresh(offsetOf)
           if (completed.length > 0) yield completed
-          const batches = await copier.poll(signal)
+          const batches = await replicator.poll(signal)
           if (batches.length > 0) yield* batches
-          else copier.emitPendingSyncs()
+          else replicator.emitPendingSyncs()
         }
       } finally {
-        await copier.close()
+        await replicator.close()
       }
     }
   }
@@ -89,9 +89,9 @@ export function mirrorSource(world: World, version: string): SourceConnector {
 type LogRange = { start: number; end: number }
 type OffsetOf = SourceContext['offsetOf']
 
-class Copier {
+class Replicator {
   readonly #world: World
-  readonly #pair: Pair
+  readonly #pair: ClusterPair
   readonly #log: SourceContext['log']
   readonly #refresher: TopicRefresher
   readonly #poller: Poller
@@ -117,7 +117,7 @@ class Copier {
   /** Caches the partition of the last delivered record, which is usually also the partition of the next record. */
   #last: { readonly sourcePartition: ConnectObject; readonly plan: SyncPlan } | undefined
 
-  constructor(world: World, pair: Pair, log: SourceContext['log']) {
+  constructor(world: World, pair: ClusterPair, log: SourceContext['log']) {
     this.#world = world
     this.#pair = pair
     this.#log = log
@@ -168,7 +168,7 @@ class Copier {
       const name = topicPartitionKey(topicPartition)
       if (before.has(name)) continue
       const stored = await offsetOf(this.#sourcePartition(topicPartition))
-      const earlierId = knownId(stored?.topicId) ?? this.#topicIds.get(name)
+      const earlierId = parseTopicId(stored?.topicId) ?? this.#topicIds.get(name)
       const topicId = this.#refresher.topicIds.get(topicPartition.topic)
       this.#topicIds.set(name, topicId ?? earlierId)
       this.#probes.delete(name)
@@ -251,7 +251,7 @@ class Copier {
       timeoutMs: mirrorSettings.get(this.#pair.settings, 'consumer.poll.timeout.ms'),
       signal
     })
-    const batches = this.#held.admit(this.#toCopies(records))
+    const batches = this.#held.admit(this.#toTargetRecords(records))
     for (const copies of batches) {
       this.#inFlight += copies.length
       this.#refresher.deliveries.onSent(copies)
@@ -305,7 +305,7 @@ class Copier {
   /**
    * A topic may be recreated between a topic refresh and a fetch. The fetch position then belongs to the deleted topic.
    */
-  #toCopies(records: Iterable<ConsumerRecord>): SourceRecord[] {
+  #toTargetRecords(records: Iterable<ConsumerRecord>): SourceRecord[] {
     const copies: SourceRecord[] = []
     const restarted = new Set<string>()
     let last: ConsumerRecord | undefined
@@ -326,14 +326,18 @@ class Copier {
         if (isProbe || restarted.has(name)) continue
         topicId = record.topicId ?? earlierId
       }
-      copies.push(this.#toCopy(record, topicId, isSame ? copies.at(-1) : undefined))
+      copies.push(this.#toTargetRecord(record, topicId, isSame ? copies.at(-1) : undefined))
       last = record
     }
     return copies
   }
 
   /** Records of one partition share their `partition` object, so that the worker serializes it only once. */
-  #toCopy(record: ConsumerRecord, topicId: string | undefined, previous: SourceRecord | undefined): SourceRecord {
+  #toTargetRecord(
+    record: ConsumerRecord,
+    topicId: string | undefined,
+    previous: SourceRecord | undefined
+  ): SourceRecord {
     const { topic, partition, offset, timestamp, rawKey, rawValue, headers } = record
     return {
       topic: previous?.topic ?? this.#pair.policy.remoteTopic(this.#pair.source, topic),
@@ -357,7 +361,7 @@ class Copier {
     const partition = Number(sourcePartition.partition)
     if (sourcePartition !== this.#last?.sourcePartition) {
       const name = topicPartitionKey({ topic, partition })
-      const topicId = knownId(offset.topicId)
+      const topicId = parseTopicId(offset.topicId)
       const known = this.#plans.get(name)
       const plan =
         known !== undefined && known.topicId === topicId

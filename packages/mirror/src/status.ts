@@ -7,7 +7,7 @@ import type { World } from '@odradek/world'
 import { describeIncident } from './incidents.ts'
 import { LogReader, listPartitions } from './log-reader.ts'
 import { workerSettings } from './maker.ts'
-import { Pair } from './pair.ts'
+import { ClusterPair } from './pair.ts'
 import { Topics } from './topics.ts'
 import { findUncopiedJobs } from './uncopied-jobs.ts'
 import { findProgress, readWorkerState } from './worker-state.ts'
@@ -27,10 +27,10 @@ export interface FlowStatus {
 
 /** `source` is the name in `clusters`. The workers' topics use that name even if `source.cluster.alias` differs. */
 export async function statusOfFlow(world: World, settings: Settings, source?: string): Promise<FlowStatus> {
-  const pair = new Pair(world, { 'admin.timeout.ms': '15000', ...settings })
+  const pair = new ClusterPair(world, { 'admin.timeout.ms': '15000', ...settings })
   const status: FlowStatus = { flow: `${pair.source}->${pair.target}`, topics: [], problems: [] }
   try {
-    await examine(world, pair, source ?? pair.source, status)
+    await collectStatus(world, pair, source ?? pair.source, status)
 
     const committed = new LogReader(world, pair, pair.sourceKafka, 'read_committed')
     const topics = status.topics.map(({ topic }) => topic)
@@ -44,7 +44,12 @@ export async function statusOfFlow(world: World, settings: Settings, source?: st
   return status
 }
 
-async function examine(world: World, pair: Pair, source: string, { topics, problems }: FlowStatus): Promise<void> {
+async function collectStatus(
+  world: World,
+  pair: ClusterPair,
+  source: string,
+  { topics, problems }: FlowStatus
+): Promise<void> {
   const existing = await pair.admin(pair.targetKafka).listTopics()
   const targetReader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
   const { isRunning, failures, offsets } = await readWorkerState(

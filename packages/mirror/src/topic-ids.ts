@@ -14,7 +14,7 @@ export interface WithTopicId {
 }
 
 /** Brokers without topic ids return zeros. */
-export function knownId(value: unknown): Uuid | undefined {
+export function parseTopicId(value: unknown): Uuid | undefined {
   return typeof value === 'string' && isUuid(value) && value !== ZERO_UUID ? value : undefined
 }
 
@@ -26,6 +26,6 @@ export function topicIdHeaders({ topicId }: WithTopicId): Record<string, Buffer>
   return topicId === undefined ? {} : { [HEADER]: Buffer.from(topicId) }
 }
 
-export function idInHeaders(record: ConsumerRecord): Uuid | undefined {
-  return knownId(record.header(HEADER)?.toString())
+export function topicIdFromHeaders(record: ConsumerRecord): Uuid | undefined {
+  return parseTopicId(record.header(HEADER)?.toString())
 }

@@ -7,7 +7,7 @@ import type { World } from '@odradek/world'
 import { Deliveries } from './deliveries.ts'
 import { LogReader } from './log-reader.ts'
 import { NewCopies } from './new-copies.ts'
-import type { Pair } from './pair.ts'
+import type { ClusterPair } from './pair.ts'
 import { HEARTBEATS } from './policy.ts'
 import { isScheduled, Schedule } from './schedule.ts'
 import type { Work } from './settings.ts'
@@ -16,12 +16,12 @@ import { findUncopiedJobs } from './uncopied-jobs.ts'
 
 const TICK_MS = 250
 const STALL_MS = 3000
-const HEARTBEAT_SEARCHES_MAX = 12
+const HEARTBEAT_REFRESHES_MAX = 12
 
 export class TopicRefresher {
   readonly deliveries = new Deliveries()
   readonly #world: World
-  readonly #pair: Pair
+  readonly #pair: ClusterPair
   readonly #log: SourceContext['log']
   readonly #topics: Topics
   readonly #newCopies: NewCopies
@@ -35,11 +35,11 @@ export class TopicRefresher {
   #copied: ReadonlyMap<string, number> | undefined
   #found: ReadonlyMap<string, number> | undefined
   #nextStallCheckMs = 0
-  #searchCount = 0
+  #refreshCount = 0
   #running: Promise<unknown> | undefined
   #failure: Error | undefined
 
-  constructor(world: World, pair: Pair, log: SourceContext['log']) {
+  constructor(world: World, pair: ClusterPair, log: SourceContext['log']) {
     this.#world = world
     this.#pair = pair
     // Requests fail when their clients are closed at shutdown, which needs no warning.
@@ -55,7 +55,7 @@ export class TopicRefresher {
 
   /** Resolves after the first refresh. */
   async start(): Promise<void> {
-    await this.#search()
+    await this.#refreshTopics()
     this.#running = Promise.all([this.#run(), this.#reportUncopiedJobs()]).catch((error) => {
       this.#failure = error
     })
@@ -78,7 +78,7 @@ export class TopicRefresher {
     const { signal } = this.#stopping
     for (; !signal.aborted; await sleep(this.#world, TICK_MS, signal)) {
       this.#checkDeliveries()
-      await this.#search()
+      await this.#refreshTopics()
       const copied = this.#copied
       if (copied === undefined || this.#pair.task !== 0) continue
       await this.#runIfDue('sync.topic.configs', () => this.#topics.syncConfigs(copied.keys()))
@@ -95,9 +95,9 @@ export class TopicRefresher {
     const committed = new LogReader(this.#world, pair, pair.sourceKafka, 'read_committed')
     const reported = new Set<unknown>()
 
-    for (let searchCount = 0; !signal.aborted; await sleep(this.#world, TICK_MS, signal)) {
-      if (searchCount === this.#searchCount) continue
-      searchCount = this.#searchCount
+    for (let refreshCount = 0; !signal.aborted; await sleep(this.#world, TICK_MS, signal)) {
+      if (refreshCount === this.#refreshCount) continue
+      refreshCount = this.#refreshCount
       const topics = [...(this.#copied?.keys() ?? [])].filter((topic) => !reported.has(topic))
       for (const { fields, message } of await findUncopiedJobs({ admin, committed }, topics)) {
         reported.add(fields.topic)
@@ -117,7 +117,7 @@ export class TopicRefresher {
     }
   }
 
-  async #search(): Promise<void> {
+  async #refreshTopics(): Promise<void> {
     await this.#runIfDue('refresh.topics', async () => {
       const found = await this.#topics.find()
       // The pending records of a deleted source topic still need their target topic, because the records of other
@@ -133,7 +133,7 @@ export class TopicRefresher {
         // The broker may have auto-created the target topic with its own defaults.
         this.#schedule.repeatNow('sync.topic.configs')
       }
-      this.#searchCount++
+      this.#refreshCount++
       if (!found.has(HEARTBEATS) && this.#expectsHeartbeats()) this.#topics.isIncomplete = true
       if (this.#pair.task === 0) this.#reportUnmatched()
     })
@@ -143,7 +143,7 @@ export class TopicRefresher {
   #expectsHeartbeats(): boolean {
     const { settings } = this.#pair
     return (
-      this.#searchCount < HEARTBEAT_SEARCHES_MAX &&
+      this.#refreshCount < HEARTBEAT_REFRESHES_MAX &&
       isScheduled(settings, 'emit.heartbeats') &&
       isScheduled(settings, 'refresh.topics') &&
       this.#pair.topicFilter()(HEARTBEATS)

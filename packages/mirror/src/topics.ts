@@ -3,10 +3,10 @@
 import type { Admin, KafkaError, NewTopic } from '@odradek/client'
 import type { SourceContext } from '@odradek/connect'
 import { type Configs, chooseReplicationFactor, findUnsafeSettings, isLeftToTarget } from './copy-safety.ts'
-import { type Pair, selection, unmatchedPatterns } from './pair.ts'
+import { type ClusterPair, patternMatcher, unmatchedPatterns } from './pair.ts'
 import { mirrorSettings } from './settings.ts'
 import { readBrokerDefaults, readReplicationDefaults, toConfigs } from './topic-facts.ts'
-import { knownId } from './topic-ids.ts'
+import { parseTopicId } from './topic-ids.ts'
 
 /** The errors with which a broker rejects all settings of a topic because one of them is invalid. */
 const SETTING_ERRORS: ReadonlySet<string> = new Set(['INVALID_CONFIG', 'INVALID_REQUEST', 'POLICY_VIOLATION'])
@@ -29,7 +29,7 @@ export class Topics {
   unmatched: readonly string[] = []
   /** A topic was skipped because of a retriable error. The caller resets this flag and retries soon. */
   isIncomplete = false
-  readonly #pair: Pair
+  readonly #pair: ClusterPair
   #partitionCounts = new Map<string, number>()
   readonly #replicationFactors = new Map<string, number>()
   readonly #source: Admin
@@ -37,7 +37,7 @@ export class Topics {
   readonly #isWanted: (topic: string) => boolean
   readonly #log: SourceContext['log']
 
-  constructor(pair: Pair, log: SourceContext['log']) {
+  constructor(pair: ClusterPair, log: SourceContext['log']) {
     this.#log = log
     this.#pair = pair
     this.#source = pair.admin(pair.sourceKafka)
@@ -53,7 +53,7 @@ export class Topics {
     if (names.length === 0) return new Map()
     const { values, errors } = await this.#source.describeTopics(names).outcomes()
     this.report('cannot be described', errors)
-    for (const [name, { topicId }] of values) this.ids.set(name, knownId(topicId))
+    for (const [name, { topicId }] of values) this.ids.set(name, parseTopicId(topicId))
     // Replication of a topic continues through a retriable error.
     const kept = [...this.#partitionCounts].filter(([name]) => errors.get(name)?.retriable)
     this.#partitionCounts = new Map(kept)
@@ -307,7 +307,7 @@ export class Topics {
   /** The settings of each topic, except for cluster-specific settings. Null selects the target's default. */
   async #readConfigs(topics: readonly string[]): Promise<TopicConfigs> {
     if (topics.length === 0) return { configs: new Map(), effective: new Map(), errors: new Map() }
-    const isExcluded = selection(this.#pair.settings, 'config.properties.exclude')
+    const isExcluded = patternMatcher(this.#pair.settings, 'config.properties.exclude')
     const withDefaults = mirrorSettings.get(this.#pair.settings, 'use.defaults.from') === 'source'
     const described = await this.#source
       .describeConfigs(topics.map((name) => ({ type: 'TOPIC' as const, name })))

@@ -35,7 +35,7 @@ const CONVERTER = /^(key|value|header)\.converter$/
 export function listWarnings(routes: readonly Route[], properties: Settings = {}): string[] {
   const clusters = list(properties.clusters)
   const warnings = [
-    ...routes.filter(({ isEnabled }) => isEnabled).flatMap(examineFlow),
+    ...routes.filter(({ isEnabled }) => isEnabled).flatMap(findFlowWarnings),
     ...Object.entries(properties).flatMap(([name, value]) => {
       const reason = findUnused(name, value, clusters)
       return reason === undefined ? [] : [`${name} has no effect: ${reason}`]
@@ -48,7 +48,7 @@ export function listWarnings(routes: readonly Route[], properties: Settings = {}
  * Finds settings that cannot be ignored without replicating different records than intended. They prevent a new flow
  * from starting.
  */
-export function findRefusals(settings: Settings): string[] {
+export function findFatalSettings(settings: Settings): string[] {
   return Object.entries(settings).flatMap(([fullName, value]) => {
     const name = fullName.replace(/^target\.cluster\.(?=\w+\.converter$)/, '')
     if (CONVERTER.test(name) && !value.trim().endsWith('ByteArrayConverter'))
@@ -59,7 +59,7 @@ export function findRefusals(settings: Settings): string[] {
   })
 }
 
-function examineFlow({ source, target, settings }: Route): string[] {
+function findFlowWarnings({ source, target, settings }: Route): string[] {
   const old = ['topics', 'groups', 'config.properties'].filter((name) => `${name}.blacklist` in settings)
   const needed = ['emit.checkpoints.enabled', 'emit.offset-syncs.enabled'].filter(
     (name) => settings[name]?.toLowerCase() === 'false'
@@ -86,11 +86,11 @@ function findUnused(fullName: string, value: string, clusters: readonly string[]
   if (FIXED.test(name)) return "the workers' group and topics have fixed names, and there are no metrics"
   if (CONVERTER.test(name))
     return value.trim().endsWith('ByteArrayConverter') ? undefined : 'records are copied as bytes'
-  if (KNOWN.has(name) || OF_CONNECT.test(name) || isOfClient(name)) return undefined
+  if (KNOWN.has(name) || OF_CONNECT.test(name) || isClientSetting(name)) return undefined
   return 'MirrorMaker has no such setting'
 }
 
-function isOfClient(setting: string): boolean {
+function isClientSetting(setting: string): boolean {
   const [, kind, name] =
     /^(?:(?:source|target)\.(?:cluster\.)?)?(?:(admin|consumer|producer)\.(?:override\.)?)?(.*)$/s.exec(setting) ?? []
   if (kind !== undefined) return CLIENTS[kind as keyof typeof CLIENTS].has(name)

@@ -6,9 +6,9 @@ import type { TopicPartition } from '@odradek/client'
 import type { Settings } from '@odradek/connect'
 import type { Incident } from './incidents.ts'
 import type { LogReader } from './log-reader.ts'
-import type { Pair } from './pair.ts'
+import type { ClusterPair } from './pair.ts'
 import { mirrorSettings } from './settings.ts'
-import { isOtherTopic, knownId } from './topic-ids.ts'
+import { isOtherTopic, parseTopicId } from './topic-ids.ts'
 
 type StoredOffset = (Incident | { readonly kind?: undefined; readonly offset: number }) & { readonly topicId?: unknown }
 
@@ -25,7 +25,7 @@ export interface WorkerState {
 }
 
 /** `worker` is the result of workerSettings. `reader` reads committed records of the target. */
-export async function readWorkerState(pair: Pair, worker: Settings, reader: LogReader): Promise<WorkerState> {
+export async function readWorkerState(pair: ClusterPair, worker: Settings, reader: LogReader): Promise<WorkerState> {
   await using admin = pair.admin(pair.targetKafka)
   const existing = await admin.listTopics()
   const { 'status.storage.topic': statusTopic, 'offset.storage.topic': offsetsTopic } = worker
@@ -69,14 +69,15 @@ export async function readSourceOffsets(reader: LogReader, offsetsTopic: string)
  * Returns the next offset to replicate and the unresolved incidents, by partition key, for the source topics in `ids`.
  */
 export function findProgress(
-  pair: Pair,
+  pair: ClusterPair,
   offsets: readonly SourceOffset[],
   ids: ReadonlyMap<string, string | undefined>
 ) {
   const positions = new Map<string, number>()
   const found: [key: string, Incident][] = []
   for (const { cluster, topic, partition, stored } of offsets) {
-    if (cluster !== pair.source || !ids.has(topic) || isOtherTopic(knownId(stored.topicId), ids.get(topic))) continue
+    if (cluster !== pair.source || !ids.has(topic) || isOtherTopic(parseTopicId(stored.topicId), ids.get(topic)))
+      continue
     const key = topicPartitionKey({ topic, partition })
     if (stored.kind === undefined) positions.set(key, stored.offset + 1)
     else found.push([key, stored])

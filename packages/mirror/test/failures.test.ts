@@ -5,7 +5,7 @@ import { Deliveries } from '../src/deliveries.ts'
 import { HeldPartitions } from '../src/held-partitions.ts'
 import { listWarnings, parseRoutes } from '../src/index.ts'
 import { Poller } from '../src/poller.ts'
-import { Schedule, untilStarted } from '../src/schedule.ts'
+import { retryStartup, Schedule } from '../src/schedule.ts'
 import { TaskRestarts } from '../src/task-restarts.ts'
 import { Topics } from '../src/topics.ts'
 import { createPair, failure, outcomes, topics, world } from './pairs.ts'
@@ -79,7 +79,7 @@ test('a start that fails for good is not repeated', async () => {
   const denied = failure('TOPIC_AUTHORIZATION_FAILED', false)
   const context = { signal: new AbortController().signal, log: (message: string) => assert.fail(message) }
   await assert.rejects(
-    untilStarted(world, context, () => Promise.reject(denied)),
+    retryStartup(world, context, () => Promise.reject(denied)),
     denied
   )
 })
@@ -129,7 +129,7 @@ test('a start is repeated after a temporary error, polls that keep failing pause
   const context = { signal: t.signal, log() {}, settings: {}, timeoutMs: 0 }
   const away = () => Promise.reject(failure('AWAY', true))
   const start = t.mock.fn(async () => {}, away, { times: 1 })
-  await untilStarted(quick, context, start)
+  await retryStartup(quick, context, start)
   const poller = new Poller(quick, { poll: away }, context.log)
   for (const _ of [1, 2]) await poller.poll(context)
   assert.equal(start.mock.callCount(), 2)

@@ -2,19 +2,19 @@
 import { type Admin, KafkaError } from '@odradek/client'
 import type { Settings } from '@odradek/connect'
 import { createNodeWorld } from '@odradek/world/node'
-import { Pair } from '../src/pair.ts'
+import { ClusterPair } from '../src/pair.ts'
 
 export const world = createNodeWorld({ logger: { log: () => undefined, isEnabled: () => false } })
 
 type Fake = Partial<Record<keyof Admin, unknown>>
 
-export function createPair(settings: Settings, source: Fake = {}, target: Fake = {}): Pair {
+export function createPair(settings: Settings, source: Fake = {}, target: Fake = {}): ClusterPair {
   const servers = {
     'source.cluster.bootstrap.servers': '127.0.0.1:1',
     'target.cluster.bootstrap.servers': '127.0.0.1:1'
   }
   const aliases = { 'source.cluster.alias': 'west', 'target.cluster.alias': 'east', 'replication.factor': '1' }
-  const pair = new Pair(world, { ...servers, ...aliases, ...settings })
+  const pair = new ClusterPair(world, { ...servers, ...aliases, ...settings })
   pair.admin = (kafka) => ({ close: async () => undefined, ...(kafka === pair.sourceKafka ? source : target) }) as Admin
   return pair
 }

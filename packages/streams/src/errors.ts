@@ -35,7 +35,7 @@ export function ignoreRejection(thenable: PromiseLike<unknown>): void {
  * Throws if a function that must be synchronous has returned a promise, which would otherwise be serialized as `{}` or
  * count as true. `caller` describes that function in the error message.
  */
-export function requireSettled<T>(result: T, caller = 'functions of tables, joins, aggregations and branches'): T {
+export function requireSynchronous<T>(result: T, caller = 'functions of tables, joins, aggregations and branches'): T {
   if (!isThenable(result)) return result
   ignoreRejection(result)
   throw new TypeError(`${caller} cannot be async: do that work in mapValues of a stream`)

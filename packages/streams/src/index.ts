@@ -80,7 +80,7 @@ export type {
   Statistic,
   StreamsMetrics,
   StreamsSensor
-} from './processor/own-metrics.ts'
+} from './processor/custom-metrics.ts'
 export type { FailedRecord } from './processor/record.ts'
 export { type FixedKeyRecord, type RecordContext, StreamRecord } from './processor/record.ts'
 export { currentSignal } from './processor/stream-functions.ts'

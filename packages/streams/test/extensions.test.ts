@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { string, topic } from '@odradek/client'
-import { assignBy } from '../src/assignment/assign-tasks.ts'
+import { runCustomAssignor } from '../src/assignment/assign-tasks.ts'
 import { StreamsBuilder } from '../src/dsl/streams-builder.ts'
 import type { StreamRecord } from '../src/processor/record.ts'
 import type { TaskId } from '../src/processor/task-id.ts'
@@ -78,8 +78,8 @@ test('processorWrapper wraps every processor', () => {
 test('a custom assignor must assign every task', () => {
   const members = ['a', 'b'].map((id) => ({ id, processId: id, owned: new Set<TaskId>(), state: new Set<TaskId>() }))
   const application = { members, tasks: ['0_0', '0_1'] as TaskId[], stateful: new Set<TaskId>() }
-  assert.deepEqual(assignBy(({ tasks }) => new Map([['b', tasks]]), application).get('b'), ['0_0', '0_1'])
-  assert.throws(() => assignBy(() => new Map([['a', ['0_0']]]), application), /0_1 went to none/)
+  assert.deepEqual(runCustomAssignor(({ tasks }) => new Map([['b', tasks]]), application).get('b'), ['0_0', '0_1'])
+  assert.throws(() => runCustomAssignor(() => new Map([['a', ['0_0']]]), application), /0_1 went to none/)
 })
 
 test('a predicate in JavaScript may return any value', () => {

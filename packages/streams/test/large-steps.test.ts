@@ -46,7 +46,7 @@ for (const [name, join] of Object.entries(joins))
     const builder = new StreamsBuilder()
     let count = 0
     join(builder, () => String(count++))
-    const run = new TaskRun(builder.build({ topologyOptimization: 'all' }), { pace: everyPiece })
+    const run = new TaskRun(builder.build({ topologyOptimization: 'all' }), { timeSlicer: everyPiece })
     run.task.start()
     for (let at = 0; at < 20; at++) run.add('many', 'k', 'v', at)
     await run.work()
@@ -61,7 +61,7 @@ for (const [name, join] of Object.entries(joins))
 test('a join by foreign key pauses between the subscriptions of a record', async () => {
   const builder = new StreamsBuilder()
   builder.table('many', text).join(builder.table('one', text), (_, value) => value, String, text)
-  const run = new TaskRun(builder.build(), { pace: everyPiece })
+  const run = new TaskRun(builder.build(), { timeSlicer: everyPiece })
   const sentTo = (kind: string) => run.sent.filter(({ topic }) => topic.includes(kind) && topic.endsWith('-topic'))
   run.task.start()
   for (let at = 0; at < 20; at++) run.add('many', `k${at}`, 'foreign', at)
@@ -243,7 +243,7 @@ for (const kind of ['join', 'leftJoin'] as const)
       .foreach((_, joined) => {
         row = joined
       })
-    const run = new TaskRun(builder.build(), { pace: everyPiece })
+    const run = new TaskRun(builder.build(), { timeSlicer: everyPiece })
     run.task.start()
     const rowAfter = async (topic: string, key: string, ...values: (string | null)[]) => {
       for (const each of values) run.add(topic, key, each, 0)

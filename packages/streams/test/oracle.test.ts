@@ -138,7 +138,7 @@ async function inTask(seed: number, isAsync: boolean, storage?: TaskStorage): Pr
     {
       ...plan,
       cache: { maxBytes: plan.cacheBytes, usedBytes: 0 },
-      pace: isAsync ? { monotonicMs: () => 0, isSliceOver: () => slices.below(3) === 0 } : undefined,
+      timeSlicer: isAsync ? { monotonicMs: () => 0, isSliceOver: () => slices.below(3) === 0 } : undefined,
       now: () => nowMs,
       keepsRawRecords: true,
       onFailure: (error, record, node) => decideOnFailure(handling, error, { record, node })

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { randomUuid } from '@odradek/base'
 import { decodeAssignmentInfo } from '../src/assignment/assignment-info.ts'
 import { StreamsAssignor } from '../src/assignment/streams-assignor.ts'
-import { formatTaskId, RUNS_HERE } from '../src/assignment/subscription-info.ts'
+import { formatTaskId, RUNNING_TASK_OFFSET } from '../src/assignment/subscription-info.ts'
 import { TaskSources } from '../src/assignment/task-sources.ts'
 import { planTopics } from '../src/assignment/topics-plan.ts'
 import { StreamsBuilder, type StreamsOptions } from '../src/index.ts'
@@ -20,7 +20,7 @@ interface Instance {
   /** The sum of the offsets of each copy. Default: the end. */
   readonly offsetSum?: number
   readonly zone?: string
-  readonly endsApplication?: boolean
+  readonly requestsShutdown?: boolean
 }
 
 /**
@@ -36,7 +36,7 @@ async function rebalance(
   const builder = new StreamsBuilder()
   builder.table('in', { store: 's' })
   const members = instances.map(
-    ({ owns = [], copies = [], zone = '', endsApplication = false, process, offsetSum = end }, at) => {
+    ({ owns = [], copies = [], zone = '', requestsShutdown = false, process, offsetSum = end }, at) => {
       const assignor = new StreamsAssignor({
         processId: randomUuid((size) => Buffer.alloc(size, (process ?? at) + 1)),
         sources: new TaskSources(builder.build().builder, 'app'),
@@ -44,7 +44,10 @@ async function rebalance(
         options: readOptions({ applicationId: 'app', clientTags: { zone }, ...options }),
         taskOffsetSums: () =>
           new Map(
-            [...owns, ...copies].map((each) => [formatTaskId(0, each), owns.includes(each) ? RUNS_HERE : offsetSum])
+            [...owns, ...copies].map((each) => [
+              formatTaskId(0, each),
+              owns.includes(each) ? RUNNING_TASK_OFFSET : offsetSum
+            ])
           ),
         listEndOffsets: async (topicPartitions) =>
           end < 0
@@ -54,7 +57,7 @@ async function rebalance(
           planTopics(builder.build().builder, { applicationId: 'app', counts, additionalRetentionMs: 0 }),
         onAssignment() {}
       })
-      assignor.endsApplication = endsApplication
+      assignor.requestsShutdown = requestsShutdown
       const ownedPartitions = owns.map((partition) => ({ topic: 'in', partition }))
       return {
         assignor,
@@ -120,7 +123,7 @@ test('standbys go to another zone than their task', async () => {
 
 test('all members learn of a missing topic or a shutdown, and no task moves while the ends of changelogs are unknown', async () => {
   assert.deepEqual(await rebalance('', 0, [{}, {}]), ['error 1', 'error 1'])
-  assert.deepEqual(await rebalance('aa', 0, [{}, { endsApplication: true }]), ['error 4', 'error 4'])
+  assert.deepEqual(await rebalance('aa', 0, [{}, { requestsShutdown: true }]), ['error 4', 'error 4'])
   assert.deepEqual(await rebalance('aa', -1, [{ owns: [0, 1] }, {}]), ['0,1/@600000', '/1'])
 })
 

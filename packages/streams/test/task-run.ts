@@ -1,6 +1,6 @@
 // One task with all nodes of a topology, for tests that decide on commits, time and storage themselves.
 import { string } from '@odradek/client'
-import { OwnMetrics } from '../src/processor/own-metrics.ts'
+import { CustomMetrics } from '../src/processor/custom-metrics.ts'
 import type { OutgoingRecord } from '../src/processor/record.ts'
 import { StreamTask } from '../src/processor/task.ts'
 import type { TaskOptions } from '../src/processor/task-options.ts'
@@ -20,7 +20,7 @@ export class TaskRun {
       id: '0_0',
       applicationId: 'test',
       appConfigs: {},
-      metrics: OwnMetrics.ofTest(() => 0),
+      metrics: CustomMetrics.forTest(() => 0),
       topology: builder,
       nodes: [...builder.nodes.values()],
       serdes: { key: string(), value: string() },

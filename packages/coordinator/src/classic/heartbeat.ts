@@ -1,6 +1,6 @@
 import type { HeartbeatRequest, HeartbeatResponse } from '@odradek/protocol'
 import { ErrorCode, HeartbeatResponse as HeartbeatResponseCodec } from '@odradek/protocol'
-import { beatConsumerGroup } from '../consumer/classic-members.ts'
+import { classicHeartbeat } from '../consumer/classic-members.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupResult } from '../group/result.ts'
 import { respondWith } from '../group/result.ts'
@@ -8,7 +8,7 @@ import { restartSession } from './rebalance.ts'
 
 export function heartbeat(state: GroupState, request: HeartbeatRequest): GroupResult<HeartbeatResponse> {
   const stored = state.groups.get(request.groupId)
-  if (stored?.type === 'consumer') return beatConsumerGroup(state, stored, request)
+  if (stored?.type === 'consumer') return classicHeartbeat(state, stored, request)
   return respondWith(HeartbeatResponseCodec.create({ errorCode: check(state, request) }))
 }
 

@@ -14,7 +14,7 @@ import { areSameProtocols, memberBytes, NO_BYTES, pendingMemberBytes } from './c
 import {
   completeJoinIfAllJoined,
   joinSuccess,
-  onSessionEnd,
+  onSessionTimeout,
   prepareRebalance,
   rebalanceOrCompleteJoin,
   restartSession
@@ -22,7 +22,7 @@ import {
 
 type Respond = (response: JoinGroupResponse) => void
 
-interface Joining {
+interface JoinAttempt {
   readonly context: GroupRequestContext
   readonly request: JoinGroupRequest
   readonly protocols: readonly MemberProtocol[]
@@ -46,15 +46,15 @@ export function joinGroup(
 ): GroupStep {
   const { groupId, memberId } = request
   const hasTooMany = request.protocols.length > PROTOCOLS_MAX
-  const joining: Joining = { context, request, protocols: hasTooMany ? [] : ownedProtocols(request), respond }
-  if (hasTooMany) return refuse(joining, memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+  const joining: JoinAttempt = { context, request, protocols: hasTooMany ? [] : copyProtocols(request), respond }
+  if (hasTooMany) return reject(joining, memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
 
   const stored = state.groups.get(groupId)
   // A non-empty consumer group checks the memory limit itself, because only it can distinguish its members from new
   // members.
   const isForConsumerGroup = stored?.type === 'consumer' && stored.members.size > 0
   if (!isForConsumerGroup && !hasMemoryFor(state, joining)) {
-    return refuse(joining, memberId, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    return reject(joining, memberId, ErrorCode.COORDINATOR_NOT_AVAILABLE)
   }
 
   if (stored !== undefined && stored.type !== 'classic') {
@@ -62,11 +62,11 @@ export function joinGroup(
     if (other === undefined || !other.isRemovable) {
       // Of the other group types, only a consumer group accepts members that use the classic protocol.
       if (stored.type === 'consumer') return joinConsumerGroup(state, stored, context, request, respond)
-      return refuse(joining, '', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+      return reject(joining, '', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     }
 
     // A classic group replaces an empty group of another type.
-    if (memberId !== '') return refuse(joining, memberId, ErrorCode.UNKNOWN_MEMBER_ID)
+    if (memberId !== '') return reject(joining, memberId, ErrorCode.UNKNOWN_MEMBER_ID)
     return joinNewGroup(state, joining, other.remove())
   }
 
@@ -74,17 +74,17 @@ export function joinGroup(
   if (group !== undefined) {
     state.keep(group)
     const step = joinExistingGroup(state, group, joining)
-    if (step.records.length === 0) state.forgetIfIdle(group)
+    if (step.records.length === 0) state.deactivateIfIdle(group)
     return step
   }
 
-  return memberId === '' ? joinNewGroup(state, joining, []) : refuse(joining, memberId, ErrorCode.UNKNOWN_MEMBER_ID)
+  return memberId === '' ? joinNewGroup(state, joining, []) : reject(joining, memberId, ErrorCode.UNKNOWN_MEMBER_ID)
 }
 
-function joinNewGroup(state: GroupState, joining: Joining, tombstones: GroupStep['records']): GroupStep {
+function joinNewGroup(state: GroupState, joining: JoinAttempt, tombstones: GroupStep['records']): GroupStep {
   // An invalid request creates no group (unlike in Kafka).
   if (joining.request.protocolType === '' || joining.protocols.length === 0) {
-    return refuse(joining, '', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+    return reject(joining, '', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   }
 
   const { group, records, onAppended } = state.createClassicGroup(joining.request.groupId)
@@ -93,22 +93,22 @@ function joinNewGroup(state: GroupState, joining: Joining, tombstones: GroupStep
   return { records: [...tombstones, ...records], response: undefined, onAppended }
 }
 
-function joinExistingGroup(state: GroupState, group: ClassicGroup, joining: Joining): GroupStep {
+function joinExistingGroup(state: GroupState, group: ClassicGroup, joining: JoinAttempt): GroupStep {
   const { memberId } = joining.request
   if (!hasRoomFor(state, group, joining)) {
-    refuse(joining, '', ErrorCode.GROUP_MAX_SIZE_REACHED)
+    reject(joining, '', ErrorCode.GROUP_MAX_SIZE_REACHED)
     state.environment.timers.cancel(sessionTimer(group.groupId, memberId))
     group.removeMember(memberId)
     return completeJoinIfAllJoined(state, group)
   }
 
   if (!group.supportsProtocols(joining.request.protocolType, joining.protocols)) {
-    return refuse(joining, memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+    return reject(joining, memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   }
   return memberId === '' ? joinWithoutMemberId(state, group, joining) : joinWithMemberId(state, group, joining)
 }
 
-function joinWithoutMemberId(state: GroupState, group: ClassicGroup, joining: Joining): GroupStep {
+function joinWithoutMemberId(state: GroupState, group: ClassicGroup, joining: JoinAttempt): GroupStep {
   const { context, request } = joining
   const { groupInstanceId } = request
   if (groupInstanceId !== null) {
@@ -126,22 +126,22 @@ function joinWithoutMemberId(state: GroupState, group: ClassicGroup, joining: Jo
   // member.
   group.addPendingJoin(newMemberId)
   state.environment.timers.schedule(sessionTimer(group.groupId, newMemberId), request.sessionTimeoutMs, () =>
-    onSessionEnd(state, group, newMemberId)
+    onSessionTimeout(state, group, newMemberId)
   )
-  return refuse(joining, newMemberId, ErrorCode.MEMBER_ID_REQUIRED)
+  return reject(joining, newMemberId, ErrorCode.MEMBER_ID_REQUIRED)
 }
 
-function joinWithMemberId(state: GroupState, group: ClassicGroup, joining: Joining): GroupStep {
+function joinWithMemberId(state: GroupState, group: ClassicGroup, joining: JoinAttempt): GroupStep {
   const { memberId, groupInstanceId, reason } = joining.request
   if (group.pendingJoins.has(memberId)) {
     // A static member never gets a pending id.
-    if (groupInstanceId !== null) return refuse(joining, '', ErrorCode.UNKNOWN_SERVER_ERROR)
+    if (groupInstanceId !== null) return reject(joining, '', ErrorCode.UNKNOWN_SERVER_ERROR)
     return addMember(state, group, joining, memberId)
   }
 
   const errorCode = group.validateMember(memberId, groupInstanceId)
   const member = group.members.get(memberId)
-  if (errorCode !== ErrorCode.NONE || member === undefined) return refuse(joining, memberId, errorCode)
+  if (errorCode !== ErrorCode.NONE || member === undefined) return reject(joining, memberId, errorCode)
 
   const hasSameProtocols = areSameProtocols(member.protocols, joining.protocols)
   const why = `member ${memberId} joins again; client reason: ${reason || 'not provided'}`
@@ -165,11 +165,11 @@ function joinWithMemberId(state: GroupState, group: ClassicGroup, joining: Joini
       return DONE
 
     default:
-      return refuse(joining, memberId, ErrorCode.UNKNOWN_MEMBER_ID)
+      return reject(joining, memberId, ErrorCode.UNKNOWN_MEMBER_ID)
   }
 }
 
-function addMember(state: GroupState, group: ClassicGroup, joining: Joining, memberId: string): GroupStep {
+function addMember(state: GroupState, group: ClassicGroup, joining: JoinAttempt, memberId: string): GroupStep {
   const { context, request, protocols } = joining
   const isInitialRebalance = group.state === 'PreparingRebalance' && group.previousState === 'Empty'
   if (isInitialRebalance) group.hasNewMember = true
@@ -203,7 +203,7 @@ function rejoin(
   state: GroupState,
   group: ClassicGroup,
   member: ClassicMember,
-  joining: Joining,
+  joining: JoinAttempt,
   reason: string
 ): GroupStep {
   updateMember(group, member, joining)
@@ -217,7 +217,7 @@ function rejoin(
 function replaceStaticMember(
   state: GroupState,
   group: ClassicGroup,
-  joining: Joining,
+  joining: JoinAttempt,
   groupInstanceId: string,
   oldMemberId: string,
   newMemberId: string
@@ -279,7 +279,7 @@ function replaceStaticMember(
   }
 }
 
-function updateMember(group: ClassicGroup, member: ClassicMember, { request, protocols, respond }: Joining): void {
+function updateMember(group: ClassicGroup, member: ClassicMember, { request, protocols, respond }: JoinAttempt): void {
   // Respond to an earlier request that is still parked. The client has timed out and sent this request instead.
   group.completeJoin(member, { memberId: member.memberId, errorCode: ErrorCode.REBALANCE_IN_PROGRESS })
   group.updateMember(member, {
@@ -290,7 +290,7 @@ function updateMember(group: ClassicGroup, member: ClassicMember, { request, pro
   })
 }
 
-function refuse(joining: Joining, memberId: string, errorCode: number): GroupStep {
+function reject(joining: JoinAttempt, memberId: string, errorCode: number): GroupStep {
   joining.respond(JoinGroupResponseCodec.create({ memberId, errorCode, protocolName: null }))
   return DONE
 }
@@ -299,7 +299,7 @@ function refuse(joining: Joining, memberId: string, errorCode: number): GroupSte
  * The memory that the request would add. An existing member, including a static member that rejoins, only replaces its
  * protocols.
  */
-function addedBytes(group: ClassicGroup | undefined, { context, request, protocols }: Joining): number {
+function addedBytes(group: ClassicGroup | undefined, { context, request, protocols }: JoinAttempt): number {
   const { groupId, memberId, groupInstanceId, protocolType } = request
   const member = group?.members.get(
     groupInstanceId === null ? memberId : (group.staticMemberId(groupInstanceId) ?? memberId)
@@ -313,7 +313,7 @@ function addedBytes(group: ClassicGroup | undefined, { context, request, protoco
 /** Checks a memory limit. A rejection is logged, because the error code does not indicate the cause. */
 function isWithinLimit(
   state: GroupState,
-  { request }: Joining,
+  { request }: JoinAttempt,
   limit: { bytes: number; bytesMax: number; subject: string }
 ): boolean {
   const { bytes, bytesMax, subject } = limit
@@ -327,7 +327,7 @@ function isWithinLimit(
 }
 
 /** True if the request fits within the metadata limit that all groups share. */
-function hasMemoryFor(state: GroupState, joining: Joining): boolean {
+function hasMemoryFor(state: GroupState, joining: JoinAttempt): boolean {
   const added = addedBytes(state.activeGroup(joining.request.groupId), joining)
   if (added <= 0) return true
   return (
@@ -341,7 +341,7 @@ function hasMemoryFor(state: GroupState, joining: Joining): boolean {
 }
 
 /** True if the request fits within this group's limits on metadata, pending members and members. */
-function hasRoomFor(state: GroupState, group: ClassicGroup, joining: Joining): boolean {
+function hasRoomFor(state: GroupState, group: ClassicGroup, joining: JoinAttempt): boolean {
   const { memberId } = joining.request
   const member = group.members.get(memberId)
 
@@ -365,7 +365,7 @@ function hasRoomFor(state: GroupState, group: ClassicGroup, joining: Joining): b
 }
 
 /** Copies the request's protocols for the group to keep. A repeated name is ignored. */
-function ownedProtocols(request: JoinGroupRequest): MemberProtocol[] {
+function copyProtocols(request: JoinGroupRequest): MemberProtocol[] {
   const names = new Set<string>()
   const protocols: MemberProtocol[] = []
   for (const { name, metadata } of request.protocols) {

@@ -22,12 +22,12 @@ export function leaveGroup(state: GroupState, request: LeaveGroupRequest): Group
     hasLeft ||= errorCode === ErrorCode.NONE
     return errorCode
   })
-  const step = hasLeft ? goOn(state, group) : DONE
-  if (step.records.length === 0) state.forgetIfIdle(group)
+  const step = hasLeft ? rebalanceAfterLeave(state, group) : DONE
+  if (step.records.length === 0) state.deactivateIfIdle(group)
   return { ...step, response: result }
 }
 
-function goOn(state: GroupState, group: ClassicGroup): GroupStep {
+function rebalanceAfterLeave(state: GroupState, group: ClassicGroup): GroupStep {
   switch (group.state) {
     case 'Stable':
     case 'CompletingRebalance':

@@ -41,7 +41,7 @@ export function prepareRebalance(state: GroupState, group: ClassicGroup, reason:
   }
 
   if (group.hasAllMembersJoined) return completeJoin(state, group)
-  scheduleJoinEnd(state, group)
+  scheduleJoinTimeout(state, group)
   return DONE
 }
 
@@ -69,7 +69,7 @@ export function completeJoin(state: GroupState, group: ClassicGroup): GroupStep 
 
   if (!group.electJoinedLeader() && group.members.size > 0) {
     // Only static members are left, and none has rejoined. Wait until one rejoins, or until their sessions expire.
-    scheduleJoinEnd(state, group)
+    scheduleJoinTimeout(state, group)
     return DONE
   }
 
@@ -81,7 +81,7 @@ export function completeJoin(state: GroupState, group: ClassicGroup): GroupStep 
       response: undefined,
       onAppended: (errorCode) => {
         if (errorCode === ErrorCode.NONE) {
-          state.forgetIfIdle(group)
+          state.deactivateIfIdle(group)
         } else {
           // This is harmless: the log keeps an older generation with members, whose sessions expire after the next
           // load.
@@ -131,7 +131,7 @@ export function restartSession(
 ): void {
   const { memberId } = member
   state.environment.timers.schedule(sessionTimer(group.groupId, memberId), timeoutMs, () =>
-    onSessionEnd(state, group, memberId)
+    onSessionTimeout(state, group, memberId)
   )
 }
 
@@ -187,13 +187,13 @@ export function evictMember(group: ClassicGroup, member: ClassicMember): void {
 }
 
 /** Removes a member whose session has expired, or a pending member that never joined. */
-export function onSessionEnd(state: GroupState, group: ClassicGroup, memberId: string): GroupStep {
+export function onSessionTimeout(state: GroupState, group: ClassicGroup, memberId: string): GroupStep {
   if (!state.isCurrent(group)) return DONE
   if (group.pendingJoins.has(memberId)) {
     group.removeMember(memberId)
     state.log('INFO', group.groupId, `pending member ${JSON.stringify(memberId)} did not join in time`)
     if (group.state === 'PreparingRebalance' && group.hasAllMembersJoined) return completeJoin(state, group)
-    state.forgetIfIdle(group)
+    state.deactivateIfIdle(group)
     return DONE
   }
 
@@ -221,11 +221,13 @@ function onSyncTimeout(state: GroupState, group: ClassicGroup, generationId: num
   return prepareRebalance(state, group, `${missing.length} members did not ask for their assignment in time`)
 }
 
-function scheduleJoinEnd(state: GroupState, group: ClassicGroup): void {
-  state.environment.timers.schedule(joinTimer(group.groupId), group.rebalanceTimeoutMs, () => onJoinEnd(state, group))
+function scheduleJoinTimeout(state: GroupState, group: ClassicGroup): void {
+  state.environment.timers.schedule(joinTimer(group.groupId), group.rebalanceTimeoutMs, () =>
+    onJoinTimeout(state, group)
+  )
 }
 
-function onJoinEnd(state: GroupState, group: ClassicGroup): GroupStep {
+function onJoinTimeout(state: GroupState, group: ClassicGroup): GroupStep {
   return state.isCurrent(group) && group.state === 'PreparingRebalance' ? completeJoin(state, group) : DONE
 }
 

@@ -56,7 +56,7 @@ export function joinConsumerGroup(
     return refuse(ErrorCode.GROUP_MAX_SIZE_REACHED)
   // The migration policy `disabled` allows no mixed groups.
   if (!canUpgrade && !canDowngrade) return refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-  if (request.protocolType !== CONSUMER_PROTOCOL_TYPE || !fitsOthers(group, request))
+  if (request.protocolType !== CONSUMER_PROTOCOL_TYPE || !sharesProtocolWithOthers(group, request))
     return refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
 
   const memberId =
@@ -142,7 +142,7 @@ function replaceLastConsumer(
 }
 
 /** True if the member shares a protocol with all classic members, so that the group can be downgraded later. */
-function fitsOthers(group: ConsumerGroup, { protocols }: JoinGroupRequest): boolean {
+function sharesProtocolWithOthers(group: ConsumerGroup, { protocols }: JoinGroupRequest): boolean {
   const others = [...group.members.values()].flatMap((member) => member.classic ?? [])
   return protocols.some(({ name }) =>
     others.every(({ supportedProtocols }) => supportedProtocols.some((other) => other.name === name))
@@ -203,7 +203,7 @@ function syncProblem(
   return isBehind ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }
 
-export function beatConsumerGroup(
+export function classicHeartbeat(
   state: GroupState,
   group: ConsumerGroup,
   request: HeartbeatRequest
@@ -213,7 +213,7 @@ export function beatConsumerGroup(
   if (request.generationId !== member.epoch)
     return respondWith(HeartbeatResponse.create({ errorCode: ErrorCode.ILLEGAL_GENERATION }))
   scheduleSession(state, group.groupId, member)
-  if (!hasToJoin(state, group, member)) return respondWith(HeartbeatResponse.create())
+  if (!needsRejoin(state, group, member)) return respondWith(HeartbeatResponse.create())
   scheduleRejoin(state, group.groupId, member)
   return respondWith(HeartbeatResponse.create({ errorCode: ErrorCode.REBALANCE_IN_PROGRESS }))
 }
@@ -222,7 +222,7 @@ export function beatConsumerGroup(
  * True when there is a newer epoch, when the member has to give up partitions, or when partitions for it have become
  * free.
  */
-function hasToJoin(state: GroupState, group: ConsumerGroup, member: ConsumerMember): boolean {
+function needsRejoin(state: GroupState, group: ConsumerGroup, member: ConsumerMember): boolean {
   // A JoinGroup within the assignment interval would only return the same epoch again.
   const nextEpoch = mayAssign(state, group) ? group.epoch : group.targetEpoch
   if (member.epoch < nextEpoch || member.state === MemberState.UNREVOKED_PARTITIONS) return true

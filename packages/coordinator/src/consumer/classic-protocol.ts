@@ -18,7 +18,7 @@ interface NamedPartitions {
 
 /** Undefined when the bytes are not a consumer subscription. */
 export function decodeSubscription(metadata: Buffer, image: MetadataImage): ClassicSubscription | undefined {
-  return readable(() => {
+  return tryDecode(() => {
     const { topics, ownedPartitions, rackId } = decodeConsumerSubscription(metadata, SUBSCRIPTION_LIMITS).value
     return { topics: [...new Set(topics)].sort(), rackId, owned: byId(ownedPartitions, image) }
   })
@@ -30,7 +30,7 @@ export function decodeSubscription(metadata: Buffer, image: MetadataImage): Clas
  */
 export function partitionsOfAssignment(assignment: Buffer, image: MetadataImage): Partitions | undefined {
   if (assignment.length === 0) return new Map()
-  return readable(() => {
+  return tryDecode(() => {
     const { assignedPartitions, userData } = decodeConsumerAssignment(assignment).value
     return userData?.length ? undefined : byId(assignedPartitions, image)
   })
@@ -62,7 +62,7 @@ function byId(topics: readonly NamedPartitions[], image: MetadataImage): Partiti
   return partitions
 }
 
-function readable<T>(read: () => T): T | undefined {
+function tryDecode<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch (error) {

@@ -2,7 +2,7 @@
 // state, or the state at a committed offset.
 
 import { ErrorCode } from '@odradek/protocol'
-import { type Committer, type Group, isBareTransaction } from '../group/group.ts'
+import { type Committer, type Group, isNonMemberTransaction } from '../group/group.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { staleCode } from '../group/result.ts'
@@ -38,7 +38,7 @@ export class ConsumerView implements Group {
 
   checkCommit(committer: Committer): number {
     const { memberId, generationId, expectsGeneration, apiVersion } = committer
-    if (generationId < 0 && (this.#group.isEmpty() || isBareTransaction(committer))) return ErrorCode.NONE
+    if (generationId < 0 && (this.#group.isEmpty() || isNonMemberTransaction(committer))) return ErrorCode.NONE
     const member = this.#group.members.get(memberId)
     if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
     const isClassic = expectsGeneration || member.classic !== null

@@ -43,14 +43,14 @@ function describeMember(state: GroupState, group: ConsumerGroup, member: Consume
     clientHost: member.clientHost,
     subscribedTopicNames: [...member.topics],
     subscribedTopicRegex: member.regex,
-    assignment: named(state, stillHeld(member)),
-    targetAssignment: named(state, group.targetAssignment(member.memberId, committedOffset)),
+    assignment: withTopicNames(state, heldPartitions(member)),
+    targetAssignment: withTopicNames(state, group.targetAssignment(member.memberId, committedOffset)),
     memberType: member.classic === null ? MEMBER_TYPE_CONSUMER : MEMBER_TYPE_CLASSIC
   }
 }
 
 /** A partition is listed under its member until the member has confirmed the revocation. */
-function stillHeld({ assigned, revoking }: ConsumerMember): HeldPartitions {
+function heldPartitions({ assigned, revoking }: ConsumerMember): HeldPartitions {
   const held = new Map(assigned)
   for (const [topicId, partitions] of revoking)
     held.set(topicId, new Map([...(assigned.get(topicId) ?? []), ...partitions]))
@@ -58,7 +58,7 @@ function stillHeld({ assigned, revoking }: ConsumerMember): HeldPartitions {
 }
 
 /** A topic that was deleted in the meantime has no name, and is omitted. */
-function named(state: GroupState, partitions: Partitions | HeldPartitions): DescribedPartitions {
+function withTopicNames(state: GroupState, partitions: Partitions | HeldPartitions): DescribedPartitions {
   const topicPartitions: DescribedPartitions['topicPartitions'] = []
   for (const [topicId, of] of partitions)
     topicPartitions.push({

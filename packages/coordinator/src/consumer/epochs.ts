@@ -15,7 +15,7 @@ import { memberTombstones } from './identity.ts'
 import { type ConsumerMember, MemberState, type Partitions } from './member.ts'
 import { type ConsumerGroupRecord, consumerRecord } from './records.ts'
 import { RegexMatch } from './regex.ts'
-import { assignorCalled, assignTarget, chosenAssignor, targetEpochRecord } from './target.ts'
+import { assignTarget, chosenAssignor, findAssignor, targetEpochRecord } from './target.ts'
 import { SubscribedTopics } from './topics.ts'
 
 /** The shortest interval at which a regular expression is matched against new topics. */
@@ -73,7 +73,7 @@ export function beginEpoch(
   if (epoch === group.targetEpoch || !mayAssign(state, group))
     return { targetEpoch: group.targetEpoch, target: targetAssignment(member.memberId) }
 
-  const assignor = assignorCalled(chosenAssignor(members, assignors)) ?? assignorCalled('uniform')
+  const assignor = findAssignor(chosenAssignor(members, assignors)) ?? findAssignor('uniform')
   if (assignor === undefined) return { targetEpoch: group.targetEpoch, target: targetAssignment(member.memberId) }
   const assigned = assignTarget({ group, members, targetAssignment, epoch, assignor, topics, now })
   records.push(...assigned.records)
@@ -103,7 +103,7 @@ export function resolveTopics(
   if (!isWanted || state.environment.timers.has(matchTimer(group.groupId, regex)))
     return new SubscribedTopics(image, known)
   const match = new RegexMatch(regex, image, maySee)
-  state.metadataCache.noteRegex(group, regex, image, state.now)
+  state.metadataCache.recordRegexMatch(group, regex, image, state.now)
   if (!match.advance()) {
     continueMatch(state, group.groupId, match)
     return new SubscribedTopics(image, known)
@@ -198,7 +198,7 @@ export function groupRecord(groupId: string, epoch: number, metadataHash: bigint
 export function scheduleSession(state: GroupState, groupId: string, { memberId, classic }: ConsumerMember): void {
   const sessionTimeoutMs = classic?.sessionTimeoutMs ?? state.consumerSettings(groupId).sessionTimeoutMs
   state.environment.timers.schedule(sessionTimer(groupId, memberId), sessionTimeoutMs, () =>
-    putOut(state, groupId, memberId, 'its session ended', () => true)
+    fenceMember(state, groupId, memberId, 'its session ended', () => true)
   )
 }
 
@@ -213,7 +213,7 @@ export function scheduleRevocation(state: GroupState, groupId: string, member: C
     return
   }
   timers.schedule(key, member.rebalanceTimeoutMs, () => {
-    const step = putOut(
+    const step = fenceMember(
       state,
       groupId,
       member.memberId,
@@ -244,20 +244,20 @@ export function scheduleRejoin(
   const key = revocationTimer(groupId, memberId)
   if (state.environment.timers.has(key)) return
   state.environment.timers.schedule(key, rebalanceTimeoutMs, () =>
-    putOut(state, groupId, memberId, 'it did not rebalance in time', (member) => member.epoch === epoch)
+    fenceMember(state, groupId, memberId, 'it did not rebalance in time', (member) => member.epoch === epoch)
   )
 }
 
-function putOut(
+function fenceMember(
   state: GroupState,
   groupId: string,
   memberId: string,
   reason: string,
-  isStill: (member: ConsumerMember) => boolean
+  isStillDue: (member: ConsumerMember) => boolean
 ): GroupStep {
   const group = state.groups.get(groupId)
   const member = group?.type === 'consumer' ? group.members.get(memberId) : undefined
-  if (group?.type !== 'consumer' || member === undefined || !isStill(member)) return DONE
+  if (group?.type !== 'consumer' || member === undefined || !isStillDue(member)) return DONE
   state.log('INFO', groupId, `member ${JSON.stringify(memberId)} is removed: ${reason}`)
   return removeMembers(state, group, [member])
 }

@@ -24,7 +24,7 @@ import { type Found, findMember, findStaticMember, hasRoomFor } from './identity
 import type { ConsumerMember, HeldPartitions, Partitions } from './member.ts'
 import { heldSince, holdsSame, LEAVE_EPOCH, progressValue, STATIC_LEAVE_EPOCH } from './member.ts'
 import { consumerRecord } from './records.ts'
-import { namesOfAssignors } from './target.ts'
+import { assignorNames } from './target.ts'
 import { upgrade } from './upgrade.ts'
 
 type Request = ConsumerGroupHeartbeatRequest
@@ -38,7 +38,7 @@ export function consumerGroupHeartbeat(
   context: GroupRequestContext,
   request: Request
 ): GroupResult<Response> {
-  const problem = requestProblem(request, context, namesOfAssignors(state.config.consumer.assignors))
+  const problem = requestProblem(request, context, assignorNames(state.config.consumer.assignors))
   if (problem !== undefined) return respondWith(refused(problem))
   return request.memberEpoch < 0 ? leave(state, request) : joinOrRenew(state, context, request)
 }

@@ -16,19 +16,19 @@ const assignors = new Map<string, Assignor>(
 /** Kafka's settings may also specify an assignor by its Java class name. */
 const CLASS_PREFIX = 'org.apache.kafka.coordinator.group.assignor.'
 
-export function assignorCalled(name: string): Assignor | undefined {
+export function findAssignor(name: string): Assignor | undefined {
   if (!name.startsWith(CLASS_PREFIX)) return assignors.get(name)
   return assignors.get(name.slice(CLASS_PREFIX.length).replace('Assignor', '').toLowerCase())
 }
 
 /** The names of the configured assignors (`group.consumer.assignors`). */
-export function namesOfAssignors(configured: readonly string[]): string[] {
-  return configured.flatMap((name) => assignorCalled(name)?.name ?? [])
+export function assignorNames(configured: readonly string[]): string[] {
+  return configured.flatMap((name) => findAssignor(name)?.name ?? [])
 }
 
 /** The assignor that most members request, or the first configured assignor if no member requests an available one. */
 export function chosenAssignor(members: Iterable<ConsumerMember>, configured: readonly string[]): string {
-  const names = namesOfAssignors(configured)
+  const names = assignorNames(configured)
   const votes = new Map<string, number>()
   for (const { assignor } of members) {
     if (assignor !== null && names.includes(assignor)) votes.set(assignor, (votes.get(assignor) ?? 0) + 1)

@@ -11,7 +11,7 @@ import { OffsetStore } from '../offsets/offset-store.ts'
 import type { ShardEnvironment } from '../runtime/shard.ts'
 import { type NodeMemory, ShardMemory } from '../runtime/state-memory.ts'
 import type { ShareStateStore } from '../share-state/share-coordinator.ts'
-import { StreamsWorks } from '../streams/work.ts'
+import { StreamsSoftStates } from '../streams/soft-state.ts'
 import {
   ALL_METADATA_BYTES_MAX,
   type ConsumerGroupSettings,
@@ -63,7 +63,7 @@ export class GroupState {
   /** The metadata that this node has applied. */
   readonly image: () => MetadataImage
   readonly metadataCache = new GroupMetadataCache()
-  readonly streams: StreamsWorks
+  readonly streams: StreamsSoftStates
   readonly shareState: ShareStateStore
   readonly #memberBytes: () => number
 
@@ -82,7 +82,7 @@ export class GroupState {
     this.groups = new GroupStore(environment.registry)
     this.memory = new ShardMemory(environment.registry)
     this.#nodeMemory = nodeMemory
-    this.streams = new StreamsWorks({
+    this.streams = new StreamsSoftStates({
       owner: (groupId) => this.memory.owner(groupId),
       hasRoomFor: (groupId) => this.hasRoomFor(groupId),
       count: (owner, change) => nodeMemory?.addUnlogged(owner, change)
@@ -253,7 +253,7 @@ export class GroupState {
   }
 
   /** Drops the in-memory state of an idle group, because its record contains everything. */
-  forgetIfIdle(group: ClassicGroup): void {
+  deactivateIfIdle(group: ClassicGroup): void {
     if (group.isIdle && this.isCurrent(group)) this.#drop(group)
   }
 

@@ -18,7 +18,12 @@ export interface Committer {
 }
 
 /** True for a transactional producer that is not a group member, so that only its transaction fences its commits. */
-export function isBareTransaction({ memberId, groupInstanceId, generationId, isTransactional }: Committer): boolean {
+export function isNonMemberTransaction({
+  memberId,
+  groupInstanceId,
+  generationId,
+  isTransactional
+}: Committer): boolean {
   return isTransactional && generationId === -1 && memberId === '' && groupInstanceId === null
 }
 

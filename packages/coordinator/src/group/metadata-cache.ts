@@ -42,7 +42,7 @@ export class GroupMetadataCache {
     return this.#matches.get(group)?.get(regex)
   }
 
-  noteRegex(group: ConsumerGroup, regex: string, { topicIds, acls }: MetadataImage, atMs: number): void {
+  recordRegexMatch(group: ConsumerGroup, regex: string, { topicIds, acls }: MetadataImage, atMs: number): void {
     const matches = this.#matches.get(group) ?? new Map<string, Match>()
     // Removes the regular expressions that no member uses any more.
     for (const other of matches.keys()) {

@@ -48,7 +48,7 @@ function overlay(lower: readonly StateBatch[], upper: readonly StateBatch[]): St
     const aEnd = a === undefined || aFirst > firstOffset ? aFirst - 1 : a.lastOffset
     const bEnd = b === undefined || bFirst > firstOffset ? bFirst - 1 : b.lastOffset
     const lastOffset = Math.min(aEnd, bEnd)
-    const winner = aFirst > firstOffset ? b : bFirst > firstOffset ? a : later(a, b)
+    const winner = aFirst > firstOffset ? b : bFirst > firstOffset ? a : newerBatch(a, b)
     if (winner !== undefined && lastOffset >= firstOffset) append(combined, { ...winner, firstOffset, lastOffset })
     from = lastOffset + 1
     if (a !== undefined && a.lastOffset < from) low++
@@ -57,7 +57,7 @@ function overlay(lower: readonly StateBatch[], upper: readonly StateBatch[]): St
   return combined
 }
 
-function later(a: StateBatch | undefined, b: StateBatch | undefined): StateBatch | undefined {
+function newerBatch(a: StateBatch | undefined, b: StateBatch | undefined): StateBatch | undefined {
   if (a === undefined || b === undefined) return a ?? b
   const isFirstLater =
     a.deliveryCount === b.deliveryCount ? a.deliveryState > b.deliveryState : a.deliveryCount > b.deliveryCount

@@ -48,7 +48,7 @@ export interface ShareStateRead extends ShareStateOutcome {
 type Result<Response> = CoordinatorResult<Response, ShareStateRecord>
 
 const NO_RECORDS: readonly ShareStateRecord[] = []
-const FINE: ShareStateOutcome = { errorCode: ErrorCode.NONE, errorMessage: null }
+const SUCCESS: ShareStateOutcome = { errorCode: ErrorCode.NONE, errorMessage: null }
 const UNSET = -1
 
 export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
@@ -121,7 +121,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
       createTimestamp: now,
       writeTimestamp: now
     })
-    return { records: [{ kind: 'snapshot', key, value }], response: FINE } satisfies Result<ShareStateOutcome>
+    return { records: [{ kind: 'snapshot', key, value }], response: SUCCESS } satisfies Result<ShareStateOutcome>
   }
 
   /** Stores the epoch of a new leader, so that the previous leader can no longer write. */
@@ -132,8 +132,8 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
       unreadProblem(state) ??
       leaderEpochProblem(state, leaderEpoch) ??
       this.#topicProblem(key)
-    if (problem !== undefined || state === undefined) return unchanged({ ...(problem ?? FINE), state: undefined })
-    const response = { ...FINE, state }
+    if (problem !== undefined || state === undefined) return unchanged({ ...(problem ?? SUCCESS), state: undefined })
+    const response = { ...SUCCESS, state }
     if (leaderEpoch === UNSET || leaderEpoch === state.leaderEpoch) return unchanged(response)
     const { stateEpoch, startOffset, deliveryCompleteCount } = state
     return {
@@ -145,7 +145,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   readSummary(key: SharePartitionKey): ShareStateRead {
     const problem = this.#topicProblem(key)
     return problem === undefined
-      ? { ...FINE, state: this.states.get(coordinatorKey(key)) }
+      ? { ...SUCCESS, state: this.states.get(coordinatorKey(key)) }
       : { ...problem, state: undefined }
   }
 
@@ -158,14 +158,14 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
       leaderEpochProblem(state, change.leaderEpoch) ??
       stateEpochProblem(state, change.stateEpoch) ??
       this.#topicProblem(key)
-    if (problem !== undefined || state === undefined) return unchanged(problem ?? FINE)
-    return { records: [this.#change(state, change)], response: FINE }
+    if (problem !== undefined || state === undefined) return unchanged(problem ?? SUCCESS)
+    return { records: [this.#change(state, change)], response: SUCCESS }
   }
 
   delete(key: SharePartitionKey): Result<ShareStateOutcome> {
     const problem = this.#topicProblem(key)
-    if (problem !== undefined || !this.states.has(coordinatorKey(key))) return unchanged(problem ?? FINE)
-    return { records: [{ kind: 'snapshot', key, value: null }], response: FINE }
+    if (problem !== undefined || !this.states.has(coordinatorKey(key))) return unchanged(problem ?? SUCCESS)
+    return { records: [{ kind: 'snapshot', key, value: null }], response: SUCCESS }
   }
 
   #change(state: ShareState, change: ShareStateWrite): ShareStateRecord {

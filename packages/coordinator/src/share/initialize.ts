@@ -13,7 +13,7 @@ import type { ShareGroup, ShareMember } from './share-group.ts'
 import { sharedRecord, union, without } from './shared-partitions.ts'
 
 /** The sentinel start offset that lets the partition leader apply `share.auto.offset.reset`. */
-const BY_RESET = -1
+const UNSET_START_OFFSET = -1
 
 /** Returns the callback to run once the records are committed; undefined if no partition is new. */
 export function initializePartitions(
@@ -46,7 +46,7 @@ export function initializePartitions(
   const read = new Set(Array.from(group.targets.values(), (target) => [...target.keys()]).flat())
   const initialState = (topicId: Uuid) => ({
     stateEpoch: epoch,
-    startOffset: read.has(topicId) && shared.initialized.has(topicId) ? 0 : BY_RESET
+    startOffset: read.has(topicId) && shared.initialized.has(topicId) ? 0 : UNSET_START_OFFSET
   })
   return () => start(state, groupId, missing, initialState)
 }
@@ -77,7 +77,7 @@ function start(
       state.environment.timers.schedule(initializeTaskName(groupId), state.config.share.initializeRetryMs, () => DONE)
     }
     const done = results.filter(({ outcome: { errorCode } }) => errorCode === ErrorCode.NONE)
-    return noteInitialized(
+    return recordInitialized(
       state,
       groupId,
       done.map(({ key }) => key)
@@ -85,7 +85,7 @@ function start(
   })
 }
 
-export function noteInitialized(state: GroupState, groupId: string, keys: readonly SharePartitionKey[]): GroupStep {
+export function recordInitialized(state: GroupState, groupId: string, keys: readonly SharePartitionKey[]): GroupStep {
   const group = state.groups.get(groupId)
   if (group?.type !== 'share' || keys.length === 0) return DONE
   const done = byTopic(keys)
@@ -99,7 +99,7 @@ export function noteInitialized(state: GroupState, groupId: string, keys: readon
 }
 
 /** The maximum number of concurrent requests, for a group with thousands of partitions. */
-const AT_ONCE_MAX = 100
+const CONCURRENT_REQUESTS_MAX = 100
 
 export async function forEachPartition<Outcome extends ShareStateOutcome>(
   groupId: string,
@@ -110,8 +110,8 @@ export async function forEachPartition<Outcome extends ShareStateOutcome>(
     Array.from(of, (partition) => ({ groupId, topicId, partition }))
   ).flat()
   const results: { key: SharePartitionKey; outcome: Outcome }[] = []
-  for (let from = 0; from < keys.length; from += AT_ONCE_MAX) {
-    const some = keys.slice(from, from + AT_ONCE_MAX)
+  for (let from = 0; from < keys.length; from += CONCURRENT_REQUESTS_MAX) {
+    const some = keys.slice(from, from + CONCURRENT_REQUESTS_MAX)
     const outcomes = await Promise.all(some.map(work))
     for (const [index, key] of some.entries()) results.push({ key, outcome: outcomes[index] })
   }

@@ -137,7 +137,7 @@ export function deletionRefused(refusal: {
 }
 
 /** Records that the share state of these topics has been deleted. */
-export function noteDeleted(state: GroupState, groupId: string, topicIds: ReadonlySet<Uuid>): GroupStep {
+export function recordDeleted(state: GroupState, groupId: string, topicIds: ReadonlySet<Uuid>): GroupStep {
   const group = state.groups.get(groupId)
   if (group?.type !== 'share' || topicIds.size === 0) return DONE
   const deleting = new Set([...group.shared.deleting].filter((id) => !topicIds.has(id)))

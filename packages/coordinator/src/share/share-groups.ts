@@ -26,9 +26,9 @@ import type { ShareStateStore } from '../share-state/share-coordinator.ts'
 import type { ShareStateRead } from '../share-state/share-state-shard.ts'
 import { type DescribedShareGroup, describeShareGroup, shareGroupError } from './describe.ts'
 import { refusedShare, shareGroupHeartbeat } from './heartbeat.ts'
-import { forEachPartition, noteInitialized } from './initialize.ts'
+import { forEachPartition, recordInitialized } from './initialize.ts'
 import { type CountLag, decideLag } from './lag.ts'
-import { beginAlter, beginDeletion, beginGroupDeletion, deletionRefused, noteDeleted } from './offsets.ts'
+import { beginAlter, beginDeletion, beginGroupDeletion, deletionRefused, recordDeleted } from './offsets.ts'
 
 type OffsetsRequest = messages.DescribeShareGroupOffsetsRequestGroup
 type DescribedOffsets = messages.DescribeShareGroupOffsetsResponseGroup
@@ -160,7 +160,7 @@ export class ShareGroups {
     const errorCode = await this.#write<number>(
       'AlterShareGroupOffsets',
       groupId,
-      ({ state }) => ({ ...noteInitialized(state, groupId, done), response: ErrorCode.NONE }),
+      ({ state }) => ({ ...recordInitialized(state, groupId, done), response: ErrorCode.NONE }),
       (code) => code
     )
     // Without this record the next member would create the state again, and the offsets would be lost.
@@ -186,7 +186,7 @@ export class ShareGroups {
     if (begun.refusal !== undefined) return deletionRefused(begun.refusal)
     const failed = await this.#deleteStates(groupId, begun.partitions)
     const deleted = new Set([...begun.partitions.keys()].filter((id) => !failed.has(id)))
-    await this.#write('DeleteShareGroupOffsets', groupId, ({ state }) => noteDeleted(state, groupId, deleted), ignore)
+    await this.#write('DeleteShareGroupOffsets', groupId, ({ state }) => recordDeleted(state, groupId, deleted), ignore)
     const responses = [...begun.responses]
     for (const topicId of begun.partitions.keys()) {
       const topicName = this.#options.image().topicById(topicId)?.name ?? ''

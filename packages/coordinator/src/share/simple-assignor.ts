@@ -8,10 +8,10 @@ import { type AssignedMember, type Assignor, isHomogeneous } from '../consumer/a
 interface TopicIdPartition {
   readonly topicId: Uuid
   readonly partition: number
-  readonly readers: Set<Taker>
+  readonly readers: Set<MemberAssignment>
 }
 
-interface Taker {
+interface MemberAssignment {
   readonly part: Map<Uuid, Set<number>>
   /** The number of partitions for the member. */
   readonly size: number
@@ -34,7 +34,7 @@ export const simpleAssignor: Assignor = {
         )
       )
       const partitions = all.filter(({ topicId, partition }) => isAssignable?.(topicId, partition) !== false)
-      if (partitions.length > 0) shareOut(readers, partitions, { assignment, hash })
+      if (partitions.length > 0) distribute(readers, partitions, { assignment, hash })
     }
     // Members with different topics are assigned topic by topic, because no member can read a topic without a
     // subscription.
@@ -53,7 +53,7 @@ export const simpleAssignor: Assignor = {
   }
 }
 
-function shareOut(
+function distribute(
   members: readonly AssignedMember[],
   partitions: readonly TopicIdPartition[],
   {
@@ -67,8 +67,8 @@ function shareOut(
   const readersMax = Math.ceil(members.length / partitions.length)
   const share = (readersMax * partitions.length) / members.length
   const ordered = inHashOrder(partitions, hash, capacityFor(partitions.length))
-  const takers = members.map((member, index): Taker => {
-    const taker = {
+  const assignees = members.map((member, index): MemberAssignment => {
+    const assignee = {
       part: assignment.get(member.memberId) ?? new Map<Uuid, Set<number>>(),
       size: Math.ceil(share * (index + 1)) - Math.ceil(share * index),
       count: 0
@@ -77,44 +77,47 @@ function shareOut(
       partitions.filter(({ topicId, partition }) => member.current.get(topicId)?.has(partition) === true),
       hash
     )
-    for (const partition of had.slice(Math.max(0, had.length - taker.size))) take(taker, partition)
-    return taker
+    for (const partition of had.slice(Math.max(0, had.length - assignee.size))) assignPartition(assignee, partition)
+    return assignee
   })
   for (const partition of ordered) {
-    for (const taker of partition.readers) {
-      if (partition.readers.size > readersMax) giveBack(taker, partition)
+    for (const assignee of partition.readers) {
+      if (partition.readers.size > readersMax) unassign(assignee, partition)
     }
   }
-  let open = takers.filter(({ count, size }) => count < size)
+  let open = assignees.filter(({ count, size }) => count < size)
   let next = 0
   for (const partition of ordered) {
     for (let refused = 0; partition.readers.size < readersMax && refused < open.length; ) {
       if (next >= open.length) next = 0
-      const taker = open[next]
-      if (partition.readers.has(taker)) {
+      const assignee = open[next]
+      if (partition.readers.has(assignee)) {
         refused++
         next++
         continue
       }
-      take(taker, partition)
-      if (taker.count < taker.size) next++
-      else open = open.filter((each) => each !== taker)
+      assignPartition(assignee, partition)
+      if (assignee.count < assignee.size) next++
+      else open = open.filter((each) => each !== assignee)
     }
   }
 }
 
-function take(taker: Taker, partition: TopicIdPartition): void {
-  taker.part.set(partition.topicId, (taker.part.get(partition.topicId) ?? new Set<number>()).add(partition.partition))
-  taker.count++
-  partition.readers.add(taker)
+function assignPartition(assignee: MemberAssignment, partition: TopicIdPartition): void {
+  assignee.part.set(
+    partition.topicId,
+    (assignee.part.get(partition.topicId) ?? new Set<number>()).add(partition.partition)
+  )
+  assignee.count++
+  partition.readers.add(assignee)
 }
 
-function giveBack(taker: Taker, partition: TopicIdPartition): void {
-  const partitions = taker.part.get(partition.topicId)
+function unassign(assignee: MemberAssignment, partition: TopicIdPartition): void {
+  const partitions = assignee.part.get(partition.topicId)
   partitions?.delete(partition.partition)
-  if (partitions?.size === 0) taker.part.delete(partition.topicId)
-  taker.count--
-  partition.readers.delete(taker)
+  if (partitions?.size === 0) assignee.part.delete(partition.topicId)
+  assignee.count--
+  partition.readers.delete(assignee)
 }
 
 function hashPartition({ topicId, partition }: TopicIdPartition): number {

@@ -1,27 +1,27 @@
 // The members that serve the state of each partition, for interactive queries between the instances of an application.
 import type { HeldPartitions } from '../consumer/member.ts'
 import type { StreamsMember } from './member.ts'
+import type { ServedPartitions, StreamsSoftState } from './soft-state.ts'
 import type { StreamsGroup } from './streams-group.ts'
 import { listTasks, type TaskKind } from './tasks.ts'
 import type { ConfiguredTopology } from './topology.ts'
-import type { ServedPartitions, StreamsWork } from './work.ts'
 
 /** The partitions of members with an endpoint; `member` replaces the one that is stored as `storedId`. */
 export function servedPartitions(
   group: StreamsGroup,
   member: StreamsMember,
   {
-    work,
+    softState,
     topology,
     storedId
-  }: { readonly work: StreamsWork; readonly topology: ConfiguredTopology; readonly storedId: string }
+  }: { readonly softState: StreamsSoftState; readonly topology: ConfiguredTopology; readonly storedId: string }
 ): ServedPartitions[] {
   const members = group.membersExcept(member.memberId, storedId)
   return [...members, member].flatMap((each) => {
     const { userEndpoint } = each.profile
     if (userEndpoint === null) return []
     const partitions = (kind: TaskKind) => toPartitions(each.assigned, kind, topology)
-    return work.servedBy(each, () => ({
+    return softState.servedBy(each, () => ({
       userEndpoint,
       activePartitions: partitions('active'),
       standbyPartitions: partitions('standby')

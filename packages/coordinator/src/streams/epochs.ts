@@ -78,7 +78,7 @@ function isSameConfigs(a: AssignmentConfigs, b: AssignmentConfigs): boolean {
   )
 }
 
-interface Wanted {
+interface AssignOptions {
   /** The member after the change. */
   readonly member: StreamsMember
   /**
@@ -102,7 +102,7 @@ interface Assigned {
 export function assign(
   state: GroupState,
   group: StreamsGroup,
-  { member, storedId, configured, epoch, records }: Wanted
+  { member, storedId, configured, epoch, records }: AssignOptions
 ): Assigned {
   const { groupId, targetEpoch } = group
   const { timers } = state.environment
@@ -216,7 +216,7 @@ export function scheduleSession(state: GroupState, groupId: string, memberId: st
   state.environment.timers.schedule(
     sessionTimer(groupId, memberId),
     state.streamsSettings(groupId).sessionTimeoutMs,
-    () => putOut(state, groupId, memberId, 'its session ended')
+    () => fenceMember(state, groupId, memberId, 'its session ended')
   )
 }
 
@@ -230,7 +230,7 @@ export function scheduleRevocation(state: GroupState, groupId: string, member: S
     return
   }
   timers.schedule(key, profile.rebalanceTimeoutMs, () => {
-    const step = putOut(
+    const step = fenceMember(
       state,
       groupId,
       memberId,
@@ -259,18 +259,18 @@ export function forgetMember(state: GroupState, groupId: string, memberId: strin
   state.environment.timers.cancel(sessionTimer(groupId, memberId))
 }
 
-function putOut(
+function fenceMember(
   state: GroupState,
   groupId: string,
   memberId: string,
   reason: string,
-  isStill: (member: StreamsMember) => boolean = () => true
+  isStillDue: (member: StreamsMember) => boolean = () => true
 ): GroupStep {
   const group = state.groups.get(groupId)
   const member = group?.type === 'streams' ? group.members.get(memberId) : undefined
   // The member may not exist because the append of its first records failed.
   if (member === undefined) state.streams.taskOffsets.delete(groupId, memberId)
-  if (group?.type !== 'streams' || member === undefined || !isStill(member)) return DONE
+  if (group?.type !== 'streams' || member === undefined || !isStillDue(member)) return DONE
   state.log('INFO', groupId, `member ${JSON.stringify(memberId)} is removed: ${reason}`)
   return removeMember(state, group, memberId)
 }

@@ -22,12 +22,12 @@ import { describeTasks } from './describe.ts'
 import { servedPartitions } from './endpoints.ts'
 import { assign, beginEpoch, forgetMember, removeMember, scheduleRevocation, scheduleSession } from './epochs.ts'
 import {
-  describeItself,
+  hasSameAssignorInputs,
   hasSameEndpoint,
-  isAssignedAlike,
   newStreamsMember,
   progressValue,
-  type StreamsMember
+  type StreamsMember,
+  updateProfile
 } from './member.ts'
 import { streamsRecord } from './records.ts'
 import { findReplaced, instanceProblem, replaceMember, temporaryLeaveRecord } from './static-members.ts'
@@ -65,9 +65,13 @@ export function streamsGroupHeartbeat(
   if (refusal !== undefined) return respondWith(refusedStreams(refusal))
   if (member !== undefined && request.memberEpoch < 0) return leave(state, group, member, request)
   if (replaced === undefined)
-    return beat(state, group, member ?? newStreamsMember(request.memberId), { context, request, records: [...records] })
+    return processHeartbeat(state, group, member ?? newStreamsMember(request.memberId), {
+      context,
+      request,
+      records: [...records]
+    })
   const next = replaceMember(group, replaced, request.memberId)
-  const result = beat(state, group, next.member, { context, request, records: next.records, replaced })
+  const result = processHeartbeat(state, group, next.member, { context, request, records: next.records, replaced })
   if (replaced.memberId === request.memberId) return result
   const onAppended = (errorCode: number): void => {
     const isReplaced = errorCode === ErrorCode.NONE && !group.members.has(replaced.memberId)
@@ -170,7 +174,7 @@ function ownedTasks({ activeTasks, standbyTasks, warmupTasks }: Request): Return
 }
 
 /** Rejects a request that reports a task that the topology does not have. */
-function strangeTask(request: Request, { subtopologies }: ConfiguredTopology): GroupFailure | undefined {
+function unknownTaskProblem(request: Request, { subtopologies }: ConfiguredTopology): GroupFailure | undefined {
   if (subtopologies === undefined) return undefined
   const counts = new Map(subtopologies.map(({ subtopologyId, taskCount }) => [subtopologyId, taskCount]))
   const lists: readonly TaskIds[] = [request.activeTasks, request.standbyTasks, request.warmupTasks].flatMap(
@@ -178,15 +182,15 @@ function strangeTask(request: Request, { subtopologies }: ConfiguredTopology): G
   )
   for (const { subtopologyId, partitions } of lists) {
     const count = counts.get(subtopologyId) ?? 0
-    const strange = partitions.find((partition) => partition < 0 || partition >= count)
-    if (strange !== undefined) return invalid(`The topology has no task ${subtopologyId}_${strange}.`)
+    const unknownTask = partitions.find((partition) => partition < 0 || partition >= count)
+    if (unknownTask !== undefined) return invalid(`The topology has no task ${subtopologyId}_${unknownTask}.`)
   }
   return undefined
 }
 
 // ---- active members
 
-interface Beat {
+interface HeartbeatInput {
   readonly context: GroupRequestContext
   readonly request: Request
   /** The heartbeat adds its records here. */
@@ -195,18 +199,18 @@ interface Beat {
   readonly replaced?: StreamsMember
 }
 
-function beat(
+function processHeartbeat(
   state: GroupState,
   group: StreamsGroup,
   before: StreamsMember,
-  { context, request, records, replaced }: Beat
+  { context, request, records, replaced }: HeartbeatInput
 ): GroupResult<StreamsHeartbeat> {
   const { groupId } = group
   const { memberId } = before
-  const work = state.streams.of(group)
+  const softState = state.streams.of(group)
 
   // Store the member's metadata and its topology.
-  const described = describeItself(before, context, request)
+  const described = updateProfile(before, context, request)
   const shortage = described === before ? undefined : state.shortage(request.groupId)
   if (shortage !== undefined) return respondWith(refusedStreams(shortage))
   const isNew = replaced === undefined && !group.members.has(memberId)
@@ -217,13 +221,14 @@ function beat(
     return respondWith(refusedStreams(invalid('The group has another topology, and a topology cannot be updated yet.')))
   if (topology !== group.topology) records.push(streamsRecord('topology', groupId, '', topology))
 
-  const configured = work.configure(topology, state.image())
-  const strange = strangeTask(request, configured)
-  if (strange !== undefined) return respondWith(refusedStreams(strange))
+  const configured = softState.configure(topology, state.image())
+  const unknownTask = unknownTaskProblem(request, configured)
+  if (unknownTask !== undefined) return respondWith(refusedStreams(unknownTask))
   state.streams.taskOffsets.update(groupId, memberId, request)
 
   // Begin a new epoch if the group has changed, and compute its target assignment.
-  const isChanged = isNew || (request.instanceId === null ? described !== before : !isAssignedAlike(before, described))
+  const isChanged =
+    isNew || (request.instanceId === null ? described !== before : !hasSameAssignorInputs(before, described))
   const epoch = beginEpoch(state, group, { topology, configured, isChanged, records })
   const storedId = replaced?.memberId ?? memberId
   const { targetEpoch, target, delay } = assign(state, group, {
@@ -244,28 +249,28 @@ function beat(
   }
 
   scheduleSession(state, groupId, memberId)
-  if (request.shutdownApplication) work.shutdownRequester ??= memberId
-  const hasNews = request.memberEpoch === 0 || !holdsSame(before.assigned, member.assigned)
-  if ((hasNews && member.profile.userEndpoint !== null) || !hasSameEndpoint(before.profile, member.profile))
-    work.endpointEpoch++
+  if (request.shutdownApplication) softState.shutdownRequester ??= memberId
+  const hasNewAssignment = request.memberEpoch === 0 || !holdsSame(before.assigned, member.assigned)
+  if ((hasNewAssignment && member.profile.userEndpoint !== null) || !hasSameEndpoint(before.profile, member.profile))
+    softState.endpointEpoch++
 
   const isStale = described.profile.topologyEpoch < topology.epoch
   const response = StreamsGroupHeartbeatResponse.create({
     memberId,
     memberEpoch: member.epoch,
     heartbeatIntervalMs: state.streamsSettings(groupId).heartbeatIntervalMs,
-    ...(hasNews ? describeTasks(member.assigned) : {}),
-    // A new group starts at 0, because `work` may still belong to an earlier group of the same name.
-    endpointInformationEpoch: isNew && group.members.size === 0 ? 0 : work.endpointEpoch,
+    ...(hasNewAssignment ? describeTasks(member.assigned) : {}),
+    // A new group starts at 0, because `softState` may still belong to an earlier group of the same name.
+    endpointInformationEpoch: isNew && group.members.size === 0 ? 0 : softState.endpointEpoch,
     partitionsByUserEndpoint:
-      work.endpointEpoch === request.endpointInformationEpoch
+      softState.endpointEpoch === request.endpointInformationEpoch
         ? null
-        : servedPartitions(group, member, { work, topology: configured, storedId }),
+        : servedPartitions(group, member, { softState, topology: configured, storedId }),
     status: [
       ...(isStale ? [staleStatus(described.profile.topologyEpoch, topology.epoch)] : []),
       ...(delay === undefined ? [] : [{ statusCode: StreamsStatus.ASSIGNMENT_DELAYED, statusDetail: delay }]),
       ...(configured.problem === undefined ? [] : [configured.problem]),
-      ...(work.shutdownRequester === undefined ? [] : [shutdownStatus(work.shutdownRequester)]),
+      ...(softState.shutdownRequester === undefined ? [] : [shutdownStatus(softState.shutdownRequester)]),
       ...(context.apiVersion >= MISSING_TAGS_VERSION ? missingTagsStatus(state, groupId, member) : [])
     ]
   })
@@ -276,10 +281,10 @@ function beat(
  * The group's topology, or the request's topology for a new group. Returns undefined if the member's topology conflicts
  * with the group's.
  */
-function resolveTopology(group: StreamsGroup, { topology: brought }: Request): StreamsGroupTopologyValue | undefined {
+function resolveTopology(group: StreamsGroup, { topology: requested }: Request): StreamsGroupTopologyValue | undefined {
   const { topology } = group
-  if (brought === null) return topology
-  const value = StreamsGroupTopologyValue.create(brought)
+  if (requested === null) return topology
+  const value = StreamsGroupTopologyValue.create(requested)
   if (topology === undefined) return value
   return value.epoch < topology.epoch || isSameTopology(value, topology) ? topology : undefined
 }

@@ -28,7 +28,7 @@ export function newStreamsMember(memberId: string): StreamsMember {
 }
 
 /** Returns the same object when the request changes nothing. A field that is null in the request stays unchanged. */
-export function describeItself(
+export function updateProfile(
   member: StreamsMember,
   { clientId, clientHost }: GroupRequestContext,
   request: StreamsGroupHeartbeatRequest
@@ -47,7 +47,7 @@ export function describeItself(
     clientTags: request.clientTags === null ? profile.clientTags : sortedByKey(request.clientTags)
   }
   const described = { ...member, profile: next }
-  return isSameProfile(next, profile) && isAssignedAlike(described, member) ? member : described
+  return isSameProfile(next, profile) && hasSameAssignorInputs(described, member) ? member : described
 }
 
 function sortedByKey<T extends { readonly key: string }>(tags: readonly T[]): T[] {
@@ -69,7 +69,7 @@ export function hasSameEndpoint(a: StreamsGroupMemberMetadataValue, b: StreamsGr
 }
 
 /** Compares the fields that an assignor may depend on. Other changes to a static member do not trigger a rebalance. */
-export function isAssignedAlike({ profile: a }: StreamsMember, { profile: b }: StreamsMember): boolean {
+export function hasSameAssignorInputs({ profile: a }: StreamsMember, { profile: b }: StreamsMember): boolean {
   return (
     a.rackId === b.rackId &&
     a.topologyEpoch === b.topologyEpoch &&

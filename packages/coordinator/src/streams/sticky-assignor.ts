@@ -3,7 +3,7 @@
 // the active task. No member exceeds its quota while another member is below its quota.
 import type { Partitions } from '../consumer/member.ts'
 import { byTask, type TaskOffset } from './task-offsets.ts'
-import { keyOfTasks, kindOfTasks, subtopologyOfTasks, type TaskKind } from './tasks.ts'
+import { parseSubtopologyId, parseTaskKind, type TaskKind, taskListKey } from './tasks.ts'
 
 export interface AssignedStreamsMember {
   readonly memberId: string
@@ -63,7 +63,7 @@ interface Worker {
 
 /** The members of one process share its disk, so it needs only one copy of a task. */
 interface Process {
-  readonly workers: LeastFirst<Worker>
+  readonly workers: MinHeap<Worker>
   readonly taskIds: Set<string>
   load: number
 }
@@ -72,7 +72,7 @@ interface Process {
  * The maximum number of tasks per member. When a member reaches this quota, the quota is recomputed for the remaining
  * members, and may shrink.
  */
-class Share {
+class Quota {
   #tasks: number
   #members: number
 
@@ -85,7 +85,7 @@ class Share {
     return this.#members === 0 ? 0 : Math.ceil(this.#tasks / this.#members)
   }
 
-  onGiven({ load }: Worker): void {
+  onAssigned({ load }: Worker): void {
     if (load !== this.size) return
     this.#tasks -= load
     this.#members--
@@ -94,21 +94,21 @@ class Share {
 
 class Assignment {
   readonly workers: Worker[]
-  readonly #processes = new LeastFirst<Process>(({ load, workers }) => load / workers.size)
-  readonly #shareOfActive: Share
-  readonly #shareOfAll: Share
+  readonly #processes = new MinHeap<Process>(({ load, workers }) => load / workers.size)
+  readonly #activeQuota: Quota
+  readonly #totalQuota: Quota
   /** The previous owners by task. */
   readonly #owners = new Map<string, Worker>()
   /** The members with a copy of each task's state: its standbys first, and then other members by descending offset. */
   readonly #standbys = new Map<string, Worker[]>()
 
   constructor(members: readonly AssignedStreamsMember[], tasks: { readonly active: number; readonly all: number }) {
-    this.#shareOfActive = new Share(tasks.active, members.length)
-    this.#shareOfAll = new Share(tasks.all, members.length)
+    this.#activeQuota = new Quota(tasks.active, members.length)
+    this.#totalQuota = new Quota(tasks.all, members.length)
     const byProcess = new Map<string, Process>()
     this.workers = members.map(({ memberId, processId, current }) => {
       const process = byProcess.get(processId) ?? {
-        workers: new LeastFirst<Worker>(({ load }) => load),
+        workers: new MinHeap<Worker>(({ load }) => load),
         taskIds: new Set<string>(),
         load: 0
       }
@@ -140,8 +140,8 @@ class Assignment {
   #remember(worker: Worker, current: Partitions): void {
     for (const [key, partitions] of current) {
       for (const partition of partitions) {
-        const id = taskId(subtopologyOfTasks(key), partition)
-        if (kindOfTasks(key) === 'active') this.#owners.set(id, worker)
+        const id = taskId(parseSubtopologyId(key), partition)
+        if (parseTaskKind(key) === 'active') this.#owners.set(id, worker)
         else this.#standbys.set(id, [...(this.#standbys.get(id) ?? []), worker])
       }
     }
@@ -149,8 +149,8 @@ class Assignment {
 
   assignActive(tasks: readonly Task[]): void {
     const keep = (task: Task, worker: Worker | undefined): boolean => {
-      if (worker === undefined || worker.load >= this.#shareOfActive.size) return false
-      this.#give(worker, task, 'active')
+      if (worker === undefined || worker.load >= this.#activeQuota.size) return false
+      this.#assign(worker, task, 'active')
       return true
     }
     // Tasks are assigned partition by partition, so that overloaded members give up some tasks of each subtopology.
@@ -158,7 +158,7 @@ class Assignment {
       .sort((a, b) => a.partition - b.partition)
       .filter((task) => !keep(task, this.#owners.get(task.id)))
       .filter((task) => !keep(task, leastLoaded(this.#standbys.get(task.id))))
-    for (const task of rest.sort(byTask)) this.#give(this.#processes.least().workers.least(), task, 'active')
+    for (const task of rest.sort(byTask)) this.#assign(this.#processes.least().workers.least(), task, 'active')
   }
 
   assignStandbys(tasks: readonly Task[], replicas: number): void {
@@ -167,18 +167,18 @@ class Assignment {
       const before = [...(owner === undefined ? [] : [owner]), ...(this.#standbys.get(task.id) ?? [])]
       const isWithout = ({ taskIds }: Process): boolean => !taskIds.has(task.id)
       for (let replica = 0; replica < replicas; replica++) {
-        const again = before.find(({ process, load }) => isWithout(process) && load < this.#shareOfAll.size)
+        const again = before.find(({ process, load }) => isWithout(process) && load < this.#totalQuota.size)
         const worker = again ?? this.#processes.leastWhere(isWithout)?.workers.least()
         // Every process already has the task: the application has fewer processes than copies.
         if (worker === undefined) break
-        this.#give(worker, task, 'standby')
+        this.#assign(worker, task, 'standby')
       }
     }
   }
 
-  #give(worker: Worker, { id, subtopologyId, partition }: Task, kind: TaskKind): void {
+  #assign(worker: Worker, { id, subtopologyId, partition }: Task, kind: TaskKind): void {
     const { process, tasks } = worker
-    const key = keyOfTasks(kind, subtopologyId)
+    const key = taskListKey(kind, subtopologyId)
     const partitions = tasks.get(key)
     if (partitions === undefined) tasks.set(key, new Set([partition]))
     else partitions.add(partition)
@@ -187,8 +187,8 @@ class Assignment {
     process.load++
     process.workers.onGrown(worker)
     this.#processes.onGrown(process)
-    if (kind === 'active') this.#shareOfActive.onGiven(worker)
-    this.#shareOfAll.onGiven(worker)
+    if (kind === 'active') this.#activeQuota.onAssigned(worker)
+    this.#totalQuota.onAssigned(worker)
   }
 }
 
@@ -200,7 +200,7 @@ function leastLoaded(workers: readonly Worker[] = []): Worker | undefined {
 }
 
 /** A binary heap for values that only increase; among equal entries the oldest comes first. */
-class LeastFirst<T> {
+class MinHeap<T> {
   readonly #sizeOf: (item: T) => number
   readonly #items: T[] = []
   readonly #positions = new Map<T, number>()

@@ -12,7 +12,7 @@ import {
 import { AssignedGroup } from '../group/assigned-group.ts'
 import { newStreamsMember, progressFrom, type StreamsMember } from './member.ts'
 import { type StreamsGroupRecord, streamsRecord } from './records.ts'
-import { keyOfTasks, kindOfTasks, NO_TASKS, subtopologyOfTasks, TASK_KINDS, tasksFrom } from './tasks.ts'
+import { NO_TASKS, parseSubtopologyId, parseTaskKind, TASK_KINDS, taskListKey, tasksFrom } from './tasks.ts'
 
 export type StreamsGroupState = 'Empty' | 'NotReady' | 'Assigning' | 'Reconciling' | 'Stable'
 export type AssignmentConfigs = NonNullable<StreamsGroupMetadataValue['lastAssignmentConfigs']>
@@ -32,7 +32,7 @@ interface Basis {
 }
 
 const NO_BASIS: Basis = { validatedTopologyEpoch: -1, assignmentConfigs: [], descriptionEpochs: {} }
-const NOBODY: readonly string[] = []
+const NO_MEMBERS: readonly string[] = []
 
 export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
   readonly type = 'streams'
@@ -93,10 +93,10 @@ export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
    * task, of any kind, has to release it first.
    */
   isTaken(key: string, partition: number, processId: string): boolean {
-    const subtopologyId = subtopologyOfTasks(key)
-    if (kindOfTasks(key) === 'active' && this.#holders.has(taskKey(key, partition))) return true
+    const subtopologyId = parseSubtopologyId(key)
+    if (parseTaskKind(key) === 'active' && this.#holders.has(taskKey(key, partition))) return true
     return TASK_KINDS.some((kind) =>
-      (this.#holders.get(taskKey(keyOfTasks(kind, subtopologyId), partition)) ?? NOBODY).some(
+      (this.#holders.get(taskKey(taskListKey(kind, subtopologyId), partition)) ?? NO_MEMBERS).some(
         (memberId) => this.members.get(memberId)?.profile.processId === processId
       )
     )
@@ -167,14 +167,14 @@ export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
     this.#release(member)
     this.members.set(memberId, { ...member, ...progress })
     this.#eachTask(progress, (key) => {
-      const holders = this.#holders.get(key) ?? NOBODY
+      const holders = this.#holders.get(key) ?? NO_MEMBERS
       if (!holders.includes(memberId)) this.#holders.set(key, [...holders, memberId])
     })
   }
 
   #release(member: StreamsMember): void {
     this.#eachTask(member, (key) => {
-      const rest = (this.#holders.get(key) ?? NOBODY).filter((memberId) => memberId !== member.memberId)
+      const rest = (this.#holders.get(key) ?? NO_MEMBERS).filter((memberId) => memberId !== member.memberId)
       if (rest.length === 0) this.#holders.delete(key)
       else this.#holders.set(key, rest)
     })

@@ -2,14 +2,14 @@
 // state, or the state at a committed offset.
 
 import { ErrorCode } from '@odradek/protocol'
-import { type Committer, type Group, isBareTransaction } from '../group/group.ts'
+import { type Committer, type Group, isNonMemberTransaction } from '../group/group.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { staleCode } from '../group/result.ts'
 import type { CommittedOffset } from '../offsets/offset-store.ts'
 import { delayTimer, forgetMember } from './epochs.ts'
 import type { StreamsGroup } from './streams-group.ts'
-import { keyOfTasks } from './tasks.ts'
+import { taskListKey } from './tasks.ts'
 import { sourceTopics } from './topology.ts'
 
 /** The first version of OffsetCommit whose clients know STALE_MEMBER_EPOCH. */
@@ -38,7 +38,7 @@ export class StreamsView implements Group {
 
   checkCommit(committer: Committer): number {
     const { memberId, generationId, isTransactional, expectsGeneration, apiVersion } = committer
-    if (generationId < 0 && (this.#group.isEmpty() || isBareTransaction(committer))) return ErrorCode.NONE
+    if (generationId < 0 && (this.#group.isEmpty() || isNonMemberTransaction(committer))) return ErrorCode.NONE
     const member = this.#group.members.get(memberId)
     if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
     if (!isTransactional && apiVersion < MEMBER_EPOCH_VERSION) return ErrorCode.UNSUPPORTED_VERSION
@@ -57,7 +57,7 @@ export class StreamsView implements Group {
     const subtopology = this.#group.topology?.subtopologies.find(
       (each) => topic !== undefined && sourceTopics(each).includes(topic)
     )
-    const key = keyOfTasks('active', subtopology?.subtopologyId ?? '')
+    const key = taskListKey('active', subtopology?.subtopologyId ?? '')
     const since = member.assigned.get(key)?.get(partition) ?? member.revoking.get(key)?.get(partition)
     return since !== undefined && generationId >= since ? ErrorCode.NONE : staleCode(expectsGeneration)
   }

@@ -23,15 +23,15 @@ export interface TaskLists {
 export const NO_TASKS: Partitions = new Map()
 
 /** The key for the tasks of one type and subtopology. */
-export function keyOfTasks(kind: TaskKind, subtopologyId: string): string {
+export function taskListKey(kind: TaskKind, subtopologyId: string): string {
   return `${kind} ${subtopologyId}`
 }
 
-export function kindOfTasks(key: string): TaskKind {
+export function parseTaskKind(key: string): TaskKind {
   return key.slice(0, key.indexOf(' ')) as TaskKind
 }
 
-export function subtopologyOfTasks(key: string): string {
+export function parseSubtopologyId(key: string): string {
   return key.slice(key.indexOf(' ') + 1)
 }
 
@@ -39,7 +39,7 @@ export function tasksFrom(lists: TaskLists): Partitions {
   const tasks = new Map<string, Set<number>>()
   for (const kind of TASK_KINDS) {
     for (const { subtopologyId, partitions } of lists[`${kind}Tasks`]) {
-      if (partitions.length > 0) tasks.set(keyOfTasks(kind, subtopologyId), new Set(partitions))
+      if (partitions.length > 0) tasks.set(taskListKey(kind, subtopologyId), new Set(partitions))
     }
   }
   return tasks
@@ -54,7 +54,7 @@ export function heldTasksFrom(lists: TaskLists, memberEpoch: number): HeldPartit
         partition,
         assignmentEpochs?.[index] ?? memberEpoch
       ])
-      tasks.set(keyOfTasks(kind, subtopologyId), new Map(held))
+      tasks.set(taskListKey(kind, subtopologyId), new Map(held))
     }
   }
   return tasks
@@ -66,7 +66,7 @@ export function listTasks(
   kind: TaskKind
 ): { subtopologyId: string; partitions: number[] }[] {
   return taskKeys(tasks, kind).map((key) => ({
-    subtopologyId: subtopologyOfTasks(key),
+    subtopologyId: parseSubtopologyId(key),
     partitions: sorted(tasks.get(key)?.keys() ?? [])
   }))
 }
@@ -78,12 +78,12 @@ export function listHeldTasks(
   return taskKeys(tasks, 'active').map((key) => {
     const partitions = sorted(tasks.get(key)?.keys() ?? [])
     const assignmentEpochs = partitions.map((partition) => tasks.get(key)?.get(partition) ?? 0)
-    return { subtopologyId: subtopologyOfTasks(key), partitions, assignmentEpochs }
+    return { subtopologyId: parseSubtopologyId(key), partitions, assignmentEpochs }
   })
 }
 
 function taskKeys(tasks: Partitions | HeldPartitions, kind: TaskKind): string[] {
-  return [...tasks.keys()].filter((key) => kindOfTasks(key) === kind).sort()
+  return [...tasks.keys()].filter((key) => parseTaskKind(key) === kind).sort()
 }
 
 function sorted(partitions: Iterable<number>): number[] {

@@ -50,7 +50,7 @@ const TASKS_MAX = 50_000
 /** Each task reads a partition of each of its sources, and responses list them. */
 const TASK_SOURCES_MAX = 500_000
 const BROKER_DEFAULT = -1
-const NAMES_TOLD = 3
+const NAMES_LISTED_MAX = 3
 const DETAIL_LENGTH_MAX = 2_000
 
 /** The reason why the topology cannot run in any cluster. */
@@ -102,7 +102,7 @@ export function configureTopology(
     sourceTopics.filter((name) => !internal.has(name) && existing(name) === undefined)
   )
   if (absent.length > 0)
-    return unfit(StreamsStatus.MISSING_SOURCE_TOPICS, `Source topics are missing: ${summary(absent)}`)
+    return unusableTopology(StreamsStatus.MISSING_SOURCE_TOPICS, `Source topics are missing: ${summary(absent)}`)
   const decided = repartitionCounts(subtopologies, existing) ?? new Map<string, number>()
   const partitionCount = (topic: string): number => existing(topic) ?? decided.get(topic) ?? 0
   const sourceCount = (subtopology: Subtopology): number => Math.max(...sourceTopics(subtopology).map(partitionCount))
@@ -110,7 +110,7 @@ export function configureTopology(
   for (const subtopology of subtopologies) {
     for (const names of copartitionGroups(subtopology)) {
       const problem = copartition(names, fixed, decided, partitionCount)
-      if (problem !== undefined) return unfit(StreamsStatus.INCORRECTLY_PARTITIONED_TOPICS, problem)
+      if (problem !== undefined) return unusableTopology(StreamsStatus.INCORRECTLY_PARTITIONED_TOPICS, problem)
     }
   }
   for (const subtopology of subtopologies) {
@@ -126,7 +126,7 @@ export function configureTopology(
     const count = existing(topic.name)
     if (count === undefined) newTopics.set(topic.name, newTopic(topic, wanted))
     else if (count !== wanted)
-      return unfit(
+      return unusableTopology(
         StreamsStatus.INCORRECTLY_PARTITIONED_TOPICS,
         `The topic ${topic.name} has ${count} partitions, and needs ${wanted}`
       )
@@ -138,7 +138,7 @@ export function configureTopology(
     sources: sourceTopics(subtopology)
   }))
   const excess = sizeProblem(configured)
-  if (excess !== undefined) return unfit(StreamsStatus.INCORRECTLY_PARTITIONED_TOPICS, excess)
+  if (excess !== undefined) return unusableTopology(StreamsStatus.INCORRECTLY_PARTITIONED_TOPICS, excess)
   return {
     subtopologies: configured.sort((a, b) => (a.subtopologyId < b.subtopologyId ? -1 : 1)),
     newTopics: [...newTopics.values()],
@@ -160,7 +160,7 @@ function sizeProblem(subtopologies: readonly ConfiguredSubtopology[]): string | 
   return `The topology has ${tasks} tasks with ${taskSources} sources; the limits are ${TASKS_MAX} and ${TASK_SOURCES_MAX}`
 }
 
-function unfit(statusCode: number, statusDetail: string): ConfiguredTopology {
+function unusableTopology(statusCode: number, statusDetail: string): ConfiguredTopology {
   return { subtopologies: undefined, newTopics: [], problem: { statusCode, statusDetail }, partitionCount: () => 0 }
 }
 
@@ -266,6 +266,6 @@ function newTopic({ name, replicationFactor, topicConfigs }: TopicInfo, numParti
 
 function summary(names: readonly string[]): string {
   const lines = [...new Set(names)].sort()
-  const more = lines.length - NAMES_TOLD
-  return `${lines.slice(0, NAMES_TOLD).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+  const more = lines.length - NAMES_LISTED_MAX
+  return `${lines.slice(0, NAMES_LISTED_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }

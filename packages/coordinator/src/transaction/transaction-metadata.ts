@@ -233,7 +233,9 @@ export interface EndRequest extends ProducerIdentity, Generation {
 /** EndTxn. */
 export function end(current: TransactionMetadata | undefined, request: EndRequest): Step | typeof NEEDS_PRODUCER_ID {
   if (current === undefined) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
-  return request.clientVersion >= EPOCH_BUMP_VERSION ? endEpoch(current, request) : endWithinEpoch(current, request)
+  return request.clientVersion >= EPOCH_BUMP_VERSION
+    ? endWithEpochBump(current, request)
+    : endWithinEpoch(current, request)
 }
 
 /** EndTxn for a producer that keeps its epoch. A retry is then indistinguishable from the first request. */
@@ -254,7 +256,7 @@ function endWithinEpoch(current: TransactionMetadata, request: EndRequest): Step
  * is a retry, and a request with an older epoch is stale and changes nothing. An abort is accepted without an ongoing
  * transaction, because it provides a new epoch.
  */
-function endEpoch(current: TransactionMetadata, request: EndRequest): Step | typeof NEEDS_PRODUCER_ID {
+function endWithEpochBump(current: TransactionMetadata, request: EndRequest): Step | typeof NEEDS_PRODUCER_ID {
   if (isDecided(current)) return ErrorCode.CONCURRENT_TRANSACTIONS
 
   const { state, producerId, producerEpoch } = current

@@ -4,7 +4,7 @@
 import { KafkaError } from '@odradek/client'
 import { ConfigError, type Settings, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
-import { checkPair, Pair } from '../pair.ts'
+import { ClusterPair, checkPair } from '../pair.ts'
 import { decideCutover } from './decide.ts'
 import { createFinding, FINDING_CODES, type Finding } from './findings.ts'
 import { readEvidence } from './read-evidence.ts'
@@ -53,7 +53,7 @@ export async function checkCutover(
 }
 
 async function checkOnce(world: World, settings: Settings, options: CutoverOptions): Promise<CutoverReport> {
-  const pair = new Pair(world, { 'admin.timeout.ms': '15000', ...settings })
+  const pair = new ClusterPair(world, { 'admin.timeout.ms': '15000', ...settings })
   const flow = `${pair.source}->${pair.target}`
   try {
     const findings = decideCutover(await readEvidence(world, pair, options), options.accepted)

@@ -5,9 +5,9 @@ import type { Admin, Kafka, Outcomes } from '@odradek/client'
 import type { World } from '@odradek/world'
 import type { TopicFacts } from '../copy-safety.ts'
 import { type LogRange, LogReader, listPartitions } from '../log-reader.ts'
-import type { Pair } from '../pair.ts'
+import type { ClusterPair } from '../pair.ts'
 import { readTopicFacts } from '../topic-facts.ts'
-import { knownId } from '../topic-ids.ts'
+import { parseTopicId } from '../topic-ids.ts'
 
 export interface ClusterView {
   readonly admin: Admin
@@ -22,7 +22,7 @@ export interface ClusterView {
 }
 
 export interface Clusters {
-  readonly pair: Pair
+  readonly pair: ClusterPair
   readonly source: ClusterView
   readonly target: ClusterView
 }
@@ -34,28 +34,30 @@ export function requireAll<T>({ values, errors }: Outcomes<T>): ReadonlyMap<stri
 }
 
 /** Excludes heartbeat topics, because they are written continuously and no application depends on them. */
-export async function viewClusters(world: World, pair: Pair): Promise<Clusters> {
+export async function viewClusters(world: World, pair: ClusterPair): Promise<Clusters> {
   const isSelected = pair.topicFilter()
-  const source = await view(
+  const source = await viewCluster(
     world,
     pair,
     pair.sourceKafka,
     (topic) => isSelected(topic) && !pair.policy.isHeartbeats(topic)
   )
   const copies = new Set(source.topics.keys().map((topic) => pair.copyName(topic)))
-  return { pair, source, target: await view(world, pair, pair.targetKafka, (topic) => copies.has(topic)) }
+  return { pair, source, target: await viewCluster(world, pair, pair.targetKafka, (topic) => copies.has(topic)) }
 }
 
-async function view(
+async function viewCluster(
   world: World,
-  pair: Pair,
+  pair: ClusterPair,
   kafka: Kafka,
   isWanted: (topic: string) => boolean
 ): Promise<ClusterView> {
   const admin = pair.admin(kafka)
   const committed = new LogReader(world, pair, kafka, 'read_committed')
   const uncommitted = new LogReader(world, pair, kafka, 'read_uncommitted')
-  const topicIds = new Map((await admin.listTopics()).values().map(({ name, topicId }) => [name, knownId(topicId)]))
+  const topicIds = new Map(
+    (await admin.listTopics()).values().map(({ name, topicId }) => [name, parseTopicId(topicId)])
+  )
   const topics = requireAll(await readTopicFacts(admin, [...topicIds.keys()].filter(isWanted).sort()))
 
   // High watermarks are read first. A plain write between the two reads would otherwise look like an open transaction.

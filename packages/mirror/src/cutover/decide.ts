@@ -140,7 +140,7 @@ function* checkGroup(
   evidence: Evidence
 ): Generator<Finding> {
   for (const topic of stateTopics) {
-    if (!keepsName(topic, evidence)) yield createFinding('STATE_NOT_COPIED', { group, topic })
+    if (!isCopiedWithSameName(topic, evidence)) yield createFinding('STATE_NOT_COPIED', { group, topic })
   }
   for (const topic of uncopiedInputs.filter((input) => !stateTopics.includes(input))) {
     yield createFinding('INPUT_NOT_COPIED', { group, topic }, stateTopics.length > 0 ? 'blocker' : 'warning')
@@ -165,7 +165,7 @@ function* checkGroup(
   }
 }
 
-const keepsName = (name: string, { topics }: Evidence): boolean =>
+const isCopiedWithSameName = (name: string, { topics }: Evidence): boolean =>
   topics.some(({ topic, copyName }) => topic === name && copyName === name)
 
 /** Each registry context, which prefixes its subjects with `:.NAME:`, has its own ids. */
@@ -177,7 +177,7 @@ function* checkSchemas(evidence: Evidence): Generator<Finding> {
   const { topic: schemasTopic, source, target } = evidence.schemas
   const byId = Map.groupBy(target, idKey)
   const byVersion = Map.groupBy(target, versionKey)
-  const isRegistryCopied = keepsName(schemasTopic, evidence)
+  const isRegistryCopied = isCopiedWithSameName(schemasTopic, evidence)
   const topics = new Set(evidence.topics.map(({ topic }) => topic))
 
   for (const schema of source) {

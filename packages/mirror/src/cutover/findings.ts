@@ -1,6 +1,6 @@
 // Every finding of the cut-over check: its code, its fields, and the message and fix that the user sees.
 
-import { adviseOnReversal } from '../reversal.ts'
+import { reversalAdvice } from '../reversal.ts'
 
 type InPartitions = { topic: string; partitions: readonly number[] }
 /** The target topic and brokers for the command that resets a drained group to the end offsets. */
@@ -78,7 +78,7 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
   ],
   FLOW_REVERSED: ({ topic, source }) => [
     `${topic} was copied from the target cluster, so this flow appends its records to their originals.`,
-    adviseOnReversal(source)
+    reversalAdvice(source)
   ],
   MIRROR_STOPPED: () => ["Odradek's MirrorMaker is not running.", 'Start connect-mirror-maker with this file.'],
   TASK_FAILED: ({ task, reason }) => [`${task} has failed: ${reason}`, 'Fix the cause, and restart MirrorMaker.'],

@@ -13,7 +13,7 @@ import type { World } from '@odradek/world'
 import { readGroupOffsets, toGroupRef } from '../group-offsets.ts'
 import { LogReader } from '../log-reader.ts'
 import { workerSettings } from '../maker.ts'
-import { type Pair, unmatchedPatterns } from '../pair.ts'
+import { type ClusterPair, unmatchedPatterns } from '../pair.ts'
 import { findReversedTopics } from '../reversal.ts'
 import { mirrorSettings } from '../settings.ts'
 import { findProgress, readWorkerState } from '../worker-state.ts'
@@ -26,7 +26,7 @@ import { SyncHistory } from './sync-history.ts'
 
 export async function readEvidence(
   world: World,
-  pair: Pair,
+  pair: ClusterPair,
   options: { readonly source?: string | undefined; readonly schemasTopic?: string | undefined }
 ): Promise<Evidence> {
   const { settings } = pair

@@ -4,7 +4,7 @@ import { topicPartitionKey } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import type { Incident } from '../incidents.ts'
 import { type LogRange, type LogReader, listPartitions } from '../log-reader.ts'
-import { settingsOfClient } from '../pair.ts'
+import { resolveClientSettings } from '../pair.ts'
 import { countUncopiedJobs } from '../uncopied-jobs.ts'
 import type { Clusters, ClusterView } from './clusters.ts'
 import type { PartitionEvidence, TopicEvidence } from './evidence.ts'
@@ -47,7 +47,7 @@ async function readPartition(context: Context, key: string): Promise<PartitionEv
   const log = source.logs.get(key)!
   const position = positions.get(key) ?? 0
   const skipsAborted =
-    settingsOfClient(pair.settings, 'source', 'consumer')['isolation.level']?.trim() === 'read_committed'
+    resolveClientSettings(pair.settings, 'source', 'consumer')['isolation.level']?.trim() === 'read_committed'
   // A position beyond the end offset belongs to another log, and proves nothing about this log.
   const copiedEnd = position > log.highWatermark ? 0 : Math.min(position, log.end)
 

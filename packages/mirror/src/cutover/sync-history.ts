@@ -7,7 +7,7 @@ import type { TopicPartition } from '@odradek/client'
 import { type Checkpoint, type KeyAndValue, type OffsetSync, parseCheckpoint, parseOffsetSync } from '../formats.ts'
 import type { GroupOffset } from '../group-offsets.ts'
 import { OffsetSyncs } from '../offset-syncs.ts'
-import { idInHeaders, isOtherTopic, type WithTopicId } from '../topic-ids.ts'
+import { isOtherTopic, topicIdFromHeaders, type WithTopicId } from '../topic-ids.ts'
 import type { Clusters, ClusterView } from './clusters.ts'
 
 interface PartitionHistory {
@@ -77,7 +77,7 @@ async function* readParsed<T>(
   for await (const record of cluster.committed.readTopic(topic)) {
     const { rawKey: key, rawValue: value } = record
     try {
-      if (key !== null && value !== null) yield { ...parse({ key, value }), topicId: idInHeaders(record) }
+      if (key !== null && value !== null) yield { ...parse({ key, value }), topicId: topicIdFromHeaders(record) }
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
     }

@@ -21,7 +21,7 @@ interface Move {
 }
 
 /** Swaps only `tasks`. Each cycle that is applied lowers the integer cost, so the loop terminates. */
-export function exchangeByRack(
+export function swapTasksByRack(
   members: readonly AssignableMember[],
   assigned: ReadonlyMap<string, TaskId[]>,
   tasks: readonly TaskId[],

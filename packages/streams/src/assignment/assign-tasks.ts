@@ -3,7 +3,7 @@
 
 import { topologyInvalid } from '../errors.ts'
 import type { TaskId } from '../processor/task-id.ts'
-import { exchangeByRack, type RackCosts } from './assign-by-rack.ts'
+import { type RackCosts, swapTasksByRack } from './assign-by-rack.ts'
 import type { AssignableMember } from './assignable-member.ts'
 import { parseTaskId } from './subscription-info.ts'
 
@@ -44,7 +44,7 @@ export const TaskAssignmentUtils = {
       )
     if (racksOf === undefined || members.some(({ rack }) => !rack)) return
     const listed = members.filter(({ id }) => assigned.has(id))
-    exchangeByRack(listed, assigned, tasks, { racksOf, trafficCost, moveCost: nonOverlapCost })
+    swapTasksByRack(listed, assigned, tasks, { racksOf, trafficCost, moveCost: nonOverlapCost })
   }
 }
 
@@ -58,14 +58,17 @@ export interface RackAwareOptimizationParams {
 }
 
 /** Throws when the custom assignor has omitted a task, or has assigned it twice. */
-export function assignBy(assignor: TaskAssignor, application: ApplicationState): Map<string, readonly TaskId[]> {
+export function runCustomAssignor(
+  assignor: TaskAssignor,
+  application: ApplicationState
+): Map<string, readonly TaskId[]> {
   const assigned = assignor(application)
   const given = [...assigned.values()].flat()
   const missing = application.tasks.filter((task) => !given.includes(task))
-  const strange = [...assigned.keys()].filter((id) => application.members.every((member) => member.id !== id))
-  if (missing.length > 0 || strange.length > 0 || given.length !== application.tasks.length)
+  const unknownMembers = [...assigned.keys()].filter((id) => application.members.every((member) => member.id !== id))
+  if (missing.length > 0 || unknownMembers.length > 0 || given.length !== application.tasks.length)
     throw topologyInvalid(
-      `taskAssignor has to give each task to one member: ${missing.join(', ') || strange.join(', ') || 'some tasks'} ${missing.length > 0 ? 'went to none' : 'are wrong'}`
+      `taskAssignor has to give each task to one member: ${missing.join(', ') || unknownMembers.join(', ') || 'some tasks'} ${missing.length > 0 ? 'went to none' : 'are wrong'}`
     )
   return new Map(application.members.map(({ id }) => [id, assigned.get(id) ?? []]))
 }
@@ -84,7 +87,7 @@ export function assignTasks(
     ? Map.groupBy(kinds.flat(), (task) => parseTaskId(task).topicGroupId).values()
     : kinds) {
     spread(members, group, assigned)
-    if (racks !== undefined) exchangeByRack(members, assigned, group, racks)
+    if (racks !== undefined) swapTasksByRack(members, assigned, group, racks)
   }
   return assigned
 }
@@ -108,11 +111,12 @@ export function delayMoves(
   const memberTasks = ({ id }: AssignableMember): TaskId[] => active.get(id) as TaskId[]
   for (const target of members) {
     for (const task of memberTasks(target).filter((each) => taskLag(target, each) > acceptableLag)) {
-      const nearness = ({ owned, state }: AssignableMember): number => Number(owned.has(task)) + Number(state.has(task))
+      const stateAffinity = ({ owned, state }: AssignableMember): number =>
+        Number(owned.has(task)) + Number(state.has(task))
       const [best] = members.toSorted(
         (a, b) =>
           taskLag(a, task) - taskLag(b, task) ||
-          nearness(b) - nearness(a) ||
+          stateAffinity(b) - stateAffinity(a) ||
           memberTasks(a).length - memberTasks(b).length
       )
       if (taskLag(best, task) === taskLag(target, task)) continue
@@ -179,8 +183,8 @@ export function assignStandbys(
 ): Map<string, TaskId[]> {
   const standbys = new Map(members.map(({ id }) => [id, [] as TaskId[]]))
   for (const task of stateful) {
-    const runner = members.find(({ id }) => active.get(id)?.includes(task))
-    const taken = new Set([runner?.processId])
+    const activeOwner = members.find(({ id }) => active.get(id)?.includes(task))
+    const taken = new Set([activeOwner?.processId])
     const standbyCost = (member: AssignableMember): number =>
       (standbys.get(member.id)?.length ?? 0) - (member.state.has(task) ? 1.5 : 0)
     for (let left = count; left > 0; left--) {

@@ -63,7 +63,7 @@ export interface GroupMember {
   /** The options for the thread's consumer. */
   readonly options: MemberOptions
   /** Requests the shutdown of all instances of the application. The consumer leaves the group afterwards. */
-  endApplication(consumer: Consumer): Promise<void>
+  shutDownApplication(consumer: Consumer): Promise<void>
 }
 
 /** The timeout of the rebalance that carries the shutdown request to the other instances. */
@@ -82,7 +82,7 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
     const application = new GroupApplication(host, events)
     return {
       options: { streamsApplication: application },
-      async endApplication() {
+      async shutDownApplication() {
         // The member's last heartbeat carries the shutdown request.
         application.wantsShutdown = true
       }
@@ -114,18 +114,18 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
   })
   return {
     options: { groupProtocol: 'classic', partitionAssignmentStrategy: [assignor] },
-    async endApplication(consumer) {
-      assignor.endsApplication = true
+    async shutDownApplication(consumer) {
+      assignor.requestsShutdown = true
       const { clock } = host.world
       const startMs = clock.monotonicMs()
       // The rebalance fails with the same error for all members, and this poll throws that error.
       for (
-        let askMs = startMs;
+        let nextRequestMs = startMs;
         clock.monotonicMs() < startMs + SHUTDOWN_REBALANCE_MS;
         await consumer.poll({ timeoutMs: 100 })
       ) {
-        if (clock.monotonicMs() < askMs) continue
-        askMs += SHUTDOWN_RETRY_MS
+        if (clock.monotonicMs() < nextRequestMs) continue
+        nextRequestMs += SHUTDOWN_RETRY_MS
         consumer.enforceRebalance('the application is to stop')
       }
     }
@@ -164,7 +164,7 @@ const MISSING_CLIENT_TAGS = 6
 const NEW_TOPIC_HEARTBEATS = 2
 
 /** Coordinators reject a changed topology with INVALID_REQUEST, because they do not support topology updates yet. */
-const TOPOLOGY_REFUSALS: readonly number[] = [
+const TOPOLOGY_REJECTIONS: readonly number[] = [
   ErrorCode.INVALID_REQUEST,
   ErrorCode.STREAMS_INVALID_TOPOLOGY,
   ErrorCode.STREAMS_INVALID_TOPOLOGY_EPOCH,
@@ -206,7 +206,7 @@ class GroupApplication implements StreamsApplication {
   }
 
   explain(error: KafkaError): KafkaError {
-    if (!TOPOLOGY_REFUSALS.includes(error.errorCode)) return error
+    if (!TOPOLOGY_REJECTIONS.includes(error.errorCode)) return error
     const message = `${error.message} A streams group keeps the topology of its first instance. If the topology has changed, stop all instances and start the new version with groupProtocol: 'classic', which keeps the offsets and the state. Do not delete the group: its input would be processed twice.`
     return new KafkaError(error.errorCode, { message, cause: error, retriable: false })
   }

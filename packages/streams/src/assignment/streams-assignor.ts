@@ -14,7 +14,7 @@ import type { World } from '@odradek/world'
 import type { TaskId } from '../processor/task-id.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import type { RackCosts } from './assign-by-rack.ts'
-import { assignBy, assignStandbys, assignTasks, delayMoves, type WarmUpOptions } from './assign-tasks.ts'
+import { assignStandbys, assignTasks, delayMoves, runCustomAssignor, type WarmUpOptions } from './assign-tasks.ts'
 import type { AssignableMember } from './assignable-member.ts'
 import {
   AssignmentError,
@@ -27,7 +27,7 @@ import {
   decodeSubscriptionInfo,
   encodeSubscriptionInfo,
   LATEST_VERSION,
-  RUNS_HERE,
+  RUNNING_TASK_OFFSET,
   type SubscriptionInfo
 } from './subscription-info.ts'
 import { SOURCES_TAG, type TaskSources } from './task-sources.ts'
@@ -64,7 +64,7 @@ export class StreamsAssignor implements ConsumerAssignor {
   readonly #host: AssignorHost
   #joins = 0
   /** When set, the next rebalance requests the shutdown of all members. */
-  endsApplication = false
+  requestsShutdown = false
 
   constructor(host: AssignorHost) {
     this.#host = host
@@ -84,14 +84,14 @@ export class StreamsAssignor implements ConsumerAssignor {
       userEndPoint: options.settings['application.server'] || undefined,
       taskOffsetSums: this.#host.taskOffsetSums(),
       uniqueField: this.#joins,
-      errorCode: this.endsApplication ? AssignmentError.SHUTDOWN_REQUESTED : AssignmentError.NONE,
+      errorCode: this.requestsShutdown ? AssignmentError.SHUTDOWN_REQUESTED : AssignmentError.NONE,
       clientTags: new Map([...Object.entries(options.clientTags), [SOURCES_TAG, this.#host.sources.fingerprint]])
     })
   }
 
   async assign({ partitions, members }: AssignorInput): Promise<Map<string, MemberAssignment>> {
     const infos = new Map([...members].map(([id, { userData }]) => [id, decodeSubscription(id, userData)]))
-    const failed = (errorCode: number) => new Map([...members.keys()].map((id) => [id, nothing(errorCode)]))
+    const failed = (errorCode: number) => new Map([...members.keys()].map((id) => [id, emptyAssignment(errorCode)]))
     if ([...infos.values()].some(({ errorCode }) => errorCode === AssignmentError.SHUTDOWN_REQUESTED))
       return failed(AssignmentError.SHUTDOWN_REQUESTED)
     this.#warnOfAddresses([...infos.values()])
@@ -128,7 +128,7 @@ export class StreamsAssignor implements ConsumerAssignor {
       })
 
     const compatible = known.filter(({ isCompatible }) => isCompatible)
-    const placement = await this.#topicPartition(compatible, plan, partitions)
+    const placement = await this.#placeTasks(compatible, plan, partitions)
     if (compatible.length === known.length) return encodeAssignments(known, placement, plan)
 
     // A static member that restarts with the leader's version triggers no rebalance, so one is scheduled.
@@ -148,7 +148,7 @@ export class StreamsAssignor implements ConsumerAssignor {
       )
   }
 
-  async #topicPartition(
+  async #placeTasks(
     members: readonly Member[],
     plan: TopicsPlan,
     partitions: AssignorInput['partitions']
@@ -168,7 +168,7 @@ export class StreamsAssignor implements ConsumerAssignor {
       (plan.tasks.get(task) ?? []).map(({ topic, partition }) => partitions.get(topic)?.[partition]?.racks ?? [])
 
     if (taskAssignor !== undefined) {
-      const active = assignBy(taskAssignor, { members, tasks, stateful, racksOf: taskRacks })
+      const active = runCustomAssignor(taskAssignor, { members, tasks, stateful, racksOf: taskRacks })
       return { active, standby: assignStandbysFor(active), probeMs: Number.POSITIVE_INFINITY }
     }
 
@@ -180,11 +180,11 @@ export class StreamsAssignor implements ConsumerAssignor {
 
     // The target of a delayed move gets a warm-up standby, unless its process already has a standby of the task.
     const standby = assignStandbysFor(active)
-    const uncopied = [...delayed].filter(
+    const withoutStandby = [...delayed].filter(
       ([task, target]) =>
         !members.some(({ id, processId }) => processId === target.processId && standby.get(id)?.includes(task))
     )
-    for (const [task, { id }] of uncopied.slice(0, settings['max.warmup.replicas'])) standby.get(id)?.push(task)
+    for (const [task, { id }] of withoutStandby.slice(0, settings['max.warmup.replicas'])) standby.get(id)?.push(task)
 
     const waitMs = delayed.size === 0 ? Number.POSITIVE_INFINITY : settings['probing.rebalance.interval.ms']
     return { active, standby, probeMs: Math.round(this.#host.world.clock.now()) + waitMs }
@@ -224,7 +224,7 @@ export class StreamsAssignor implements ConsumerAssignor {
     })
     return ({ processId }, task) => {
       const sums = (processes.get(processId) ?? []).map(({ info }) => info.taskOffsetSums.get(task) ?? 0)
-      if (sums.includes(RUNS_HERE)) return -1
+      if (sums.includes(RUNNING_TASK_OFFSET)) return -1
       const end = (changelogs.get(task) ?? []).reduce(
         (sum, topicPartition) => sum + (ends?.get(topicPartitionKey(topicPartition)) ?? Number.MAX_SAFE_INTEGER),
         0
@@ -244,7 +244,7 @@ function decodeSubscription(member: string, userData: Buffer | null): Subscripti
   return decodeSubscriptionInfo(userData)
 }
 
-function nothing(errorCode: number): MemberAssignment {
+function emptyAssignment(errorCode: number): MemberAssignment {
   const activeTasks: never[] = []
   const none = new Map()
   const hosts = { partitionsByHost: none, standbyPartitionsByHost: none }
@@ -293,7 +293,7 @@ function encodeAssignments(
       // memory.
       const isOwnedNearby = (task: TaskId): boolean =>
         members.some(({ processId, owned }) => processId === member.processId && owned.has(task))
-      const awaited = (active.get(member.id) ?? []).filter(
+      const retainedStandbys = (active.get(member.id) ?? []).filter(
         (task) => !tasks.includes(task) && plan.stateful.has(task) && member.state.has(task) && !isOwnedNearby(task)
       )
 
@@ -307,7 +307,7 @@ function encodeAssignments(
         commonlySupportedVersion,
         activeTasks: topicPartitions.map(({ task }) => task),
         standbyTasks: new Map(
-          [...(standby.get(member.id) ?? []), ...awaited].map((task) => [task, plan.tasks.get(task) ?? []])
+          [...(standby.get(member.id) ?? []), ...retainedStandbys].map((task) => [task, plan.tasks.get(task) ?? []])
         ),
         ...hosts,
         errorCode: AssignmentError.NONE,

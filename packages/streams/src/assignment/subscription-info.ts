@@ -6,7 +6,7 @@ import type { TaskId } from '../processor/task-id.ts'
 export const LATEST_VERSION = 11
 
 /** The sentinel that a member reports instead of the offset sum for a task that it is running. */
-export const RUNS_HERE = -2
+export const RUNNING_TASK_OFFSET = -2
 const UNKNOWN_SUM = -3
 
 export interface SubscriptionInfo {
@@ -56,7 +56,8 @@ function encodeTasks({ version, taskOffsetSums }: SubscriptionInfo) {
   const sums = [...taskOffsetSums].map(([task, offsetSum]) => ({ ...parseTaskId(task), offsetSum }))
   if (version >= 10) return { taskOffsetSums: sums.map((each) => ({ ...each, namedTopology: null })) }
   if (version < 7) {
-    const tasks = (isActive: boolean) => sums.filter(({ offsetSum }) => (offsetSum === RUNS_HERE) === isActive)
+    const tasks = (isActive: boolean) =>
+      sums.filter(({ offsetSum }) => (offsetSum === RUNNING_TASK_OFFSET) === isActive)
     const ids = (chosen: typeof sums) => chosen.map(({ topicGroupId, partition }) => ({ topicGroupId, partition }))
     return { prevTasks: ids(tasks(true)), standbyTasks: ids(tasks(false)) }
   }
@@ -108,5 +109,5 @@ function decodeTasks({ version, taskOffsetSums, prevTasks, standbyTasks }: Subsc
     )
   const tasks = (ids: typeof prevTasks, sum: number) =>
     ids.map((id): [TaskId, number] => [formatTaskId(id.topicGroupId, id.partition), sum])
-  return new Map([...tasks(prevTasks, RUNS_HERE), ...tasks(standbyTasks, UNKNOWN_SUM)])
+  return new Map([...tasks(prevTasks, RUNNING_TASK_OFFSET), ...tasks(standbyTasks, UNKNOWN_SUM)])
 }

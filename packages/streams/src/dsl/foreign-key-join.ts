@@ -37,22 +37,22 @@ export interface ForeignKeyJoinOptions {
 }
 
 /** Generates the names in the order in which the Java library numbers them. */
-function nameAll(graph: LogicalGraph, name: string | undefined) {
-  const draw = (suffix: string, prefix: string): string => graph.suffixed(name, suffix, prefix)
+function generateNames(graph: LogicalGraph, name: string | undefined) {
+  const nextName = (suffix: string, prefix: string): string => graph.suffixed(name, suffix, prefix)
   return {
-    subscriptionTopic: `${draw('-subscription-registration', `${FK}SUBSCRIPTION-REGISTRATION-`)}-topic`,
-    send: draw('-subscription-registration-processor', `${FK}SUBSCRIPTION-REGISTRATION-`),
-    subscriptionSink: draw('-subscription-registration-sink', 'KTABLE-SINK-'),
-    subscriptionSource: draw('-subscription-registration-source', 'KTABLE-SOURCE-'),
-    store: draw('-subscription-store', `${FK}SUBSCRIPTION-STATE-STORE-`),
-    receive: draw('-subscription-receive', `${FK}SUBSCRIPTION-PROCESSOR-`),
-    subscriptionJoin: draw('-subscription-join-foreign', `${FK}SUBSCRIPTION-PROCESSOR-`),
-    foreignJoin: draw('-foreign-join-subscription', `${FK}SUBSCRIPTION-PROCESSOR-`),
-    responseTopic: `${draw('-subscription-response', `${FK}SUBSCRIPTION-RESPONSE-`)}-topic`,
-    responseSink: draw('-subscription-response-sink', 'KTABLE-SINK-'),
-    responseSource: draw('-subscription-response-source', 'KTABLE-SOURCE-'),
-    resolve: draw('-subscription-response-resolver', `${FK}SUBSCRIPTION-RESPONSE-RESOLVER-PROCESSOR-`),
-    result: draw('-result', `${FK}OUTPUT-`)
+    subscriptionTopic: `${nextName('-subscription-registration', `${FK}SUBSCRIPTION-REGISTRATION-`)}-topic`,
+    send: nextName('-subscription-registration-processor', `${FK}SUBSCRIPTION-REGISTRATION-`),
+    subscriptionSink: nextName('-subscription-registration-sink', 'KTABLE-SINK-'),
+    subscriptionSource: nextName('-subscription-registration-source', 'KTABLE-SOURCE-'),
+    store: nextName('-subscription-store', `${FK}SUBSCRIPTION-STATE-STORE-`),
+    receive: nextName('-subscription-receive', `${FK}SUBSCRIPTION-PROCESSOR-`),
+    subscriptionJoin: nextName('-subscription-join-foreign', `${FK}SUBSCRIPTION-PROCESSOR-`),
+    foreignJoin: nextName('-foreign-join-subscription', `${FK}SUBSCRIPTION-PROCESSOR-`),
+    responseTopic: `${nextName('-subscription-response', `${FK}SUBSCRIPTION-RESPONSE-`)}-topic`,
+    responseSink: nextName('-subscription-response-sink', 'KTABLE-SINK-'),
+    responseSource: nextName('-subscription-response-source', 'KTABLE-SOURCE-'),
+    resolve: nextName('-subscription-response-resolver', `${FK}SUBSCRIPTION-RESPONSE-RESOLVER-PROCESSOR-`),
+    result: nextName('-result', `${FK}OUTPUT-`)
   }
 }
 
@@ -64,7 +64,7 @@ export function joinByForeignKey(
   const { graph, key, value } = primary
   foreign.operator.sendOldValues(true)
   primary.operator.sendOldValues(true)
-  const names = nameAll(graph, options.name)
+  const names = generateNames(graph, options.name)
   const materialized = materialize(graph, options, `${FK}OUTPUT-`, { key })
   const { subscriptionTopic: topic, subscriptionSink } = names
   const join: ForeignKeyJoin = { ...what, key, value, foreignKey: foreign.key, topic, subscriptionSink }

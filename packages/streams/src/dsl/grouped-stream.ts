@@ -1,7 +1,7 @@
 // Streams grouped by key, and their aggregations: tables of counts, sums and other values, with or without windows.
 
 import { number } from '@odradek/client'
-import { requireSettled, topologyInvalid } from '../errors.ts'
+import { requireSynchronous, topologyInvalid } from '../errors.ts'
 import { type Aggregation, StreamAggregate } from '../processor/aggregate.ts'
 import { SessionAggregate } from '../processor/session-aggregate.ts'
 import type { TableOperator } from '../processor/table.ts'
@@ -49,7 +49,7 @@ export function aggregation<K, V, VOut>(
   aggregator: Aggregator<K, V, VOut>
 ): Aggregation<K, V, VOut> {
   return {
-    initialize: () => requireSettled(initialize()),
+    initialize: () => requireSynchronous(initialize()),
     add: (key, value, aggregate) => aggregator(key, value, aggregate as VOut)
   }
 }

@@ -3,7 +3,7 @@
 
 import { inspect } from 'node:util'
 import type { Serde } from '@odradek/client'
-import { requireSettled, topologyInvalid } from '../errors.ts'
+import { requireSynchronous, topologyInvalid } from '../errors.ts'
 import {
   branchStream,
   filterStream,
@@ -147,7 +147,7 @@ export class KStream<K, V> {
       'KSTREAM-PRINTER-',
       name,
       forEachRecord(
-        (key: K, value: V) => write(`[${label}]: ${requireSettled(format(key, value), 'the mapper of print')}`),
+        (key: K, value: V) => write(`[${label}]: ${requireSynchronous(format(key, value), 'the mapper of print')}`),
         false
       )
     )
@@ -213,7 +213,7 @@ export class KStream<K, V> {
       partitions: options.partitions,
       isMergeable: false
     })
-    return this.#behind(repartitionNode(repartition), { key, value })
+    return this.#throughRepartition(repartitionNode(repartition), { key, value })
   }
 
   // ---- tables and groups
@@ -228,7 +228,7 @@ export class KStream<K, V> {
     let from: StreamPart<K, V> = own
     if (own.needsRepartition) {
       const repartition = describeRepartition(own.graph, name, { key, value, isMergeable: true })
-      from = this.#behind(repartitionNode(repartition), { key, value })[part]
+      from = this.#throughRepartition(repartitionNode(repartition), { key, value })[part]
     }
     const operator = new TableSource(materialized)
     const node = own.graph.add(from.node, processorNode(name, operator, { isVersioned }))
@@ -383,7 +383,7 @@ export class KStream<K, V> {
     })
   }
 
-  #behind(repartition: GraphNode, serdes: Pick<StreamPart<K, V>, 'key' | 'value'>): KStream<K, V> {
+  #throughRepartition(repartition: GraphNode, serdes: Pick<StreamPart<K, V>, 'key' | 'value'>): KStream<K, V> {
     const { graph, node } = this[part]
     graph.add(node, repartition)
     const name = repartition.name
@@ -391,7 +391,10 @@ export class KStream<K, V> {
   }
 
   /** Repartitions the stream if its keys have changed. */
-  #forJoin(name: string | undefined, options: { readonly key?: Serde<K>; readonly value?: Serde<V> }): KStream<K, V> {
+  #repartitionForJoin(
+    name: string | undefined,
+    options: { readonly key?: Serde<K>; readonly value?: Serde<V> }
+  ): KStream<K, V> {
     const own = this[part]
     if (!own.needsRepartition) return this
     const serdes = { key: options.key ?? own.key, value: options.value ?? own.value }
@@ -408,7 +411,7 @@ export class KStream<K, V> {
       })
     }
     this.#joinRepartition = repartitionNode(repartition)
-    return this.#behind(this.#joinRepartition, serdes)
+    return this.#throughRepartition(this.#joinRepartition, serdes)
   }
 
   #join<VOut>(args: readonly unknown[], outer: { readonly left: boolean; readonly right: boolean }): KStream<K, VOut> {
@@ -419,14 +422,22 @@ export class KStream<K, V> {
         [JoinWindows, StreamJoinedOptions<K, V, unknown>?]
       >
       const { name, key, value, otherValue } = options
-      const left = this.#forJoin(name && `${name}-left`, { key, value })
-      const right = (other as KStream<K, unknown>).#forJoin(name && `${name}-right`, { key, value: otherValue })
+      const left = this.#repartitionForJoin(name && `${name}-left`, { key, value })
+      const right = (other as KStream<K, unknown>).#repartitionForJoin(name && `${name}-right`, {
+        key,
+        value: otherValue
+      })
       const joined: StreamPart<K, VOut> = joinStreams(left[part], right[part], { joiner, windows, outer, options })
       return new KStream({ ...joined, graph: left[part].graph })
     }
     if (other instanceof KTable) {
       const [, joiner, options = {}] = args as JoinArguments<KTable<K, unknown>, [JoinedOptions<K, V, unknown>?]>
-      return this.#forJoin(options.name, options).#joinTable(other as KTable<K, unknown>, joiner, options, outer.left)
+      return this.#repartitionForJoin(options.name, options).#joinTable(
+        other as KTable<K, unknown>,
+        joiner,
+        options,
+        outer.left
+      )
     }
     const [table, sharedKeySerde, joiner, { name } = {}] = args as readonly [
       GlobalKTable<unknown, unknown>,

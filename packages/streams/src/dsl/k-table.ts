@@ -1,6 +1,6 @@
 // A table: the latest value of each key. Its changes can be processed like the records of a stream, and its values can
 // be queried.
-import { requireSettled, topologyInvalid } from '../errors.ts'
+import { requireSynchronous, topologyInvalid } from '../errors.ts'
 import { changesToValues } from '../processor/stream-functions.ts'
 import type { Joiner } from '../processor/stream-join.ts'
 import { TableSuppress } from '../processor/suppress.ts'
@@ -106,7 +106,7 @@ export class KTable<K, V> {
   filter(predicate: (key: K, value: V) => boolean, ...options: readonly TableOptions<K, V>[]): KTable<K, V> {
     return this.#mapped(
       'KTABLE-FILTER-',
-      (key, value) => (requireSettled(predicate(key, value)) ? value : null),
+      (key, value) => (requireSynchronous(predicate(key, value)) ? value : null),
       merged(options),
       true
     )
@@ -116,7 +116,7 @@ export class KTable<K, V> {
   filterNot(predicate: (key: K, value: V) => boolean, ...options: readonly TableOptions<K, V>[]): KTable<K, V> {
     return this.#mapped(
       'KTABLE-FILTER-',
-      (key, value) => (requireSettled(predicate(key, value)) ? null : value),
+      (key, value) => (requireSynchronous(predicate(key, value)) ? null : value),
       merged(options),
       true
     )

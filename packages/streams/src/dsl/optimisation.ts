@@ -4,16 +4,16 @@ import { topologyInvalid } from '../errors.ts'
 import type { GraphNode, LogicalGraph, Optimisation, Repartition } from './graph.ts'
 import { describeRepartition, repartitionNode } from './repartition.ts'
 
-export function optimise(graph: LogicalGraph, asked: ReadonlySet<Optimisation>): void {
+export function optimise(graph: LogicalGraph, enabled: ReadonlySet<Optimisation>): void {
   mergeSources(graph)
-  if (asked.has('reuse.ktable.source.topics')) {
+  if (enabled.has('reuse.ktable.source.topics')) {
     for (const { traits } of graph.nodes) {
       if (traits.isTableSource) traits.usesSourceAsChangelog = true
     }
   }
-  if (asked.has('merge.repartition.topics')) mergeRepartitions(graph)
-  if (asked.has('single.store.self.join')) {
-    for (const node of graph.nodes) joinWithItself(node)
+  if (enabled.has('merge.repartition.topics')) mergeRepartitions(graph)
+  if (enabled.has('single.store.self.join')) {
+    for (const node of graph.nodes) optimiseSelfJoin(node)
   }
   dropNullKeys(graph)
   markVersioned(graph)
@@ -51,10 +51,10 @@ function mergeSource(root: GraphNode, main: GraphNode, node: GraphNode): void {
 }
 
 /** Searches the node and its ancestors depth-first, and returns the first match. */
-function findUpwards(node: GraphNode, fits: (node: GraphNode) => boolean): GraphNode | undefined {
-  if (fits(node)) return node
+function findUpwards(node: GraphNode, matches: (node: GraphNode) => boolean): GraphNode | undefined {
+  if (matches(node)) return node
   for (const parent of node.parents) {
-    const found = findUpwards(parent, fits)
+    const found = findUpwards(parent, matches)
     if (found !== undefined) return found
   }
   return undefined
@@ -116,7 +116,7 @@ function repartitionsByKey({ nodes }: LogicalGraph): Map<GraphNode, Set<GraphNod
 }
 
 /** Stores the records only once for a stream that is joined with itself. */
-function joinWithItself(node: GraphNode): void {
+function optimiseSelfJoin(node: GraphNode): void {
   const { selfJoin } = node.traits
   const [parent, other] = node.parents
   if (selfJoin === undefined || parent === undefined || other !== undefined) return

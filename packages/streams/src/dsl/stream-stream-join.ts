@@ -2,7 +2,7 @@
 // the results.
 
 import { passThrough } from '../processor/stream-functions.ts'
-import { type Joiner, keepForJoin, StreamJoin, selfJoin } from '../processor/stream-join.ts'
+import { type Joiner, StreamJoin, selfJoin, storeForJoin } from '../processor/stream-join.ts'
 import { supplierStores } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { windowStore } from '../state/create-store.ts'
@@ -77,8 +77,8 @@ export function joinStreams<K, V, VOther, VOut>(
   setStoreTraits(unmatched, { kind: 'outer-join' })
   if (unmatched !== undefined) graph.topology.needingTransactions.add('a left or outer join of streams')
   const settings = { windows, joiner, outer, stores, unmatched }
-  graph.add(left.node, processorNode(names.leftWindow, keepForJoin(stores.left)))
-  graph.add(right.node, processorNode(names.rightWindow, keepForJoin(stores.right)))
+  graph.add(left.node, processorNode(names.leftWindow, storeForJoin(stores.left)))
+  graph.add(right.node, processorNode(names.rightWindow, storeForJoin(stores.right)))
   const node = new GraphNode(
     names.merge,
     (topology, _, { traits }) => {

@@ -75,7 +75,7 @@ export class StreamsBuilder {
     ...options: readonly (ConsumedOptions<K, V> & MaterializedOptions<K, V>)[]
   ): KTable<K, V> {
     const graph = this.#graph
-    const given = ofTable(options)
+    const given = mergeTableOptions(options)
     const { names, key, value } = readTopics(from, given)
     const [topic] = names
     const materialized = materialize(graph, given, `${topic}-`, { key, value })
@@ -116,7 +116,7 @@ export class StreamsBuilder {
     ...options: readonly (ConsumedOptions<K, V> & MaterializedOptions<K, V>)[]
   ): GlobalKTable<K, V> {
     const graph = this.#graph
-    const given = ofTable(options)
+    const given = mergeTableOptions(options)
     const { names, key, value } = readTopics(from, given)
     const materialized = { ...materialize(graph, given, `${names[0]}-`, { key, value }), isQueryable: true }
     if (materialized.isVersioned) throw topologyInvalid('A global table has no versions: leave out historyMs')
@@ -158,8 +158,8 @@ export class StreamsBuilder {
   /** Returns the same topology on every call; later additions are not part of it. */
   build(options: BuildOptions = {}): Topology {
     if (this.#topology === undefined) {
-      const asked = options.topologyOptimization ?? options['topology.optimization'] ?? 'none'
-      optimise(this.#graph, readOptimisations(asked))
+      const requested = options.topologyOptimization ?? options['topology.optimization'] ?? 'none'
+      optimise(this.#graph, readOptimisations(requested))
       this.#graph.write()
       this.#topology = new Topology(this.#graph.topology)
     }
@@ -171,7 +171,7 @@ export class StreamsBuilder {
  * As in Java, the serdes of `Consumed` override the serdes of a later `Materialized`, because a table's store holds the
  * same bytes as its topic.
  */
-function ofTable<T extends ConsumedOptions<K, V>, K, V>(options: readonly T[]): T {
+function mergeTableOptions<T extends ConsumedOptions<K, V>, K, V>(options: readonly T[]): T {
   const { key, value } = merged(options.toReversed())
   return { ...merged(options), key, value }
 }

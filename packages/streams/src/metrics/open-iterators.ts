@@ -1,12 +1,12 @@
 // Counts the iterators of a store that are neither exhausted nor closed with `return()`, which `for … of` calls on an
 // early exit. No references to the iterators are kept, so an abandoned iterator can still be garbage collected.
 import type { ClientMetric, Sensor } from '@odradek/client/world'
-import { type MetricScope, spread } from '../processor/own-metrics.ts'
+import { avgAndMaxMetrics, type MetricScope } from '../processor/custom-metrics.ts'
 import { type Methods, queryMethods } from '../state/plain-values.ts'
 import type { ThreadMetrics } from './thread-metrics.ts'
 
 /** The open iterators that share a start time. */
-interface Begun {
+interface IteratorGroup {
   readonly sinceMs: number
   count: number
 }
@@ -17,8 +17,8 @@ const TIMES_MAX = 1000
 export class OpenIterators {
   readonly #thread: ThreadMetrics
   /** The oldest first. */
-  readonly #begun = new Set<Begun>()
-  #latest: Begun = { sinceMs: Number.NaN, count: 0 }
+  readonly #groups = new Set<IteratorGroup>()
+  #latest: IteratorGroup = { sinceMs: Number.NaN, count: 0 }
   readonly #duration: Sensor | undefined
 
   constructor(store: object, thread: ThreadMetrics) {
@@ -31,13 +31,13 @@ export class OpenIterators {
       methods[name] = (...args) => {
         const result = plain.apply(store, args)
         // Some query methods delegate to another query method, whose iterator is already tracked.
-        return result instanceof Iterator && !(result instanceof Watched) ? this.#watch(result) : result
+        return result instanceof Iterator && !(result instanceof TrackedIterator) ? this.#watch(result) : result
       }
     }
   }
 
   *read(scope: MetricScope): IterableIterator<ClientMetric> {
-    const open = [...this.#begun].filter(({ count }) => count > 0)
+    const open = [...this.#groups].filter(({ count }) => count > 0)
     yield {
       ...scope,
       name: 'num-open-iterators',
@@ -45,28 +45,28 @@ export class OpenIterators {
       isCounter: false
     }
     yield { ...scope, name: 'oldest-iterator-open-since-ms', value: open[0]?.sinceMs ?? 0, isCounter: false }
-    if (this.#duration !== undefined) yield* spread(scope, 'iterator-duration', this.#duration)
+    if (this.#duration !== undefined) yield* avgAndMaxMetrics(scope, 'iterator-duration', this.#duration)
   }
 
-  #watch(iterator: Iterator<unknown>): Watched {
+  #watch(iterator: Iterator<unknown>): TrackedIterator {
     const thread = this.#thread
     const beginMs = this.#duration === undefined ? 0 : thread.tick()
-    if (this.#latest.sinceMs !== thread.wallClockMs && this.#begun.size < TIMES_MAX) {
-      if (this.#latest.count === 0) this.#begun.delete(this.#latest)
+    if (this.#latest.sinceMs !== thread.wallClockMs && this.#groups.size < TIMES_MAX) {
+      if (this.#latest.count === 0) this.#groups.delete(this.#latest)
       this.#latest = { sinceMs: thread.wallClockMs, count: 0 }
-      this.#begun.add(this.#latest)
+      this.#groups.add(this.#latest)
     }
-    const begun = this.#latest
-    begun.count++
-    return new Watched(iterator, () => {
-      if (--begun.count === 0 && begun !== this.#latest) this.#begun.delete(begun)
+    const group = this.#latest
+    group.count++
+    return new TrackedIterator(iterator, () => {
+      if (--group.count === 0 && group !== this.#latest) this.#groups.delete(group)
       // Durations of stores are in nanoseconds.
       this.#duration?.record((thread.tick() - beginMs) * 1e6)
     })
   }
 }
 
-class Watched extends Iterator<unknown> {
+class TrackedIterator extends Iterator<unknown> {
   readonly #inner: Iterator<unknown>
   #onEnd: (() => void) | undefined
 

@@ -1,7 +1,7 @@
 // The metrics of a task and its nodes, topics and stores, with the names and tags of the Java library. Store operations
 // are timed only with `metrics.recording.level=DEBUG`.
 import type { ClientMetric, Sensor } from '@odradek/client/world'
-import { counted, type MetricScope, spread } from '../processor/own-metrics.ts'
+import { avgAndMaxMetrics, type MetricScope, totalAndRateMetrics } from '../processor/custom-metrics.ts'
 import type { OutgoingRecord } from '../processor/record.ts'
 import type { QueuedRecord } from '../processor/record-queues.ts'
 import type { TaskId } from '../processor/task-id.ts'
@@ -122,7 +122,10 @@ export class TaskMetrics implements TaskObserver {
       const sensor = this.#thread.sensor()
       this.#ofStores.push({
         tags,
-        read: (scope) => [...counted(scope, name, sensor), ...spread(scope, `${name}-latency`, sensor)]
+        read: (scope) => [
+          ...totalAndRateMetrics(scope, name, sensor),
+          ...avgAndMaxMetrics(scope, `${name}-latency`, sensor)
+        ]
       })
       for (const method of names) {
         const plain = methods[method]
@@ -167,13 +170,13 @@ export class TaskMetrics implements TaskObserver {
       update,
       'dropped-records': this.dropped
     }))
-      yield* counted(scope, name, sensor)
+      yield* totalAndRateMetrics(scope, name, sensor)
     for (const [name, sensor] of Object.entries({
       'process-latency': process,
       'punctuate-latency': punctuate,
       'record-lateness': this.#lateness
     }))
-      yield* spread(scope, name, sensor)
+      yield* avgAndMaxMetrics(scope, name, sensor)
     yield {
       ...scope,
       name: 'active-process-ratio',
@@ -183,8 +186,8 @@ export class TaskMetrics implements TaskObserver {
     yield { ...scope, name: 'active-buffer-count', value: task.queues.size, isCounter: false }
     for (const [node, { verb, topics, latency, negated }] of this.#nodes) {
       const ofNode = { group: 'stream-processor-node-metrics', tags: { ...tags, 'processor-node-id': node } }
-      if (verb === 'consumed') yield* counted(ofNode, 'process', latency)
-      yield* spread(ofNode, 'record-e2e-latency', latency)
+      if (verb === 'consumed') yield* totalAndRateMetrics(ofNode, 'process', latency)
+      yield* avgAndMaxMetrics(ofNode, 'record-e2e-latency', latency)
       yield { ...ofNode, name: 'record-e2e-latency-min', value: -negated.maximum(), isCounter: false }
       for (const [topic, totals] of topics) {
         for (const [unit, value] of Object.entries(totals)) {
@@ -202,7 +205,7 @@ export class TaskMetrics implements TaskObserver {
       yield* each.read({ group: 'stream-state-metrics', tags: { ...tags, ...each.tags } })
     for (const { store, ratio, negated } of this.#caches) {
       const ofCache = { group: 'stream-record-cache-metrics', tags: { ...tags, 'record-cache-id': store } }
-      yield* spread(ofCache, 'hit-ratio', ratio)
+      yield* avgAndMaxMetrics(ofCache, 'hit-ratio', ratio)
       yield { ...ofCache, name: 'hit-ratio-min', value: -negated.maximum(), isCounter: false }
     }
     const cachedBytes = this.#caches.reduce((bytes, { cache }) => bytes + cache.bytes, 0)
@@ -222,8 +225,8 @@ export class TaskMetrics implements TaskObserver {
     this.#ofStores.push({
       tags: { 'in-memory-suppression-state-id': buffer.name },
       read: (scope) => [
-        ...spread(scope, 'suppression-buffer-count', count),
-        ...spread(scope, 'suppression-buffer-size', size)
+        ...avgAndMaxMetrics(scope, 'suppression-buffer-count', count),
+        ...avgAndMaxMetrics(scope, 'suppression-buffer-size', size)
       ]
     })
   }

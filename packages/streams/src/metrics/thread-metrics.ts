@@ -1,7 +1,7 @@
 // The metrics of a thread, with the names of the Java library.
 import { type ClientMetric, Sensor } from '@odradek/client/world'
 import type { World } from '@odradek/world'
-import { counted, OwnMetrics, spread } from '../processor/own-metrics.ts'
+import { avgAndMaxMetrics, CustomMetrics, totalAndRateMetrics } from '../processor/custom-metrics.ts'
 import type { StreamsSettings } from '../runtime/settings.ts'
 
 /** These sensors read the clock for each value, because async processors record between the ticks of their thread. */
@@ -9,9 +9,9 @@ export function createThreadMetrics(
   thread: () => string,
   clock: World['clock'],
   settings: StreamsSettings
-): OwnMetrics {
+): CustomMetrics {
   const sensor = (): Sensor => new Sensor(sampleWindows(settings), () => clock.monotonicMs())
-  return new OwnMetrics({ thread, level: settings['metrics.recording.level'], sensor })
+  return new CustomMetrics({ thread, level: settings['metrics.recording.level'], sensor })
 }
 
 function sampleWindows(settings: StreamsSettings): { samples: number; windowMs: number } {
@@ -33,7 +33,7 @@ export class ThreadMetrics {
   readonly created: Sensor
   readonly closed: Sensor
   /** The sensors that user processors have added. */
-  readonly own: OwnMetrics
+  readonly own: CustomMetrics
   readonly #clock: World['clock']
   readonly #startMs: number
   #monotonicMs = 0
@@ -77,15 +77,15 @@ export class ThreadMetrics {
       commit: this.commit,
       punctuate: this.punctuate
     })) {
-      yield* counted(scope, name, sensor)
-      yield* spread(scope, `${name}-latency`, sensor)
+      yield* totalAndRateMetrics(scope, name, sensor)
+      yield* avgAndMaxMetrics(scope, `${name}-latency`, sensor)
       // The share of its time that the thread spends on this type of work.
       yield { ...scope, name: `${name}-ratio`, value: Math.min(1, sensor.rateOfSum() / 1000), isCounter: false }
     }
-    yield* counted(scope, 'task-created', this.created)
-    yield* counted(scope, 'task-closed', this.closed)
-    yield* spread(scope, 'poll-records', this.pollRecords)
-    yield* spread(scope, 'process-records', this.processRecords)
+    yield* totalAndRateMetrics(scope, 'task-created', this.created)
+    yield* totalAndRateMetrics(scope, 'task-closed', this.closed)
+    yield* avgAndMaxMetrics(scope, 'poll-records', this.pollRecords)
+    yield* avgAndMaxMetrics(scope, 'process-records', this.processRecords)
     yield { ...scope, name: 'thread-start-time', value: this.#startMs, isCounter: false }
     yield* this.own.metrics()
   }

@@ -11,7 +11,7 @@ import { laneForKey, NO_KEY, type PendingStep, PendingSteps } from './pending-st
 import type { Origin } from './record.ts'
 
 /** The time slicing of the thread that runs a task. */
-export interface Pace {
+export interface TimeSlicer {
   monotonicMs(): number
   /** True when the task must yield to heartbeats, sockets and other tasks. */
   isSliceOver(): boolean
@@ -22,7 +22,7 @@ export interface AgendaOptions {
   readonly origin: Origin
   readonly callsMax: number
   readonly areKeysIndependent: boolean
-  readonly pace: Pace | undefined
+  readonly timeSlicer: TimeSlicer | undefined
   /** Throws, unless the record is to be skipped. */
   readonly onFailure: (error: unknown, node: string) => void
   /** Called when `runDueSteps` has new work. */
@@ -124,19 +124,19 @@ export class Agenda {
    * Runs the iterations of a long loop. It pauses when the time slice ends, or when its earlier iterations are still
    * pending.
    */
-  runLoop(gate: Gate, key: unknown, pieces: Iterator<unknown>): void {
-    while (pieces.next().done !== true) {
-      const isOver = this.processorDepth === 0 && this.#options.pace?.isSliceOver() === true
+  runLoop(gate: Gate, key: unknown, iterations: Iterator<unknown>): void {
+    while (iterations.next().done !== true) {
+      const isOver = this.processorDepth === 0 && this.#options.timeSlicer?.isSliceOver() === true
       if (!isOver && (this.#size === 0 || !this.#mustPause(gate))) continue
-      this.#pause(gate, key, pieces)
+      this.#pause(gate, key, iterations)
       if (isOver) this.#setReady()
       return
     }
   }
 
   /** A separate method, because a closure in `runLoop` would cost an allocation for every loop. */
-  #pause(gate: Gate, key: unknown, pieces: Iterator<unknown>): void {
-    this.#add(gate, key, 'paused', () => this.runLoop(gate, key, pieces))
+  #pause(gate: Gate, key: unknown, iterations: Iterator<unknown>): void {
+    this.#add(gate, key, 'paused', () => this.runLoop(gate, key, iterations))
   }
 
   /** Adds a step that holds the position of an async call until the call has settled. */
@@ -233,7 +233,7 @@ export class Agenda {
 
       this.#run(step)
       hasRun = true
-      if (this.#size > 0 && this.#options.pace?.isSliceOver()) {
+      if (this.#size > 0 && this.#options.timeSlicer?.isSliceOver()) {
         this.#earlier.blocksAll = true
         this.#isReady = true
       }
@@ -338,11 +338,11 @@ export class Agenda {
 
   /** The number of records that may wait without a call in flight, such as records whose key is busy. */
   #backlogMax(): number {
-    const { pace, callsMax } = this.#options
+    const { timeSlicer, callsMax } = this.#options
     const most = Math.max(BACKLOG_RECORDS_MIN, 2 * callsMax)
-    if (pace === undefined) return most
+    if (timeSlicer === undefined) return most
     const ended = this.#ended
-    const elapsedMs = pace.monotonicMs() - ended.sinceMs
+    const elapsedMs = timeSlicer.monotonicMs() - ended.sinceMs
     if (elapsedMs >= BACKLOG_MS) {
       ended.countBefore = (ended.count * BACKLOG_MS) / elapsedMs
       ended.count = 0

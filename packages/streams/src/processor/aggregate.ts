@@ -1,6 +1,6 @@
 // Aggregations without windows. A stream aggregation only adds values; a table aggregation also subtracts old values.
 import type { Materialization } from '../dsl/options.ts'
-import { processingFailed, requireSettled } from '../errors.ts'
+import { processingFailed, requireSynchronous } from '../errors.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { Change, StreamRecord } from './record.ts'
 import { storeView, type TableAccess, type TableOperator, type TableView, TableWriter, taskContext } from './table.ts'
@@ -98,7 +98,7 @@ export class TableAggregate<K, V, VOut> extends Aggregate<K, VOut> {
         let latest = timestamp
         const isKnown = old !== undefined
         if (change.oldValue !== null && aggregate !== null) {
-          aggregate = requireSettled(this.#subtract(key, change.oldValue, aggregate))
+          aggregate = requireSynchronous(this.#subtract(key, change.oldValue, aggregate))
           latest = Math.max(timestamp, old?.timestamp ?? timestamp)
         }
         if (change.newValue !== null) {

@@ -2,7 +2,7 @@
 // stores the subscription, and responds immediately and after each change of the foreign value. A response is ignored
 // if the primary value has changed in the meantime.
 import type { Serde } from '@odradek/client'
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import {
   combinedKey,
   foreignKeyPrefix,
@@ -66,7 +66,7 @@ export function subscribe({ foreignKeyOf, isLeft, value: valueSource, foreignKey
         if (self.isVersioned && !isLatest) return context.dropped('its versioned table has a newer record')
         if (oldValue === null && newValue === null) return
         const keyIn = (value: unknown): unknown =>
-          value === null ? null : (requireSettled(foreignKeyOf(key, value)) ?? null)
+          value === null ? null : (requireSynchronous(foreignKeyOf(key, value)) ?? null)
         const old = keyIn(oldValue)
         const fresh = keyIn(newValue)
         const hash = newValue === null ? null : murmur3(toBytes(values, newValue, `${topic}-vh`))
@@ -199,7 +199,7 @@ export function foreignTableJoin(
 }
 
 /** A prefix that distinguishes the hash of a foreign key from the hash of a value with the same bytes. */
-const KEY_MARK = Buffer.from('\0foreign key\0')
+const FOREIGN_KEY_HASH_PREFIX = Buffer.from('\0foreign key\0')
 
 const isSameHash = (a: Buffer | null, b: Buffer | null): boolean => (a === null || b === null ? a === b : a.equals(b))
 
@@ -220,14 +220,15 @@ export function responseJoin(
       found === undefined ? null : murmur3(toBytes(values, found.value, `${topic}-vh`))
     // A value that is serialized non-deterministically, as with encryption, never matches a response. Its foreign key
     // is hashed instead.
-    const hashKey = (to: unknown): Buffer => murmur3(Buffer.concat([KEY_MARK, toBytes(keys, to, `${topic}-fk`)]))
+    const hashKey = (to: unknown): Buffer =>
+      murmur3(Buffer.concat([FOREIGN_KEY_HASH_PREFIX, toBytes(keys, to, `${topic}-fk`)]))
     const isUnstable = (key: unknown, found: ValueAndTimestamp<unknown>): boolean => {
       sample ??= { found, hash: hashValue(found) }
       return (
         !isSameHash(hashValue(found), hashValue(reader.get(key))) || !isSameHash(sample.hash, hashValue(sample.found))
       )
     }
-    const askAgain = (
+    const resubscribe = (
       record: StreamRecord,
       found: ValueAndTimestamp<unknown> | undefined,
       to: unknown,
@@ -242,7 +243,7 @@ export function responseJoin(
       }
       const latest = record.withTimestamp(Math.max(record.timestamp, found?.timestamp ?? -1))
       if (to !== null) context.sendTo(subscriptionSink, latest.withKey(to).withValue(subscription))
-      else context.forward(latest.withValue(isLeft ? requireSettled(joiner(found?.value, null, record.key)) : null))
+      else context.forward(latest.withValue(isLeft ? requireSynchronous(joiner(found?.value, null, record.key)) : null))
     }
     return {
       init(given) {
@@ -256,20 +257,20 @@ export function responseJoin(
         const found = reader.get(key)
         const hash = hashValue(found)
         if (!isSameHash(hash, value.hash)) {
-          const to = found === undefined ? null : (requireSettled(foreignKeyOf(key, found.value)) ?? null)
+          const to = found === undefined ? null : (requireSynchronous(foreignKeyOf(key, found.value)) ?? null)
           const keyHash = to === null ? null : hashKey(to)
           if (to === null || !isSameHash(keyHash, value.hash)) {
-            if (found !== undefined && isUnstable(key, found)) return askAgain(record, found, to, keyHash)
+            if (found !== undefined && isUnstable(key, found)) return resubscribe(record, found, to, keyHash)
             // An outdated response may be the only response that deletes the row, because an inner join sends no
             // response to later subscriptions without a match. The outdated response cannot simply be applied, because
             // a newer response from another partition may have overtaken it, so the row is resubscribed instead.
-            if (!isLeft && value.foreignValue === null) askAgain(record, found, to, hash)
+            if (!isLeft && value.foreignValue === null) resubscribe(record, found, to, hash)
             return context.dropped('the value that it answers has changed since', 'superseded')
           }
         }
         const hasResult = value.foreignValue !== null || (isLeft && found !== undefined)
         context.forward(
-          record.withValue(hasResult ? requireSettled(joiner(found?.value ?? null, value.foreignValue, key)) : null)
+          record.withValue(hasResult ? requireSynchronous(joiner(found?.value ?? null, value.foreignValue, key)) : null)
         )
       }
     }

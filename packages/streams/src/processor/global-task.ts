@@ -25,7 +25,7 @@ export class GlobalTask {
 
   open(
     storage: TaskStorage,
-    events: Pick<TaskOptions, 'observer' | 'onDropped' | 'onFailure' | 'onReady' | 'pace'>
+    events: Pick<TaskOptions, 'observer' | 'onDropped' | 'onFailure' | 'onReady' | 'timeSlicer'>
   ): void {
     if (this.#nodes.length === 0) return
     const openStorage = storage.open.bind(storage)
@@ -78,7 +78,7 @@ export class GlobalTask {
     const task = this.#task
     if (task === undefined) return
     task.runDueSteps()
-    while (task.process() && task.options.pace?.isSliceOver() !== true) {}
+    while (task.process() && task.options.timeSlicer?.isSliceOver() !== true) {}
   }
 
   get(name: string): StateStore | undefined {

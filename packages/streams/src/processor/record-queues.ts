@@ -2,7 +2,7 @@
 // timestamp, so the available records are processed in timestamp order.
 import { Heap } from '@odradek/base'
 import type { Serde, TopicPartition } from '@odradek/client'
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import type { RawRecord, RecordContext } from './record.ts'
 import type { RunningNode, TimestampExtractor } from './types.ts'
 
@@ -97,11 +97,14 @@ class PartitionQueue {
       key =
         keyBytes === null
           ? null
-          : requireSettled(keys.deserialize(keys.withHeaders?.(keyBytes, headers, 'key') ?? keyBytes, topic), 'a serde')
+          : requireSynchronous(
+              keys.deserialize(keys.withHeaders?.(keyBytes, headers, 'key') ?? keyBytes, topic),
+              'a serde'
+            )
       value =
         valueBytes === null
           ? null
-          : requireSettled(
+          : requireSynchronous(
               values.deserialize(values.withHeaders?.(valueBytes, headers, 'value') ?? valueBytes, topic),
               'a serde'
             )

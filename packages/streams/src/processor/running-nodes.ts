@@ -7,7 +7,7 @@ import {
   isThenable,
   messageOf,
   processingFailed,
-  requireSettled,
+  requireSynchronous,
   storeUnavailable,
   topologyInvalid
 } from '../errors.ts'
@@ -18,9 +18,9 @@ import type { StateStore } from '../state/state-store.ts'
 import { hashKey, partitioningSerde } from '../topology/key-placement.ts'
 import type { ProcessorNode, SinkNode, TopologyNode } from '../topology/topology-builder.ts'
 import type { Agenda, Step } from './agenda.ts'
+import type { StreamsMetrics } from './custom-metrics.ts'
 import type { Gate, Gates } from './gates.ts'
 import { ArrayLoop, iterableLoop } from './loops.ts'
-import type { StreamsMetrics } from './own-metrics.ts'
 import { NO_KEY } from './pending-steps.ts'
 import type { Origin, OutgoingRecord, PartitionChoice, RecordBytes, RecordContext, StreamRecord } from './record.ts'
 import type { TaskId } from './task-id.ts'
@@ -96,9 +96,9 @@ export class RunningProcessor implements RunningNode, TaskContext {
     this.#task = task
     this.#agenda = task.agenda
     this.#depth = this.gate.role === 'processor' ? 1 : 0
-    this.#supplied = requireSettled(getFrom(node.supplier), `The supplier of ${node.name}`)
+    this.#supplied = requireSynchronous(getFrom(node.supplier), `The supplier of ${node.name}`)
     this.#processor =
-      requireSettled(processorWrapper?.(this.#watched(), node.name), 'processorWrapper') ?? this.#supplied
+      requireSynchronous(processorWrapper?.(this.#watched(), node.name), 'processorWrapper') ?? this.#supplied
   }
 
   #watched(): Processor {
@@ -256,13 +256,13 @@ export class RunningProcessor implements RunningNode, TaskContext {
     this.#resume(() => this.#agenda.await(thenable, { gate: this.gate, key, isExclusive: false, onResult }))
   }
 
-  runLoop(pieces: Iterator<unknown>, key: unknown = NO_KEY): void {
-    if (this.#agenda.isRunning) this.#agenda.runLoop(this.gate, key, pieces)
-    else this.#runLoopResumed(pieces, key)
+  runLoop(iterations: Iterator<unknown>, key: unknown = NO_KEY): void {
+    if (this.#agenda.isRunning) this.#agenda.runLoop(this.gate, key, iterations)
+    else this.#runLoopResumed(iterations, key)
   }
 
-  #runLoopResumed(pieces: Iterator<unknown>, key: unknown): void {
-    this.#resume(() => this.#agenda.runLoop(this.gate, key, pieces))
+  #runLoopResumed(iterations: Iterator<unknown>, key: unknown): void {
+    this.#resume(() => this.#agenda.runLoop(this.gate, key, iterations))
   }
 
   forEach<T>(items: Iterable<T>, action: (item: T) => void, key: unknown = NO_KEY): void {
@@ -402,7 +402,7 @@ class RunningSink implements RunningNode {
   readonly #value: Serializer<unknown>
   readonly #topic: string | undefined
   /** The serializer that determines the partition. If undefined, the producer hashes the serialized key. */
-  readonly #placing: Serializer<unknown> | undefined
+  readonly #partitioningSerde: Serializer<unknown> | undefined
 
   constructor(node: SinkNode, task: NodeHost) {
     this.name = node.name
@@ -420,7 +420,7 @@ class RunningSink implements RunningNode {
     const placing =
       (typeof node.topic === 'string' && partitioningSerde(task.options.topology, node.topic, task.options.serdes)) ||
       this.#key
-    this.#placing = placing !== this.#key || isWindowedSerde(placing) ? placing : undefined
+    this.#partitioningSerde = placing !== this.#key || isWindowedSerde(placing) ? placing : undefined
   }
 
   process(record: StreamRecord): void {
@@ -446,7 +446,7 @@ class RunningSink implements RunningNode {
       this.#topic ??
       (typeof named === 'string'
         ? named
-        : requireSettled(named(key, value, this.#task.origin.record), 'the function for the topic'))
+        : requireSynchronous(named(key, value, this.#task.origin.record), 'the function for the topic'))
     if (!(timestamp >= 0 && timestamp < LONG_MAX))
       throw processingFailed(`A record for ${topic} has the timestamp ${timestamp}`)
     const partition = this.#partition(topic, key, value)
@@ -463,8 +463,8 @@ class RunningSink implements RunningNode {
   #partition(topic: string, key: unknown, value: unknown): PartitionChoice | undefined {
     const { partitioner } = this.#node
     if (partitioner !== undefined)
-      return (count) => requireSettled(partitioner(topic, key, value, count), 'a partitioner')
-    const placing = this.#placing
+      return (count) => requireSynchronous(partitioner(topic, key, value, count), 'a partitioner')
+    const placing = this.#partitioningSerde
     if (key === null || placing === undefined) return undefined
     // A processor may change the key before the record is sent.
     const hash = hashKey(key, placing, topic)

@@ -1,7 +1,7 @@
 // Session window aggregations. A record merges all sessions of its key that are within the inactivity gap.
 
 import { type SessionWindows, Windowed } from '../dsl/windows.ts'
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import { hasHeaders, plainSessions } from '../state/plain-values.ts'
 import type { SessionStore } from '../state/session-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
@@ -65,7 +65,7 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
   #store!: SessionStore<K, VOut>
   #final!: FinalResults
   #streamTime!: ObservedTime
-  #isHeldBack = false
+  #isCached = false
 
   constructor(windows: SessionWindows, options: SessionAggregateOptions<K, V, VOut>, sendsOld: boolean) {
     this.#windows = windows
@@ -82,7 +82,7 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
     this.#streamTime = new ObservedTime(context, store.name)
     this.#final = new FinalResults(context, store.name)
     if (emitsFinal) return
-    this.#isHeldBack = this.#store.listen((session, newValue, oldValue) =>
+    this.#isCached = this.#store.listen((session, newValue, oldValue) =>
       context.forward(
         this.#change(session, { newValue, oldValue }, hasHeaders(own) ? noHeaders : context.record.headers)
       )
@@ -123,7 +123,7 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
     let aggregate = initialize()
     let [start, end] = [timestamp, timestamp]
     for (const [{ window }, known] of found) {
-      aggregate = requireSettled(merge(key, aggregate, known))
+      aggregate = requireSynchronous(merge(key, aggregate, known))
       start = Math.min(start, window.start)
       end = Math.max(end, window.end)
     }
@@ -143,14 +143,13 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
   #remove(session: Windowed<K>): void {
     const { key, window } = session
     // The old value is read again, because the aggregator may have mutated the value that was read earlier.
-    const old =
-      this.#sendsOld && !this.#isHeldBack ? this.#store.fetchSession(key, window.start, window.end) : undefined
+    const old = this.#sendsOld && !this.#isCached ? this.#store.fetchSession(key, window.start, window.end) : undefined
     this.#store.remove(session)
     this.#forward(session, { newValue: null, oldValue: old ?? null })
   }
 
   #forward(session: Windowed<K>, values: Omit<Change<VOut>, 'isLatest'>): void {
-    if (!this.#options.emitsFinal && !this.#isHeldBack) this.#context.forward(this.#change(session, values, noHeaders))
+    if (!this.#options.emitsFinal && !this.#isCached) this.#context.forward(this.#change(session, values, noHeaders))
   }
 
   #change(

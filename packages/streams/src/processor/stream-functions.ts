@@ -1,6 +1,6 @@
 // Stateless stream processors, which transform, split or drop a record. Their user functions may return anything that
 // `await` accepts, and the task then preserves the record's position in the output (agenda.ts).
-import { isThenable, requireSettled } from '../errors.ts'
+import { isThenable, requireSynchronous } from '../errors.ts'
 import type { Change, StreamRecord } from './record.ts'
 import { taskContext } from './table.ts'
 import type { NodeSupplier, ProcessorContext, StreamFunction, TaskContext } from './types.ts'
@@ -11,14 +11,14 @@ type Forwarder<K, V, T> = (context: TaskContext, record: StreamRecord<K, V>, res
  * The node whose user function is on the stack, for `currentSignal()`. The signal is not passed as a third argument,
  * because that argument would also reach optional parameters and variadic functions such as `console.log`.
  */
-let calling: TaskContext | undefined
+let currentContext: TaskContext | undefined
 
 /**
  * Returns the AbortSignal of the running stream function. Call it before the function's first `await`. The signal
  * aborts when the task fails, is lost, or is closed without waiting.
  */
 export function currentSignal(): AbortSignal {
-  if (calling !== undefined) return calling.signal
+  if (currentContext !== undefined) return currentContext.signal
   throw new TypeError(
     'currentSignal() can only be called in a stream function, before its first await. Processors have context.signal'
   )
@@ -40,13 +40,13 @@ function eachRecord<K, V, T>(
         },
         process(given) {
           const record = given as StreamRecord<K, V>
-          const outer = calling
+          const outer = currentContext
           let result: T | PromiseLike<T>
-          calling = context
+          currentContext = context
           try {
             result = call(record.key, record.value)
           } finally {
-            calling = outer
+            currentContext = outer
           }
           if (!isThenable(result)) forward(context, record, result)
           else forwardSettled(context, record, result as PromiseLike<T>, forward)
@@ -67,7 +67,7 @@ function forwardSettled<K, V, T>(
 }
 
 /** A processor that calls no user function, and keeps the key. */
-function relay(process: (context: ProcessorContext, record: StreamRecord) => void): NodeSupplier {
+function passThroughOperator(process: (context: ProcessorContext, record: StreamRecord) => void): NodeSupplier {
   return {
     traits: { role: 'operator', isPerKey: true },
     get() {
@@ -83,17 +83,17 @@ function relay(process: (context: ProcessorContext, record: StreamRecord) => voi
 }
 
 export function passThrough(): NodeSupplier {
-  return relay((context, record) => context.forward(record))
+  return passThroughOperator((context, record) => context.forward(record))
 }
 
 export function dropNullKeys(isWanted: () => boolean): NodeSupplier {
-  return relay((context, record) => {
+  return passThroughOperator((context, record) => {
     if (record.key !== null || !isWanted()) context.forward(record)
   })
 }
 
 export function changesToValues(tombstones: 'keep' | 'drop'): NodeSupplier {
-  return relay((context, record) => {
+  return passThroughOperator((context, record) => {
     const { newValue } = record.value as Change<unknown>
     if (tombstones === 'keep' || (newValue !== null && newValue !== undefined))
       context.forward(record.withValue(newValue))
@@ -129,7 +129,7 @@ export function mapValuesStream<K, V, VOut>(mapper: StreamFunction<K, V, VOut>):
 
 export function flatMapValuesStream<K, V, VOut>(mapper: StreamFunction<K, V, Iterable<VOut>>): NodeSupplier {
   return eachRecord(mapper, true, (context, record, values) =>
-    context.forEach(values, (value) => context.forward(record.withValue(requireSettled(value, PARTS))), record.key)
+    context.forEach(values, (value) => context.forward(record.withValue(requireSynchronous(value, PARTS))), record.key)
   )
 }
 
@@ -148,7 +148,7 @@ export function branchStream<K, V>(
   children: readonly string[]
 ): NodeSupplier {
   return eachRecord(
-    (key: K, value: V) => predicates.findIndex((predicate) => requireSettled(predicate(key, value))),
+    (key: K, value: V) => predicates.findIndex((predicate) => requireSynchronous(predicate(key, value))),
     true,
     (context, record, at) => {
       if (at >= 0) context.forward(record, children[at])
@@ -160,6 +160,6 @@ export function branchStream<K, V>(
 const PARTS = 'the keys and values inside a result'
 
 function withPair(record: StreamRecord, pair: readonly [unknown, unknown]): StreamRecord {
-  const [key, value] = requireSettled(pair, PARTS)
-  return record.withKey(requireSettled(key, PARTS)).withValue(requireSettled(value, PARTS))
+  const [key, value] = requireSynchronous(pair, PARTS)
+  return record.withKey(requireSynchronous(key, PARTS)).withValue(requireSynchronous(value, PARTS))
 }

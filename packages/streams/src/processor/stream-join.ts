@@ -1,7 +1,7 @@
 // Stream-stream joins: each side stores its records as long as matches may arrive, and looks for matches in the other
 // side's store.
 import type { JoinWindows } from '../dsl/windows.ts'
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import type { JoinSide, OuterJoinStore } from '../state/outer-join-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { WindowStore } from '../state/window-store.ts'
@@ -13,7 +13,7 @@ export type Joiner<VLeft, VRight, VOut, K = unknown> = (left: VLeft, right: VRig
 type AnyJoiner = Joiner<unknown, unknown, unknown>
 
 /** Stores each record after the search for its matching records. */
-export function keepForJoin(store: StoreBuilder<WindowStore<unknown, unknown>>): {
+export function storeForJoin(store: StoreBuilder<WindowStore<unknown, unknown>>): {
   get(): Processor
   stores(): StoreBuilder[]
 } {
@@ -136,7 +136,7 @@ class JoinProcessor implements TimedProcessor {
       return this.#context.forward(record.withValue(this.#join(value, null, key)))
     if (key === null || value === null) return this.#context.dropped('it has no key or no value')
     const isEmitDue = timestamp === time.streamTime && this.#isEmitDue()
-    this.#context.runLoop(isEmitDue ? this.#emitUnmatched(record) : this.#joinPartners(record), key)
+    this.#context.runLoop(isEmitDue ? this.#emitUnmatched(record) : this.#joinMatches(record), key)
   }
 
   advanceTime(streamTime: number): void {
@@ -148,21 +148,21 @@ class JoinProcessor implements TimedProcessor {
   }
 
   /** Yields only between matches, so that a single match needs no clock read. */
-  *#joinPartners(record: StreamRecord): Generator<void> {
+  *#joinMatches(record: StreamRecord): Generator<void> {
     const { key, value, timestamp } = record
     const time = this.#time
     const isOuter = this.#options.outer[this.#side]
     const to = Math.max(0, timestamp + this.#afterMs)
-    let hasPartner = false
+    let hasMatch = false
     for (const [otherTime, other] of this.#others.fetch(key, Math.max(0, timestamp - this.#beforeMs), to)) {
-      if (hasPartner) yield
-      hasPartner = true
+      if (hasMatch) yield
+      hasMatch = true
       // The joiner runs first, so that the other record stays unmatched if the joiner fails and this record is skipped.
       const joined = this.#join(value, other, key)
       this.#unmatched?.delete(key, otherTime, this.#otherSide)
       this.#context.forward(record.withValue(joined).withTimestamp(Math.max(timestamp, otherTime)))
     }
-    if (hasPartner || !isOuter) return
+    if (hasMatch || !isOuter) return
     // A matching record may still arrive while the window is open.
     if (this.#unmatched === undefined || to < time.streamTime)
       this.#context.forward(record.withValue(this.#join(value, null, key)))
@@ -178,7 +178,7 @@ class JoinProcessor implements TimedProcessor {
 
   #join(own: unknown, other: unknown, key: unknown, side = this.#side): unknown {
     const { joiner } = this.#options
-    return requireSettled(side === 'left' ? joiner(own, other, key) : joiner(other, own, key))
+    return requireSynchronous(side === 'left' ? joiner(own, other, key) : joiner(other, own, key))
   }
 
   #isEmitDue(): boolean {
@@ -238,7 +238,7 @@ class JoinProcessor implements TimedProcessor {
     }
 
     if (previous !== undefined) store.delete(previous.key, previous.timestamp, previous.side)
-    if (record !== undefined) yield* this.#joinPartners(record)
+    if (record !== undefined) yield* this.#joinMatches(record)
   }
 }
 
@@ -258,10 +258,10 @@ export function selfJoin({ windows, joiner, stores }: StreamJoinOptions): {
       let streamTime = -1
       const { beforeMs, afterMs, sizeMs, graceMs } = windows
 
-      function* joinPartners(record: StreamRecord): Generator<void> {
+      function* joinMatches(record: StreamRecord): Generator<void> {
         const { key, value, timestamp } = record
         const emit = (joined: unknown, at: number) =>
-          context.forward(record.withValue(requireSettled(joined)).withTimestamp(at))
+          context.forward(record.withValue(requireSynchronous(joined)).withTimestamp(at))
         const partners = (earlierMs: number, laterMs: number) =>
           store.fetch(key, Math.max(0, timestamp - earlierMs), Math.max(0, timestamp + laterMs))
         let isOwnDue = timestamp > streamTime - (sizeMs + graceMs) + 1
@@ -288,7 +288,7 @@ export function selfJoin({ windows, joiner, stores }: StreamJoinOptions): {
           const { key, value, timestamp } = record
           if (key === null || value === null) return context.dropped('it has no key or no value')
           streamTime = Math.max(streamTime, timestamp)
-          context.runLoop(joinPartners(record), key)
+          context.runLoop(joinMatches(record), key)
         }
       }
     }

@@ -1,5 +1,5 @@
 // Stream-table joins. Each record looks up its own key in a table, or a key derived from the record in a global table.
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { TimeOrderedBuffer } from '../state/time-ordered-buffer.ts'
 import { type RecordBytes, type RecordContext, StreamRecord } from './record.ts'
@@ -38,7 +38,7 @@ export function joinWithTable({
       const found =
         other === null ? undefined : reader.isVersioned ? reader.getAsOf(other, timestamp) : reader.get(other)
       if (isLeft || found !== undefined)
-        context.forward(record.withValue(requireSettled(joiner(value, found?.value ?? null, key))))
+        context.forward(record.withValue(requireSynchronous(joiner(value, found?.value ?? null, key))))
     }
 
     const joinDelayed = (key: unknown, value: unknown, from: RecordContext, bytes: RecordBytes): void =>
@@ -55,7 +55,7 @@ export function joinWithTable({
       },
       process(record: StreamRecord) {
         const { key, value, timestamp } = record
-        const other = keyOf === undefined || value === null ? key : (requireSettled(keyOf(key, value)) ?? null)
+        const other = keyOf === undefined || value === null ? key : (requireSynchronous(keyOf(key, value)) ?? null)
         if (value === null || (other === null && !isLeft))
           return context.dropped('it has no key to join by, or no value')
 

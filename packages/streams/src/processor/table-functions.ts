@@ -1,7 +1,7 @@
 // Operators that create a table from a topic or from another table.
 import type { Serde } from '@odradek/client'
 import type { Materialization } from '../dsl/options.ts'
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import { resolveSerde, type SerdeSource, toBytes } from '../serdes/serde-source.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { Change, StreamRecord } from './record.ts'
@@ -82,7 +82,7 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
     }: { readonly materialized: Materialization<K, VOut> | undefined; readonly isFilter: boolean }
   ) {
     this.#parent = parent
-    this.#mapper = (key, value) => requireSettled(mapper(key, value))
+    this.#mapper = (key, value) => requireSynchronous(mapper(key, value))
     this.#materialized = materialized
     this.#isFilter = isFilter
     // With old values, a change can be dropped if the filter excludes both its old and its new value.
@@ -164,10 +164,10 @@ export interface ValueTransformerWithKey<K, V, VOut> {
  * A transformer must be synchronous, because other operators call it when they look up a value, and cannot await it.
  */
 function synchronous<K, V, VOut>(given: ValueTransformerWithKey<K, V, VOut>): ValueTransformerWithKey<K, V, VOut> {
-  const transformer = requireSettled(given)
+  const transformer = requireSynchronous(given)
   return {
-    init: (context) => requireSettled(transformer.init?.(context)),
-    transform: (key, value) => requireSettled(transformer.transform(key, value)),
+    init: (context) => requireSynchronous(transformer.init?.(context)),
+    transform: (key, value) => requireSynchronous(transformer.transform(key, value)),
     close: () => transformer.close?.()
   }
 }
@@ -255,7 +255,7 @@ export class TableRegroup<K, V, KOut, VOut> {
   isVersioned = false
 
   constructor(mapper: (key: K, value: V) => readonly [KOut, VOut], key: SerdeSource<KOut>) {
-    this.#mapper = (key, value) => requireSettled(mapper(key, value))
+    this.#mapper = (key, value) => requireSynchronous(mapper(key, value))
     this.#key = key
   }
 

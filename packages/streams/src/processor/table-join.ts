@@ -1,6 +1,6 @@
 // Table-table joins by key. A change on either side looks up the key in the other table.
 import type { Materialization } from '../dsl/options.ts'
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { Change, StreamRecord } from './record.ts'
 import type { Joiner } from './stream-join.ts'
@@ -106,7 +106,7 @@ export class TableJoin implements TableOperator {
   #joined(own: unknown, other: unknown, key: unknown): unknown {
     const { joiner, isOptional, isOtherOptional } = this.#side
     if ((own === null && (!isOptional || other === null)) || (other === null && !isOtherOptional)) return null
-    return requireSettled(joiner(own, other, key)) ?? null
+    return requireSynchronous(joiner(own, other, key)) ?? null
   }
 }
 

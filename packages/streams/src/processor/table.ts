@@ -82,14 +82,14 @@ export function storeView<K, V>(name: string): TableView<K, V> {
 export class TableWriter<K, V> {
   readonly #context: ProcessorContext<K, Change<V>>
   readonly #sendsOld: boolean
-  readonly #isHeldBack: boolean
+  readonly #isCached: boolean
   readonly access: TableAccess<K, V> | undefined
 
   constructor(context: ProcessorContext, store: string | undefined, sendsOld: boolean) {
     this.#context = context as ProcessorContext<K, Change<V>>
     this.#sendsOld = sendsOld
     this.access = store === undefined ? undefined : new TableAccess<K, V>(context, store)
-    this.#isHeldBack = this.access?.listen(forwardLater(context, sendsOld)) ?? false
+    this.#isCached = this.access?.listen(forwardOnFlush(context, sendsOld)) ?? false
   }
 
   /** `oldValue` is undefined when it could not be computed. */
@@ -100,7 +100,7 @@ export class TableWriter<K, V> {
     { timestamp, isLatest } = latestTimestamp(record)
   ): void {
     const outcome = this.access?.put(record.key, newValue, timestamp)
-    if (outcome === 'expired' || this.#isHeldBack) return
+    if (outcome === 'expired' || this.#isCached) return
     const change = {
       newValue,
       oldValue: this.#sendsOld ? (oldValue ?? null) : null,
@@ -112,7 +112,7 @@ export class TableWriter<K, V> {
 }
 
 /** Creates the listener that forwards a store's cached changes, each in the context of the record that caused it. */
-export function forwardLater<K, V>(
+export function forwardOnFlush<K, V>(
   given: ProcessorContext,
   sendsOld: boolean
 ): ChangeListener<K, ValueAndTimestamp<V>> {

@@ -5,8 +5,8 @@ import type { CacheBudget } from '../state/change-cache.ts'
 import type { SortedBytes } from '../state/sorted-bytes.ts'
 import type { DslStores, StateStore, StoreBuilder } from '../state/state-store.ts'
 import type { TopologyBuilder, TopologyNode } from '../topology/topology-builder.ts'
-import type { Pace } from './agenda.ts'
-import type { StreamsMetrics } from './own-metrics.ts'
+import type { TimeSlicer } from './agenda.ts'
+import type { StreamsMetrics } from './custom-metrics.ts'
 import type { OutgoingRecord, RawRecord, RecordContext } from './record.ts'
 import type { QueuedRecord } from './record-queues.ts'
 import type { TaskId } from './task-id.ts'
@@ -53,7 +53,7 @@ export interface TaskOptions {
    */
   readonly started?: WeakSet<Processor>
   /** Default: no time slicing. */
-  readonly pace?: Pace
+  readonly timeSlicer?: TimeSlicer
   readonly now: () => number
   readonly send: (record: OutgoingRecord) => void
   /** Called when `runDueSteps` has new work. */

@@ -1,5 +1,5 @@
 // The stores of one task: creates them, opens them, and connects them to their changelogs.
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import type { WrittenSerdes } from '../serdes/written-serdes.ts'
 import { type CacheBudget, ChangeCache } from '../state/change-cache.ts'
 import type { SortedBytes } from '../state/sorted-bytes.ts'
@@ -76,7 +76,7 @@ export class TaskStores {
           if (isLogged) host.send({ topic: changelogTopic, partition, key, value, timestamp, headers })
         }
       })
-      requireSettled(started, STORE_METHODS)
+      requireSynchronous(started, STORE_METHODS)
     }
   }
 
@@ -130,14 +130,14 @@ export class TaskStores {
           for (const held of cache.inOrder()) yield cache.release(held)
         }
         if (store instanceof SuppressBuffer) yield* store.logChanges()
-        else requireSettled(store.flush?.(), STORE_METHODS)
+        else requireSynchronous(store.flush?.(), STORE_METHODS)
       }
     } while (this.hasCachedChanges)
   }
 
   /** The fast path of `flush`, for when no store has pending changes. */
   flushUncached(): void {
-    for (const store of this.#stores.values()) requireSettled(store.flush?.(), STORE_METHODS)
+    for (const store of this.#stores.values()) requireSynchronous(store.flush?.(), STORE_METHODS)
   }
 
   /** Returns true when more expired entries are left. */

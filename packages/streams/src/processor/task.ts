@@ -7,7 +7,7 @@
 
 import { assert, LONG_MAX, OdradekError } from '@odradek/base'
 import { describeRecord, failOnInvalidTimestamp } from '../dsl/repartition.ts'
-import { messageOf, processingFailed, requireSettled, topologyInvalid } from '../errors.ts'
+import { messageOf, processingFailed, requireSynchronous, topologyInvalid } from '../errors.ts'
 import { loadSchemas } from '../serdes/load-schemas.ts'
 import { resolveSerde } from '../serdes/serde-source.ts'
 import { WrittenSerdes } from '../serdes/written-serdes.ts'
@@ -60,7 +60,7 @@ export class StreamTask implements NodeHost {
   #isCancelled = false
 
   constructor(options: TaskOptions) {
-    const { id, nodes, topology, callsMax, pace, onReady, idleAdvanceMs = -1 } = options
+    const { id, nodes, topology, callsMax, timeSlicer, onReady, idleAdvanceMs = -1 } = options
     this.id = id
     this.partition = Number(id.slice(id.indexOf('_') + 1))
     this.options = options
@@ -69,7 +69,7 @@ export class StreamTask implements NodeHost {
     this.agenda = new Agenda({
       origin: this.origin,
       callsMax,
-      pace,
+      timeSlicer,
       onReady,
       areKeysIndependent: options.processorWrapper === undefined && areKeysIndependent(topology),
       onFailure: (error, node) => this.failed(error, node)
@@ -380,10 +380,10 @@ export class StreamTask implements NodeHost {
     }
 
     this.#isFlushPending = true
-    agenda.enter(gates.flush, () => agenda.runLoop(gates.flush, NO_KEY, this.#flushPieces()))
+    agenda.enter(gates.flush, () => agenda.runLoop(gates.flush, NO_KEY, this.#flushSteps()))
   }
 
-  *#flushPieces(): Generator<void> {
+  *#flushSteps(): Generator<void> {
     yield* this.#stores.flush()
     this.#isFlushPending = false
   }
@@ -437,7 +437,7 @@ function inWholeMs(extract: TimestampExtractor): TimestampExtractor {
   if (extract === failOnInvalidTimestamp) return extract
   return (record, partitionTime) => {
     try {
-      const ms = Math.floor(Number(requireSettled(extract(record, partitionTime), 'it') ?? -1))
+      const ms = Math.floor(Number(requireSynchronous(extract(record, partitionTime), 'it') ?? -1))
       return ms < LONG_MAX ? ms : -1
     } catch (error) {
       const message = `The timestampExtractor failed on ${describeRecord(record)}: ${messageOf(error)}`

@@ -3,7 +3,7 @@
 import type { Serde } from '@odradek/client'
 import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
-import type { StreamsMetrics } from './own-metrics.ts'
+import type { StreamsMetrics } from './custom-metrics.ts'
 import type { FixedKeyRecord, RecordBytes, RecordContext, StreamRecord } from './record.ts'
 import type { TaskId } from './task-id.ts'
 
@@ -163,7 +163,7 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
    * Runs a potentially long loop, which must yield after each forwarded record. The task may pause the loop at a yield,
    * and passes no other work to the node meanwhile. This call must be the caller's last action.
    */
-  runLoop(pieces: Iterator<unknown>, key?: unknown): void
+  runLoop(iterations: Iterator<unknown>, key?: unknown): void
   /** Runs `action` when the records that the node has forwarded can no longer read its stores. */
   afterForwarded(action: () => void): void
   /** Like `runLoop`, with one iteration for each item. */

@@ -7,7 +7,7 @@ import type { TimestampedWindowStore } from '../state/window-store.ts'
 import type { Aggregation } from './aggregate.ts'
 import { ObservedTime } from './observed-time.ts'
 import { type Change, noHeaders, StreamRecord } from './record.ts'
-import { forwardLater, type TableOperator, type TableView, taskContext } from './table.ts'
+import { forwardOnFlush, type TableOperator, type TableView, taskContext } from './table.ts'
 import type { Processor, ProcessorContext, TaskContext, TimedProcessor } from './types.ts'
 
 export interface WindowAggregateOptions<K, V, VOut> extends Aggregation<K, V, VOut> {
@@ -101,7 +101,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
   protected streamTime!: ObservedTime
   protected final!: FinalResults
   readonly #sendsOld: boolean
-  #isHeldBack = false
+  #isCached = false
 
   constructor(options: WindowAggregateOptions<K, V, VOut>, sendsOld: boolean) {
     this.options = options
@@ -119,7 +119,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
     if (this.options.isCogrouped) this.store.retainSegments()
     this.streamTime = new ObservedTime(this.context, this.options.store.name)
     this.final = new FinalResults(this.context, this.options.store.name)
-    if (!this.options.emitsFinal) this.#isHeldBack = this.store.listen(forwardLater(context, this.#sendsOld))
+    if (!this.options.emitsFinal) this.#isCached = this.store.listen(forwardOnFlush(context, this.#sendsOld))
   }
 
   protected update(record: StreamRecord<K, V>, window: Window, found: ValueAndTimestamp<VOut> | undefined): void {
@@ -145,7 +145,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
     { timestamp, oldValue }: { readonly timestamp: number; readonly oldValue: VOut | null }
   ): void {
     this.store.put(record.key, value === null ? null : { value, timestamp }, window.start)
-    if (this.options.emitsFinal || this.#isHeldBack) return
+    if (this.options.emitsFinal || this.#isCached) return
     const change = { newValue: value, oldValue: this.#sendsOld ? oldValue : null, isLatest: true }
     this.context.forward(record.withKey(new Windowed(record.key, window)).withValue(change).withTimestamp(timestamp))
   }

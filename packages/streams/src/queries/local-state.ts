@@ -19,7 +19,7 @@ export interface ReadStoreOptions {
   readonly staleStores?: boolean
 }
 
-interface LocalPart {
+interface LocalPartition {
   readonly partition: number
   readonly isActive: boolean
   readonly isRestoring?: boolean
@@ -46,7 +46,7 @@ interface Instance {
   expectedPartitions(store: string): readonly number[]
 }
 
-const NOWHERE: Position = new Map()
+const EMPTY_POSITION: Position = new Map()
 /** How long a task may take to move between two threads of this instance. */
 const HANDOVER_MS = 10_000
 
@@ -94,7 +94,7 @@ export class LocalState {
     warnOfNames('A query of a store', options, ['partition', 'staleStores'], this.#instance.world.logger)
     const { partition, staleStores = false } = options
     this.#requireStore(name)
-    const isWanted = (part: LocalPart): boolean =>
+    const isWanted = (part: LocalPartition): boolean =>
       (staleStores || part.isActive || part.isRestoring === true) &&
       (partition === undefined || part.partition === partition)
     const stores = (): StateStore[] => {
@@ -149,7 +149,7 @@ export class LocalState {
           partition,
           failed('NOT_UP_TO_BOUND', `Partition ${partition} of ${name} has not reached the requested position yet`)
         )
-      else results.set(partition, executionInfoEnabled ? this.#askWithInfo(part, query) : ask(part, query))
+      else results.set(partition, executionInfoEnabled ? this.#queryWithInfo(part, query) : runQuery(part, query))
     }
 
     const isIncomplete = partitions === undefined && !this.#isComplete(name)
@@ -171,9 +171,9 @@ export class LocalState {
     this.#instance.world.logger.log('WARN', 'odradek.streams', message)
   }
 
-  #askWithInfo<R>(part: LocalPart, query: StoreQueryRequest<R>['query']): QueryResult<R> {
+  #queryWithInfo<R>(part: LocalPartition, query: StoreQueryRequest<R>['query']): QueryResult<R> {
     const beginMs = this.#instance.world.clock.monotonicMs()
-    const result = ask(part, query)
+    const result = runQuery(part, query)
     const nanoseconds = Math.round((this.#instance.world.clock.monotonicMs() - beginMs) * 1e6)
     return { ...result, executionInfo: [`Handled in ${part.store.constructor.name} in ${nanoseconds}ns`] }
   }
@@ -194,9 +194,9 @@ export class LocalState {
     )
   }
 
-  #parts(name: string): LocalPart[] {
+  #parts(name: string): LocalPartition[] {
     const global = this.#global.get(name)
-    if (global !== undefined) return [{ partition: 0, isActive: true, store: global, position: NOWHERE }]
+    if (global !== undefined) return [{ partition: 0, isActive: true, store: global, position: EMPTY_POSITION }]
     return [...this.#threads].flatMap((thread) =>
       thread.slots().flatMap(({ task, state }) =>
         [...task.stores()]
@@ -233,14 +233,14 @@ function taskPosition(task: StreamTask): Position {
 }
 
 /** The bound may contain partitions of other tasks, which are ignored. */
-function hasReached({ partition, position }: LocalPart, bound: Position = NOWHERE): boolean {
+function hasReached({ partition, position }: LocalPartition, bound: Position = EMPTY_POSITION): boolean {
   return [...bound].every(([topic, offsets]) => {
     const wanted = offsets.get(partition)
     return wanted === undefined || (position.get(topic)?.get(partition) ?? -1) >= wanted
   })
 }
 
-function ask<R>({ store, position }: LocalPart, query: StoreQueryRequest<R>['query']): QueryResult<R> {
+function runQuery<R>({ store, position }: LocalPartition, query: StoreQueryRequest<R>['query']): QueryResult<R> {
   try {
     const result = query.run(store)
     if (result !== NO_RESULT) return { isSuccess: true, result, position }

@@ -22,8 +22,8 @@ import { type GlobalOptions, GlobalTask } from '../processor/global-task.ts'
 import { TableSource } from '../processor/table-functions.ts'
 import { GLOBAL } from '../processor/task.ts'
 import type { StateRestoreListener } from '../runtime/options.ts'
+import { CustomStorage } from '../state/custom-storage.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
-import { OwnStorage } from '../state/own-storage.ts'
 import type { Checkpoints, TaskStorage } from '../state/task-storage.ts'
 import { SLICE_MS, TimeSlices } from '../thread/time-slices.ts'
 import { type Progress, RestoreWriter, UNWRITTEN_BYTES_MAX } from './restore-writer.ts'
@@ -134,12 +134,12 @@ export class GlobalStores {
 
   async #open(): Promise<void> {
     const { folder, createThreadMetrics, onFailure } = this.#options
-    this.#storage = new OwnStorage(GLOBAL, await folder.openGlobal())
+    this.#storage = new CustomStorage(GLOBAL, await folder.openGlobal())
     const thread = createThreadMetrics()
     const task = new TaskMetrics(thread)
     this.task.open(this.#storage, {
       observer: task,
-      pace: this.#slices,
+      timeSlicer: this.#slices,
       onReady: this.#slices.wake,
       onDropped: () => task.dropped.record(1),
       onFailure(error, record, node) {

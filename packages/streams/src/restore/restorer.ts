@@ -10,7 +10,7 @@ import {
   type TopicPartition
 } from '@odradek/client'
 import type { World } from '@odradek/world'
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import { StoreBase } from '../state/store-base.ts'
 import { isLossAccepted } from '../state/unlogged-data.ts'
@@ -28,7 +28,7 @@ export interface ChangelogHost {
  * The maximum number of attempts. A restoration restarts if retention deletes changelog records while they are being
  * read.
  */
-const TRIES = 5
+const ATTEMPTS_MAX = 5
 
 export function changelogReader({ kafka, options }: ChangelogHost): Consumer {
   return kafka.consumer({ ...options.consumers.restore, autoOffsetReset: 'none' })
@@ -131,7 +131,7 @@ export async function applyRecords(
     let count = 0
     for (const { rawKey: key, rawValue: value, timestamp, headers, offset } of taken[at]) {
       if (offset >= changelog.upTo || key === null) continue
-      requireSettled(changelog.store.restore({ key, value, timestamp, headers }), 'the methods of a store')
+      requireSynchronous(changelog.store.restore({ key, value, timestamp, headers }), 'the methods of a store')
       count++
     }
     const position = Math.min(positions[at], changelog.upTo)
@@ -173,8 +173,8 @@ export async function restoreStores(
     try {
       return await restoreOnce(host, changelogs, signal)
     } catch (error) {
-      const isPassing = error instanceof KafkaError && (error.retriable || error.code === 'OFFSET_OUT_OF_RANGE')
-      if (signal.aborted || !isPassing || tries === TRIES) throw error
+      const isTransient = error instanceof KafkaError && (error.retriable || error.code === 'OFFSET_OUT_OF_RANGE')
+      if (signal.aborted || !isTransient || tries === ATTEMPTS_MAX) throw error
     }
   }
 }

@@ -100,7 +100,7 @@ export class StandbyReader {
   async #follow(consumer: Consumer, changelogs: readonly TaskChangelog[], signal: AbortSignal): Promise<void> {
     const { clock } = this.#host.world
     const sources = changelogs.filter(({ isSource }) => isSource)
-    await this.#limit(sources, signal)
+    await this.#updateOffsetLimits(sources, signal)
     await seekToStores(this.#host, consumer, changelogs, signal)
     let [commitMs, limitsMs] = [clock.monotonicMs() + COMMIT_MS, clock.monotonicMs() + LIMITS_MS]
     for (;;) {
@@ -108,7 +108,7 @@ export class StandbyReader {
         this.#host.options.standbyUpdateListener?.onBatchLoaded?.({ topic, partition }, store.name, position - 1, count)
       if (clock.monotonicMs() >= limitsMs) {
         limitsMs = clock.monotonicMs() + LIMITS_MS
-        await this.#limit(sources, signal)
+        await this.#updateOffsetLimits(sources, signal)
         const behind = sources.filter(({ position, upTo }) => position < upTo)
         for (const changelog of behind) consumer.seek(changelog, changelog.position)
         consumer.resume(behind)
@@ -123,7 +123,7 @@ export class StandbyReader {
    * A promoted standby processes the source topic from the committed offset, so its store must not contain later
    * records.
    */
-  async #limit(sources: readonly TaskChangelog[], signal: AbortSignal): Promise<void> {
+  async #updateOffsetLimits(sources: readonly TaskChangelog[], signal: AbortSignal): Promise<void> {
     const timed = [...this.#standbys.values()].filter(({ inputs }) => inputs.length > 0)
     const wanted = [...sources, ...timed.flatMap(({ inputs }) => inputs)]
     if (wanted.length === 0) return

@@ -10,7 +10,7 @@ export class InternalTopics {
   readonly #topology: TopologyBuilder
   readonly #options: ReadOptions
   /** Existing topics with their number of partitions. */
-  readonly #made = new Map<string, number>()
+  readonly #existing = new Map<string, number>()
 
   constructor(admin: Admin, topology: TopologyBuilder, options: ReadOptions) {
     this.#admin = admin
@@ -24,7 +24,7 @@ export class InternalTopics {
     return planTopics(this.#topology, {
       counts,
       // The coordinator of a streams group derives all partition counts from the input topics.
-      existing: settings['group.protocol'] === 'streams' ? undefined : new Map([...counts, ...this.#made]),
+      existing: settings['group.protocol'] === 'streams' ? undefined : new Map([...counts, ...this.#existing]),
       topicConfigs,
       applicationId: settings['application.id'],
       additionalRetentionMs: settings['windowstore.changelog.additional.retention.ms']
@@ -37,7 +37,7 @@ export class InternalTopics {
 
     // The coordinator of a streams group creates the internal topics.
     if (settings['group.protocol'] === 'streams') return plan
-    const wanted = [...plan.internal].filter(([name, { partitions }]) => this.#made.get(name) !== partitions)
+    const wanted = [...plan.internal].filter(([name, { partitions }]) => this.#existing.get(name) !== partitions)
     if (wanted.length === 0) return plan
 
     const replicationFactor = settings['replication.factor'] > 0 ? settings['replication.factor'] : undefined
@@ -58,7 +58,7 @@ export class InternalTopics {
           toProblem({ kind: 'partitions-changed', topic, from: found, to: numPartitions })
         ])
       }
-      this.#made.set(name, numPartitions)
+      this.#existing.set(name, numPartitions)
     }
     return plan
   }

@@ -17,9 +17,9 @@ import { type World, warnOfNames } from '@odradek/world'
 import { SHUTDOWN_REQUESTED } from '../assignment/group-member.ts'
 import { TaskSources } from '../assignment/task-sources.ts'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
-import { isThenable, requireSettled } from '../errors.ts'
+import { isThenable, requireSynchronous } from '../errors.ts'
 import { createThreadMetrics, ThreadMetrics } from '../metrics/thread-metrics.ts'
-import type { OwnMetrics } from '../processor/own-metrics.ts'
+import type { CustomMetrics } from '../processor/custom-metrics.ts'
 import { qualifiedTopicName } from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import type { Processor } from '../processor/types.ts'
@@ -36,7 +36,7 @@ import type { ReadOnlySessionStore } from '../state/session-store.ts'
 import type { ReadOnlyWindowStore } from '../state/window-store.ts'
 import type { OffsetToCommit } from '../thread/record-collector.ts'
 import { StreamThread, type ThreadHost } from '../thread/stream-thread.ts'
-import { reconcileUnloggedData, refuseEnabledLogging } from '../thread/unlogged-stores.ts'
+import { reconcileUnloggedData, rejectEnabledLogging } from '../thread/unlogged-stores.ts'
 import { requireExplicitNames } from '../topology/explicit-names.ts'
 import type { Topology } from '../topology/topology.ts'
 import { UpgradeCheck } from '../upgrade/startup.ts'
@@ -98,7 +98,7 @@ export class KafkaStreams implements AsyncDisposable {
   readonly #kafka: Kafka
   readonly #admin: Admin
   readonly #global: GlobalStores
-  readonly #globalMetrics: OwnMetrics
+  readonly #globalMetrics: CustomMetrics
   readonly #internalTopics: InternalTopics
   readonly #metadata: StreamsMetadata
   readonly #local: LocalState
@@ -221,7 +221,7 @@ export class KafkaStreams implements AsyncDisposable {
       this.#fail(error)
     }
 
-    await this.#until('RUNNING')
+    await this.#waitForState('RUNNING')
   }
 
   #warnOfGuarantee(): void {
@@ -464,15 +464,15 @@ export class KafkaStreams implements AsyncDisposable {
     const isFailed = this.#state === 'PENDING_ERROR'
     if (!isFailed) this.#setState('PENDING_SHUTDOWN')
     const threads = [...this.#threads]
-    const giveUp = (): void => {
+    const abandon = (): void => {
       this.#world.logger.log(
         'WARN',
         'odradek.streams',
         `Closing takes more than ${timeoutMs} ms: uncommitted work is abandoned`
       )
-      for (const thread of [...threads, ...this.#leaving.keys()]) thread.giveUp()
+      for (const thread of [...threads, ...this.#leaving.keys()]) thread.abandon()
     }
-    const timer = timeoutMs < Number.POSITIVE_INFINITY ? this.#world.timers.schedule(timeoutMs, giveUp) : undefined
+    const timer = timeoutMs < Number.POSITIVE_INFINITY ? this.#world.timers.schedule(timeoutMs, abandon) : undefined
     const stops = threads.map((thread) => thread.stop({ leaveGroup }))
     await Promise.allSettled([this.#opening, ...this.#leaving.values(), ...stops])
     timer?.cancel()
@@ -498,7 +498,7 @@ export class KafkaStreams implements AsyncDisposable {
       topics: new Set(counts.keys()),
       warn: (message: string) => this.#warn(message, undefined)
     }
-    refuseEnabledLogging(host)
+    rejectEnabledLogging(host)
 
     const upgrade = new UpgradeCheck({
       ...host,
@@ -570,7 +570,7 @@ export class KafkaStreams implements AsyncDisposable {
     const isAsked = error instanceof KafkaError && error.code === SHUTDOWN_REQUESTED
     const decision = isAsked
       ? 'shutdownClient'
-      : this.#guarded('onThreadFailure', () => requireSettled(this.#options.onThreadFailure?.(error), 'it'))
+      : this.#callUserHandler('onThreadFailure', () => requireSynchronous(this.#options.onThreadFailure?.(error), 'it'))
     if (decision === 'replaceThread' && this.#closing === undefined) {
       this.#world.logger.log('ERROR', 'odradek.streams', `${thread.name} has failed and is replaced`, error)
       this.#remove(thread).catch((cause) => this.#warn(`${thread.name} did not close cleanly`, cause))
@@ -578,7 +578,7 @@ export class KafkaStreams implements AsyncDisposable {
       this.#onChange()
       return
     }
-    if (decision === 'shutdownApplication') thread.endsApplication = true
+    if (decision === 'shutdownApplication') thread.requestsShutdown = true
     this.#fail(error)
   }
 
@@ -607,7 +607,7 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /** Logs errors from a user callback, which must not leave the application running without its thread. */
-  #guarded<T>(name: string, call: () => T): T | undefined {
+  #callUserHandler<T>(name: string, call: () => T): T | undefined {
     const log = (error: unknown): void =>
       this.#world.logger.log('ERROR', 'odradek.streams', `${name} has failed`, error)
     try {
@@ -653,10 +653,11 @@ export class KafkaStreams implements AsyncDisposable {
     const before = this.#state
     if (state === before) return
     this.#state = state
-    for (const listener of this.#listeners) this.#guarded('A listener of onStateChange', () => listener(state, before))
+    for (const listener of this.#listeners)
+      this.#callUserHandler('A listener of onStateChange', () => listener(state, before))
   }
 
-  async #until(wanted: StreamsState): Promise<void> {
+  async #waitForState(wanted: StreamsState): Promise<void> {
     while (this.#state !== wanted) {
       if (this.#error !== undefined) {
         await this.close()

@@ -27,13 +27,13 @@ export function withoutDrift(serde: Serde<unknown>, write: (value: unknown, topi
   return {
     serialize(value, topic) {
       const bytes = write(value, topic)
-      if (isExactForm(bytes)) return writeExact(value, topic, { refusesClasses: true })
+      if (isExactForm(bytes)) return writeExact(value, topic, { rejectsClasses: true })
 
       if (!drifts(value, bytes, topic)) return bytes
 
       // Any other bytes may be encrypted, and the exact form would store the value in plain text.
       const isReadable = [value, JSON.stringify(value)].includes(bytes.toString())
-      if (isReadable) return writeExact(value, topic, { refusesClasses: true })
+      if (isReadable) return writeExact(value, topic, { rejectsClasses: true })
       throw new TypeError(
         `The serde for ${topic} changes a value each time that it is written and read: give this store or repartition a serde that does not transform`
       )

@@ -2,7 +2,7 @@
 
 import { json, type Serde, type Serializer } from '@odradek/client'
 import { jsonDetails, parseBuffer, serializeValue } from '@odradek/client/world'
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 
 import { withoutDrift } from './drifting-serdes.ts'
 import { storedKeys, storedValues } from './stored-json.ts'
@@ -42,8 +42,8 @@ export function resolveSerde<T>(source: SerdeSource<T>, defaults: DefaultSerdes,
   defaults.onResolved?.(serde as Serde<unknown>, kind)
 
   // A derived serde has already resolved its inner serdes.
-  const place = { kind, isUserTopic: defaults.isUserTopic === true, isDerived: typeof source === 'function' }
-  return adapt(serde as Serde<unknown>, place) as Serde<T>
+  const usage = { kind, isUserTopic: defaults.isUserTopic === true, isDerived: typeof source === 'function' }
+  return adapt(serde as Serde<unknown>, usage) as Serde<T>
 }
 
 type Adapt = <T>(inner: Serde<T>) => Serde<T>
@@ -62,27 +62,27 @@ export function wrapping<T, S extends Serde<unknown>>(inner: Serde<T>, wrap: (in
   return serde
 }
 
-interface Place {
+interface SerdeUsage {
   readonly kind: 'key' | 'value'
   readonly isUserTopic: boolean
   readonly isDerived: boolean
 }
 
 /** Adapts a serde to where it is used. Internal data must survive a round trip unchanged (stored-json.ts). */
-function adapt(serde: Serde<unknown>, place: Place): Serde<unknown> {
-  const { kind, isUserTopic, isDerived } = place
+function adapt(serde: Serde<unknown>, usage: SerdeUsage): Serde<unknown> {
+  const { kind, isUserTopic, isDerived } = usage
   if (serde === asJson) return kind === 'key' || isUserTopic ? asJson : asStoredJson
 
   const rewrap = wrappers.get(serde)
-  if (rewrap !== undefined) return rewrap(<T>(inner: Serde<T>) => adapt(inner, place) as Serde<T>)
+  if (rewrap !== undefined) return rewrap(<T>(inner: Serde<T>) => adapt(inner, usage) as Serde<T>)
 
   if (isUserTopic) return serde
 
   const details = jsonDetails(serde)
   if (details === undefined) {
     // The serdes of a schema registry cannot read before they have loaded a schema.
-    const staysAsItIs = kind === 'key' || isDerived || serde.load !== undefined || serde.withHeaders !== undefined
-    return staysAsItIs ? serde : withoutDrift(serde, (value, topic) => toBytes(serde, value, topic))
+    const isUsedAsIs = kind === 'key' || isDerived || serde.load !== undefined || serde.withHeaders !== undefined
+    return isUsedAsIs ? serde : withoutDrift(serde, (value, topic) => toBytes(serde, value, topic))
   }
 
   const { schema } = details
@@ -113,10 +113,10 @@ export function plainUnlessDefault<T>(kind: 'key' | 'value'): SerdeSource<T> {
 }
 
 export function toBytes<T>(serde: Serializer<T>, value: T, topic: string): Buffer {
-  const bytes = serde.serialize(requireSettled(value), topic)
+  const bytes = serde.serialize(requireSynchronous(value), topic)
   if (typeof bytes === 'string') return encodeUtf8(bytes)
   if (Buffer.isBuffer(bytes)) return bytes
-  requireSettled(bytes, 'a serde')
+  requireSynchronous(bytes, 'a serde')
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 

@@ -21,7 +21,7 @@ export function storedValues(reader: Serde<unknown>, schema?: StandardSchema): S
   return {
     serialize(value, topic) {
       if (survives(value)) return plainJson.serialize(value, topic)
-      return writeExact(value, topic, { refusesClasses: schema !== undefined })
+      return writeExact(value, topic, { rejectsClasses: schema !== undefined })
     },
     deserialize: (bytes, topic) => (isExactForm(bytes) ? readExact(bytes, topic) : reader.deserialize(bytes, topic))
   }
@@ -31,10 +31,10 @@ export function isExactForm(bytes: Buffer): boolean {
   return bytes[2] === EXACT_START[2] && EXACT_START.equals(bytes.subarray(0, EXACT_START.length))
 }
 
-/** A class instance is read back as a plain object. With `refusesClasses`, writing an instance throws instead. */
-export function writeExact(value: unknown, topic: string, { refusesClasses }: { refusesClasses: boolean }): Serialized {
+/** A class instance is read back as a plain object. With `rejectsClasses`, writing an instance throws instead. */
+export function writeExact(value: unknown, topic: string, { rejectsClasses }: { rejectsClasses: boolean }): Serialized {
   const onClass = ({ constructor: { name } }: object): void => {
-    if (!refusesClasses) return
+    if (!rejectsClasses) return
     throw new TypeError(`The schema for ${topic} cannot read its own output, which has a ${name}: set a serde`)
   }
   return plainJson.serialize({ [EXACT]: encode(value, onClass) }, topic)

@@ -28,7 +28,7 @@ export interface HeldChange {
  * Entries are updated in place and keep their values as strings, because allocating new objects for every record would
  * promote them out of V8's young generation.
  */
-export interface Held extends Mutable<RecordContext> {
+export interface CacheEntry extends Mutable<RecordContext> {
   readonly key: string
   readonly before: string | undefined
   after: string | null
@@ -49,7 +49,7 @@ export class ChangeCache {
   readonly #origin: () => Origin
   readonly #keepsRawRecords: boolean
   #changes = 0
-  readonly #held = new Map<string, Held>()
+  readonly #held = new Map<string, CacheEntry>()
   /** Set by the store. */
   onRelease: (change: HeldChange) => void = () => {}
   /** Set by the metrics. `isHit` is true if the change replaces a cached change. */
@@ -130,12 +130,12 @@ export class ChangeCache {
   }
 
   /** The entries in the order of their last changes. */
-  inOrder(): Held[] {
+  inOrder(): CacheEntry[] {
     return [...this.#held.values()].sort((a, b) => a.order - b.order)
   }
 
   /** Removes an entry and passes it to `onRelease`, in the context of the record that caused it. */
-  release(held: Held): void {
+  release(held: CacheEntry): void {
     const { key, before, after, changeHeaders, topic, partition, offset, timestamp, headers } = held
     // A downstream processor may have changed the store and caused another flush.
     if (this.#held.get(key) !== held) return
@@ -165,7 +165,7 @@ export class ChangeCache {
   }
 }
 
-function estimateBytes({ key, before, after, raw }: Held): number {
+function estimateBytes({ key, before, after, raw }: CacheEntry): number {
   const rawBytes = raw === undefined ? 0 : ENTRY_BYTES + (raw.key?.length ?? 0) + (raw.value?.length ?? 0)
   return ENTRY_BYTES + key.length + (after?.length ?? 0) + (before?.length ?? 0) + rawBytes
 }

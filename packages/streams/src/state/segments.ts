@@ -12,7 +12,7 @@ import type { StoreTime } from './store-time.ts'
 export const BY_TIME = 'by-time'
 
 /** The memory limit for the in-memory segments of each store on disk. */
-const COPIES_BYTES_MAX = 16_000_000
+const CACHED_SEGMENTS_BYTES_MAX = 16_000_000
 /** The approximate memory overhead of an entry, in addition to its key and value. */
 const ENTRY_BYTES = 100
 /** The number of expired entries that one step removes. */
@@ -22,7 +22,7 @@ const REMOVALS_MAX = 32
  * An in-memory copy of a complete segment of a store on disk. It buffers its changes until the commit, so entries that
  * are removed before the commit are never written.
  */
-class Copy {
+class CachedSegment {
   readonly entries = new MemoryBytes()
   /** The keys that were set since the last commit; true when the disk has an older value. */
   readonly unwritten = new Map<string, boolean>()
@@ -106,7 +106,7 @@ export class Segments implements OuterChanges {
    * In-memory copies of the disk segments that this process has created, because joins and aggregations read the latest
    * segments for every record. The oldest copy is dropped when the copies use too much memory.
    */
-  readonly #copies = new Map<number, Copy>()
+  readonly #cachedSegments = new Map<number, CachedSegment>()
   /**
    * The in-memory entries in arrival order, for removing them individually. Used when a segment is longer than the
    * retention and would otherwise consist mostly of expired entries.
@@ -135,12 +135,12 @@ export class Segments implements OuterChanges {
   /** Returns false when the entry is older than the retention. */
   put(time: number, key: string, value: Buffer): boolean {
     this.time.observe(time)
-    const segment = this.#of(time)
-    const oldest = this.#of(this.time.value - this.#retentionMs)
+    const segment = this.#segmentNumber(time)
+    const oldest = this.#segmentNumber(this.time.value - this.#retentionMs)
     if (segment < oldest) return false
     if (!this.#live.includes(segment)) this.#open(segment)
     while (this.#live[0] < oldest) {
-      this.#copies.delete(this.#live.shift() as number)
+      this.#cachedSegments.delete(this.#live.shift() as number)
       this.#firstSegment = oldest
       this.#hasExpiredSegments = true
       if (this.#map instanceof DiskBytes) this.#map.expiredBelow = longText(oldest)
@@ -154,16 +154,16 @@ export class Segments implements OuterChanges {
   }
 
   get(time: number, key: string): Buffer | undefined {
-    const segment = this.#of(time)
+    const segment = this.#segmentNumber(time)
     if (segment < this.#firstSegment) return undefined
-    const copy = this.#copies.get(segment)
+    const copy = this.#cachedSegments.get(segment)
     return copy === undefined ? this.#map.get(longText(segment) + key) : copy.entries.get(key)
   }
 
   delete(time: number, key: string): void {
     this.time.observe(time)
-    const segment = this.#of(time)
-    if (this.#copies.get(segment)?.delete(key) !== false) this.#map.delete(longText(segment) + key)
+    const segment = this.#segmentNumber(time)
+    if (this.#cachedSegments.get(segment)?.delete(key) !== false) this.#map.delete(longText(segment) + key)
   }
 
   *entries({
@@ -174,11 +174,11 @@ export class Segments implements OuterChanges {
     reverse = false,
     group
   }: SegmentRange): IterableIterator<[key: string, value: Buffer]> {
-    const first = this.#of(fromTime)
-    const last = this.#of(toTime)
+    const first = this.#segmentNumber(fromTime)
+    const last = this.#segmentNumber(toTime)
     const segments = this.#live.filter((segment) => segment >= first && segment <= last)
     for (const segment of reverse ? segments.reverse() : segments) {
-      const copy = this.#copies.get(segment)
+      const copy = this.#cachedSegments.get(segment)
       if (copy !== undefined) {
         yield* group === undefined || to === undefined
           ? copy.entries.entries({ from, to, reverse })
@@ -197,7 +197,9 @@ export class Segments implements OuterChanges {
   }
 
   isRemoved(time: number): boolean {
-    return time <= this.#removedTime || this.#of(time) < this.#of(this.time.value - this.#retentionMs)
+    return (
+      time <= this.#removedTime || this.#segmentNumber(time) < this.#segmentNumber(this.time.value - this.#retentionMs)
+    )
   }
 
   /** Returns true when more expired entries are left. */
@@ -215,30 +217,30 @@ export class Segments implements OuterChanges {
 
   get unwrittenBytes(): number {
     let bytes = 0
-    for (const copy of this.#copies.values()) {
+    for (const copy of this.#cachedSegments.values()) {
       if (copy.unwritten.size > 0) bytes += (copy.bytes * copy.unwritten.size) / copy.entries.size
     }
     return bytes
   }
 
   release(write: (key: string, value: Buffer) => void, order: ChangeOrder): void {
-    for (const [segment, copy] of this.#copies) copy.release(longText(segment), write, order)
+    for (const [segment, copy] of this.#cachedSegments) copy.release(longText(segment), write, order)
   }
 
   onCleared(): void {
-    this.#copies.clear()
+    this.#cachedSegments.clear()
     this.#live.length = 0
     this.#firstSegment = 0
     this.#removedTime = -1
     this.time.value = -1
   }
 
-  #of(time: number): number {
+  #segmentNumber(time: number): number {
     return Math.max(0, Math.trunc(time / this.#segmentMs))
   }
 
   #open(segment: number): void {
-    if (this.#map instanceof DiskBytes) this.#copies.set(segment, new Copy())
+    if (this.#map instanceof DiskBytes) this.#cachedSegments.set(segment, new CachedSegment())
     this.#live.push(segment)
     this.#live.sort((a, b) => a - b)
   }
@@ -246,7 +248,7 @@ export class Segments implements OuterChanges {
   /** Returns true when the key is new and in memory. */
   #set(segment: number, key: string, value: Buffer): boolean {
     const map = this.#map
-    const copy = this.#copies.get(segment)
+    const copy = this.#cachedSegments.get(segment)
     if (copy === undefined) {
       const size = map instanceof MemoryBytes ? map.size : undefined
       map.set(longText(segment) + key, value)
@@ -254,11 +256,11 @@ export class Segments implements OuterChanges {
     }
     const isNew = copy.set(key, value)
     let bytes = 0
-    for (const each of this.#copies.values()) bytes += each.bytes
-    if (bytes <= COPIES_BYTES_MAX) return isNew
-    const oldest = Math.min(...this.#copies.keys())
-    this.#copies.get(oldest)?.release(longText(oldest), (...change) => map.set(...change), 'key')
-    this.#copies.delete(oldest)
+    for (const each of this.#cachedSegments.values()) bytes += each.bytes
+    if (bytes <= CACHED_SEGMENTS_BYTES_MAX) return isNew
+    const oldest = Math.min(...this.#cachedSegments.keys())
+    this.#cachedSegments.get(oldest)?.release(longText(oldest), (...change) => map.set(...change), 'key')
+    this.#cachedSegments.delete(oldest)
     return isNew
   }
 

@@ -2,7 +2,7 @@
 
 import type { Serde } from '@odradek/client'
 import type { RecordHeader } from '@odradek/protocol'
-import { requireSettled } from '../errors.ts'
+import { requireSynchronous } from '../errors.ts'
 import { loadSchemas } from '../serdes/load-schemas.ts'
 import { resolveSerde, type SerdeSource, toBytes } from '../serdes/serde-source.ts'
 import { toLatin1 } from './bytes.ts'
@@ -80,7 +80,7 @@ export abstract class StoreBase<K, V> implements StateStore {
   }
 
   protected valueFrom(bytes: Buffer): V {
-    return requireSettled(this.valueSerde.deserialize(bytes, this.context.changelogTopic), 'a serde')
+    return requireSynchronous(this.valueSerde.deserialize(bytes, this.context.changelogTopic), 'a serde')
   }
 
   protected log(key: Buffer, value: Buffer | null, timestamp?: number, headers?: readonly RecordHeader[]): void {

@@ -15,7 +15,7 @@ import { encodeContext, FieldReader, intBytes, sized, sizeOfContext } from './re
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StateStore, StoreContext } from './state-store.ts'
 
-interface Waiting {
+interface BufferedChange {
   readonly time: number
   /** The value in the table before the first delayed change. */
   readonly prior: Buffer | null
@@ -63,7 +63,7 @@ export class SuppressBuffer<K, V> implements StateStore {
    */
   #tableSize = 16
   /** The entries of QUEUE below it have been released. */
-  #mark = QUEUE
+  #cursor = QUEUE
   /** The first released entry whose key is not in `#dirty`. */
   #firstUnlogged: string | undefined
   #hasRemovable = true
@@ -115,7 +115,7 @@ export class SuppressBuffer<K, V> implements StateStore {
     const topic = this.#context.changelogTopic
     for (const range of [
       { from: LATE, to: QUEUE },
-      { from: this.#mark, to: INDEX }
+      { from: this.#cursor, to: INDEX }
     ]) {
       for (const [entry, stored] of this.#map.entries(range)) {
         const waiting = decode(stored)
@@ -150,7 +150,7 @@ export class SuppressBuffer<K, V> implements StateStore {
   /** Yields after each record of the changelog. */
   *logChanges(): Generator<void> {
     if (this.#firstUnlogged !== undefined) {
-      for (const [entry] of this.#map.entries({ from: this.#firstUnlogged, to: this.#mark })) {
+      for (const [entry] of this.#map.entries({ from: this.#firstUnlogged, to: this.#cursor })) {
         const text = entry.slice(HEAD)
         yield this.#dirty.has(text) ? undefined : this.#context.log(fromLatin1(text), null, null)
       }
@@ -168,9 +168,9 @@ export class SuppressBuffer<K, V> implements StateStore {
   }
 
   removeExpired(): boolean {
-    if (!this.#hasRemovable || this.#mark === QUEUE) return false
+    if (!this.#hasRemovable || this.#cursor === QUEUE) return false
     let left = REMOVALS_MAX
-    for (const [entry] of this.#map.entries({ from: QUEUE, to: this.#firstUnlogged ?? this.#mark })) {
+    for (const [entry] of this.#map.entries({ from: QUEUE, to: this.#firstUnlogged ?? this.#cursor })) {
       const text = entry.slice(HEAD)
       this.#map.delete(entry)
       // The key may have a newer change.
@@ -180,7 +180,7 @@ export class SuppressBuffer<K, V> implements StateStore {
     this.#hasRemovable = false
     // Reset the cursor, or one record from the far future would send all later changes to the LATE queue.
     if (this.#firstUnlogged === undefined && this.size === 0) {
-      this.#mark = QUEUE
+      this.#cursor = QUEUE
       this.#addToTotals(0, 0)
     }
     return false
@@ -209,16 +209,16 @@ export class SuppressBuffer<K, V> implements StateStore {
 
   #find(text: string): Indexed | undefined {
     const indexed = this.#indexed(text)
-    return indexed !== undefined && (indexed.entry < QUEUE || indexed.entry >= this.#mark) ? indexed : undefined
+    return indexed !== undefined && (indexed.entry < QUEUE || indexed.entry >= this.#cursor) ? indexed : undefined
   }
 
-  #read({ entry }: Indexed): Waiting {
+  #read({ entry }: Indexed): BufferedChange {
     return decode(this.#map.get(entry) as Buffer)
   }
 
-  #set(text: string, waiting: Waiting, known: Indexed | undefined): void {
+  #set(text: string, waiting: BufferedChange, known: Indexed | undefined): void {
     const time = longText(waiting.time)
-    const head = (QUEUE + time + text < this.#mark ? LATE : QUEUE) + time
+    const head = (QUEUE + time + text < this.#cursor ? LATE : QUEUE) + time
     const bytes = estimateBytes(text, waiting)
     if (known !== undefined && known.entry !== head + text) this.#map.delete(known.entry)
     this.#map.set(head + text, encode(waiting))
@@ -233,7 +233,7 @@ export class SuppressBuffer<K, V> implements StateStore {
     else this.#firstUnlogged ??= indexed.entry
     if (isLate) this.#delete(text, indexed)
     else {
-      this.#mark = `${indexed.entry}\0`
+      this.#cursor = `${indexed.entry}\0`
       this.#hasRemovable = true
       this.#addToTotals(-1, -indexed.bytes)
     }
@@ -248,14 +248,14 @@ export class SuppressBuffer<K, V> implements StateStore {
   #addToTotals(count: number, bytes: number): void {
     this.size += count
     this.bytes += bytes
-    this.#map.set(TOTALS, fromLatin1(longText(this.size) + longText(this.bytes) + this.#mark))
+    this.#map.set(TOTALS, fromLatin1(longText(this.size) + longText(this.bytes) + this.#cursor))
   }
 
   #readTotals(): void {
     const totals = this.#map.get(TOTALS)
     this.size = totals === undefined ? 0 : readLong(totals, 0)
     this.bytes = totals === undefined ? 0 : readLong(totals, 8)
-    this.#mark = totals === undefined ? QUEUE : toLatin1(totals.subarray(16))
+    this.#cursor = totals === undefined ? QUEUE : toLatin1(totals.subarray(16))
   }
 }
 
@@ -263,17 +263,17 @@ function isSame(a: Buffer | null, b: Buffer | null): boolean {
   return a === b || (a !== null && b !== null && a.equals(b))
 }
 
-function estimateBytes(text: string, { prior, old, fresh, context }: Waiting): number {
+function estimateBytes(text: string, { prior, old, fresh, context }: BufferedChange): number {
   const oldSize = isSame(prior, old) ? 0 : (old?.length ?? 0)
   return 8 + text.length + (prior?.length ?? 0) + oldSize + (fresh?.length ?? 0) + sizeOfContext(context)
 }
 
-function encode({ time, prior, old, fresh, context }: Waiting): Buffer {
+function encode({ time, prior, old, fresh, context }: BufferedChange): Buffer {
   const oldPart = old !== null && isSame(prior, old) ? [intBytes(SAME_AS_PRIOR)] : sized(old)
   return Buffer.concat([encodeContext(context), ...sized(prior), ...oldPart, ...sized(fresh), longBytes(time)])
 }
 
-function decode(bytes: Buffer): Waiting {
+function decode(bytes: Buffer): BufferedChange {
   const reader = new FieldReader(bytes)
   const context = reader.context()
   const prior = reader.sized()

@@ -2,7 +2,7 @@
 // punctuations.
 
 import { storeUnavailable } from '../errors.ts'
-import { OwnMetrics, type StreamsMetrics } from '../processor/own-metrics.ts'
+import { CustomMetrics, type StreamsMetrics } from '../processor/custom-metrics.ts'
 import { noHeaders, type StreamRecord } from '../processor/record.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import {
@@ -39,7 +39,7 @@ export class MockProcessorContext<K = unknown, V = unknown> implements Processor
   readonly signal: AbortSignal = new AbortController().signal
   readonly #serdes: DefaultSerdes
   readonly #appConfigs: AppConfigs
-  readonly #metrics = OwnMetrics.ofTest(() => this.#systemTimeMs)
+  readonly #metrics = CustomMetrics.forTest(() => this.#systemTimeMs)
   readonly #stores = new Map<string, StateStore>()
   readonly #punctuators: CapturedPunctuator[] = []
   #forwarded: CapturedForward<K, V>[] = []

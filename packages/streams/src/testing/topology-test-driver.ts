@@ -7,8 +7,8 @@ import { buffer, type Deserializer, type Serializer } from '@odradek/client'
 import type { MetricsSnapshot } from '@odradek/client/world'
 import type { ReadableTopic, WritableTopic } from '../dsl/options.ts'
 import { topologyInvalid } from '../errors.ts'
+import { CustomMetrics } from '../processor/custom-metrics.ts'
 import { GlobalTask } from '../processor/global-task.ts'
-import { OwnMetrics } from '../processor/own-metrics.ts'
 import type { OutgoingRecord } from '../processor/record.ts'
 import { GLOBAL, StreamTask, sourceFor } from '../processor/task.ts'
 import type { TaskOptions } from '../processor/task-options.ts'
@@ -17,13 +17,13 @@ import { chooseDslStores, type StreamsOptions } from '../runtime/options.ts'
 import { defaults, mergeAppConfigs, parseSetting } from '../runtime/settings.ts'
 import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import { CACHE_BYTES_MAX } from '../state/change-cache.ts'
+import { CustomStorage } from '../state/custom-storage.ts'
 import type {
   KeyValueStoreWithHeaders,
   SessionStoreWithHeaders,
   WindowStoreWithHeaders
 } from '../state/headers-store.ts'
 import type { KeyValueStore, ReadOnlyKeyValueStore, TimestampedKeyValueStore } from '../state/key-value-store.ts'
-import { OwnStorage } from '../state/own-storage.ts'
 import { plainSessions, plainValues, withHeaders, withoutHeaders } from '../state/plain-values.ts'
 import type { ReadOnlySessionStore } from '../state/session-store.ts'
 import type { StateStore } from '../state/state-store.ts'
@@ -109,9 +109,9 @@ export class TopologyTestDriver {
   /** The failure of an async call, kept until a method of the driver throws it. */
   #failure: { readonly error: unknown } | undefined
   #changed: PromiseWithResolvers<void> | undefined
-  readonly #metrics = OwnMetrics.ofTest(() => this.#now)
-  readonly #storage = new OwnStorage('0_0', new MemoryStorage())
-  readonly #globalStorage = new OwnStorage(GLOBAL, new MemoryStorage())
+  readonly #metrics = CustomMetrics.forTest(() => this.#now)
+  readonly #storage = new CustomStorage('0_0', new MemoryStorage())
+  readonly #globalStorage = new CustomStorage(GLOBAL, new MemoryStorage())
 
   constructor(
     topology: Topology,

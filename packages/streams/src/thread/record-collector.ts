@@ -70,7 +70,7 @@ export class RecordCollector {
   #hasRecords = false
   #heldBytes = 0
   #isDraining = false
-  #isGivenUp = false
+  #isAbandoned = false
   readonly #waiting: OutgoingRecord[] = []
   readonly #partitionCounts = new Map<string, number>()
   #failure: Error | undefined
@@ -120,7 +120,7 @@ export class RecordCollector {
     return this.#heldBytes > HELD_BYTES_MAX / 2
   }
 
-  get #keepsWaiting(): boolean {
+  get #isBuffering(): boolean {
     return this.#isTransactional && !this.#isOpen && this.#heldBytes < HELD_BYTES_MAX
   }
 
@@ -129,7 +129,7 @@ export class RecordCollector {
 
   /** The limit is low because V8 grows its young generation by the size of the objects that survive a collection. */
   get isFull(): boolean {
-    return this.#waiting.length >= 50 && !this.#keepsWaiting
+    return this.#waiting.length >= 50 && !this.#isBuffering
   }
 
   /** True if records were sent since the last commit. */
@@ -138,7 +138,7 @@ export class RecordCollector {
   }
 
   async drain(): Promise<void> {
-    if (!this.#keepsWaiting) await this.#drain()
+    if (!this.#isBuffering) await this.#drain()
   }
 
   async #drain(): Promise<void> {
@@ -216,7 +216,7 @@ export class RecordCollector {
     if (this.#isOpen) await this.#producer.abortTransaction({ timeoutMs: 5000 }).catch(() => {})
     await this.#producer.close({ timeoutMs: 5000 }).catch(() => {})
     // The collector has been abandoned, so nothing would abort the calls of a new producer.
-    if (this.#isGivenUp) return
+    if (this.#isAbandoned) return
     this.#producer = this.#makeProducer()
     this.#isOpen = false
     this.#failure = undefined
@@ -228,13 +228,13 @@ export class RecordCollector {
   }
 
   /** Abandons the producer, which fails all calls that are waiting for brokers. */
-  giveUp(): void {
-    this.#isGivenUp = true
+  abandon(): void {
+    this.#isAbandoned = true
     this.#producer.close({ timeoutMs: 0 }).catch(() => {})
   }
 
   async close(): Promise<void> {
-    if (this.#isOpen && !this.#isGivenUp) await this.#producer.abortTransaction({ timeoutMs: 5000 }).catch(() => {})
+    if (this.#isOpen && !this.#isAbandoned) await this.#producer.abortTransaction({ timeoutMs: 5000 }).catch(() => {})
     await this.#producer.close()
   }
 

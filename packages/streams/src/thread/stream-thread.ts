@@ -18,7 +18,7 @@ import { SinkPartitions } from './sink-partitions.ts'
 import { seekToStart } from './start-offsets.ts'
 import { TaskExecutor } from './task-executor.ts'
 import { canCommit, isEnding, nextState, type ThreadEvent, type ThreadState } from './thread-state.ts'
-import { type Slot, type TasksEvents, ThreadTasks } from './thread-tasks.ts'
+import { type TaskSlot, type TasksEvents, ThreadTasks } from './thread-tasks.ts'
 import { SLICE_MS, TimeSlices } from './time-slices.ts'
 import { UpstreamWatch } from './upstream-watch.ts'
 
@@ -48,9 +48,9 @@ const FETCH_DELAY_MS = 1500
  * The ratio of the session timeout to the longest blocking call. A heartbeat needs several event loop iterations, and a
  * slow call may run in each of them.
  */
-const SESSION_PER_BLOCK = 5
+const SESSION_TO_BLOCK_RATIO = 5
 /** The number of event loop iterations that a transaction needs, with a safety margin. */
-const TRANSACTION_TURNS = 50
+const TRANSACTION_ITERATIONS = 50
 
 export class StreamThread {
   readonly name: string
@@ -81,14 +81,14 @@ export class StreamThread {
    * Assigned tasks whose folder another thread still holds. That thread may need a rebalance to release it, so this
    * thread keeps polling.
    */
-  #awaited: readonly TaskId[] = []
+  #lockedTasks: readonly TaskId[] = []
   #hasUnusablePartitions = false
-  readonly #givingUp = new AbortController()
+  readonly #abandoning = new AbortController()
   #committing: DeletedTopicsWatch | undefined
   #nextCommitMs = 0
   #state: ThreadState = 'JOINING'
   /** True when all instances of the application have to stop with this thread. */
-  endsApplication = false
+  requestsShutdown = false
   /**
    * True if the heartbeat thread failed to keep a session alive, or does not exist. The session timeout then grows with
    * the longest call.
@@ -117,7 +117,7 @@ export class StreamThread {
 
     const events: TasksEvents = {
       slices: this.#slices,
-      givingUp: this.#givingUp.signal,
+      abandoning: this.#abandoning.signal,
       committed: (partitions, signal) => this.#offsets.committed(partitions, { signal }),
       send: (record) => this.#collector.send(this.#sinks.withPartition(record)),
       onRestored: () => host.onChange(),
@@ -128,7 +128,7 @@ export class StreamThread {
 
     this.#member = groupMember(host, {
       taskOffsetSums: () => this.#tasks.offsetSums(),
-      wantedSessionMs: () => (this.#hasLostSession ? SESSION_PER_BLOCK * host.longestBlockMs() : 0),
+      wantedSessionMs: () => (this.#hasLostSession ? SESSION_TO_BLOCK_RATIO * host.longestBlockMs() : 0),
       onAssignmentDetails: (assignment) => {
         this.#assignment = assignment
       }
@@ -154,7 +154,7 @@ export class StreamThread {
       slices: this.#slices,
       metrics: this.metrics,
       // Both the last fetch and the current fetch may wait for records for `fetchWaitMs`.
-      freshMs: () => 2 * fetchWaitMs + FETCH_DELAY_MS + SESSION_PER_BLOCK * host.longestBlockMs()
+      freshMs: () => 2 * fetchWaitMs + FETCH_DELAY_MS + SESSION_TO_BLOCK_RATIO * host.longestBlockMs()
     })
   }
 
@@ -173,7 +173,7 @@ export class StreamThread {
 
   /** True when the group has assigned the tasks and all of them are running. */
   get isSettled(): boolean {
-    return this.#state === 'RUNNING' && !this.#tasks.isRestoring && this.#awaited.length === 0
+    return this.#state === 'RUNNING' && !this.#tasks.isRestoring && this.#lockedTasks.length === 0
   }
 
   /** True while tasks may be assigned to this thread that it has not opened. */
@@ -183,7 +183,7 @@ export class StreamThread {
   }
 
   /** The slots of all tasks, including standbys and tasks that are being restored. */
-  slots(): Slot[] {
+  slots(): TaskSlot[] {
     return [...this.#tasks]
   }
 
@@ -201,23 +201,23 @@ export class StreamThread {
 
   /** Commits and leaves the group. */
   async stop({ leaveGroup = true }: { readonly leaveGroup?: boolean } = {}): Promise<void> {
-    this.#on('stop')
+    this.#transition('stop')
     await this.#loop
     this.#upstream.close()
-    if (this.endsApplication) await this.#member.endApplication(this.#consumer).catch(() => {})
-    await this.#tasks.keepStandbys(new Set())
-    await this.#consumer.close({ leaveGroup, signal: this.#givingUp.signal })
+    if (this.requestsShutdown) await this.#member.shutDownApplication(this.#consumer).catch(() => {})
+    await this.#tasks.closeStandbysExcept(new Set())
+    await this.#consumer.close({ leaveGroup, signal: this.#abandoning.signal })
     await this.#tasks.end()
     await this.#offsets.close()
     await this.#collector.close()
   }
 
   /** Aborts everything that `stop` is waiting for. Nothing is committed after this call. */
-  giveUp(): void {
-    this.#on('fail')
-    this.#givingUp.abort()
+  abandon(): void {
+    this.#transition('fail')
+    this.#abandoning.abort()
     this.#committing?.abort()
-    this.#collector.giveUp()
+    this.#collector.abandon()
   }
 
   #now(): number {
@@ -226,12 +226,12 @@ export class StreamThread {
 
   #fail(error: unknown): void {
     if (this.#state === 'DEAD') return
-    this.#on('fail', error)
+    this.#transition('fail', error)
     this.#host.onFailure(this, error)
   }
 
   /** Applies a state transition. If uncommitted work is lost, the tasks' async calls are aborted immediately. */
-  #on(event: ThreadEvent, reason?: unknown): void {
+  #transition(event: ThreadEvent, reason?: unknown): void {
     this.#state = nextState(this.#state, event)
     if (canCommit(this.#state)) return
     for (const { task, state } of this.#tasks) {
@@ -269,8 +269,8 @@ export class StreamThread {
     const { world, options, folder } = this.#host
 
     await this.#poll(this.#executor.hasWork ? 0 : this.#waitMs(options.settings['poll.ms']))
-    if (canCommit(this.#state) && this.#awaited.some((id) => !folder.isInUse(id))) await this.#open()
-    if (this.#sinks.isStale) await this.#sinks.refresh(this.#givingUp.signal)
+    if (canCommit(this.#state) && this.#lockedTasks.some((id) => !folder.isInUse(id))) await this.#open()
+    if (this.#sinks.isStale) await this.#sinks.refresh(this.#abandoning.signal)
     if (!canCommit(this.#state)) return
 
     if (this.#mustLetOthersCommit()) await this.#letOthersCommit()
@@ -300,7 +300,9 @@ export class StreamThread {
   #mustLetOthersCommit(): boolean {
     const host = this.#host
     const timeoutMs = Number(host.options.producer.transactionTimeoutMs)
-    return canCommit(this.#state) && host.isInTransaction() && host.longestBlockMs() * TRANSACTION_TURNS > timeoutMs
+    return (
+      canCommit(this.#state) && host.isInTransaction() && host.longestBlockMs() * TRANSACTION_ITERATIONS > timeoutMs
+    )
   }
 
   async #letOthersCommit(): Promise<void> {
@@ -385,7 +387,7 @@ export class StreamThread {
    * Flushes the running tasks, and returns them once none is busy. If an async call never settles, the thread stops
    * polling, so that the group reassigns the task after `max.poll.interval.ms`.
    */
-  async #finishRecords(canPoll: boolean): Promise<Slot[]> {
+  async #finishRecords(canPoll: boolean): Promise<TaskSlot[]> {
     const flushed = new Set<StreamTask>()
     for (let pollMs = this.#now() + COMMIT_POLL_MS; canCommit(this.#state); ) {
       const running = this.#tasks.running()
@@ -408,7 +410,7 @@ export class StreamThread {
     return []
   }
 
-  async #offsetsToCommit(running: readonly Slot[]): Promise<OffsetToCommit[]> {
+  async #offsetsToCommit(running: readonly TaskSlot[]): Promise<OffsetToCommit[]> {
     const { hasRecords } = this.#collector
     // The coordinator checks the member's generation only if the transaction contains offsets.
     const needsFence = hasRecords && this.#isExactlyOnce
@@ -476,7 +478,7 @@ export class StreamThread {
       const blockMs = Math.round(this.longestBlockMs)
       const hint = blockMs < 1000 ? '' : `. Synchronous calls have blocked the event loop for up to ${blockMs} ms`
       this.#log(`Uncommitted records are processed again${hint}`, error)
-      this.#on('workLost', error)
+      this.#transition('workLost', error)
     }
   }
 
@@ -490,7 +492,7 @@ export class StreamThread {
     // The group may have reassigned the tasks, which only a poll reveals.
     this.#consumer.pause(this.#consumer.assignment())
     await this.#consumer.poll({ timeoutMs: RETRY_MS })
-    this.#on('restarted')
+    this.#transition('restarted')
     if (canCommit(this.#state)) await this.#open()
   }
 
@@ -520,10 +522,12 @@ export class StreamThread {
     const usable = await this.#suspendIncompleteTasks()
     const partitions = usable.filter(({ topic, partition }) => !this.#tasks.at(topic, partition))
     const byTask = Map.groupBy(partitions, (topicPartition) => this.#tasks.taskForPartition(topicPartition))
-    await this.#tasks.keepStandbys(new Set([...this.#assignment.standbys, ...byTask.keys()]))
+    await this.#tasks.closeStandbysExcept(new Set([...this.#assignment.standbys, ...byTask.keys()]))
 
     const committed =
-      partitions.length === 0 ? new Map() : await this.#offsets.committed(partitions, { signal: this.#givingUp.signal })
+      partitions.length === 0
+        ? new Map()
+        : await this.#offsets.committed(partitions, { signal: this.#abandoning.signal })
 
     const awaited: TaskId[] = []
     for (const [id, own] of byTask) {
@@ -549,9 +553,9 @@ export class StreamThread {
       if (slot.state === 'restoring') this.#consumer.pause(own)
     }
 
-    this.#awaited = [...awaited, ...(await this.#tasks.follow(this.#assignment.standbys))]
+    this.#lockedTasks = [...awaited, ...(await this.#tasks.follow(this.#assignment.standbys))]
     this.#sinks.invalidate()
-    this.#on(this.#assignment.isReady ? 'joined' : 'unassigned')
+    this.#transition(this.#assignment.isReady ? 'joined' : 'unassigned')
     this.#host.onChange()
   }
 
@@ -584,7 +588,7 @@ export class StreamThread {
   }
 
   /** A source may have its own reset policy, and repartition topics are read from the beginning. */
-  async #seek({ task }: Slot, topicPartition: TopicPartition, committed: number | undefined): Promise<void> {
+  async #seek({ task }: TaskSlot, topicPartition: TopicPartition, committed: number | undefined): Promise<void> {
     const { topology, world } = this.#host
     const key = partitionKey(topicPartition.topic, topicPartition.partition)
     if (committed !== undefined) {

@@ -3,7 +3,7 @@ import type { Consumer, TopicPartition } from '@odradek/client'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { StreamsSettings } from '../runtime/settings.ts'
 import type { RecordCollector } from './record-collector.ts'
-import type { Slot, ThreadTasks } from './thread-tasks.ts'
+import type { TaskSlot, ThreadTasks } from './thread-tasks.ts'
 import { SLICE_MS, type TimeSlices } from './time-slices.ts'
 import type { UpstreamWatch } from './upstream-watch.ts'
 
@@ -26,7 +26,7 @@ export class TaskExecutor {
   isPaused = false
   readonly #parts: ExecutorParts
   /** The round-robin index. It persists across slices, so a slice starts with the task after the one that ran last. */
-  #round = 0
+  #nextTaskIndex = 0
   /** True if the last slice ended before all expired entries were removed. */
   #hasExpired = false
   #freshMs = 0
@@ -51,7 +51,7 @@ export class TaskExecutor {
 
     // `unproductive` counts the consecutive tasks that had nothing to do.
     for (let unproductive = 0; running.length > 0; ) {
-      const slot = running[this.#round++ % running.length]
+      const slot = running[this.#nextTaskIndex++ % running.length]
       const isAdvanced = slot.task.agenda.isReady && slices.measure(() => slot.task.runDueSteps())
       const count = takesRecords ? slices.measure(() => this.#runRecords(slot)) : 0
       hasAdvanced ||= isAdvanced
@@ -117,7 +117,7 @@ export class TaskExecutor {
   }
 
   /** Returns the number of records that were started. */
-  #runRecords(slot: Slot): number {
+  #runRecords(slot: TaskSlot): number {
     const { metrics, slices } = this.#parts
     if (!this.#canProcess(slot)) return 0
     const begin = metrics.tick()
@@ -133,7 +133,7 @@ export class TaskExecutor {
   /**
    * A task waits while an empty partition may have older records on the broker, and for `max.task.idle.ms` after that.
    */
-  #canProcess(slot: Slot): boolean {
+  #canProcess(slot: TaskSlot): boolean {
     const { settings, consumer, metrics } = this.#parts
     const { task } = slot
     if (this.isPaused || !task.canProcess) return false

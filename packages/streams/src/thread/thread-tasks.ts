@@ -3,7 +3,7 @@
 
 import { assert, type OdradekError } from '@odradek/base'
 import { partitionKey, type TopicPartition } from '@odradek/client'
-import { formatTaskId, RUNS_HERE } from '../assignment/subscription-info.ts'
+import { formatTaskId, RUNNING_TASK_OFFSET } from '../assignment/subscription-info.ts'
 import { TaskMetrics } from '../metrics/task-metrics.ts'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { GlobalTask } from '../processor/global-task.ts'
@@ -18,8 +18,8 @@ import { type StandbyEvents, StandbyReader } from '../restore/standby-reader.ts'
 import { type RestoredTask, readPositions, TaskChangelog } from '../restore/task-changelog.ts'
 import { RENEW_MS } from '../restore/verify-state.ts'
 import type { CacheBudget } from '../state/change-cache.ts'
+import { CustomStorage } from '../state/custom-storage.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
-import { OwnStorage } from '../state/own-storage.ts'
 import { StoreBase } from '../state/store-base.ts'
 import { MemoryStorage, type MemoryStore, type TaskStorage } from '../state/task-storage.ts'
 import type { NodeGroup, SourceNode, TopologyBuilder } from '../topology/topology-builder.ts'
@@ -29,7 +29,7 @@ import { SkippedRecords } from './skipped-records.ts'
 import type { TimeSlices } from './time-slices.ts'
 import { unloggedDiskStores } from './unlogged-stores.ts'
 
-export interface Slot extends RestoredTask {
+export interface TaskSlot extends RestoredTask {
   readonly task: StreamTask
   readonly metrics: TaskMetrics
   readonly partitions: TopicPartition[]
@@ -49,10 +49,10 @@ export interface TasksHost extends ChangelogHost {
 
 export interface TasksEvents extends StandbyEvents {
   readonly send: (record: OutgoingRecord) => void
-  readonly onRestored: (slot: Slot) => void
+  readonly onRestored: (slot: TaskSlot) => void
   readonly slices: TimeSlices
   /** Aborted when the thread no longer waits for anything. */
-  readonly givingUp: AbortSignal
+  readonly abandoning: AbortSignal
 }
 
 /** The maximum number of tasks that a thread restores concurrently. Each of them needs a consumer. */
@@ -70,8 +70,8 @@ export class ThreadTasks {
   readonly #events: TasksEvents
   readonly #metrics: ThreadMetrics
   readonly #groups: readonly NodeGroup[]
-  readonly #slots = new Map<TaskId, Slot>()
-  readonly #byPartition = new Map<string, Slot[]>()
+  readonly #slots = new Map<TaskId, TaskSlot>()
+  readonly #byPartition = new Map<string, TaskSlot[]>()
   readonly #standbys: StandbyReader
   readonly #cache: CacheBudget
   readonly #skipped: SkippedRecords
@@ -100,11 +100,11 @@ export class ThreadTasks {
     this.#standbys = new StandbyReader(host, events)
   }
 
-  [Symbol.iterator](): IterableIterator<Slot> {
+  [Symbol.iterator](): IterableIterator<TaskSlot> {
     return this.#slots.values()
   }
 
-  running(): Slot[] {
+  running(): TaskSlot[] {
     return [...this.#slots.values()].filter(({ state }) => state === 'running')
   }
 
@@ -112,16 +112,16 @@ export class ThreadTasks {
     return [...this.#slots.values()].some(({ state }) => state === 'restoring')
   }
 
-  at(topic: string, partition: number): Slot | undefined {
+  at(topic: string, partition: number): TaskSlot | undefined {
     return this.#byPartition.get(topic)?.[partition]
   }
 
   /** The information for the assignor: the tasks that run here, and the amount of local state of other tasks. */
   offsetSums(): Map<TaskId, number> {
-    const offsetSum = (slot: Slot): number =>
+    const offsetSum = (slot: TaskSlot): number =>
       [...readPositions(slot).values()].reduce((sum, position) => sum + position, 0)
     const open = [...this.#slots].map(
-      ([id, slot]) => [id, slot.state === 'running' ? RUNS_HERE : offsetSum(slot)] as const
+      ([id, slot]) => [id, slot.state === 'running' ? RUNNING_TASK_OFFSET : offsetSum(slot)] as const
     )
     return new Map([...this.#host.folder.offsetSums(), ...open])
   }
@@ -145,7 +145,7 @@ export class ThreadTasks {
    * Returns the existing task or creates it. A standby is promoted to an active task. Returns undefined while another
    * thread holds the task's folder.
    */
-  async open(id: TaskId, { isStandby = false } = {}): Promise<Slot | undefined> {
+  async open(id: TaskId, { isStandby = false } = {}): Promise<TaskSlot | undefined> {
     const known = this.#slots.get(id)
     if (known !== undefined) {
       if (known.state === 'standby') {
@@ -163,11 +163,11 @@ export class ThreadTasks {
     const unlogged = unloggedDiskStores(topology, nodes, options.dslStores)
     const builtIn =
       connectedStores(topology, nodes).size === 0 ? new MemoryStorage() : await folder.openTask(id, unlogged)
-    const storage = new OwnStorage(id, builtIn)
+    const storage = new CustomStorage(id, builtIn)
     const retained = this.#takeRetained(id)
     if (isStandby && retained !== undefined) storage.memory.attach(retained)
 
-    let slot: Slot
+    let slot: TaskSlot
     try {
       slot = this.#create(id, nodes, storage)
     } catch (error) {
@@ -178,7 +178,7 @@ export class ThreadTasks {
     return slot
   }
 
-  #create(id: TaskId, nodes: NodeGroup['nodes'], storage: TaskStorage): Slot {
+  #create(id: TaskId, nodes: NodeGroup['nodes'], storage: TaskStorage): TaskSlot {
     const { topology, options, global, world } = this.#host
     const { key, value, timestampExtractor, processorWrapper, settings } = options
     const metrics = new TaskMetrics(this.#metrics)
@@ -200,7 +200,7 @@ export class ThreadTasks {
       callsMax: settings['max.in.flight.calls.per.task'],
       idleAdvanceMs: settings['stream.time.idle.advance.ms'],
       keepsRawRecords: handlesFailures(options),
-      pace: slices,
+      timeSlicer: slices,
       onReady: slices.wake,
       globalStores: global,
       openStorage: (...args) => storage.open(...args),
@@ -228,7 +228,7 @@ export class ThreadTasks {
 
     const positions = new Map([...task.stores()].map(([name]) => [name, storage.storeOffset(name)]))
     const restoring = new AbortController()
-    const slot: Slot = {
+    const slot: TaskSlot = {
       task,
       storage,
       metrics,
@@ -246,7 +246,7 @@ export class ThreadTasks {
   }
 
   /** Routes records of the partition to this task. */
-  add(slot: Slot, topicPartition: TopicPartition, partitionTime: number): void {
+  add(slot: TaskSlot, topicPartition: TopicPartition, partitionTime: number): void {
     slot.partitions.push(topicPartition)
     slot.task.queues.open(topicPartition.topic, topicPartition.partition, partitionTime)
     const slots = this.#byPartition.get(topicPartition.topic) ?? []
@@ -255,7 +255,7 @@ export class ThreadTasks {
   }
 
   /** Restores the stores in the background, then starts the task. */
-  restore(slot: Slot, committed: CommittedOffsets): void {
+  restore(slot: TaskSlot, committed: CommittedOffsets): void {
     if (this.#canReplay) slot.task.committedTime = committedTime(slot.partitions, committed)
     const restorations = this.#restorations(slot, committed)
 
@@ -299,7 +299,7 @@ export class ThreadTasks {
   }
 
   /** Closes all standbys that are not in `wanted`. */
-  async keepStandbys(wanted: ReadonlySet<TaskId>): Promise<void> {
+  async closeStandbysExcept(wanted: ReadonlySet<TaskId>): Promise<void> {
     for (const [id, { state }] of this.#slots) {
       if (state === 'standby' && !wanted.has(id)) await this.close(id)
     }
@@ -338,7 +338,7 @@ export class ThreadTasks {
   }
 
   /** Writes the committed state to disk, with the changelog offsets that it corresponds to. */
-  committed(slots: readonly Slot[], endOf: (topic: string, partition: number) => number, isRoutine: boolean): void {
+  committed(slots: readonly TaskSlot[], endOf: (topic: string, partition: number) => number, isRoutine: boolean): void {
     const { topology, options, world } = this.#host
     const isDue = !isRoutine || world.clock.monotonicMs() >= this.#nextWriteMs
     if (isDue) this.#nextWriteMs = world.clock.monotonicMs() + WRITE_MS
@@ -361,7 +361,7 @@ export class ThreadTasks {
     this.#nextRenewalMs = Number.POSITIVE_INFINITY
     const changelogs = [...this.#slots.values()].flatMap((slot) => this.#restorations(slot, new Map()))
     // After a failure the checkpoints keep their earlier time, which is safe.
-    await renewCheckpoints(this.#host, changelogs, this.#events.givingUp).catch(() => {})
+    await renewCheckpoints(this.#host, changelogs, this.#events.abandoning).catch(() => {})
     this.#nextRenewalMs = this.#host.world.clock.monotonicMs() + RENEW_MS
   }
 
@@ -396,7 +396,7 @@ export class ThreadTasks {
       this.#host.world.logger.log('ERROR', 'odradek.streams', `Task ${id} failed while closing`, error)
     await this.#standbys.remove(id, 'MIGRATED').catch(log)
     try {
-      await untilAborted(slot.task.close(slot.state === 'running'), this.#events.givingUp)
+      await untilAborted(slot.task.close(slot.state === 'running'), this.#events.abandoning)
     } catch (error) {
       log(error)
     }
@@ -431,7 +431,7 @@ export class ThreadTasks {
     await this.#closing
   }
 
-  #restorations(slot: Slot, committed: CommittedOffsets): TaskChangelog[] {
+  #restorations(slot: TaskSlot, committed: CommittedOffsets): TaskChangelog[] {
     const { topology, options } = this.#host
     const { task, metrics } = slot
     const { partition } = task

@@ -1,11 +1,11 @@
 // Cooperative time slicing: work runs for a short time, and then yields the event loop to sockets, timers and other
 // threads. Heartbeats depend on these yields.
 import type { World } from '@odradek/world'
-import type { Pace } from '../processor/agenda.ts'
+import type { TimeSlicer } from '../processor/agenda.ts'
 
 export const SLICE_MS = 10
 
-export class TimeSlices implements Pace {
+export class TimeSlices implements TimeSlicer {
   /** The longest time for which the user's functions have blocked the event loop, and with it the heartbeats. */
   longestBlockMs = 0
   readonly #world: World

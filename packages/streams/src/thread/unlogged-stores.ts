@@ -50,7 +50,7 @@ interface StartupHost {
 }
 
 /** Changes nothing, so it runs before the upgrade check. */
-export function refuseEnabledLogging(host: StartupHost): void {
+export function rejectEnabledLogging(host: StartupHost): void {
   const stores = durableStores(host)
   const refused = host.folder
     .unloggedData()

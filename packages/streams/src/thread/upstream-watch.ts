@@ -7,9 +7,9 @@ import type { TasksEvents, TasksHost } from './thread-tasks.ts'
 
 const INTERVAL_MS = 1000
 /** The number of observations to keep. They must cover the age of the last fetch, which request.timeout.ms limits. */
-const PROOFS_MAX = 120
+const OBSERVATIONS_MAX = 120
 
-interface Ends {
+interface EndOffsets {
   readonly atMs: number
   readonly offsets: readonly (TopicPartition & { readonly offset: number })[]
 }
@@ -20,10 +20,10 @@ export class UpstreamWatch {
   readonly #closing = new AbortController()
   /** For each topic between subtopologies, the input topics of the upstream subtopologies. */
   #upstream: ReadonlyMap<string, readonly string[]>
-  readonly #awaited = new Map<string, Ends>()
+  readonly #awaited = new Map<string, EndOffsets>()
   /** For each input, the time up to which the application's source records have passed through it. */
   readonly #passedMs = new Map<string, number>()
-  #proofs: readonly { readonly knownMs: number; readonly arrivedMs: ReadonlyMap<string, number> }[] = []
+  #observations: readonly { readonly knownMs: number; readonly arrivedMs: ReadonlyMap<string, number> }[] = []
   #nextMs = Number.NEGATIVE_INFINITY
 
   constructor(host: TasksHost, committed: TasksEvents['committed']) {
@@ -61,8 +61,8 @@ export class UpstreamWatch {
     }
 
     // Only a fetch that follows the upstream commit proves that the task has received the forwarded records.
-    const proof = this.#proofs.findLast(({ knownMs }) => knownMs <= nowMs - fetchedAgoMs)
-    return nowMs - (proof?.arrivedMs.get(topic) ?? Number.NEGATIVE_INFINITY)
+    const observation = this.#observations.findLast(({ knownMs }) => knownMs <= nowMs - fetchedAgoMs)
+    return nowMs - (observation?.arrivedMs.get(topic) ?? Number.NEGATIVE_INFINITY)
   }
 
   close(): void {
@@ -93,10 +93,12 @@ export class UpstreamWatch {
       else this.#awaited.set(topic, ends)
     }
     const arrivedMs = new Map([...this.#upstream.keys()].map((topic) => [topic, this.#arrivedMs(topic, nowMs)]))
-    this.#proofs = [...this.#proofs, { knownMs: world.clock.monotonicMs(), arrivedMs }].slice(-PROOFS_MAX)
+    this.#observations = [...this.#observations, { knownMs: world.clock.monotonicMs(), arrivedMs }].slice(
+      -OBSERVATIONS_MAX
+    )
   }
 
-  async #ends(topic: string, options: CallOptions): Promise<Ends['offsets']> {
+  async #ends(topic: string, options: CallOptions): Promise<EndOffsets['offsets']> {
     const { partitions = [] } = (await this.#host.admin.describeTopics([topic], options)).get(topic) ?? {}
     return this.#offsets(
       partitions.map(({ partition }) => ({ topic, partition })),
@@ -105,7 +107,7 @@ export class UpstreamWatch {
     )
   }
 
-  async #isCommitted({ offsets }: Ends, signal: AbortSignal): Promise<boolean> {
+  async #isCommitted({ offsets }: EndOffsets, signal: AbortSignal): Promise<boolean> {
     const committed = await this.#committed(offsets, signal)
     const behind = offsets.filter(
       ({ topic, partition, offset }) => (committed.get(partitionKey(topic, partition))?.offset ?? 0) < offset
@@ -118,7 +120,7 @@ export class UpstreamWatch {
     partitions: readonly TopicPartition[],
     spec: 'earliest' | 'latest',
     options: CallOptions
-  ): Promise<Ends['offsets']> {
+  ): Promise<EndOffsets['offsets']> {
     const wanted = partitions.map(({ topic, partition }) => ({ topic, partition, spec }))
     const found = await this.#host.admin.listOffsets(wanted, options)
     return wanted.map(({ topic, partition }) => ({

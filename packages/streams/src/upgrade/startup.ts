@@ -23,7 +23,7 @@ interface UpgradeHost extends ClusterHost {
 interface Previous {
   readonly previous?: StoredDescription
   /** The reason why a stored description cannot be used. Such a description is not overwritten. */
-  readonly obstacle?: string
+  readonly unusableReason?: string
 }
 
 interface Assessment extends Comparison, Previous {
@@ -91,7 +91,7 @@ export class UpgradeCheck {
     }
 
     const partitions = cluster.withinApplication(counts)
-    const { previous, obstacle }: Previous = partitions.has(DESCRIPTION_TOPIC) ? await this.#readPrevious() : {}
+    const { previous, unusableReason }: Previous = partitions.has(DESCRIPTION_TOPIC) ? await this.#readPrevious() : {}
     const planned = cluster.withinApplication(this.#host.plan(counts).internal)
     const expiring = this.#next.stores.filter(
       ({ retentionMs, changelog }) => retentionMs !== undefined && partitions.has(changelog)
@@ -99,7 +99,13 @@ export class UpgradeCheck {
     const retention = await cluster.readRetention(expiring.map(({ changelog }) => changelog))
 
     const upgrade = { previous, next: this.#next, accepted: options.acceptStateLoss ?? [] }
-    return { ...compare(upgrade, { partitions, planned, retention, activity }), previous, obstacle, counts, topicIds }
+    return {
+      ...compare(upgrade, { partitions, planned, retention, activity }),
+      previous,
+      unusableReason,
+      counts,
+      topicIds
+    }
   }
 
   async #readPrevious(): Promise<Previous> {
@@ -108,10 +114,10 @@ export class UpgradeCheck {
       if (text === undefined) return {}
       const previous = parseDescription(text)
       if (previous !== undefined) return { previous }
-      return { obstacle: 'has a format that this release cannot read. Upgrade odradek, or delete that topic' }
+      return { unusableReason: 'has a format that this release cannot read. Upgrade odradek, or delete that topic' }
     } catch (error) {
       if (!(error instanceof KafkaError) || error.code !== 'TOPIC_AUTHORIZATION_FAILED') throw error
-      return { obstacle: 'cannot be read. Grant the application Read and Write on that topic' }
+      return { unusableReason: 'cannot be read. Grant the application Read and Write on that topic' }
     }
   }
 
@@ -142,12 +148,12 @@ export class UpgradeCheck {
     }
   }
 
-  async #store({ previous, obstacle, description, adjustments, counts }: Assessment): Promise<void> {
+  async #store({ previous, unusableReason, description, adjustments, counts }: Assessment): Promise<void> {
     const topic = this.#cluster.fullName(DESCRIPTION_TOPIC)
     const warn = (reason: string): void =>
       this.#host.warn(`Topology changes are not fully checked, because ${topic} ${reason}.`)
     if (previous === undefined && description.stores.length === 0) return
-    if (obstacle !== undefined) return warn(obstacle)
+    if (unusableReason !== undefined) return warn(unusableReason)
 
     const text = JSON.stringify(description)
     if (text === JSON.stringify(previous)) return

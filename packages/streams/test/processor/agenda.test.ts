@@ -26,7 +26,7 @@ function create(callsMax = 100) {
     origin,
     callsMax,
     areKeysIndependent: false,
-    pace: { monotonicMs: () => time.nowMs, isSliceOver: () => time.isOver },
+    timeSlicer: { monotonicMs: () => time.nowMs, isSliceOver: () => time.isOver },
     onFailure(_, node) {
       events.push(`${node} failed`)
       agenda.enter(UNRELATED, note('dead letter'))

@@ -11,8 +11,8 @@ import { createNodeWorld } from '@odradek/world/node'
 import { Windowed } from '../../src/dsl/windows.ts'
 import { CheckpointDetails, decideReuse, type ReuseEvidence } from '../../src/state/checkpoint.ts'
 import { keyValueStore, sessionStore, windowStore } from '../../src/state/create-store.ts'
+import { CustomStorage } from '../../src/state/custom-storage.ts'
 import { DiskStorage } from '../../src/state/disk/disk-storage.ts'
-import { OwnStorage } from '../../src/state/own-storage.ts'
 import { MemoryStorage } from '../../src/state/task-storage.ts'
 import { MapStore } from '../map-store.ts'
 
@@ -81,7 +81,7 @@ test('the folder keeps the details of built-in and custom stores, even if no ent
   const [folder, custom] = [mkdtempSync(join(root, 'task')), new MapStore()]
   const found = []
   for (const topicId of 'abc') {
-    const storage = new OwnStorage('0_0', await DiskStorage.open(world, folder))
+    const storage = new CustomStorage('0_0', await DiskStorage.open(world, folder))
     for (const builder of [keyValueStore('s'), keyValueStore('t', { storeSupplier: () => custom })]) {
       storage.open(builder, undefined, true)
       found.push(storage.details(builder.name).topicId)

@@ -7,9 +7,9 @@ import { string } from '@odradek/client'
 import { Windowed } from '../../src/dsl/windows.ts'
 import { StreamRecord } from '../../src/processor/record.ts'
 import { keyValueStore } from '../../src/state/create-store.ts'
+import { CustomStorage } from '../../src/state/custom-storage.ts'
 import { KeyValueStore } from '../../src/state/key-value-store.ts'
 import { OuterJoinStore } from '../../src/state/outer-join-store.ts'
-import { OwnStorage } from '../../src/state/own-storage.ts'
 import { SessionStore } from '../../src/state/session-store.ts'
 import type { ChangelogRecord, StateStore } from '../../src/state/state-store.ts'
 import { SuppressBuffer } from '../../src/state/suppress-buffer.ts'
@@ -27,7 +27,7 @@ const LATER = 1_000_000
 function open<S extends StateStore>(store: S, { isInMemory = false, inputTime = Infinity } = {}) {
   const changelog: ChangelogRecord[] = []
   const bytes = new MapStore()
-  const storage = new OwnStorage('0_0', new MemoryStorage())
+  const storage = new CustomStorage('0_0', new MemoryStorage())
   const builder = keyValueStore('s', { storeSupplier: isInMemory ? undefined : () => bytes })
   store.init({
     serdes: text,

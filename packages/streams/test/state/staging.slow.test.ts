@@ -9,9 +9,9 @@ import { string } from '@odradek/client'
 import { createNodeWorld } from '@odradek/world/node'
 import { fromLatin1, intText, longText } from '../../src/state/bytes.ts'
 import { keyValueStore, sessionStore, versionedKeyValueStore, windowStore } from '../../src/state/create-store.ts'
+import { CustomStorage } from '../../src/state/custom-storage.ts'
 import { DiskBytes } from '../../src/state/disk/disk-bytes.ts'
 import { DiskStorage } from '../../src/state/disk/disk-storage.ts'
-import { OwnStorage } from '../../src/state/own-storage.ts'
 import type { SortedBytes } from '../../src/state/sorted-bytes.ts'
 import type { StateStore, StoreBuilder } from '../../src/state/state-store.ts'
 import { MemoryStorage, type TaskStorage } from '../../src/state/task-storage.ts'
@@ -82,7 +82,7 @@ for (const [builder, suffix] of kinds) {
 }
 
 async function openMap(folder = mkdtempSync(join(root, 'task'))) {
-  const storage = new OwnStorage('0_0', await DiskStorage.open(world, folder))
+  const storage = new CustomStorage('0_0', await DiskStorage.open(world, folder))
   return { folder, storage, map: storage.open(keyValueStore('s'), undefined, true) }
 }
 

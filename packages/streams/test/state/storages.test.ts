@@ -8,9 +8,9 @@ import { createPrng } from '@odradek/base'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { createNodeWorld } from '@odradek/world/node'
 import { keyValueStore, timestampedKeyValueStore } from '../../src/state/create-store.ts'
+import { CustomStorage } from '../../src/state/custom-storage.ts'
 import { DiskStorage, tryLock } from '../../src/state/disk/disk-storage.ts'
 import { LmdbMap } from '../../src/state/disk/lmdb-map.ts'
-import { OwnStorage } from '../../src/state/own-storage.ts'
 import { BY_TIME } from '../../src/state/segments.ts'
 import type { SortedBytes } from '../../src/state/sorted-bytes.ts'
 import { MemoryStorage } from '../../src/state/task-storage.ts'
@@ -29,7 +29,7 @@ const keys = (map: SortedBytes) => Array.from(map.entries(), ([key]) => key)
 
 test('a file gets no checkpoint after a failed commit, and is free when it is closed', async (t) => {
   const folder = mkdtempSync(join(root, 'task'))
-  const storage = new OwnStorage('0_0', await DiskStorage.open(world, folder))
+  const storage = new CustomStorage('0_0', await DiskStorage.open(world, folder))
   const [first, second] = ['s', 't'].map((name) => storage.open(keyValueStore(name), undefined, true))
   first.set('kept', VALUE)
   await storage.commitInBackground(at(1))
@@ -52,7 +52,7 @@ test('a file gets no checkpoint after a failed commit, and is free when it is cl
 
 test('a store of another type is emptied with its position, and one without a changelog is never emptied unasked', async (t) => {
   const disk = await DiskStorage.open(world, mkdtempSync(join(root, 'task')))
-  const storage = new OwnStorage('0_0', disk)
+  const storage = new CustomStorage('0_0', disk)
   t.after(() => storage.close())
   const maps = [keyValueStore('s'), keyValueStore('t'), keyValueStore('m', { storeType: 'memory' })].map((store) =>
     disk.open(store, undefined)
@@ -77,7 +77,7 @@ test('a store of another type is emptied with its position, and one without a ch
 test('a store of the user and its index equal plain maps through reads, commits and clears', async () => {
   const random = createPrng(1)
   const store = new MapStore()
-  const storage = new OwnStorage('0_0', Object.assign(new MemoryStorage(), { commitInBackground: async () => {} }))
+  const storage = new CustomStorage('0_0', Object.assign(new MemoryStorage(), { commitInBackground: async () => {} }))
   const maps = [BY_TIME, undefined].map((part) =>
     storage.open(keyValueStore('s', { storeSupplier: () => store }), part, true)
   )
@@ -106,7 +106,7 @@ test('a store of the user and its index equal plain maps through reads, commits 
 
 test('the folder of a task is released after the stores of the user, also when one of them fails', async () => {
   const calls = new FakeCalls()
-  const storage = new OwnStorage('0_0', Object.assign(new MemoryStorage(), { close: calls.method('folder') }))
+  const storage = new CustomStorage('0_0', Object.assign(new MemoryStorage(), { close: calls.method('folder') }))
   for (const name of ['quick', 'slow'])
     storage.open(
       keyValueStore(name, { storeSupplier: () => Object.assign(new MapStore(), { close: calls.method(name) }) }),

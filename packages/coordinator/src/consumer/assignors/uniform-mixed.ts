@@ -37,8 +37,8 @@ export function assignByLoad({ members, partitionCount }: GroupToAssign): Assign
       }
     }
   })
-  const ordered = inDealingOrder([...topics.values()])
-  for (const topic of ordered) deal(topic, loads)
+  const ordered = inAssignmentOrder([...topics.values()])
+  for (const topic of ordered) assignFreePartitions(topic, loads)
   balance(
     ordered.filter(({ subscribers }) => subscribers.length > 1),
     loads
@@ -47,7 +47,7 @@ export function assignByLoad({ members, partitionCount }: GroupToAssign): Assign
 }
 
 /** Sorted by partitions per subscriber, descending; then fewer subscribers first; then by id in Kafka's order. */
-function inDealingOrder(topics: readonly Topic[]): Topic[] {
+function inAssignmentOrder(topics: readonly Topic[]): Topic[] {
   const keyed = topics.map((topic) => {
     const bytes = Buffer.alloc(16)
     writeUuid(bytes, 0, topic.id)
@@ -68,7 +68,7 @@ function inDealingOrder(topics: readonly Topic[]): Topic[] {
   return keyed.map(({ topic }) => topic)
 }
 
-function deal({ subscribers, owners }: Topic, loads: Int32Array): void {
+function assignFreePartitions({ subscribers, owners }: Topic, loads: Int32Array): void {
   const receivers = byLoad(subscribers, loads, 1)
   for (let partition = 0; partition < owners.length; partition++) {
     if (owners[partition] !== FREE) continue
@@ -82,14 +82,14 @@ function balance(topics: readonly Topic[], loads: Int32Array): void {
   let sinceMove = 0
   for (let round = 0; round < ROUNDS_MAX; round++) {
     for (const topic of topics) {
-      sinceMove = even(topic, loads) ? 1 : sinceMove + 1
+      sinceMove = balanceTopic(topic, loads) ? 1 : sinceMove + 1
       if (sinceMove > topics.length) return
     }
   }
 }
 
 /** Balances one topic among its subscribers. Returns false if no partition moved. */
-function even({ subscribers, owners }: Topic, loads: Int32Array): boolean {
+function balanceTopic({ subscribers, owners }: Topic, loads: Int32Array): boolean {
   const owned = new Map<number, number[]>()
   owners.forEach((owner, partition) => {
     const partitions = owned.get(owner)

@@ -8,7 +8,7 @@ import type { AssignedMember, Assignment, Assignor, GroupToAssign } from './assi
 import { isHomogeneous } from './assignor.ts'
 import { assignByLoad } from './uniform-mixed.ts'
 
-interface Room {
+interface MemberCapacity {
   readonly assigned: Map<Uuid, Set<number>>
   free: number
 }
@@ -29,18 +29,18 @@ function assignEvenly({ members, partitionCount }: GroupToAssign): Assignment {
   const share = Math.floor(total / members.length)
   const larger = total % members.length
   const assignment = new Map<string, Map<Uuid, Set<number>>>()
-  const rooms: Room[] = []
+  const capacities: MemberCapacity[] = []
   const revoked: [Uuid, number][] = []
   const kept = new Map<Uuid, Set<number>>()
   const isLarger = largerMembers(members, topics, share, larger)
   members.forEach((member) => {
     const quota = share + (isLarger.has(member) ? 1 : 0)
-    const assigned = keep(member, topics, quota, kept, revoked)
+    const assigned = keepUpToQuota(member, topics, quota, kept, revoked)
     assignment.set(member.memberId, assigned)
     const free = quota - countPartitions(assigned)
-    if (free > 0) rooms.push({ assigned, free })
+    if (free > 0) capacities.push({ assigned, free })
   })
-  fill(rooms, freePartitions(topics, kept, revoked))
+  fill(capacities, freePartitions(topics, kept, revoked))
   return assignment
 }
 
@@ -66,7 +66,7 @@ function largerMembers(
 }
 
 /** Keeps the member's partitions up to its quota and frees the others. */
-function keep(
+function keepUpToQuota(
   { current }: AssignedMember,
   topics: ReadonlyMap<Uuid, number>,
   quota: number,
@@ -105,12 +105,12 @@ function* freePartitions(
   yield* revoked
 }
 
-function fill(rooms: readonly Room[], free: Iterable<[Uuid, number]>): void {
+function fill(capacities: readonly MemberCapacity[], free: Iterable<[Uuid, number]>): void {
   let index = 0
   for (const [topicId, partition] of free) {
-    while (rooms[index].free === 0) index++
-    rooms[index].free--
-    add(rooms[index].assigned, topicId, partition)
+    while (capacities[index].free === 0) index++
+    capacities[index].free--
+    add(capacities[index].assigned, topicId, partition)
   }
 }
 

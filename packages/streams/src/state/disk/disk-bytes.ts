@@ -220,7 +220,7 @@ export class DiskBytes implements SortedBytes {
     this.#replayReadable('key', (key, value) =>
       value === null ? this.#disk.remove(key) : this.#disk.put(fromLatin1(key), value)
     )
-    this.#forget()
+    this.#discardChanges()
   }
 
   /** Passes all changes that are not in the restoration list (`#unread`) to `write`. */
@@ -239,7 +239,7 @@ export class DiskBytes implements SortedBytes {
   #pack(): void {
     this.#ownBytes = this.unwrittenBytes
     this.#replayReadable('arrival', (key, value) => this.#unread.add(key, value))
-    this.#forgetReadable()
+    this.#discardReadable()
   }
 
   /** Whether a commit would touch few pages: its keys ascend, and few existing keys lie between them. */
@@ -253,7 +253,7 @@ export class DiskBytes implements SortedBytes {
   takeChanges(): Buffer {
     this.#pack()
     const changes = this.#unread.toBuffer()
-    this.#forget()
+    this.#discardChanges()
     return changes
   }
 
@@ -280,7 +280,7 @@ export class DiskBytes implements SortedBytes {
     this.#unread.replayWithLastingValues(this.#write)
     return () => {
       // After a read or a further change, the changes are kept, and the next commit writes them again.
-      if (!this.#isRead && this.#ownBytes === bytes) this.#forget()
+      if (!this.#isRead && this.#ownBytes === bytes) this.#discardChanges()
     }
   }
 
@@ -290,14 +290,14 @@ export class DiskBytes implements SortedBytes {
   clear(): void {
     this.outer?.onCleared()
     this.expiredBelow = ''
-    this.#forget()
+    this.#discardChanges()
     this.#disk.clear()
   }
 
   close(): void {
     this.outer = undefined
     this.#unread.clear()
-    this.#forget()
+    this.#discardChanges()
   }
 
   /** Returns false after a read. A change is accounted with the memory that it would use once a read has indexed it. */
@@ -316,13 +316,13 @@ export class DiskBytes implements SortedBytes {
     this.#unread.clear()
   }
 
-  #forget(): void {
+  #discardChanges(): void {
     this.#unread.rewind()
     this.#ownBytes = 0
-    this.#forgetReadable()
+    this.#discardReadable()
   }
 
-  #forgetReadable(): void {
+  #discardReadable(): void {
     this.#isRead = false
     this.#deleted.clear()
     this.#front = { to: '', count: 0 }

@@ -57,7 +57,7 @@ export async function isTruncated(disk: World['disk'], path: string): Promise<bo
     // After a reboot, LMDB falls back from an unsynced transaction to the previous transaction.
     for (const each of metas[0].readUInt16LE(meta.flags) & IS_UNSYNCED ? metas : [metas[0]]) {
       const trees = [treeAt(each, meta.freeTree), { ...treeAt(each, meta.mainTree), hasLinks: true }]
-      if (numberAt(each, meta.lastPage) >= pageCount && (await lacksPage(file, trees, { pageBytes, pageCount })))
+      if (numberAt(each, meta.lastPage) >= pageCount && (await hasMissingPage(file, trees, { pageBytes, pageCount })))
         return true
     }
     return false
@@ -66,7 +66,7 @@ export async function isTruncated(disk: World['disk'], path: string): Promise<bo
   }
 }
 
-async function lacksPage(
+async function hasMissingPage(
   file: File,
   trees: Tree[],
   { pageBytes, pageCount }: { pageBytes: number; pageCount: number }

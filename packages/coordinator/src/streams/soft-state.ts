@@ -9,7 +9,7 @@ import { type ConfiguredTopology, configureTopology } from './topology.ts'
 
 export type ServedPartitions = messages.StreamsGroupHeartbeatResponseEndpointToPartitions
 
-export class StreamsWork {
+export class StreamsSoftState {
   /** Increases when the tasks of a member with an endpoint change. */
   endpointEpoch = 0
   /** The member that requested the shutdown of the whole application. */
@@ -35,17 +35,17 @@ export class StreamsWork {
   }
 }
 
-export class StreamsWorks {
+export class StreamsSoftStates {
   readonly taskOffsets: TaskOffsets
-  readonly #works = new WeakMap<StreamsGroup, StreamsWork>()
+  readonly #states = new WeakMap<StreamsGroup, StreamsSoftState>()
 
   constructor(memory: ReportMemory) {
     this.taskOffsets = new TaskOffsets(memory)
   }
 
-  of(group: StreamsGroup): StreamsWork {
-    const work = this.#works.get(group) ?? new StreamsWork()
-    this.#works.set(group, work)
-    return work
+  of(group: StreamsGroup): StreamsSoftState {
+    const softState = this.#states.get(group) ?? new StreamsSoftState()
+    this.#states.set(group, softState)
+    return softState
   }
 }

@@ -55,21 +55,21 @@ export interface StreamsMetrics {
 
 export type MetricScope = Pick<ClientMetric, 'group' | 'tags'>
 
-export function counted(scope: MetricScope, name: string, sensor: Sensor): ClientMetric[] {
+export function totalAndRateMetrics(scope: MetricScope, name: string, sensor: Sensor): ClientMetric[] {
   return [
     { ...scope, name: `${name}-total`, value: sensor.count, isCounter: true },
     { ...scope, name: `${name}-rate`, value: sensor.rateOfCount(), isCounter: false }
   ]
 }
 
-export function spread(scope: MetricScope, name: string, sensor: Sensor): ClientMetric[] {
+export function avgAndMaxMetrics(scope: MetricScope, name: string, sensor: Sensor): ClientMetric[] {
   return [
     { ...scope, name: `${name}-avg`, value: sensor.average(), isCounter: false },
     { ...scope, name: `${name}-max`, value: sensor.maximum(), isCounter: false }
   ]
 }
 
-export interface OwnMetricsOptions {
+export interface CustomMetricsOptions {
   readonly thread: () => string
   readonly level: RecordingLevel
   readonly sensor: () => Sensor
@@ -79,9 +79,9 @@ const levels: readonly RecordingLevel[] = ['INFO', 'DEBUG', 'TRACE']
 const SENSORS_MAX = 10_000
 const METRICS_MAX = 100_000
 
-class OwnSensor implements ExtensibleSensor {
+class CustomSensor implements ExtensibleSensor {
   readonly key: string
-  readonly parents: readonly OwnSensor[]
+  readonly parents: readonly CustomSensor[]
   readonly #isRecorded: boolean
   readonly #values: Sensor
   /** Records the negated values, so that its maximum yields the minimum value. */
@@ -89,7 +89,7 @@ class OwnSensor implements ExtensibleSensor {
   #last = 0
   readonly add: ExtensibleSensor['add']
 
-  constructor(key: string, parents: readonly OwnSensor[], { level, options, add }: SensorInit) {
+  constructor(key: string, parents: readonly CustomSensor[], { level, options, add }: SensorInit) {
     this.key = key
     this.parents = parents
     this.#isRecorded = levels.indexOf(level) <= levels.indexOf(options.level)
@@ -110,7 +110,7 @@ class OwnSensor implements ExtensibleSensor {
     return this.#isRecorded
   }
 
-  ancestors(): OwnSensor[] {
+  ancestors(): CustomSensor[] {
     return this.parents.flatMap((parent) => [parent, ...parent.ancestors()])
   }
 
@@ -131,22 +131,22 @@ class OwnSensor implements ExtensibleSensor {
 
 interface SensorInit {
   readonly level: RecordingLevel
-  readonly options: OwnMetricsOptions
+  readonly options: CustomMetricsOptions
   readonly add: ExtensibleSensor['add']
 }
 
-export class OwnMetrics implements StreamsMetrics {
-  readonly #options: OwnMetricsOptions
-  readonly #sensors = new Map<string, OwnSensor>()
-  readonly #metrics = new Map<string, MetricName & { readonly statistic: Statistic; readonly sensor: OwnSensor }>()
+export class CustomMetrics implements StreamsMetrics {
+  readonly #options: CustomMetricsOptions
+  readonly #sensors = new Map<string, CustomSensor>()
+  readonly #metrics = new Map<string, MetricName & { readonly statistic: Statistic; readonly sensor: CustomSensor }>()
 
-  constructor(options: OwnMetricsOptions) {
+  constructor(options: CustomMetricsOptions) {
     this.#options = options
   }
 
   /** Creates metrics for tests, which record at every level and use the given clock. */
-  static ofTest(now: () => number): OwnMetrics {
-    return new OwnMetrics({
+  static forTest(now: () => number): CustomMetrics {
+    return new CustomMetrics({
       thread: () => 'test',
       level: 'TRACE',
       sensor: () => new Sensor({ samples: 2, windowMs: 30_000 }, now)
@@ -166,7 +166,7 @@ export class OwnMetrics implements StreamsMetrics {
   }
 
   removeSensor(removed: StreamsSensor): void {
-    const isGone = (sensor: OwnSensor): boolean => sensor === removed || sensor.parents.some(isGone)
+    const isGone = (sensor: CustomSensor): boolean => sensor === removed || sensor.parents.some(isGone)
     for (const [key, sensor] of this.#sensors) {
       if (isGone(sensor)) this.#sensors.delete(key)
     }
@@ -190,7 +190,7 @@ export class OwnMetrics implements StreamsMetrics {
   #ofOperation(
     [scope, entity, operation, level = 'INFO', ...pairs]: SensorArguments,
     wanted: Record<string, Statistic>
-  ): OwnSensor {
+  ): CustomSensor {
     if (pairs.length % 2 !== 0) throw topologyInvalid(`The tag ${pairs.at(-1)} of the sensor ${operation} has no value`)
     const tags = { [`${scope}-id`]: entity }
     for (let at = 0; at < pairs.length; at += 2) tags[pairs[at]] = pairs[at + 1]
@@ -200,7 +200,7 @@ export class OwnMetrics implements StreamsMetrics {
     return sensor
   }
 
-  #sensor(key: string, level: RecordingLevel, parents: readonly StreamsSensor[]): OwnSensor {
+  #sensor(key: string, level: RecordingLevel, parents: readonly StreamsSensor[]): CustomSensor {
     if (!levels.includes(level))
       throw topologyInvalid(`The sensor ${key} has the level ${level}: it must be ${levels.join(' or ')}`)
     const known = this.#sensors.get(key)
@@ -209,10 +209,10 @@ export class OwnMetrics implements StreamsMetrics {
       throw topologyInvalid(
         `A thread can have at most ${SENSORS_MAX} custom sensors: remove those that are no longer used`
       )
-    if (!parents.every((parent) => parent instanceof OwnSensor))
+    if (!parents.every((parent) => parent instanceof CustomSensor))
       throw topologyInvalid(`A parent of the sensor ${key} is not a sensor: create it with addSensor()`)
     const add: ExtensibleSensor['add'] = (metric, statistic) => this.#addMetric(sensor, metric, statistic)
-    const sensor: OwnSensor = new OwnSensor(key, parents, { level, options: this.#options, add })
+    const sensor: CustomSensor = new CustomSensor(key, parents, { level, options: this.#options, add })
     const ancestors = sensor.ancestors()
     if (new Set(ancestors).size < ancestors.length)
       throw topologyInvalid(`The sensor ${key} reaches a parent in two ways, which would count its values twice`)
@@ -220,7 +220,7 @@ export class OwnMetrics implements StreamsMetrics {
     return sensor
   }
 
-  #addMetric(sensor: OwnSensor, { name, group, tags = {} }: MetricName, statistic: Statistic): void {
+  #addMetric(sensor: CustomSensor, { name, group, tags = {} }: MetricName, statistic: Statistic): void {
     const key = JSON.stringify([name, group, sorted(tags)])
     const owner = this.#metrics.get(key)?.sensor
     if (owner === sensor || this.#sensors.get(sensor.key) !== sensor) return

@@ -30,7 +30,7 @@ interface Opened {
 }
 
 /** Opens the stores that have a `storeSupplier`, and delegates all other stores to `builtIn`. */
-export class OwnStorage implements TaskStorage {
+export class CustomStorage implements TaskStorage {
   readonly #taskId: TaskId
   readonly #builtIn: TaskStorage
   readonly #opened = new Map<string, Opened>()
@@ -60,7 +60,7 @@ export class OwnStorage implements TaskStorage {
     if (storeSupplier === undefined) return this.#builtIn.open(builder, part, isRestorable)
     const known = this.#opened.get(name)
     if (known?.index !== undefined) return known.map
-    const store = settled(name, storeSupplier({ name, taskId: this.#taskId }))
+    const store = requireSynchronousResult(name, storeSupplier({ name, taskId: this.#taskId }))
     const missing = required.filter((method) => typeof store?.[method] !== 'function')
     if (missing.length > 0)
       throw topologyInvalid(`The storeSupplier of ${name} returns a store without ${missing.join(', ')}`)
@@ -77,7 +77,7 @@ export class OwnStorage implements TaskStorage {
       checkpoint: ''
     }
     this.#opened.set(name, opened)
-    opened.checkpoint = settled(name, store.checkpoint?.()) ?? ''
+    opened.checkpoint = requireSynchronousResult(name, store.checkpoint?.()) ?? ''
     const details = this.#builtIn.details(name, opened.checkpoint || '0')
     opened.map.owner = { details, hasChangelog: isRestorable, clear: () => this.clear(name) }
     // Entries without a checkpoint may have been deleted since, and compaction removes such deletions from the
@@ -114,20 +114,20 @@ export class OwnStorage implements TaskStorage {
     if (this.#failedCommit !== undefined) throw this.#failedCommit.error
     try {
       this.#builtIn.commit(checkpoints)
-      this.#commitOwn(checkpoints)
+      this.#commitCustom(checkpoints)
     } catch (error) {
       this.#failedCommit = { error }
       throw error
     }
   }
 
-  #commitOwn(checkpoints: Checkpoints): void {
+  #commitCustom(checkpoints: Checkpoints): void {
     for (const [name, opened] of this.#opened) {
       const checkpoint = String(checkpoints.get(name) ?? opened.checkpoint)
       if (!opened.map.isChanged && !opened.index?.isChanged && checkpoint === opened.checkpoint) continue
       opened.map.commit()
       opened.index?.commit()
-      settled(name, opened.store.commit?.(checkpoint))
+      requireSynchronousResult(name, opened.store.commit?.(checkpoint))
       opened.checkpoint = checkpoint
     }
   }
@@ -136,7 +136,7 @@ export class OwnStorage implements TaskStorage {
     if (this.#failedCommit !== undefined || this.#builtIn.commitInBackground === undefined)
       return this.commit(checkpoints)
     try {
-      this.#commitOwn(checkpoints)
+      this.#commitCustom(checkpoints)
       await this.#builtIn.commitInBackground(checkpoints, bulkLoading)
     } catch (error) {
       this.#failedCommit = { error }
@@ -157,7 +157,7 @@ export class OwnStorage implements TaskStorage {
     if (opened === undefined) this.#builtIn.clear(name)
     else {
       // A crash must not leave an empty store with its old checkpoint.
-      settled(name, opened.store.commit?.(''))
+      requireSynchronousResult(name, opened.store.commit?.(''))
       opened.checkpoint = ''
       opened.map.clear()
       opened.index?.clear()
@@ -178,7 +178,7 @@ export class OwnStorage implements TaskStorage {
   }
 }
 
-function settled<T>(name: string, result: T): T {
+function requireSynchronousResult<T>(name: string, result: T): T {
   if (!isThenable(result)) return result
   ignoreRejection(result)
   throw storeUnavailable(
@@ -194,21 +194,22 @@ function storeAsMap(
 ): DiskMap {
   return {
     get(key) {
-      const value = settled(name, store.get(fromLatin1(prefix + key)))
+      const value = requireSynchronousResult(name, store.get(fromLatin1(prefix + key)))
       return value === undefined || value === null ? undefined : Buffer.from(value)
     },
-    put: (key, value) => settled(name, store.put(Buffer.concat([fromLatin1(prefix), key]), Buffer.from(value))),
-    remove: (key) => settled(name, store.delete(fromLatin1(prefix + key))),
+    put: (key, value) =>
+      requireSynchronousResult(name, store.put(Buffer.concat([fromLatin1(prefix), key]), Buffer.from(value))),
+    remove: (key) => requireSynchronousResult(name, store.delete(fromLatin1(prefix + key))),
     read({ from = '', to = end, reverse = false }: Range, limit) {
       const found: Entry[] = []
       if (to !== undefined && to <= from) return found
       const range = { from: fromLatin1(prefix + from), to: to === undefined ? to : fromLatin1(prefix + to), reverse }
-      for (const [key, value] of settled(name, store.range(range))) {
+      for (const [key, value] of requireSynchronousResult(name, store.range(range))) {
         if (found.push([toLatin1(Buffer.from(key.subarray(prefix.length))), Buffer.from(value)]) === limit) break
       }
       return found
     },
-    count: () => settled(name, store.approximateNumEntries()),
-    clear: () => settled(name, store.clear())
+    count: () => requireSynchronousResult(name, store.approximateNumEntries()),
+    clear: () => requireSynchronousResult(name, store.clear())
   }
 }
