@@ -38,7 +38,7 @@ const NEVER = '\\b\\B|'
 export function regexProblem(regex: string): string | undefined {
   if (regex.length > LENGTH_MAX) return `it is longer than ${LENGTH_MAX} characters`
   if (expandedLength(regex) > EXPANDED_LENGTH_MAX)
-    return `with its repetitions written out it is longer than ${EXPANDED_LENGTH_MAX} characters`
+    return `with its repetitions expanded it is longer than ${EXPANDED_LENGTH_MAX} characters`
   if ((regex.match(/\\p/gi)?.length ?? 0) > UNICODE_CLASSES_MAX)
     return `it has more than ${UNICODE_CLASSES_MAX} Unicode classes`
   if (foldedCharacters(regex) > FOLDED_CHARACTERS_MAX)

@@ -204,7 +204,7 @@ function createPolicy(settings: Settings, source: string): ReplicationPolicy {
     throw ConfigError.forSetting({
       setting: 'replication.policy.class',
       value: name,
-      problem: 'there are DefaultReplicationPolicy and IdentityReplicationPolicy'
+      problem: 'the supported policies are DefaultReplicationPolicy and IdentityReplicationPolicy'
     })
   const isForInternal = flag(settings, 'replication.policy.internal.topic.separator.enabled', true)
   return new DefaultPolicy(mirrorSettings.get(settings, 'replication.policy.separator'), isForInternal)

@@ -53,7 +53,7 @@ export function mirrorSource(world: World, version: string): SourceConnector {
           throw new Error('A source offset needs the number "offset", which is not negative')
         if ((offset.topicId ?? null) !== null && parseTopicId(offset.topicId) === undefined)
           throw new Error(
-            'The "topicId" of a source offset is the id that kafka-topics --describe shows; it can be left out'
+            'The "topicId" of a source offset is the id that kafka-topics --describe shows; it is optional'
           )
       }
     },

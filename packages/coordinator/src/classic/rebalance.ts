@@ -203,8 +203,8 @@ export function onSessionTimeout(state: GroupState, group: ClassicGroup, memberI
   const isWaiting = member.awaitingJoin !== undefined || member.awaitingSync !== undefined
   if (isWaiting && !member.isNew) return DONE
 
-  state.log('INFO', group.groupId, `the session of member ${JSON.stringify(memberId)} ended`)
-  return removeMember(state, group, member, `the session of member ${memberId} ended`)
+  state.log('INFO', group.groupId, `the session of member ${JSON.stringify(memberId)} expired`)
+  return removeMember(state, group, member, `the session of member ${memberId} expired`)
 }
 
 /** Removes the members that did not send SyncGroup in time, and rebalances without them. */
@@ -218,7 +218,7 @@ function onSyncTimeout(state: GroupState, group: ClassicGroup, generationId: num
     state.environment.timers.cancel(sessionTimer(group.groupId, memberId))
     group.removeMember(memberId)
   }
-  return prepareRebalance(state, group, `${missing.length} members did not ask for their assignment in time`)
+  return prepareRebalance(state, group, `${missing.length} members did not send SyncGroup in time`)
 }
 
 function scheduleJoinTimeout(state: GroupState, group: ClassicGroup): void {

@@ -198,7 +198,7 @@ export function groupRecord(groupId: string, epoch: number, metadataHash: bigint
 export function scheduleSession(state: GroupState, groupId: string, { memberId, classic }: ConsumerMember): void {
   const sessionTimeoutMs = classic?.sessionTimeoutMs ?? state.consumerSettings(groupId).sessionTimeoutMs
   state.environment.timers.schedule(sessionTimer(groupId, memberId), sessionTimeoutMs, () =>
-    fenceMember(state, groupId, memberId, 'its session ended', () => true)
+    fenceMember(state, groupId, memberId, 'its session expired', () => true)
   )
 }
 
@@ -217,7 +217,7 @@ export function scheduleRevocation(state: GroupState, groupId: string, member: C
       state,
       groupId,
       member.memberId,
-      'it did not give up its partitions in time',
+      'it did not revoke its partitions in time',
       ({ epoch, state: now }) => epoch === member.epoch && now === member.state
     )
     // The append of the removal may fail, and the member's heartbeats would keep its session alive, so re-arm the

@@ -27,7 +27,7 @@ export function upgrade(state: GroupState, groupId: string): Upgrade | string {
   const { canUpgrade, membersMax } = state.config.consumer
   const classic = state.classicGroup(groupId)
   if (!canUpgrade) return 'group.consumer.migration.policy forbids it'
-  if (classic?.usesConsumerProtocol !== true) return 'its members are no consumers'
+  if (classic?.usesConsumerProtocol !== true) return 'its members do not use the consumer protocol type'
   if (classic.members.size > membersMax) return 'it has more members than group.consumer.max.size allows'
 
   const epoch = Math.max(classic.generationId, 1)
@@ -37,7 +37,7 @@ export function upgrade(state: GroupState, groupId: string): Upgrade | string {
     const subscription = decodeSubscription(each.protocols[0].metadata, state.image())
     const partitions = partitionsOfAssignment(each.assignment, state.image())
     if (subscription === undefined) return `the subscription of member ${each.memberId} cannot be read`
-    if (partitions === undefined) return 'its assignor adds data of its own, so change to a built-in one first'
+    if (partitions === undefined) return 'its assignor adds custom user data, so switch to a built-in assignor first'
 
     const { memberId, clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs } = each
     const member: ConsumerMember = {

@@ -58,7 +58,7 @@ export class GroupShard implements CoordinatorShard<GroupRecord> {
       if (group === undefined || group.members.size <= state.config.groupMembersMax) continue
       // The limit was lowered, so rebalance and reject the last members to rejoin. Nothing has to be written before
       // they rejoin.
-      prepareRebalance(state, group, `its ${group.members.size} members are more than group.max.size`)
+      prepareRebalance(state, group, `its ${group.members.size} members exceed group.max.size`)
     }
     scheduleExpiration(state)
   }

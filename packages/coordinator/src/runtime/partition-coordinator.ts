@@ -171,7 +171,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
         this.#info(`loaded ${records} records, ${bytes} bytes, up to offset ${nextOffset} in epoch ${this.epoch}`)
       } else {
         this.#metrics.partitionLoadFailures++
-        this.#error(`could not be loaded; requests for it are answered with NOT_COORDINATOR: ${error.message}`, error)
+        this.#error(`could not be loaded; its requests fail with NOT_COORDINATOR: ${error.message}`, error)
         this.#stop('failed')
       }
       onLoaded(error)
@@ -222,7 +222,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
     try {
       this.#shard.onMetadata?.(delta, image)
     } catch (error) {
-      this.#error('a change of the metadata was not understood', error)
+      this.#error('a metadata change could not be applied', error)
     }
   }
 
@@ -419,7 +419,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
       try {
         this.#shard.replay(this.#batch.nextOffset, producer.producerId, producer.producerEpoch, records[index])
       } catch (error) {
-        this.#error(`a record of ${name} could not be replayed; the batch it belongs to is taken back`, error)
+        this.#error(`a record of ${name} could not be replayed; its batch is rolled back`, error)
         this.#failBatch(ErrorCode.UNKNOWN_SERVER_ERROR)
         return ErrorCode.UNKNOWN_SERVER_ERROR
       }
@@ -627,7 +627,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
       this.#shard.onLoaded()
     } catch (error) {
       this.#error(
-        'the loaded records contradict each other; requests for the partition are answered with NOT_COORDINATOR',
+        'the loaded records contradict each other; requests for the partition fail with NOT_COORDINATOR',
         error
       )
       this.#stop('failed')

@@ -216,7 +216,7 @@ export function scheduleSession(state: GroupState, groupId: string, memberId: st
   state.environment.timers.schedule(
     sessionTimer(groupId, memberId),
     state.streamsSettings(groupId).sessionTimeoutMs,
-    () => fenceMember(state, groupId, memberId, 'its session ended')
+    () => fenceMember(state, groupId, memberId, 'its session expired')
   )
 }
 
@@ -234,7 +234,7 @@ export function scheduleRevocation(state: GroupState, groupId: string, member: S
       state,
       groupId,
       memberId,
-      'it did not give up its tasks in time',
+      'it did not revoke its tasks in time',
       (now) => isRevoking(now) && now.epoch === epoch
     )
     // The append of the removal may fail, and the member's heartbeats would keep its session alive, so re-arm the

@@ -226,12 +226,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
 
     if (outcome.status === 'rejected') {
       const id = JSON.stringify(transactionalId)
-      this.environment.logger.log(
-        'WARN',
-        LOGGER,
-        `The markers of transaction ${id} are not all written`,
-        outcome.reason
-      )
+      this.environment.logger.log('WARN', LOGGER, `Could not write all markers of transaction ${id}`, outcome.reason)
       this.#finishLater(transactionalId, RETRY_MS)
       return DONE
     }

@@ -126,7 +126,7 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
       ) {
         if (clock.monotonicMs() < nextRequestMs) continue
         nextRequestMs += SHUTDOWN_RETRY_MS
-        consumer.enforceRebalance('the application is to stop')
+        consumer.enforceRebalance('application shutdown requested')
       }
     }
   }

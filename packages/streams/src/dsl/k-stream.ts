@@ -458,9 +458,7 @@ export class KStream<K, V> {
     const own = this[part]
     const { graceMs } = options
     if (graceMs !== undefined && !isVersioned(table[part].node))
-      throw topologyInvalid(
-        'A join with graceMs needs a versioned table: give the table historyMs, or leave out graceMs'
-      )
+      throw topologyInvalid('A join with graceMs needs a versioned table: give the table historyMs, or remove graceMs')
     const sources = copartition(own, table[part])
     const name = own.graph.named(options.name, isLeft ? 'KSTREAM-LEFTJOIN-' : 'KSTREAM-JOIN-')
     const serdes = { key: options.key ?? own.key, value: options.value ?? own.value }

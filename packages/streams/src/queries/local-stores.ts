@@ -19,7 +19,7 @@ export function localStore(name: string, { parts, viewOf, requireComplete }: Sto
     const found = parts()
     if (found.length === 0)
       throw storeUnavailable(
-        `No running task of this instance has ${name}: wait until the application is RUNNING, or ask the instance that metadataForKey() names`
+        `No running task of this instance has ${name}: wait until the application is RUNNING, or query the instance that metadataForKey() returns`
       )
     if (!(method in found[0]))
       throw storeUnavailable(`${name} is a ${found[0].constructor.name}, which has no ${method}()`)
