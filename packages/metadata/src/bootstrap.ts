@@ -57,8 +57,8 @@ export function encodeBootstrapFile(records: readonly MetadataRecord[], now: num
 }
 
 /**
- * Kafka 4.4 keeps the records in the snapshot at offset 0, earlier releases in the file. Without both, the defaults
- * apply.
+ * Reads the bootstrap records. Kafka 4.4 stores them in the snapshot at offset 0, and earlier releases in
+ * bootstrap.checkpoint. If neither exists, the defaults apply.
  */
 export async function readBootstrapRecords(disk: Disk, directory: string): Promise<readonly MetadataRecord[]> {
   const snapshot = `${directory}/${partitionName(METADATA_TOPIC, 0)}/${snapshotFileName(BOOTSTRAP_SNAPSHOT_ID)}`

@@ -1,4 +1,4 @@
-// The records of the metadata log that a controller must have at its next start.
+// Persists the offset up to which a controller must still have the metadata log at its next startup.
 import type { BrokerConfig } from '@odradek/config'
 import { COMMITTED_OFFSET_FILE, METADATA_TOPIC, partitionName, type RequiredRecords } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
@@ -8,10 +8,13 @@ import { CommittedOffsetWriter, readRequiredOffset } from './voter-files.ts'
 
 export class CommittedOffsetFile extends CommittedOffsetWriter {
   #image = MetadataImage.EMPTY
-  /** The end of the records that have made `#image`. */
+  /** The end offset of the last records that changed `#image`. */
   #changedOffset = 0
 
-  /** NoOp records do not count, so that a copy of the folder of a running node does not name more than its log has. */
+  /**
+   * NoOp records do not advance the offset, so that a copy of a running node's folder does not require more records
+   * than its log has.
+   */
   onCommitted(image: MetadataImage): void {
     const parts = Object.keys(image) as (keyof MetadataImage)[]
     if (parts.some((part) => part !== 'provenance' && image[part] !== this.#image[part]))
@@ -22,8 +25,8 @@ export class CommittedOffsetFile extends CommittedOffsetWriter {
 }
 
 /**
- * The records without which a controller must not start. A voter that has lost them could elect a leader that lacks
- * them too. A broker without that role only copies them again.
+ * Returns the records that a controller must have in order to start. A voter that has lost them could help elect a
+ * leader that lacks them too. A node without the controller role simply fetches them again.
  */
 export async function readRequiredRecords(disk: Disk, config: BrokerConfig): Promise<RequiredRecords | undefined> {
   const folder = `${config.metadataLogDir}/${partitionName(METADATA_TOPIC, 0)}`

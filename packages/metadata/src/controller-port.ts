@@ -50,7 +50,7 @@ export interface LeaderCodecs<Q, R> {
 }
 
 /**
- * The client for which a broker asks the controller. The controller checks the permissions and the quota of this client
+ * The client on whose behalf a broker calls the controller. The controller checks this client's permissions and quota
  * (KIP-590).
  */
 export interface ForwardedClient {
@@ -143,7 +143,7 @@ export class ControllerPort {
     this.#options = options
   }
 
-  /** Without `client` the node asks in its own name. */
+  /** Without `client`, the node calls the controller under its own principal. */
   async call<K extends ControllerApi>(
     api: K,
     request: ControllerRequest<K>,
@@ -177,7 +177,7 @@ export class ControllerPort {
     })
   }
 
-  /** Another node leads, or this node's controller has become active: waiting calls check again. */
+  /** Wakes the waiting calls, after another node has become leader or this node's controller has become active. */
   onLeaderChanged(): void {
     // The previous leader may never answer the requests in flight. Closing their connections retries them.
     const { leaderEndpoint } = this.#options.quorum
@@ -313,7 +313,7 @@ export class ControllerPort {
   }
 }
 
-/** A node that does not lead returns the refusal for the whole response, or in each of its items. */
+/** A node that is not the leader returns NOT_CONTROLLER either at the top level of the response or in each item. */
 export function isNotController(response: object): boolean {
   const isRefusal = (value: unknown): boolean =>
     typeof value === 'object' && value !== null && 'errorCode' in value && value.errorCode === ErrorCode.NOT_CONTROLLER

@@ -1,5 +1,6 @@
-// Periodic tasks of the active controller: a NoOpRecord after a time without other records (which shows that the leader
-// is alive), fencing of silent brokers, preferred leaders, unclean elections, throttles that were left behind.
+// The active controller's periodic tasks: writing a NoOpRecord when idle (which shows that the leader is alive),
+// fencing brokers whose sessions have expired, electing preferred leaders, unclean elections, and removing leftover
+// throttles.
 import type { BrokerConfig } from '@odradek/config'
 import type { TimerHandle, World } from '@odradek/world'
 import type { BrokerSessions } from './controller/broker-sessions.ts'
@@ -18,7 +19,7 @@ export interface ControllerTasksOptions {
   propose(handle: (state: ControllerState) => ControllerOutcome<unknown>): void
 }
 
-/** The pause between two portions of elections. */
+/** The pause between two batches of elections. */
 const PORTION_PAUSE_MS = 10
 const QUORUM_CHECK_MS = 2000
 
@@ -92,7 +93,7 @@ export class ControllerTasks {
     })
   }
 
-  /** A full portion is followed by the next one, so that a large cluster does not need many intervals. */
+  /** A full batch is followed by another batch, so that a large cluster does not need many intervals. */
   #elect(name: string, elect: typeof balanceLeaders): void {
     if (this.#timers.has(name)) return
     this.#options.propose((state) => {

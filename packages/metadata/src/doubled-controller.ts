@@ -1,5 +1,5 @@
-// Two controllers with the same node.id: the leader of the quorum accepts the first one and refuses the other. The
-// refused one stops after a time that is long enough to rule out that it replaces a node that has just stopped.
+// Detects two controllers with the same `node.id`. The quorum leader accepts the first and rejects the second. The
+// rejected controller stops, after waiting long enough to rule out that it is replacing a node that has just stopped.
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
@@ -12,7 +12,7 @@ export interface DoubledControllerOptions {
   readonly onDoubled: (error: OdradekError) => void
 }
 
-/** A multiple of the time after which a leader regards a voter as gone. */
+/** The wait before stopping, as a multiple of the time after which a leader considers a voter gone. */
 const PATIENCE = 5
 
 export class DoubledController {

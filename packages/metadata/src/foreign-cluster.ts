@@ -1,5 +1,6 @@
-// Detects a node whose directories belong to another cluster than its controllers, and which would look for a leader
-// forever. A single controller may be the wrong one, so all configured controllers must report another cluster.
+// Detects a node whose directories belong to a different cluster than its controllers. Such a node would search for a
+// leader forever. A single controller may be the misconfigured one, so all configured controllers must report a
+// different cluster.
 import { formatAddress, OdradekError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { Peer, PeerAddress } from './quorum-member.ts'

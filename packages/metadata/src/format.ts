@@ -49,7 +49,7 @@ export interface FormatOptions {
   readonly featureLevels?: ReadonlyMap<string, number>
   /** For example `SCRAM-SHA-256=[name=alice,password=alice-secret]`. */
   readonly scram?: readonly string[]
-  /** Further first records of the cluster, from the metadata of another one. */
+  /** Additional bootstrap records, from another cluster's metadata. */
   readonly records?: readonly MetadataRecord[]
   /** Receives the lines of the command's output. */
   print?(line: string): void
@@ -127,8 +127,8 @@ export async function isHalfFormatted(disk: Disk, directory: string): Promise<bo
 }
 
 /**
- * A new cluster must not be created while other directories contain the logs of an existing one, because these would be
- * set aside.
+ * A new cluster must not be created while other directories contain an existing cluster's logs, because those logs
+ * would be marked as strays.
  */
 export function metadataIsMissing(metadataLogDir: string, other: string): OdradekError {
   return new OdradekError(

@@ -1,6 +1,6 @@
-// The check at a start that every directory of the node is formatted. An unmounted disk looks like a new one, so only
-// the operator can say which it is. The messages name the format command that is safe for this node: a node of a
-// cluster is never told to found one.
+// Checks at startup that all of the node's directories are formatted. An unmounted disk looks like a new disk, so only
+// the operator can tell which it is. The messages give the format command that is safe for this node: a member of an
+// existing cluster is never advised to create a new cluster.
 import { isLoopback, OdradekError } from '@odradek/base'
 import type { BrokerConfig, HostPort } from '@odradek/config'
 import { METADATA_TOPIC, parsePartitionDirectory, partitionName, readMetaProperties } from '@odradek/storage'

@@ -1,4 +1,5 @@
-// Tells a controller whose metadata folder was deleted from a new one. The logs of topics show an earlier run too.
+// Distinguishes a controller whose metadata folder was deleted from a new controller. Topic logs also count as evidence
+// of an earlier run.
 import type { BrokerConfig } from '@odradek/config'
 import { LOST_LOG_FILE, METADATA_TOPIC, type PartitionLog, parsePartitionDirectory } from '@odradek/storage'
 import { isSingleNode } from './formatted-directories.ts'

@@ -137,8 +137,8 @@ export class MetadataImages {
   }
 
   /**
-   * Proposed records that the quorum has not committed may be lost, so they wait for the high watermark as those of
-   * other leaders do.
+   * Discards the images of proposed but uncommitted records. Those records may be lost, so they now wait for the high
+   * watermark, like records from other leaders.
    */
   rollBack(): void {
     // Unpublished records that were read from the disk cannot be replayed from memory. Their images stay until the log

@@ -71,7 +71,8 @@ export async function loadMetadata(
     membership: snapshot?.membership ?? configured
   })
 
-  // Replay the batches after the snapshot. Each waits for the next one, so that the last is known as such.
+  // Replay the batches after the snapshot. Each batch is held until the next one is read, so that the last batch can be
+  // recognized.
   const deletedTopics = new Set<Uuid>()
   let bytesSinceSnapshot = 0
   let pending: MetadataBatch | undefined
@@ -161,9 +162,9 @@ async function newestSnapshot(
 }
 
 /**
- * Kafka 4.4 formats a directory with the bootstrap records in the snapshot at offset 0. They are a proposal, which the
- * first leader writes to the log. Earlier releases of Odradek took them as committed instead, so that a log which they
- * began needs them.
+ * Kafka 4.4 formats a directory with the bootstrap records in the snapshot at offset 0. They are only a proposal, which
+ * the first leader writes to the log. Earlier releases of Odradek treated them as committed instead, so a log that such
+ * a release created still needs them.
  */
 async function lacksBootstrapRecords(log: RaftLog): Promise<boolean> {
   for (let offset = log.logStartOffset; offset < log.logEndOffset; ) {

@@ -1,8 +1,9 @@
-// The metadata of a node. It consists of the member of the metadata quorum (or an observer), the images that other
-// parts read, the controller when the node has that role, and the connection to the active controller on any node.
+// A node's metadata component. It consists of the quorum member (voter or observer), the images that other components
+// read, the controller if the node has that role, and the connection to the active controller on whichever node that
+// is.
 //
-// The quorum reports new records and the high watermark. Images are published first and answers of the controller
-// follow, so that a caller finds its changes in `image`. A failed disk stops the node; its unsynced records were never
+// The quorum reports new records and the high watermark. Images are published before the controller's responses are
+// sent, so a caller finds its changes in `image`. A disk failure stops the node, whose unsynced records were never
 // acknowledged.
 
 import { errorText, OdradekError, randomUuid, type Uuid, ZERO_UUID } from '@odradek/base'
@@ -103,7 +104,10 @@ export class MetadataNode {
   readonly #registrar: ControllerRegistrar | undefined
   /** Called when the controller of this node is active, or can never become active. */
   #onActive: (() => void)[] = []
-  /** The image of the snapshot and that of the whole disk, until the quorum has committed more than the snapshot. */
+  /**
+   * The image from the snapshot, and the image with all records on disk. Kept until the quorum has committed records
+   * beyond the snapshot.
+   */
   #atStart: { readonly published: MetadataImage; readonly stored: MetadataImage } | undefined
   /** Callers of `whenCaughtUp`, with the high watermark that each waits for. */
   readonly #catchingUp = new Map<() => void, number>()
@@ -188,7 +192,7 @@ export class MetadataNode {
     const quorum = new RaftNode({ ...member, connect: guarded }, this.#createQuorumListener(options.log))
     this.#quorum = quorum
 
-    // The users and ACLs of the format are in force before the quorum has committed them.
+    // The users and ACLs from formatting apply even before the quorum has committed them.
     const { published, newest } = loaded.chain
     const formatted = new MetadataDelta(newest)
     for (const record of bootstrapRecords) {
@@ -259,8 +263,8 @@ export class MetadataNode {
   }
 
   /**
-   * The metadata for logins and ACLs. Controllers need both to elect a leader, before they know which records are
-   * committed; until then the records on this node's disk count, including those from its formatting.
+   * The metadata for authentication and ACLs. Controllers need both to elect a leader, before they know which records
+   * are committed. Until then, the records on this node's disk apply, including the bootstrap records.
    */
   get accessImage(): MetadataImage {
     const { image } = this
@@ -371,9 +375,9 @@ export class MetadataNode {
   }
 
   /**
-   * Resolves when `image` has every record that was committed at the call, or after `timeoutMs`. A response of the
-   * controller names no offset, so the leader of the quorum is asked for its high watermark. False when that is not
-   * certain.
+   * Resolves once `image` has every record that was committed at the time of the call, or after `timeoutMs`. A
+   * controller response contains no offset, so this asks the quorum leader for its high watermark. Resolves to false if
+   * the image may still be behind.
    */
   async whenCaughtUp(timeoutMs: number): Promise<boolean> {
     if (this.#isClosed || this.isLeader) return !this.#isClosed && this.#images.isCurrent
@@ -439,12 +443,15 @@ export class MetadataNode {
     return this.#port.askLeader(codecs, request, { apiVersion, client, timeoutMs: CALL_TIMEOUT_MS })
   }
 
-  /** A snapshot of the committed image, on disk when it resolves. The node writes them by itself too. */
+  /**
+   * Writes a snapshot of the committed image, and resolves once it is on disk. The node also writes snapshots
+   * automatically.
+   */
   async writeSnapshot(): Promise<void> {
     await this.#snapshots.write(this.image)
   }
 
-  /** Resigns as leader and completes the log. Running calls are refused. */
+  /** Resigns as leader and closes the log. Calls in progress are rejected. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -467,7 +474,7 @@ export class MetadataNode {
     const isPartOfVoter = () => config.isController || isVoter(machineId(config.nodeId))
 
     const onSuperseded = async (generation: number): Promise<void> => {
-      // A running broker would take the topics that the recovered metadata lacks for deleted ones.
+      // A running broker would mistake the topics that the recovered metadata lacks for deleted topics.
       if (!isPartOfVoter()) {
         const message = 'The metadata quorum was recovered while this broker ran. Start it again, and it follows'
         return end?.(new OdradekError('QUORUM_SUPERSEDED', message))

@@ -5,11 +5,11 @@ interface Recorder {
 }
 
 export class MetadataStats {
-  /** The leaders of the quorum that this node has seen, with one for each epoch. */
+  /** The number of quorum leaders that this node has seen, counting one per epoch. */
   newLeaders = 0
   /** The time for which this node knew no leader before the current one; undefined until it has seen one. */
   electionMs: number | undefined
-  /** The snapshot at the start, and those that came from a leader. */
+  /** The number of snapshots loaded, at startup and from a leader. */
   snapshotLoads = 0
   /** Calls and periodic tasks of the active controller. */
   operations = 0

@@ -1,9 +1,9 @@
-// Notices that a broker's process has ended, long before its session does. Each broker keeps an idle connection, its
-// lifeline, to every voter, and names on it the address that it has bound, which is not that of a proxy. The process
-// has ended when the lifeline has closed and that address, which has accepted a connection before, refuses one.
+// Detects that a broker's process has exited, long before its session expires. Each broker keeps an idle connection,
+// its "lifeline", to every voter, and sends on it the address that it has bound, which is never a proxy's address. The
+// process has exited if the lifeline has closed and that address, which accepted a connection before, now refuses one.
 //
-// A pause or a slow network closes nothing, and after a proxy's restart the address still accepts. Standby controllers
-// watch too, so that they know which brokers have died together with the active one.
+// A pause or a slow network closes no connection, and after a proxy restart the address still accepts connections.
+// Standby controllers watch too, so that they know which brokers died together with the active controller.
 import { type ApiVersionsRequest, ExtensionTag, type UnknownTaggedField } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
 
@@ -81,7 +81,10 @@ export class ProcessWatch {
     this.check(watched.brokerId)
   }
 
-  /** Called when a broker gets a session: from a new controller, or for a heartbeat that has outlived its sender. */
+  /**
+   * Called when a broker gets a session, either from a new controller or from a heartbeat whose sender has since
+   * exited.
+   */
   check(brokerId: number, attempt = 0): void {
     const watched = this.#watched.get(brokerId)
     if (watched !== undefined && this.#isSuspect(watched)) void this.#probe(watched, attempt)

@@ -42,7 +42,10 @@ import type { QuorumMember } from './quorum-member.ts'
 import { encodeMetadataRecord, type MetadataRecord } from './records.ts'
 
 const LOGGER = 'org.apache.kafka.controller.QuorumController'
-/** A started change will be completed. A shorter wait would report a failure although the change takes effect. */
+/**
+ * The minimum wait for a commit. A change that has started will complete, so a shorter wait would report a failure for
+ * a change that takes effect.
+ */
 const COMMIT_WAIT_MIN_MS = 5_000
 
 export interface ControllerEndpoint {
@@ -268,7 +271,7 @@ export class QuorumController {
   }
 
   #onActivated(): void {
-    // The first image of a publisher is no decision, so it arrives before the controller is active.
+    // A publisher's first image is not a decision, so add the publisher before the controller becomes active.
     this.#options.images.addPublisher(this.#decisions)
     this.#isActive = true
     this.#tasks.start()

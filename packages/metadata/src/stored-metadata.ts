@@ -1,5 +1,6 @@
-// Reads the records in the folder of the metadata log without changing a file, for the checks before a start. Opening
-// the log would recover it. Damage ends the reading silently, because the recovery that follows reports and repairs it.
+// Reads the records in the metadata log's folder without changing any file, for the checks before startup. Opening the
+// log would run log recovery. Reading stops silently at corruption, because the recovery that follows reports and
+// repairs it.
 import { DecodeError } from '@odradek/base'
 import { decodeRecords, nextBatch, type RecordBatch } from '@odradek/protocol'
 import { decodeSnapshot, parseSnapshotFileName } from '@odradek/raft'
@@ -10,8 +11,7 @@ import { bootstrapPath } from './bootstrap.ts'
 const INDEX_ENTRY_BYTES = 8
 
 /**
- * Visits the encoded records of the newest snapshot and of the log after it, or those of the formatting when there are
- * none.
+ * Visits the encoded records of the latest snapshot and the log after it, or the bootstrap records if there are none.
  */
 export async function readStoredMetadata(
   disk: Disk,

@@ -92,8 +92,8 @@ export function hasRemoteStorageEnabled(image: MetadataImage, topic: string): bo
 }
 
 /**
- * Earlier releases accepted the setting without effect. Such a log has all its records, and no trace of a remote store
- * is near it.
+ * Earlier releases accepted `remote.storage.enable` but ignored it. Such a log still has all its records, and there is
+ * no sign of a remote store.
  */
 async function checkTieredLogs(
   disk: Disk,

@@ -1,10 +1,12 @@
-// The files by which a voter, a controller or a ZooKeeper server, notices that it has lost records. Apache Kafka
+// The files with which a voter (a controller or a ZooKeeper server) detects that it has lost records. Apache Kafka
 // ignores them.
 //
-// One has an offset below which the log is committed and synced. A power loss can leave valid batches after a torn one,
-// so only this offset tells damage from the end of a crash. An older value is still true, and the file needs no sync.
-// A file beside the folder tells a deleted one from a new one. A file inside keeps that finding until the log is
-// copied.
+// One file holds an offset below which the log is committed and synced. A power failure can leave valid batches after a
+// torn batch, so only this offset distinguishes corruption from a crash's torn tail. An older value is still correct,
+// so the file needs no sync.
+//
+// A second file, next to the log's folder, distinguishes a deleted folder from a new one. A third file, inside the
+// folder, records that the log was lost until it has been replicated again.
 import { parseSnapshotFileName } from '@odradek/raft'
 import { COMMITTED_OFFSET_FILE, HAS_RUN_FILE, LOST_LOG_FILE, offsetName, type PartitionLog } from '@odradek/storage'
 import type { Disk, DiskFile } from '@odradek/world'
@@ -40,7 +42,7 @@ export class CommittedOffsetWriter {
       this.#file ??= await node.world.disk.open(`${path}/${COMMITTED_OFFSET_FILE}`, 'create')
       for (let written = 0; written < this.#offset; ) {
         written = this.#offset
-        // The second copy shows a damaged digit.
+        // The offset is written twice, so that a corrupt digit is detected.
         await this.#file.write(0, [Buffer.from(`${offsetName(written)}\n`.repeat(2))])
       }
     } catch (error) {

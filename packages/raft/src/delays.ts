@@ -1,5 +1,5 @@
-// The delays of a quorum member. Those before elections are random, so that voters do not become candidates at the same
-// time.
+// The delays of a quorum member. Delays before elections are randomized, so that voters do not become candidates at the
+// same time.
 import type { QuorumTimeouts } from './raft-events.ts'
 
 const RETRY_BASE_MS = 100

@@ -7,7 +7,7 @@ interface LogEnd {
   readonly lastOffset: number
 }
 
-/** False for an impossible request: no log ends in an epoch that is still to be elected. */
+/** False for an impossible request, because no log can end in an epoch whose leader has not been elected yet. */
 export function isPossible({ candidate, epoch, lastEpoch, lastOffset, isPreVote }: VoteRequested): boolean {
   return candidate.id >= 0 && lastOffset >= 0 && lastEpoch >= 0 && (isPreVote ? lastEpoch <= epoch : lastEpoch < epoch)
 }
@@ -33,7 +33,7 @@ export function successionMs(node: NodeKey, successors: readonly NodeKey[], back
 interface Ballot {
   vote: 'open' | 'asked' | 'granted' | 'refused'
   askAtMs: number
-  /** The voter refused the last connection, or is the silent leader. */
+  /** True if the voter refused the last connection, or is the unresponsive leader. */
   isDown?: boolean
 }
 
@@ -79,7 +79,10 @@ export class Election {
     return this.#countVotes(voters, 'granted') >= majority(voters)
   }
 
-  /** True when too many voters have refused for a majority. A split vote does not wait for voters that are down. */
+  /**
+   * True if too many voters have rejected this node for it to win a majority. A split vote does not wait for voters
+   * that are down.
+   */
   isLost(voters: readonly Voter[]): boolean {
     const refused = this.#countVotes(voters, 'refused')
     const down = refused === 0 ? 0 : voters.filter(({ id }) => this.#ballotFor(id).isDown).length

@@ -65,8 +65,8 @@ export class Leadership {
   }
 
   /**
-   * Followers get only synced records. They keep fetching from a leader whose disk hangs, and would never elect
-   * another.
+   * Tracks the progress of the leader's own syncs. Followers receive only synced records, so they would keep fetching
+   * from a leader whose disk hangs, and would never elect another.
    */
   onLog(log: { readonly syncedOffset: number; readonly endOffset: number }, now: number): void {
     if (log.syncedOffset >= log.endOffset) this.#syncUntilMs = Infinity
@@ -166,8 +166,8 @@ export class Leadership {
   }
 
   /**
-   * Another directory fetches as this voter: two processes have the same node.id. Only the first one counts, because
-   * the log of the second may lack records that the voter has.
+   * True if another directory already fetches as this voter, which means that two processes have the same `node.id`.
+   * Only the first counts, because the second's log may lack records that the voter has.
    */
   isDuplicateVoter(replica: NodeKey, voters: readonly Voter[], now: number): boolean {
     if (replica.directoryId === ZERO_UUID || !isVoter(voters, replica)) return false
@@ -182,7 +182,7 @@ export class Leadership {
     return [...this.#replicas.values()].filter(({ key }) => !isVoter(voters, key))
   }
 
-  /** The other voters, beginning with the longest log. */
+  /** The other voters, sorted by log end offset, highest first. */
   successors(voters: readonly Voter[]): NodeKey[] {
     const others = voters.filter((voter) => !this.#isSelf(voter))
     const endOffset = (voter: Voter): number => this.progress(voter)?.endOffset ?? -1

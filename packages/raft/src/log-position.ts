@@ -59,8 +59,8 @@ export function isReplacedBy(log: Epochs, snapshot: SnapshotId): boolean {
 }
 
 /**
- * No CRC covers the epoch of a batch, and one that is too high would win elections against complete logs. The true last
- * epoch is that of the last batch, and begins with the control batch of its leader.
+ * The CRC does not cover a batch's epoch, and an epoch that is too high would win elections against complete logs. A
+ * valid last epoch equals the last batch's epoch, and starts with its leader's control batch.
  */
 export async function hasDamagedEpoch(log: RaftLog): Promise<boolean> {
   const { logStartOffset, logEndOffset, lastEpoch, firstEpoch } = log

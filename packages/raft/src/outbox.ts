@@ -1,5 +1,5 @@
-// The effects of a quorum member's step, and its requests that have no outcome yet. Effects that other nodes can see
-// are held back until the quorum state that they follow from is on disk.
+// Collects the effects of a quorum member's step, and tracks its outstanding requests. Effects that other nodes can
+// observe are held back until the quorum state that they depend on is on disk.
 import type { QuorumState } from './quorum-state.ts'
 import type { RaftEffect } from './raft-events.ts'
 import type { Sent } from './roles.ts'
@@ -41,7 +41,7 @@ export class Outbox {
     return id
   }
 
-  /** Removes and returns a request that has its outcome. */
+  /** Removes and returns a request that has completed or failed. */
   settle(id: number): Sent | undefined {
     const sent = this.#sent.get(id)
     this.#sent.delete(id)

@@ -37,8 +37,8 @@ export class OwnVoter {
   #self: Voter
   #timer: TimerHandle | undefined
   /**
-   * The epoch whose leader has this voter's data: with kraft.version 0 the log does not contain it, so each leader
-   * needs it again.
+   * The epoch whose leader has received this voter's details. With `kraft.version` 0, the log does not contain them, so
+   * each new leader needs them again.
    */
   #reportedEpoch = -1
   #isReachable = false

@@ -52,7 +52,7 @@ import {
 
 export class RaftCore {
   readonly #node: NodeKey
-  /** The addresses of this node for other nodes; undefined for those of its entry among the voters. */
+  /** This node's advertised endpoints. If undefined, the endpoints in its voter set entry apply. */
   #endpoints: readonly VoterEndpoint[] | undefined
   readonly #timeouts: QuorumTimeouts
   #membership: MembershipEntry
@@ -62,7 +62,10 @@ export class RaftCore {
   #lastEpoch: number
   #syncedOffset: number
   #highWatermark: number
-  /** Only a ready log accepts batches and has a valid end. All records of a snapshot that replaces it are committed. */
+  /**
+   * Only a ready log accepts batches and has a valid end offset. All records in a snapshot that replaces the log are
+   * committed.
+   */
   #logState: 'ready' | 'truncating' | 'installingSnapshot' = 'ready'
   #wantedSnapshot: SnapshotId | undefined
   #lifecycle: 'created' | 'started' | 'left' = 'created'
@@ -117,7 +120,10 @@ export class RaftCore {
     return isVoter(this.#voters, this.#node)
   }
 
-  /** True for a voter, and for one that an uncommitted record removes: it may be the only node with this record. */
+  /**
+   * True for a voter, and for a former voter whose removal is not committed yet, because it may be the only node with
+   * that record.
+   */
   get #mayLead(): boolean {
     const { offset, votersBefore = [] } = this.#membership
     if (abstains(this.hasLostLog, this.#voters)) return false
@@ -283,7 +289,7 @@ export class RaftCore {
       case 'candidate':
         return this.#runElection(role)
       case 'leader':
-        // The caller is in the middle of a change when it appends, so the leadership ends only with the next event.
+        // The caller is in the middle of a change when it appends, so the leader may step down only at the next event.
         return this.#lead(role, type !== 'append' && type !== 'membershipChanged')
       case 'resigned':
         if (this.#isDue(role.untilMs)) return this.#enter({ name: 'unattached', electionAtMs: this.#now })
@@ -380,7 +386,7 @@ export class RaftCore {
     this.#completeWaitingFetches(leadership)
     this.#isDue(leadership.nextTimeoutMs)
 
-    // Voters that do not fetch yet are told of the epoch.
+    // Announce the epoch to the voters that are not fetching yet.
     const { due, nextMs } = leadership.takeNotices(voters, this.#delays.noticeMs, this.#now)
     this.#isDue(nextMs)
     for (const voter of due) {
@@ -419,7 +425,7 @@ export class RaftCore {
     this.#wakeAtMs = Infinity
   }
 
-  /** Continues without a leader in `epoch`, which is new or has just lost its leader. */
+  /** Becomes unattached in `epoch`, which is either new or has just lost its leader. */
   #unattach(epoch: number): boolean {
     const role = this.#role
     if (epoch > this.#state.epoch) this.#setState({ ...INITIAL_QUORUM_STATE, epoch })
@@ -766,7 +772,8 @@ export class RaftCore {
 
   #onSnapshotFetched({ id, outcome }: Extract<RaftEvent, { type: 'snapshotFetched' }>): void {
     const role = this.#role
-    // Ignore the fetch of an earlier role, which may end now with another snapshot or the one being installed.
+    // Ignore a snapshot fetch from an earlier role. It may complete now, for a different snapshot or for the one being
+    // installed.
     if (role.name !== 'follower' || this.#wantedSnapshot?.offset !== id.offset || this.#logState !== 'ready') return
 
     if (outcome !== 'failed') role.leaderUntilMs = this.#now + this.#timeouts.fetchTimeoutMs

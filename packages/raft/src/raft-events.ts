@@ -52,7 +52,7 @@ export type QuorumRequest =
       readonly epoch: number
       readonly fetchOffset: number
       readonly lastFetchedEpoch: number
-      /** -1 when unknown. The leader responds immediately when its own is higher. */
+      /** -1 if unknown. The leader responds immediately if its own high watermark is higher. */
       readonly highWatermark: number
     }
 
@@ -137,7 +137,7 @@ export type RaftEvent =
   | { readonly type: 'snapshotRead'; readonly replica: NodeKey }
   /** The log contains a new definition of the quorum. */
   | { readonly type: 'membershipChanged'; readonly entry: MembershipEntry }
-  /** This node has other addresses than the advertised ones from now on. */
+  /** From now on, this node uses these endpoints instead of its advertised endpoints. */
   | { readonly type: 'endpointsChanged'; readonly endpoints: readonly VoterEndpoint[] }
   /** This node leaves: it resigns as leader and never becomes a candidate. */
   | { readonly type: 'resign' }
@@ -217,6 +217,6 @@ export interface RaftCoreOptions {
   readonly randomBelow?: (bound: number) => number
   /** The nodes to ask for the leader when none is known. Default: the voters. */
   readonly bootstrapServers?: readonly VoterEndpoint[]
-  /** The addresses of this node for other nodes. Default: those of its entry among the voters. */
+  /** This node's advertised endpoints. Default: the endpoints in its voter set entry. */
   readonly endpoints?: readonly VoterEndpoint[]
 }

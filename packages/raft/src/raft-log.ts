@@ -23,8 +23,8 @@ export interface RaftLog {
   /** The leader epoch of the last record; 0 for an empty log. */
   readonly lastEpoch: number
   /**
-   * The first epoch in the log and its start: at or after `logStartOffset`, which a restart may set back to the
-   * beginning of a segment. Epoch -1 for a log without records.
+   * The first epoch in the log and its start offset. That offset is at or after `logStartOffset`, which a restart may
+   * move back to the start of a segment. The epoch is -1 for a log without records.
    */
   readonly firstEpoch: { readonly epoch: number; readonly startOffset: number }
   readonly sizeInBytes: number
@@ -34,12 +34,12 @@ export interface RaftLog {
   /** Appends one batch with its base offset and leader epoch, and syncs it. Throws when it is refused. */
   append(batch: Buffer, now: number): void
   /**
-   * Complete batches from the one with `offset` on, about `bytesMax` of them but at least one, and none at or after
-   * `endOffset`; empty at the end of the log.
+   * Reads complete batches, starting with the batch that contains `offset`. Returns about `bytesMax` bytes but at least
+   * one batch, and no batch at or after `endOffset`. The result is empty at the end of the log.
    */
   read(offset: number, bytesMax: number, endOffset?: number): Promise<readonly Buffer[]>
   updateHighWatermark(offset: number): void
-  /** Drops everything at or after `offset`, on disk too when it resolves. Nothing may be appended before. */
+  /** Drops everything at or after `offset`, and resolves once that is durable. Nothing may be appended until then. */
   truncateTo(offset: number): Promise<void>
   /** Records below `offset` are in a snapshot and can be deleted. */
   deleteBefore(offset: number): Promise<void>

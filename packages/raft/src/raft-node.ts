@@ -94,7 +94,7 @@ export interface RaftNodeOptions {
   readonly bootstrapServers?: readonly { readonly host: string; readonly port: number }[]
   /** The first of controller.listener.names. */
   readonly listenerName?: string
-  /** The addresses of this controller for other nodes. Default: those of its entry among the voters. */
+  /** This controller's advertised endpoints. Default: the endpoints in its voter set entry. */
   readonly endpoints?: readonly VoterEndpoint[]
   /** controller.quorum.auto.join.enable: this controller makes itself a voter. */
   readonly joinsQuorum?: boolean
@@ -275,7 +275,7 @@ export class RaftNode {
     return this.#core.role === 'leader'
   }
 
-  /** The time since this node has led, or a leader has responded to its fetch. */
+  /** The time since this node was last the leader, or last received a fetch response from a leader. */
   get leaderlessMs(): number {
     return this.isLeader ? 0 : this.#world.clock.monotonicMs() - this.#lastLedMs
   }
@@ -334,8 +334,8 @@ export class RaftNode {
   }
 
   /**
-   * Answers VOTE, BEGIN_QUORUM_EPOCH, END_QUORUM_EPOCH, FETCH of the metadata, FETCH_SNAPSHOT, DESCRIBE_QUORUM, and the
-   * requests to add, remove or update a voter.
+   * Handles VOTE, BEGIN_QUORUM_EPOCH, END_QUORUM_EPOCH, FETCH for the metadata log, FETCH_SNAPSHOT, DESCRIBE_QUORUM,
+   * and the requests to add, remove or update a voter.
    */
   handle(apiKey: number, request: unknown, context: QuorumRequestContext): Promise<object> {
     return this.#server.handle(apiKey, request, context)

@@ -10,7 +10,7 @@ export function wantsElection(role: Role, now: number): boolean {
   return role.name !== 'leader' && !(role.name === 'follower' && role.hasFetched && role.leaderUntilMs > now)
 }
 
-/** Old versions of a request do not name their voter. */
+/** Older request versions do not identify the intended voter. */
 export function isAddressedTo(node: NodeKey, voter: NodeKey | undefined): boolean {
   return voter === undefined || isVoter([voter], node)
 }

@@ -53,7 +53,7 @@ const DONE: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
 
 export class VoterChanges {
   readonly #options: VoterChangesOptions
-  /** The versions of a new voter are being requested: no other change may begin. */
+  /** True while a new voter's supported versions are being requested. No other change may start during that time. */
   #isAsking = false
   /** Responses that wait until the record of their change is committed. */
   #waiting: Waiting[] = []

@@ -29,8 +29,8 @@ export interface QuorumMembership {
 
 export interface MembershipEntry {
   /**
-   * The offset of the batch with the definition, or that of the last batch in the snapshot that contains it; -1 when
-   * the log has no definition yet.
+   * The offset of the batch that defines this voter set, or of the last batch in the snapshot that contains it. -1 if
+   * the log does not define a voter set yet.
    */
   readonly offset: number
   readonly membership: QuorumMembership
@@ -88,8 +88,8 @@ function describes(known: Voter, voter: Voter): boolean {
 }
 
 /**
- * The membership that a new leader of a dynamic quorum must write: all voters when only the formatting has defined
- * them, or the leader's own new endpoints. Undefined when nothing has to be written.
+ * Returns the membership that a new leader of a dynamic quorum must write: all voters if only formatting has defined
+ * them, or the leader's own new endpoints. Undefined if nothing has to be written.
  */
 export function unwrittenMembership(
   { offset, membership }: MembershipEntry,

@@ -41,9 +41,10 @@ export function activationRecords(input: ActivationInput): MetadataRecord[] {
     records.push(metadataRecord('AbortTransactionRecord', 0, { reason: 'Controller failover' }))
   if (!input.isLogEmpty) return records
 
-  // An empty log begins with the records that the format has prepared.
+  // An empty log starts with the bootstrap records that formatting has prepared.
   if (hasTransactions) records.push(metadataRecord('BeginTransactionRecord', 0, { name: 'Bootstrap records' }))
-  // A migrated cluster can have more records than a call can have arguments.
+  // Push the records one by one, because a migrated cluster can have more records than a call can take as spread
+  // arguments.
   for (const record of input.bootstrapRecords) records.push(record)
   if ((featureLevel(input.bootstrapRecords, ELR_FEATURE) ?? 0) > 0) {
     const value = String(input.minInSyncReplicas)

@@ -39,8 +39,8 @@ export class BrokerSessions {
   }
 
   /**
-   * Counts a new session from an earlier contact. Half of it always remains, because the broker could not send
-   * heartbeats while the quorum had no leader.
+   * Moves the start of a new session back to an earlier contact. At least half of the session remains, because the
+   * broker could not send heartbeats while the quorum had no leader.
    */
   backdate(brokerId: number, contactMs: number): void {
     const session = this.#sessions.get(brokerId)
@@ -86,7 +86,10 @@ export class BrokerSessions {
     if (session !== undefined) session.controlledShutdownOffset = offset
   }
 
-  /** Whether every broker that is not itself shutting down has read past the leader changes of this one's shutdown. */
+  /**
+   * True if every active broker has read the leader changes from this broker's controlled shutdown. Brokers that are
+   * fenced or shutting down do not count.
+   */
   areOthersPastShutdownOf(brokerId: number): boolean {
     const offset = this.#sessions.get(brokerId)?.controlledShutdownOffset
     if (offset === undefined) return true

@@ -39,7 +39,8 @@ export function registerBroker(
     registrationProblem(state, request, existing) ?? directoryProblem(state, request) ?? featureProblem(state, request)
   if (refusal !== undefined) return refusal
 
-  // A new process ends the previous one, whose partitions are treated by the way in which it has stopped.
+  // A new process replaces the previous incarnation. The changes to its partitions depend on whether it shut down
+  // cleanly.
   let records: MetadataRecord[] = []
   if (!isSameIncarnation) {
     const isCleanShutdown = existing !== undefined && existing.epoch === request.previousBrokerEpoch
@@ -89,8 +90,9 @@ function registrationProblem(
     )
   }
 
-  // The broker has marked a clean stop with its registered epoch. That incarnation has ended although its session is
-  // still valid: the whole cluster was stopped, and no controller was left to record it.
+  // The broker recorded a clean shutdown with its registered epoch, so that incarnation has exited even though its
+  // session is still valid. This happens if the whole cluster was stopped, and no controller was left to record the
+  // shutdown.
   const hasEnded = existing === undefined || existing.epoch === request.previousBrokerEpoch
   const isDuplicate =
     !hasEnded &&
@@ -149,9 +151,9 @@ function featureProblem(state: ControllerState, request: BrokerRegistrationReque
 }
 
 /**
- * The changes to the broker's partitions when its previous incarnation has ended. After an unclean end (KIP-966) it has
- * lost its unsynced records. After a clean one it has still lost the replicas of a directory that was taken out of
- * log.dirs.
+ * Returns the partition changes for a broker whose previous incarnation has exited. After an unclean shutdown
+ * (KIP-966), the broker has lost its unsynced records. Even after a clean shutdown, it has lost the replicas in any
+ * directory that was removed from `log.dirs`.
  */
 function shutdownRecords(
   state: ControllerState,
@@ -163,7 +165,7 @@ function shutdownRecords(
   const before = image.brokers.get(brokerId)?.directories ?? []
   const hosted = [...partitionsWhere(image, ({ replicas }) => replicas.includes(brokerId))]
 
-  // A directory with assigned replicas has returned, and replaces no other.
+  // A directory that already has assigned replicas is a returning directory, not a replacement.
   const known = new Set([...before, ...hosted.map(({ partition }) => replicaDirectory(partition, brokerId))])
   const added =
     before.length === 0 && image.brokers.has(brokerId) ? [] : logDirs.filter((directory) => !known.has(directory))
@@ -239,7 +241,7 @@ export function unregisterBroker(
   const holds = partitionsWhere(state.image, ({ isr, elr }) => isr.includes(broker.id) || elr.includes(broker.id))
   const records = leaderAndIsrRecords(state, holds, { removed: broker.id })
   const resource = { type: CONFIG_RESOURCE_BROKER, name: String(broker.id) }
-  // The cordon of its removal would bar a later node with this id.
+  // Remove the cordon that was set for the broker's removal, because it would block a later node with the same id.
   if (state.image.configs(resource.type, resource.name).get(CORDONED_LOG_DIRS) === '*')
     records.push(configRecord(resource, { name: CORDONED_LOG_DIRS, value: null }))
   records.push(metadataRecord('UnregisterBrokerRecord', 0, { brokerId: broker.id, brokerEpoch: broker.epoch }))
@@ -286,7 +288,7 @@ export function brokerHeartbeat(
   }
 }
 
-/** The error for a broker with another epoch than its registration, or without one. */
+/** The error for a broker that is not registered, or whose epoch differs from its registration. */
 export function staleBrokerEpoch(
   request: { readonly brokerId: number; readonly brokerEpoch: number },
   broker: BrokerRegistration | undefined
@@ -376,7 +378,10 @@ export function fenceStaleBroker(state: ControllerState): ControllerOutcome<{ br
   return { records: broker === undefined || broker.fenced ? [] : fenceRecords(state, broker), response: { brokerId } }
 }
 
-/** Ends the session of a broker whose process has ended, so that others lead and its successor may register. */
+/**
+ * Ends the session of a broker whose process has exited, so that other brokers take over and a new process may
+ * register.
+ */
 export function fenceEndedBroker(
   state: ControllerState,
   { brokerId, host, port }: BrokerProcess
@@ -399,8 +404,8 @@ function failedDirectories(
 }
 
 /**
- * The state of a broker that reports failed directories and may be unfenced with the same heartbeat: it leads nothing
- * in them.
+ * Returns the state with the broker's failed directories removed. The same heartbeat may also unfence the broker, which
+ * must not lead any partition in those directories.
  */
 function withoutDirectories(
   state: ControllerState,

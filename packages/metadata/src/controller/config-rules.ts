@@ -52,8 +52,8 @@ export class ConfigRules {
   }
 
   /**
-   * The overrides of a new topic. Tiered storage is one of them, not a default, so that Apache Kafka and later starts
-   * see it too.
+   * Returns the overrides for a new topic. Tiered storage is stored as a topic-level override, not a default, so that
+   * it also applies on Apache Kafka and after later restarts.
    */
   newTopicOverrides(name: string, given: Texts, image: MetadataImage): Texts {
     const isWanted = this.#static.get('odradek.remote.new.topics.enable') && !name.startsWith('_')
@@ -63,8 +63,8 @@ export class ConfigRules {
   }
 
   /**
-   * Programs that manage a topic remove the overrides that they have not set. That of tiered storage stands for a
-   * default, so it stays unless the remote records are given up too.
+   * Tools that manage a topic remove the overrides that they did not set. The tiered storage override stands in for a
+   * default, so it is kept unless the remote records are to be deleted too.
    */
   keepingDefaults({ type, name }: ConfigResource, changes: Changes, image: MetadataImage): Changes {
     if (type !== CONFIG_RESOURCE_TOPIC || changes.get('remote.storage.enable') !== null) return changes

@@ -98,9 +98,9 @@ function alterEach<Change>(
 }
 
 /**
- * Partitions without a leader get their eligible leaders back after a ClearElrRecord. They commit nothing under any
- * minimum, and would otherwise stay offline when their brokers return. These records are safe in a later batch too, so
- * they do not count for the limit.
+ * Returns records that restore the eligible leader replicas of leaderless partitions after a ClearElrRecord. Such
+ * partitions commit nothing under any minimum ISR, and would otherwise stay offline when their brokers return. These
+ * records are also safe in a later batch, so they do not count towards the record limit.
  */
 function keptElrRecords(image: MetadataImage, records: readonly MetadataRecord[]): MetadataRecord[] {
   const cleared = new Set(
@@ -155,8 +155,8 @@ function incrementalChanges(
 }
 
 /**
- * The records that set (or, with null, delete) settings of a resource, or the error in them. Unchanged settings get no
- * record, except for brokers, which read a password file again when it is set again.
+ * Returns the records that set a resource's configs (null deletes one), or a validation error. Unchanged configs get no
+ * record, except for brokers, which reread a password file whenever it is set.
  */
 export function changedConfigRecords(
   state: ControllerState,
@@ -182,7 +182,7 @@ export function changedConfigRecords(
     (isNewResource ? undefined : absenceProblem(state, resource))
   if (problem !== undefined) return problem
   const records = changed.map(([name, value]) => configRecord(resource, { name, value }))
-  // With another minimum, the replicas that were eligible under the old one no longer are.
+  // Replicas that were eligible under the old `min.insync.replicas` are no longer eligible under the new value.
   if (isElrEnabled(image) && changed.some(([name]) => name === MIN_IN_SYNC_REPLICAS)) {
     records.push(
       metadataRecord('ClearElrRecord', 0, { topicName: resource.type === CONFIG_RESOURCE_TOPIC ? resource.name : '' })
@@ -251,8 +251,8 @@ function absenceProblem(state: ControllerState, { type, name }: ConfigResource):
 }
 
 /**
- * Turning ELR on fixes its minimum: min.insync.replicas is set for the cluster (from this node's value), and removed
- * from single brokers. Does nothing if that has already happened.
+ * Returns the records that enabling ELR requires: `min.insync.replicas` is set as a cluster-wide default (from this
+ * node's value), and removed from individual brokers. Returns no records if that has already happened.
  */
 export function elrSafetyRecords(state: ControllerState): MetadataRecord[] {
   const records: MetadataRecord[] = []
@@ -282,7 +282,7 @@ export const listableConfigResourceTypes: readonly number[] = [
   CONFIG_RESOURCE_TOPIC
 ]
 
-/** All resources of these types: brokers and topics whether they have settings of their own or not. */
+/** Lists all resources of these types. Brokers and topics are listed even if they have no overrides. */
 export function listConfigResources(
   image: MetadataImage,
   types: ReadonlySet<number>

@@ -100,8 +100,8 @@ export type ControllerRequest<K extends ControllerApi> = ControllerCalls[K]['req
 export type ControllerResponse<K extends ControllerApi> = ControllerCalls[K]['response']
 
 /**
- * Requests whose timeout Apache Kafka checks: it does not start those that arrive too late, and finishes those that it
- * has started.
+ * The APIs whose timeout Apache Kafka checks. It does not start a request that arrives after its deadline, but finishes
+ * any request that it has started.
  */
 export const apisWithDeadline: ReadonlySet<ControllerApi> = new Set<ControllerApi>([
   'createTopics',

@@ -1,8 +1,10 @@
-// A new cluster that begins with controller.quorum.voters, and makes its quorum dynamic as soon as all voters run.
+// Lets a new cluster start with `controller.quorum.voters`, and makes its quorum dynamic as soon as all voters are
+// running.
 //
-// All nodes of a chart or a compose file format an empty disk by one fixed command. With --standalone a wiped first
-// node would found a second cluster, and with --initial-controllers a wiped disk would pass for the old one. The wish
-// is one of the cluster's first records, so the same settings leave an existing cluster as it is.
+// All nodes of a Helm chart or compose file format an empty disk with the same command. With `--standalone`, a wiped
+// first node would cause a split brain, and with `--initial-controllers`, a wiped disk would be mistaken for the old
+// one. The setting is stored in the cluster's bootstrap records, so the same configuration leaves an existing cluster
+// unchanged.
 import type { BrokerConfig } from '@odradek/config'
 import { UpdateFeaturesRequest } from '@odradek/protocol'
 import { KRAFT_VERSION_FEATURE } from '../features.ts'

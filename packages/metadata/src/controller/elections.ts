@@ -11,7 +11,7 @@ import { partitionChangeRecord } from './partition-change.ts'
 
 const PREFERRED = 0
 const UNCLEAN = 1
-/** Periodic elections are split into portions, so that they do not delay requests. */
+/** Periodic elections are split into batches of this size, so that they do not delay requests. */
 export const MAX_ELECTIONS = 1000
 
 export function electLeaders(

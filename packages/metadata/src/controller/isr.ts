@@ -125,7 +125,9 @@ function alterationProblem(
   return newIsr.every((member) => isEligible(state, member)) ? undefined : ErrorCode.INELIGIBLE_REPLICA
 }
 
-/** A broker with another epoch than the leader reports has restarted, and may have lost records (KIP-903). */
+/**
+ * A broker whose epoch differs from the one that the leader reports has restarted, and may have lost records (KIP-903).
+ */
 function isEligible(state: ControllerState, { brokerId, brokerEpoch }: IsrMember): boolean {
   const broker = state.image.brokers.get(brokerId)
   return (
@@ -172,8 +174,8 @@ export function assignReplicasToDirs(
 }
 
 /**
- * A broker that lacks the directory of a replica has an empty or damaged log in another one, and that log must not
- * lead.
+ * If a broker no longer has a replica's directory, the replica's log in another directory is empty or corrupt, and must
+ * not become leader.
  */
 function changeOfEmptiedReplica(
   state: ControllerState,

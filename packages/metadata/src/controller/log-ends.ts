@@ -1,7 +1,7 @@
-// The ends of a broker's logs for partitions without a leader, by which the controller finds the most complete one
-// (KIP-966). They travel in a tagged field of the heartbeat: an Apache controller skips it, an Apache broker does not
-// send it, and the controller needs no connection to the brokers. The field exists only while the broker has such
-// partitions.
+// The log ends of a broker's leaderless partitions, from which the controller finds the most complete log (KIP-966).
+// They are sent in a tagged field of the heartbeat, so the controller needs no connection to the brokers. Apache Kafka
+// controllers ignore the field, and Apache Kafka brokers do not send it. The field is present only while the broker has
+// such partitions.
 import { readUuid, type Uuid, writeUuid } from '@odradek/base'
 import { type BrokerHeartbeatRequest, ExtensionTag, type UnknownTaggedField } from '@odradek/protocol'
 

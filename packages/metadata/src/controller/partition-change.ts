@@ -142,7 +142,7 @@ function elect(change: PartitionChange, targets: Targets, fields: ChangeFields):
 
   if (targets.elr.includes(leader)) {
     targets.isr = [leader]
-    // A leader that commits alone leaves the other eligible replicas behind.
+    // If the leader can commit alone, the other eligible replicas would fall behind, so the ELR is cleared.
     targets.elr = change.minIsr > 1 ? targets.elr.filter((replica) => replica !== leader) : []
   }
 
@@ -221,7 +221,8 @@ function setAssignment(change: PartitionChange, targets: Targets, fields: Change
 }
 
 /**
- * The changes for a reassignment to `target`: replicas to add and to remove, and all of them together while it runs.
+ * Returns the replicas to add and to remove for a reassignment to `target`, and the combined replica list while it
+ * runs.
  */
 export function reassignmentTo(
   partition: PartitionRegistration,

@@ -23,7 +23,7 @@ export function alterPartitionReassignments(
   state: ControllerState,
   request: AlterPartitionReassignmentsRequest
 ): ControllerOutcome<AlterPartitionReassignmentsResponse> {
-  // Each record has only the differences from the current state, so two for one partition would mix.
+  // Each record contains only the differences from the current state, so two records for one partition would conflict.
   const lastRecords = new Map<string, MetadataRecord | undefined>()
   const responses = request.topics.map(({ name, partitions }) => ({
     name,

@@ -1,5 +1,5 @@
-// Tells the operator about unclean recoveries, and why partitions have no leader. Partitions with the same cause share
-// a line, which is written when the cause appears and repeated seldom.
+// Logs unclean recoveries, and the reasons why partitions have no leader. Partitions with the same cause share a line,
+// which is written when the cause appears and repeated every ten minutes.
 
 import type { Logger } from '@odradek/world'
 import { abridgedPartitions } from '../events/cluster-event.ts'

@@ -1,5 +1,6 @@
-// Keeps the mark of a topic that is being restored: without it, half a topic would pass for a whole one. A broker
-// checks this too before it forwards a request, because its controller may be one of Apache Kafka.
+// Protects the `retention.ms` sentinel of a topic that is being restored. Without the sentinel, a partially restored
+// topic would look complete. A broker also checks this before it forwards a request, because its controller may be
+// Apache Kafka's.
 
 import type { AlterOp } from '@odradek/config'
 import { isRestoreMark, RELEASED_SETTINGS } from '@odradek/protocol'
@@ -12,7 +13,7 @@ export interface Alteration {
   readonly deletesOthers: boolean
 }
 
-/** Undefined unless the alteration would remove a mark before the end of its restore. */
+/** Returns an error if the alteration would remove the sentinel before the restore has finished. */
 export function findRemovedMark(
   image: MetadataImage,
   { type, name }: ConfigResource,

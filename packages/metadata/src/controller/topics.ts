@@ -244,8 +244,8 @@ function placePartitions(
   partitions: number,
   replicationFactor: number
 ): PartitionRegistration[] | ApiError {
-  // A stopped broker keeps the mark of its controlled shutdown until it registers again, and counts like any other
-  // fenced broker.
+  // A stopped broker keeps its controlled shutdown flag until it registers again, and counts like any other fenced
+  // broker.
   const usable = [...state.image.brokers.values()].filter((broker) => broker.fenced || !broker.inControlledShutdown)
   const brokers = usable.filter(hasUncordonedDirectory)
 
@@ -259,7 +259,8 @@ function placePartitions(
     }
   }
 
-  // The cores of other machines must not stand in for a machine that restarts, or that is the last of a new cluster.
+  // Brokers on other machines' extra cores must not substitute for a machine that is restarting, or that is the last to
+  // join a new cluster.
   const wouldShare = (): boolean => countMachines(brokers) < replicationFactor && replicationFactor <= brokers.length
   if (wouldShare()) {
     for (const broker of state.image.brokers.values()) {
@@ -293,8 +294,8 @@ function placePartitions(
 }
 
 /**
- * Refuses new replicas on a broker whose operator has cordoned all directories. A full or hanging disk is no such
- * decision.
+ * Rejects new replicas on a broker whose operator has cordoned all its directories. The automatic cordon of a full or
+ * stalled disk does not count.
  */
 export function cordonedError({ image }: ControllerState, brokerIds: readonly number[]): ApiError | undefined {
   if (!image.hasKafka44Rules) return undefined
@@ -335,8 +336,8 @@ export function createPartitions(
   state: ControllerState,
   request: CreatePartitionsRequest
 ): ControllerOutcome<CreatePartitionsResponse> {
-  // The count comes first: placing the partitions of many topics would take the controller's time and memory before the
-  // refusal.
+  // Check the count first. Placing the partitions of many topics would use the controller's time and memory before the
+  // request is rejected.
   if (additionalPartitionCount(state, request) > MAX_RECORDS_PER_OPERATION)
     return apiError('POLICY_VIOLATION', 'Excessively large number of additional partitions per request.')
   const records: MetadataRecord[] = []

@@ -1,10 +1,12 @@
-// Elects leaders for partitions whose in-sync and eligible replicas have all stopped uncleanly or lost their
-// directories (KIP-966). The replica with the most complete log leads. The controller waits for the logs of all
-// replicas; after the timeout it goes on without absent ones, but only if the last leader is back with its directory,
-// and min.insync.replicas replicas are known to have been eligible. It never guesses: a partition that stays without a
-// leader has a cause, which the caller logs.
+// Elects leaders for partitions whose in-sync and eligible replicas have all shut down uncleanly or lost their
+// directories (KIP-966). The replica with the most complete log becomes leader.
 //
-// The reports of brokers and the times are only in memory. A new controller gets the reports with the next heartbeats.
+// The controller waits for all replicas to report their logs. After the timeout, it proceeds without the absent
+// replicas, but only if the last leader is back with its directory, and `min.insync.replicas` replicas are known to
+// have been eligible. It never guesses. A partition that stays leaderless has a cause, which the caller logs.
+//
+// The brokers' reports and the timers are only in memory. A new controller receives the reports with the next
+// heartbeats.
 
 import { partitionKey, type Uuid } from '@odradek/base'
 import { hasOnlineDirectory } from '../image/cluster.ts'
@@ -20,9 +22,11 @@ import { partitionChangeRecord } from './partition-change.ts'
 /** The reason why a partition has no leader. */
 export interface LeaderlessCause {
   /**
-   * `eligible`: the brokers have all committed records and cannot lead now. `awaited`: their logs are unknown, and the
-   * wait ends with the timeout. `required`: the same without an end. `best`: they have the most complete log and cannot
-   * lead now. `silent`: they run, but do not report their logs.
+   * - `eligible`: the brokers have all committed records, but cannot lead now.
+   * - `awaited`: their logs are unknown, and the wait ends at the timeout.
+   * - `required`: their logs are unknown, and the wait has no timeout.
+   * - `best`: they have the most complete log, but cannot lead now.
+   * - `silent`: they are running, but do not report their logs.
    */
   readonly kind: 'eligible' | 'awaited' | 'required' | 'best' | 'silent'
   readonly brokers: readonly number[]
@@ -41,18 +45,18 @@ interface Outage {
   /** A broker that has applied this metadata offset knows of the outage. */
   knownAtOffset?: number
   noticedMs?: number
-  /** The time since which a replica's broker runs. */
+  /** The time since which at least one replica's broker has been running. */
   sinceMs?: number
   /** Replicas that were in sync or eligible, and whose brokers have returned after an unclean stop. */
   readonly formerlyEligible: Set<number>
-  /** Replicas that have returned with a new directory in place of theirs. */
+  /** Replicas that have returned with a replacement directory. */
   readonly emptied: Set<number>
 }
 
-/** The replicas of a partition, by the controller's knowledge of their logs. */
+/** A partition's replicas, grouped by what the controller knows about their logs. */
 interface KnownLogs {
   readonly logs: Map<number, LogExtent>
-  /** Brokers that could lead and report nothing, as those of Apache Kafka. */
+  /** Brokers that could lead but report no logs, such as Apache Kafka brokers. */
   readonly silent: number[]
   readonly absent: number[]
   /** Undefined when that replica has lost its directory. */
@@ -64,8 +68,8 @@ interface KnownLogs {
 }
 
 /**
- * Replicas that have stopped being eligible beside a leader. Until the partition changes again, its high watermark
- * cannot have moved.
+ * Replicas that stopped being eligible while the partition still had a leader. Until the partition changes again, its
+ * high watermark cannot have advanced.
  */
 interface EarlyReturns {
   readonly topicId: Uuid
@@ -105,8 +109,8 @@ export class UncleanRecovery {
   }
 
   /**
-   * Called before the records of a registration or a new directory, for a partition that has no leader or loses it with
-   * them.
+   * Call this before writing the records for a registration or a new directory, for each partition that has no leader
+   * or loses its leader through those records.
    */
   onReturned(at: PartitionAt, brokerId: number, { isEmptied }: { readonly isEmptied: boolean }): void {
     const { leader, leaderEpoch, isr, elr } = at.partition
@@ -188,8 +192,8 @@ export class UncleanRecovery {
   }
 
   /**
-   * The choice for an unclean election, which does not wait: a log with records, then an unknown one, then an empty
-   * one.
+   * Chooses the leader for an unclean election, which does not wait. Prefers a log with records, then an unknown log,
+   * then an empty log.
    */
   bestAvailable(state: ControllerState, at: PartitionAt): number | undefined {
     const knownLogs = this.#gatherLogs(state, at)
@@ -264,7 +268,7 @@ function chooseLeader(knownLogs: KnownLogs, isOverdue: boolean): number | Leader
   const { logs, silent, absent, lastLeader, canLead, wasEligible } = knownLogs
   const required = lastLeader === undefined ? absent : absent.filter(wasEligible)
   if (required.length > 0) return { kind: 'required', brokers: required }
-  // This is the choice of Apache Kafka, and the logs of others cannot be compared with an unknown one.
+  // Apache Kafka makes the same choice, and the other logs cannot be compared with an unknown log.
   if (lastLeader !== undefined && silent.includes(lastLeader)) return lastLeader
   if (absent.length > 0 && !knownLogs.knowsEligible) return { kind: 'required', brokers: absent }
   if (absent.length > 0 && !isOverdue) return { kind: 'awaited', brokers: absent }

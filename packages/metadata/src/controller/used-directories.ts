@@ -1,6 +1,6 @@
-// The log directories of a registering broker that it has used before. The controller knows only those of the last
-// registration, and would take one that returns for the replacement of one that is missing. An Apache controller skips
-// the tagged field.
+// The log directories that a registering broker has used before. The controller knows only the directories from the
+// last registration, and would mistake a returning directory for the replacement of a missing one. Apache Kafka
+// controllers ignore the tagged field.
 import { readUuid, type Uuid, writeUuid } from '@odradek/base'
 import { type BrokerRegistrationRequest, ExtensionTag, type UnknownTaggedField } from '@odradek/protocol'
 

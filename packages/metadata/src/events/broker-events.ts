@@ -1,4 +1,4 @@
-// The changes of broker registrations in words.
+// Describes changes to broker registrations as human-readable events.
 import type { BrokerRegistration } from '../image/cluster.ts'
 import { DIRECTORY_LOST } from '../image/partition-registration.ts'
 import { type ClusterEvent, info, warning, without } from './cluster-event.ts'
@@ -34,7 +34,8 @@ export function brokerEvents(
     events.push(warning('directory-offline', `Log directory ${directory} of broker ${id} is offline`))
   const wasCordoned = before.cordonedDirectories ?? []
   const isCordoned = after.cordonedDirectories ?? []
-  // This id is no directory: with it a broker marks that its disks, not its settings, are the cause.
+  // DIRECTORY_LOST is not a real directory. A broker adds it to indicate that its disks caused the cordon, not its
+  // settings.
   const cause = isCordoned.includes(DIRECTORY_LOST) ? ', because a disk of the broker is full or hangs' : ''
   for (const directory of without(isCordoned, [...wasCordoned, DIRECTORY_LOST]))
     events.push(

@@ -1,6 +1,8 @@
 import { samplePartitions } from '@odradek/base'
 
-/** One decision of the controller in words, for its log and for `odradek cluster events`. */
+/**
+ * A human-readable description of one controller decision, for the controller's log and for `odradek cluster events`.
+ */
 export interface ClusterEvent {
   /** A stable name for programs, such as `broker-fenced`. */
   readonly type: string

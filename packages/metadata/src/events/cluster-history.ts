@@ -1,4 +1,4 @@
-// Replays a metadata log, of Odradek or of Apache Kafka, and tells its history in words.
+// Replays an Odradek or Apache Kafka metadata log, and describes its history as human-readable events.
 import { decodeControlRecords, type RecordBatch } from '@odradek/protocol'
 import { decodeSnapshot, type SnapshotId } from '@odradek/raft'
 import { ImageChain } from '../image/image-chain.ts'
@@ -32,7 +32,7 @@ export class ClusterHistory {
     return this.#chain.newest.provenance.offset + 1
   }
 
-  /** Batches come in the order of the log; those that the snapshot contains are passed over. */
+  /** Call this with batches in log order. Batches that the snapshot already contains are skipped. */
   replay(batch: RecordBatch): DatedEvent[] {
     if (batch.lastOffset < this.nextOffset) return []
     this.#chain.append(decodeMetadataBatch(batch))

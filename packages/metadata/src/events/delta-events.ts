@@ -1,4 +1,4 @@
-// The decisions of the controller in words, from the difference between two images.
+// Derives human-readable events for the controller's decisions from the difference between two images.
 import { counted } from '@odradek/base'
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'

@@ -1,12 +1,12 @@
-// The changes of partitions in words. Records do not contain their cause, so it is read from the brokers that the same
-// decision changes. Partitions with the same change share one event, because one failed broker changes thousands of
-// them.
+// Describes partition changes as human-readable events. Records do not contain their cause, so it is inferred from the
+// broker changes in the same decision. Partitions with the same change share one event, because one failed broker
+// affects thousands of partitions.
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'
 import { isReassigning, NO_LEADER, type PartitionRegistration, RECOVERING } from '../image/partition-registration.ts'
 import { abridgedPartitions, type ClusterEvent, info, warning, without } from './cluster-event.ts'
 
-/** Each unclean election may have lost records, so many more of them are named. */
+/** Each unclean election may have lost records, so an event lists many more of these partitions. */
 const UNCLEAN_NAMES_MAX = 1000
 
 interface Change {

@@ -1,4 +1,4 @@
-// The changes of settings, features, ACLs, quotas and credentials in words, without secrets.
+// Describes changes to configs, features, ACLs, quotas and credentials as human-readable events, without secrets.
 import { brokerConfigDefinitions } from '@odradek/config'
 import { AclOperation, AclPermissionType, ConfigResourceType, PatternType, ResourceType } from '@odradek/protocol'
 import type { MetadataDelta } from '../image/metadata-delta.ts'

@@ -29,8 +29,8 @@ export class ImageChain {
   /** Complete publications that are not committed yet. */
   #pending: Publication[] = []
   /**
-   * Adds the records of batches that are not complete publications yet: an open transaction, or a sequence that is
-   * being loaded.
+   * Accumulates the records of batches that do not form a complete publication yet: an open transaction, or a sequence
+   * of batches that is being loaded.
    */
   #open: MetadataDelta | undefined
   /** The image from before the open transaction. */
@@ -56,7 +56,8 @@ export class ImageChain {
   }
 
   /**
-   * The cluster needs its bootstrap records. Those of an open transaction do not count, because a new leader aborts it.
+   * True if the cluster still needs its bootstrap records. Records in an open transaction do not count, because a new
+   * leader aborts it.
    */
   get isEmpty(): boolean {
     const { featureLevels, brokers, topicIds } = this.#beforeTransaction ?? this.#newest
@@ -64,7 +65,7 @@ export class ImageChain {
   }
 
   /**
-   * With `more`, this batch and the following ones make one publication, which is used while the metadata is loaded.
+   * With `more`, this batch and the following batches form one publication. This is used while the metadata is loading.
    */
   append(batch: MetadataBatch, options: { more?: boolean } = {}): void {
     const { records, epoch, timestampMs } = batch

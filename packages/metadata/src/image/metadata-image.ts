@@ -39,7 +39,7 @@ export const CONFIG_RESOURCE_GROUP = 32
 
 export interface ConfigResource {
   readonly type: number
-  /** The empty name of a broker resource is the default of all brokers. */
+  /** For a broker resource, the empty name means the cluster-wide default. */
   readonly name: string
 }
 

@@ -1,8 +1,10 @@
-// Keeps the members of different generations apart. Two lost voters that return are a majority of their old quorum. If
-// they learnt the epoch of the recovered one, they could depose its leader, so no message passes between the two.
+// Fences quorum members of different generations from each other. Two lost voters that return are a majority of their
+// old quorum. If they learned the recovered quorum's epoch, they could depose its leader, so no message may pass
+// between the two quorums.
 //
-// A recovered node names its generation in every quorum request and response. A node of an earlier one ends when it
-// sees that. Only a node whose metadata cannot have had any effect goes on, and fetches the leader's snapshot.
+// A recovered node includes its generation in every quorum request and response. A node from an earlier generation
+// shuts down when it sees that. Only a node whose metadata cannot have had any effect continues, and fetches the
+// leader's snapshot.
 import {
   ApiKey,
   type BeginQuorumEpochRequest,
@@ -25,7 +27,7 @@ export interface GenerationGuardOptions {
   readonly isVoter: (nodeId: number) => boolean
   /** Whether this node may replace its metadata with that of a later generation. */
   readonly mayFollow: () => boolean
-  /** Called once, when it may not. */
+  /** Called once if this node sees a later generation that it may not follow. */
   readonly onSuperseded: (generation: number) => void
 }
 
@@ -110,7 +112,10 @@ export class GenerationGuard {
     this.#options.onSuperseded(generation)
   }
 
-  /** Judges a request by its content, because Apache Kafka names no generation. */
+  /**
+   * Infers from a request's content whether it belongs to the current generation, because Apache Kafka sends no
+   * generation.
+   */
   #isCurrent(apiKey: number, request: unknown): boolean {
     const generation = this.#generation
 

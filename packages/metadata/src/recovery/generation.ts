@@ -1,9 +1,9 @@
-// A generation is the life of a cluster between two recoveries of its quorum; the first is 0. The lost voters may have
-// given out offsets, ids and epochs that no survivor has seen, so each generation counts in a range of its own. The
-// offset of the metadata log therefore tells the generation, and no record or file has to.
+// A generation is the period between two recoveries of a cluster's quorum. The first generation is 0. The lost voters
+// may have issued offsets, ids and epochs that no survivor has seen, so each generation has its own range for each
+// counter. The metadata log offset therefore identifies the generation, and no record or file has to store it.
 //
-// A node may be recovered that has never met an earlier recovery. So the nodes take turns at the numbers, and two of
-// them do not choose the same one.
+// A node may be recovered without knowing about an earlier recovery. Each node therefore has its own slot in every
+// round of generation numbers, so that two nodes never choose the same number.
 
 import type { Uuid } from '@odradek/base'
 import { ExtensionValue } from '@odradek/protocol'
@@ -11,7 +11,7 @@ import type { MetadataImage } from '../image/metadata-image.ts'
 
 const EPOCHS_PER_GENERATION = 1e6
 
-/** A prime, so that ids such as 100, 200 and 300 get different turns. */
+/** A prime, so that ids such as 100, 200 and 300 get different slots. */
 export const GENERATIONS_PER_ROUND = 101
 
 /** Epochs are int32. */
@@ -23,8 +23,8 @@ export const firstId = (generation: number): number => generation * ExtensionVal
 const CLOCK_START_MS = Date.UTC(2026, 0, 1)
 
 /**
- * The first producer id of a recovery at that time: one more for each millisecond, for 28 years. The same files may be
- * recovered twice, and a broker would drop the records of a producer whose id another one has.
+ * The first producer id for a recovery at `nowMs`. It grows by one per millisecond, and wraps after 28 years. The same
+ * files may be recovered twice, and a broker would drop the records of a producer that reuses another producer's id.
  */
 export function firstProducerId(generation: number, nowMs: number): number {
   const elapsedMs = Math.max(Math.floor(nowMs) - CLOCK_START_MS, 0)
@@ -51,8 +51,8 @@ export function ownGeneration(node: { nodeId: number; nodeIds: Iterable<number>;
 }
 
 /**
- * A node's turn is the remainder of its id, which holds also where two nodes know different members. Of several nodes
- * with one remainder, the lowest keeps it, and the others take the turns that nobody has, from the last one down.
+ * A node's slot is its id modulo the round size, which works even if two nodes know different members. If several nodes
+ * have the same remainder, the lowest id keeps it, and the others take the unused slots, from the last slot down.
  */
 function findTurn(nodeId: number, nodeIds: Iterable<number>): number {
   const remainder = (id: number): number => id % GENERATIONS_PER_ROUND
@@ -74,14 +74,15 @@ export function predatesRecovery(image: MetadataImage, leaderEpoch: number): boo
 }
 
 /**
- * For a partition without a leader: true if none of its replicas has survived. The first to return may have an old or
- * empty log, so the election waits for all. Only such a partition is leaderless in the first epoch of a generation.
+ * For a leaderless partition: true if none of its replicas survived. The first replica to return may have an old or
+ * empty log, so the election waits for all replicas. Only such a partition is leaderless in the first epoch of a
+ * generation.
  */
 export function awaitsLostNodes(image: MetadataImage, leaderEpoch: number): boolean {
   return leaderEpoch === firstEpoch(imageGeneration(image))
 }
 
-/** Marks the registration of a node that a recovery has given up, until a node with its id registers again. */
+/** The incarnation id of a node that a recovery has declared lost, until a node with the same id registers again. */
 export const GIVEN_UP_INCARNATION: Uuid = 'OdradekGivenUpNodeAAAA'
 
 export const isGivenUp = (node: { readonly incarnationId: Uuid }): boolean =>

@@ -13,9 +13,9 @@ import { listFolder, metadataFolder } from './recovery-files.ts'
 export interface MetadataCopy {
   readonly directory: string
   readonly image: MetadataImage
-  /** Empty for a static quorum, whose log does not name them. */
+  /** Empty for a static quorum, whose log does not list the voters. */
   readonly voters: readonly Voter[]
-  /** Of both kinds of quorum. */
+  /** The voter ids, for both static and dynamic quorums. */
   readonly voterIds: readonly number[]
   /** The files had records after `image`, which cannot be read. */
   readonly isDamaged: boolean
@@ -36,7 +36,7 @@ export async function readMetadataCopy(disk: Disk, directory: string): Promise<M
     if (batch.baseOffset > offset || batch.partitionLeaderEpoch < epoch) break
     const decoded = decodeMetadataBatch(batch)
 
-    // The records of the formatting are only a proposal if the log begins with them.
+    // If the log starts with the bootstrap records, their copy in the snapshot was only a proposal.
     const firstType = awaitsFirstRecord ? decoded.records.at(0)?.type : undefined
     if (firstType === 'BeginTransactionRecord' || firstType === 'FeatureLevelRecord') {
       chain = new ImageChain(MetadataImage.EMPTY)

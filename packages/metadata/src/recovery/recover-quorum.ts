@@ -1,6 +1,6 @@
 // Makes a stopped node the only voter of its cluster, by replacing its metadata log with one snapshot in Kafka's
-// format. The recovery is decided when that snapshot is on disk under its pending name. Every later step may be
-// repeated.
+// format. The recovery is committed once that snapshot is on disk under its pending name. Every later step is
+// idempotent.
 
 import { parseSnapshotFileName, snapshotFileName } from '@odradek/raft'
 import { RECOVERING_SUFFIX } from '@odradek/storage'
@@ -14,7 +14,7 @@ import { refused, whileStopped } from './stopped-node.ts'
 
 export type RecoveryOutcome =
   | { readonly state: 'recovered'; readonly plan: RecoveryPlan; readonly keptIn: string }
-  /** An earlier run was interrupted, and its plan holds. */
+  /** An earlier run was interrupted, and this run completed its plan. */
   | { readonly state: 'continued'; readonly keptIn: string }
   | { readonly state: 'recoveredBefore' }
 
@@ -69,7 +69,7 @@ function snapshotName(generation: number): string {
   return snapshotFileName({ offset: firstId(generation), epoch: firstEpoch(generation) })
 }
 
-/** The node's own folder comes last, because its pending file bars the start. */
+/** The node's own folder comes last, because its pending file blocks startup. */
 async function installSnapshot(disk: Disk, folders: readonly string[], generation: number): Promise<void> {
   const [own, ...cores] = folders
   const name = snapshotName(generation)

@@ -1,4 +1,4 @@
-// The files of a recovery, all in the folder of the metadata log. Two of them bar the start of the node:
+// The files of a recovery, all in the folder of the metadata log. The first two block startup:
 //
 //   <snapshot>.recovering   the recovered metadata, until every old file has moved. The same command continues from it.
 //   odradek-superseded      the generation that was recovered without this voter, until `node rejoin`.

@@ -17,16 +17,19 @@ export interface RecoveryRequest {
   readonly lost: readonly number[]
   /** Copies of other survivors' directories. */
   readonly otherCopies?: readonly string[]
-  /** The settings of the node, if it has a file. Before metadata.version 3.7 only they have the voters' addresses. */
+  /**
+   * The node's settings, if it has a properties file. Before metadata.version 3.7, they are the only source of the
+   * voters' addresses.
+   */
   readonly config?: BrokerConfig | undefined
-  /** Another node was recovered before, which this one has not met, and that cluster is lost too. */
+  /** True if another node was recovered earlier without this node's knowledge, and that cluster is lost too. */
   readonly isAgain?: boolean
   readonly isDryRun?: boolean
 }
 
 export interface RecoveryPlan extends PartitionsAtRisk {
   readonly generation: number
-  /** This node has met a quorum that was recovered without it. */
+  /** True if this node has seen a quorum that was recovered without it. */
   readonly isSuperseded: boolean
   readonly voter: Voter
   /** The first is the one that is used. */
@@ -125,12 +128,15 @@ export async function checkRecovery(world: World, request: RecoveryRequest, plan
   }
 }
 
-/** True when it is no remedy to start the voters of this metadata, because a later generation may end them. */
+/** True if restarting the voters of this metadata would not help, because a later generation may shut them down. */
 export function isOvertaken({ isAgain = false }: RecoveryRequest, { isSuperseded }: RecoveryPlan): boolean {
   return isAgain || isSuperseded
 }
 
-/** An accepted connection counts, so the check needs no credentials, and wrong ones cannot hide a running node. */
+/**
+ * A node counts as running if it accepts a connection. The check therefore needs no credentials, and invalid
+ * credentials cannot hide a running node.
+ */
 async function findRunningNodes(world: World, { config }: RecoveryRequest, plan: RecoveryPlan): Promise<string[]> {
   const [{ image, voters }] = plan.copies
   const registered = [...image.brokers.values(), ...image.controllers.values()]

@@ -1,6 +1,6 @@
-// Reads the planner's input from the metadata and the brokers' reports. The load of a broker is the sum over the
-// replicas that the metadata gives it, with running moves as if they were done, so an old report cannot cause a move
-// twice.
+// Builds the planner's input from the metadata and the brokers' load reports. A broker's load is the sum over the
+// replicas that the metadata assigns to it, with running moves counted as finished, so a stale report cannot cause the
+// same move twice.
 import { partitionKey, topicPartitionKey } from '@odradek/base'
 import {
   type BalancedBroker,
@@ -17,25 +17,28 @@ import { DIRECTORY_UNASSIGNED, isReassigning, NO_LEADER, replicaDirectory } from
 import { type PartitionAt, partitionsWhere } from '../leadership.ts'
 import { REPORT_INTERVAL_MS, REST_MS, type ReceivedReport, type ReplicaLoad, SHEDDING_MS } from './load-reports.ts'
 
-/** The copies to one broker that run together. */
+/** The maximum number of concurrent replica copies to one broker. */
 export const SLOTS = 4
 /** Without healing, a move waits this long for its destination. */
 const DESTINATION_WAIT_MS = 900_000
 export const STALL_MS = 300_000
 const REPORT_AGE_MAX_MS = 6 * REPORT_INTERVAL_MS
-/** With more of the machines missing, the network is the likelier cause. */
+/** If a larger share of the machines is missing, a network failure is the more likely cause. */
 const MISSING_SHARE_MAX = 0.4
 
 export interface PartitionLoad extends BalancedPartition {
   readonly at: PartitionAt
   leaving: readonly number[]
-  /** Why replicas leave, as clauses. */
+  /** The reasons why the replicas are leaving, as sentence fragments for the log. */
   causes: readonly string[]
-  /** A disk lacks the room for one of its running copies. */
+  /** True if a disk has no room for one of the partition's running copies. */
   isOverfilling: boolean
 }
 
-/** What a controller has seen so far. A new one begins without, which only makes it wait longer. */
+/**
+ * What this controller has observed so far. A new controller starts without observations, which only makes it wait
+ * longer.
+ */
 export class Observations {
   readonly missingSinceMs = new Map<string, number>()
   readonly traffic = new Map<string, ReplicaLoad>()
@@ -59,13 +62,15 @@ const NONE: readonly never[] = []
 
 export class ClusterLoad {
   readonly partitions: PartitionLoad[] = []
-  /** Those with leaving replicas, by name. */
+  /** The partitions with leaving replicas, by name. */
   readonly troubled = new Map<string, PartitionLoad>()
   readonly observed = new Observations()
   /** Inactive brokers that hold replicas. */
   readonly missing = new Set<number>()
   readonly leaderless: string[] = []
-  /** Partitions whose brokers report nothing, as those of Apache Kafka. Such brokers would look empty for ever. */
+  /**
+   * Partitions whose brokers send no load reports, such as Apache Kafka brokers. Those brokers would always look empty.
+   */
   readonly unmeasured: string[] = []
   readonly stalled: string[] = []
   readonly copies: { readonly of: PartitionLoad; readonly brokerId: number; readonly bytesLeft: number }[] = []

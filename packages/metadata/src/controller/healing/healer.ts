@@ -1,7 +1,8 @@
-// Heals and balances in rounds. A round looks only at the state: it reads one image, plans, and starts Kafka's own
-// reassignments for the free slots. These are the whole intent, so the next controller continues them.
+// Heals and balances the cluster in rounds. A round depends only on the current state: it reads one image, makes a
+// plan, and starts ordinary Kafka reassignments for the free slots. The reassignments capture the entire intent, so the
+// next controller continues them.
 //
-// Planning may take many turns of the event loop. `decide` then drops each move whose partition has changed meanwhile.
+// Planning may take many event loop turns. `decide` then drops each move whose partition has changed in the meantime.
 import { partitionKey, topicPartitionKey } from '@odradek/base'
 import { type Move, type MoveReason, type Plan, planSteps, Spread, type Steps } from '@odradek/placement'
 import type { BrokerHeartbeatRequest } from '@odradek/protocol'
@@ -22,7 +23,9 @@ export interface Round extends Plan {
   readonly wantsBalance: boolean
 }
 
-/** Spreading and balancing wait this long after a broker has come or gone, for reports and for further brokers. */
+/**
+ * After a broker has joined or left, spreading and balancing wait this long for load reports and for further brokers.
+ */
 const CALM_MS = 3 * REPORT_INTERVAL_MS
 const MOVES_MAX = 250
 
@@ -42,7 +45,7 @@ export class Healer {
   readonly #reports = new Map<number, ReceivedReport>()
   #observed = new Observations()
   #calm: { readonly brokers: string; readonly sinceMs: number } | undefined
-  /** The obstacles of the last round, which are not noted again. */
+  /** The obstacles from the last round, which are not logged again. */
   #obstacles = new Set<string>()
 
   onHeartbeat({ image, now }: Pick<ControllerState, 'image' | 'now'>, request: BrokerHeartbeatRequest): void {
@@ -79,7 +82,7 @@ export class Healer {
 
     const wantsBalance = isBalancing && isCalm && clusterLoad.missing.size === 0
     const balances = wantsBalance && clusterLoad.unmeasured.length === 0
-    // Spreading undoes what healing did while a rack was away, so it does not depend on balancing.
+    // Spreading undoes the moves that healing made while a rack was down, so it does not depend on balancing.
     const maySpread = isBalancing || config.get('odradek.heal.spread.enable')
     const spreads = maySpread && isCalm && new Spread(clusterLoad.brokers()).hasDomains
     const round = { image, clusterLoad, wantsBalance }
@@ -139,14 +142,14 @@ export class Healer {
   }
 }
 
-/** A copy that would fill its disk and has no other destination is given up. */
+/** Cancels each copy that would fill its disk and has no other destination. */
 function cancellations({ clusterLoad, moves, blocked }: Round): Move[] {
   const moving = new Set(moves.map(topicPartitionKey))
   return blocked.flatMap(({ partition: one }) => {
     const partitionLoad = clusterLoad.troubled.get(topicPartitionKey(one))
     if (!partitionLoad?.isOverfilling || moving.has(topicPartitionKey(one))) return []
     const { replicas, addingReplicas, removingReplicas, isr } = partitionLoad.at.partition
-    // Replicas that have caught up stay, in place of as many that were to leave.
+    // New replicas that have caught up stay, and replace the same number of leaving replicas.
     const kept = without(one.replicas, without(addingReplicas, isr))
     const returning = removingReplicas.toSorted((a, b) => Number(isr.includes(b)) - Number(isr.includes(a)))
     const to = [...kept, ...returning].slice(0, Math.max(kept.length, replicas.length - addingReplicas.length))
@@ -164,7 +167,9 @@ function cancellations({ clusterLoad, moves, blocked }: Round): Move[] {
   })
 }
 
-/** Unlike a second reassignment by request, it drops an unfinished copy at once, which frees its disk. */
+/**
+ * Unlike a second reassignment request, this record drops an unfinished copy immediately, which frees its disk space.
+ */
 function moveRecord(state: ControllerState, at: PartitionAt, { to, disks, reason }: Move): MetadataRecord | undefined {
   const { replicas, addingReplicas, isr } = at.partition
   const complete = without(replicas, without(addingReplicas, isr))

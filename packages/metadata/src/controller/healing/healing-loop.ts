@@ -11,7 +11,7 @@ interface Controller {
 
 const LOGGER = 'org.apache.kafka.controller.QuorumController'
 const INTERVAL_MS = 2000
-/** In a large cluster, rounds without a cause take at most this share of the time. */
+/** In a large cluster, periodic rounds take at most this fraction of the time. */
 const BUSY_SHARE = 0.02
 const INTERVAL_MAX_MS = 30_000
 

@@ -1,5 +1,5 @@
-// Ends the throttle of a command that was killed. Such a command has noted each broker's earlier rates in a setting, so
-// the throttles of other tools are left alone as long as no broker has that.
+// Removes replication throttles that a killed command has left behind. Such a command saves each broker's previous
+// rates in a setting, so other tools' throttles are left alone as long as no broker has that setting.
 import { CommandSetting } from '@odradek/protocol'
 import { info } from '../../events/cluster-event.ts'
 import { noteRecord } from '../../events/notes.ts'
@@ -14,7 +14,10 @@ const SIDES = ['leader', 'follower']
 export class LeftThrottles {
   #lastFound = ''
 
-  /** A living command sets its throttle just before its moves, so the same one must be unused at two checks. */
+  /**
+   * A running command sets its throttle just before it starts its moves, so a throttle is removed only if it is unused
+   * at two consecutive checks.
+   */
   check(image: MetadataImage): MetadataRecord[] {
     const { records, lists } = findUnused(image)
     const found = records.length === 0 ? '' : JSON.stringify([records, lists])

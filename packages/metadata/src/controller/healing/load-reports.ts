@@ -19,12 +19,12 @@ export interface LoadReport {
 }
 
 export const REPORT_INTERVAL_MS = 10_000
-/** A deleted log stays on its disk for a minute, and the report of that takes another interval. */
+/** A deleted log stays on disk for a minute, and reporting the freed space takes another interval. */
 export const SHEDDING_MS = 90_000
-/** Balancing leaves a moved partition alone for this time, so that it does not chase loads that come and go. */
+/** Balancing does not move a partition again for this long, so that it does not chase transient load. */
 export const REST_MS = 1_800_000
 
-/** Each entry is an id and four doubles. That of a disk has -1 in place of a partition. */
+/** Each entry is an id and four doubles. A disk's entry has -1 as its partition. */
 const ENTRY_BYTES = 16 + 4 * 8
 
 export function encodeLoadReport({ disks, replicas }: LoadReport): UnknownTaggedField {
