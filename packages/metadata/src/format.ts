@@ -65,7 +65,7 @@ export async function formatStorage(world: World, options: FormatOptions): Promi
   // meta.properties is written without escapes, and a start must read the same id from it.
   if (!/^[!-[\]-~]+$/.test(clusterId))
     throw failed(
-      `The cluster id "${clusterId}" is empty or has other than visible ASCII characters: kafka-storage random-uuid prints one.`
+      `The cluster id "${clusterId}" is empty or has characters other than visible ASCII: kafka-storage random-uuid prints one.`
     )
 
   const voters = initialVoters(world, options)

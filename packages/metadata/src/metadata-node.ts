@@ -476,7 +476,8 @@ export class MetadataNode {
     const onSuperseded = async (generation: number): Promise<void> => {
       // A running broker would mistake the topics that the recovered metadata lacks for deleted topics.
       if (!isPartOfVoter()) {
-        const message = 'The metadata quorum was recovered while this broker ran. Start it again, and it follows'
+        const message =
+          'The metadata quorum was recovered while this broker ran. Start it again to follow the recovered quorum'
         return end?.(new OdradekError('QUORUM_SUPERSEDED', message))
       }
       // If the file cannot be written, the next start learns the same from the cluster.

@@ -58,7 +58,7 @@ export function internalConfigProblem(
   )
     return apiError(
       'INVALID_CONFIG',
-      `Another cleanup.policy than compact would lose ${stateIn(topic)}. ${override(topic)}`
+      `A cleanup.policy other than compact would lose ${stateIn(topic)}. ${override(topic)}`
     )
   const known = unsafeTopicConfigs(config, topic, existing)
   const added = unsafeTopicConfigs(config, topic, texts).find((setting) => !known.includes(setting))

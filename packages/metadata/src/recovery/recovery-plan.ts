@@ -105,9 +105,7 @@ export async function checkRecovery(world: World, request: RecoveryRequest, plan
   const { brokers, controllers } = copies[0].image
   const unknown = lost.find((id) => !formerVoters.includes(id) && !brokers.has(id) && !controllers.has(id))
   if (unknown !== undefined) {
-    throw refused(
-      `This metadata has no node ${unknown}. If it has joined lately, another survivor may have a newer copy`
-    )
+    throw refused(`This metadata has no node ${unknown}. If it joined recently, another survivor may have a newer copy`)
   }
 
   const running = await findRunningNodes(world, request, plan)

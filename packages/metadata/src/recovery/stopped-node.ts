@@ -7,7 +7,7 @@ export const refused = (message: string): OdradekError => new OdradekError('RECO
 
 export async function readIdentity(disk: Disk, directory: string): Promise<MetaProperties> {
   const identity = await readMetaProperties(disk, directory)
-  if (identity === undefined) throw refused(`${directory} has no meta.properties, so it is no data directory of a node`)
+  if (identity === undefined) throw refused(`${directory} has no meta.properties, so it is not a node's data directory`)
   return identity
 }
 
