@@ -132,7 +132,7 @@ const SIZE_BYTES = 4
 export class ControllerPort {
   readonly #options: ControllerPortOptions
   /** Connections to the leader at `#address`, by purpose. */
-  readonly #lines = new Map<string, Peer>()
+  readonly #connections = new Map<string, Peer>()
   #address: PeerAddress | undefined
   /** Calls that wait for a leader or for the end of a back-off. */
   readonly #waiting = new Set<() => void>()
@@ -187,7 +187,7 @@ export class ControllerPort {
 
   close(): void {
     this.#isClosed = true
-    this.#closeLines()
+    this.#closeConnections()
     this.onLeaderChanged()
   }
 
@@ -224,8 +224,8 @@ export class ControllerPort {
     // already exist.
     const timeoutMs = codecs.purpose === 'forwarding' ? options.timeoutMs : Math.min(options.timeoutMs, attemptMs)
     try {
-      const line = this.#line(address, codecs.purpose)
-      const response = await line.request(codecs.request, codecs.response, request as Input<Q>, {
+      const connection = this.#connection(address, codecs.purpose)
+      const response = await connection.request(codecs.request, codecs.response, request as Input<Q>, {
         ...options,
         timeoutMs
       })
@@ -270,20 +270,20 @@ export class ControllerPort {
   }
 
   #useAddress(address: PeerAddress): void {
-    if (address.host !== this.#address?.host || address.port !== this.#address.port) this.#closeLines()
+    if (address.host !== this.#address?.host || address.port !== this.#address.port) this.#closeConnections()
     this.#address = address
   }
 
-  #line(address: PeerAddress, purpose: string): Peer {
+  #connection(address: PeerAddress, purpose: string): Peer {
     this.#useAddress(address)
-    const line = this.#lines.get(purpose) ?? this.#options.connect(address, purpose)
-    this.#lines.set(purpose, line)
-    return line
+    const connection = this.#connections.get(purpose) ?? this.#options.connect(address, purpose)
+    this.#connections.set(purpose, connection)
+    return connection
   }
 
-  #closeLines(): void {
-    for (const line of this.#lines.values()) line.close()
-    this.#lines.clear()
+  #closeConnections(): void {
+    for (const connection of this.#connections.values()) connection.close()
+    this.#connections.clear()
   }
 
   #logReachability(isAway: boolean, { host, port }: PeerAddress, error?: OdradekError): void {

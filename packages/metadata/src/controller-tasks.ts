@@ -9,7 +9,7 @@ import type { ControllerOutcome, ControllerState } from './controller/controller
 import { removeExpiredTokens } from './controller/delegation-tokens.ts'
 import { makeQuorumDynamic } from './controller/dynamic-quorum.ts'
 import { balanceLeaders, electUncleanLeaders, MAX_ELECTIONS } from './controller/elections.ts'
-import { LeftThrottles, THROTTLE_CHECK_MS } from './controller/healing/left-throttles.ts'
+import { LeftoverThrottles, THROTTLE_CHECK_MS } from './controller/healing/leftover-throttles.ts'
 import { metadataRecord } from './records.ts'
 
 export interface ControllerTasksOptions {
@@ -20,7 +20,7 @@ export interface ControllerTasksOptions {
 }
 
 /** The pause between two batches of elections. */
-const PORTION_PAUSE_MS = 10
+const BATCH_PAUSE_MS = 10
 const QUORUM_CHECK_MS = 2000
 
 export class ControllerTasks {
@@ -45,7 +45,7 @@ export class ControllerTasks {
     this.#every('unclean', config.get('unclean.leader.election.interval.ms'), () =>
       this.#elect('more unclean', electUncleanLeaders)
     )
-    const throttles = new LeftThrottles()
+    const throttles = new LeftoverThrottles()
     this.#every('throttles', THROTTLE_CHECK_MS, () =>
       propose(({ image }) => ({ records: throttles.check(image), response: undefined }))
     )
@@ -99,7 +99,7 @@ export class ControllerTasks {
     this.#options.propose((state) => {
       const outcome = elect(state)
       if ('records' in outcome && outcome.records.length >= MAX_ELECTIONS)
-        this.#once(name, PORTION_PAUSE_MS, () => this.#elect(name, elect))
+        this.#once(name, BATCH_PAUSE_MS, () => this.#elect(name, elect))
       return outcome
     })
   }

@@ -22,14 +22,14 @@ export class ForeignCluster {
   }
 
   /** Wraps the connection to that address, to check its responses. */
-  watch(line: Peer, address: PeerAddress): Peer {
+  watch(connection: Peer, address: PeerAddress): Peer {
     return {
       request: async (request, response, body, options) => {
-        const reply = await line.request(request, response, body, options)
+        const reply = await connection.request(request, response, body, options)
         if (!this.#isSettled) this.#inspect(reply, formatAddress(address))
         return reply
       },
-      close: () => line.close()
+      close: () => connection.close()
     }
   }
 

@@ -31,7 +31,7 @@ import {
 } from './controller/controller-api.ts'
 import { ControllerPort, type ForwardedClient, type LeaderCodecs } from './controller-port.ts'
 import { ControllerRegistrar } from './controller-registrar.ts'
-import { DoubledController } from './doubled-controller.ts'
+import { DuplicateController } from './duplicate-controller.ts'
 import { supportedFeatures } from './features.ts'
 import { ForeignCluster } from './foreign-cluster.ts'
 import { MetadataDelta } from './image/metadata-delta.ts'
@@ -140,7 +140,7 @@ export class MetadataNode {
 
     const { onForeignCluster: onForeign = () => {} } = options
     const foreign = new ForeignCluster({ clusterId, others: controllersToAsk(config), onForeign })
-    const doubled = new DoubledController({ world, config, onDoubled: onForeign })
+    const duplicate = new DuplicateController({ world, config, onDuplicate: onForeign })
     const member = await RaftNode.load({
       world,
       log,
@@ -154,7 +154,7 @@ export class MetadataNode {
       connect:
         connect === undefined
           ? undefined
-          : (address) => doubled.watch(foreign.watch(connect(address, 'quorum'), address)),
+          : (address) => duplicate.watch(foreign.watch(connect(address, 'quorum'), address)),
       bootstrapServers: config.quorumBootstrapServers,
       listenerName: config.controllerListenerNames[0],
       endpoints: config.isController ? options.controllerEndpoints : undefined,

@@ -17,7 +17,7 @@ export class Outbox {
   }
 
   /** Adds an effect that other nodes can observe. It is held back until the quorum state is on disk. */
-  show(effect: RaftEffect): void {
+  pushExternal(effect: RaftEffect): void {
     if (this.#isStatePersisted) this.#effects.push(effect)
     else this.#held.push(effect)
   }
@@ -37,7 +37,7 @@ export class Outbox {
   send(sent: Sent): number {
     const id = ++this.#lastRequestId
     this.#sent.set(id, sent)
-    this.show({ type: 'send', id, to: sent.to, request: sent.request })
+    this.pushExternal({ type: 'send', id, to: sent.to, request: sent.request })
     return id
   }
 

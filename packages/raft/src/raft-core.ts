@@ -35,7 +35,7 @@ import {
   type RaftEvent,
   type VoteRequested
 } from './raft-events.ts'
-import { checkLeader, fetchRefusal, isAddressedTo, wantsElection } from './request-checks.ts'
+import { checkLeader, fetchRefusal, isAddressedTo, mayGrantPreVote } from './request-checks.ts'
 import type { Follower, KnownLeader, Leader, Nominee, Resigned, Role, Sent } from './roles.ts'
 import type { SnapshotId } from './snapshot-file.ts'
 import {
@@ -577,7 +577,7 @@ export class RaftCore {
 
   #respond(token: number, errorCode: number, isGranted?: boolean): void {
     const vote = isGranted === undefined ? {} : { isGranted }
-    this.#outbox.show({ type: 'respond', token, errorCode, leader: this.leader, ...vote })
+    this.#outbox.pushExternal({ type: 'respond', token, errorCode, leader: this.leader, ...vote })
   }
 
   /** Returns whether the vote is granted, or the code of an error. */
@@ -591,7 +591,7 @@ export class RaftCore {
     if (abstains(this.hasLostLog, this.#voters)) return false
 
     const isUpToDate = isLogUpToDate(event, { lastEpoch: this.#lastEpoch, lastOffset: this.#logEndOffset })
-    if (event.isPreVote) return isUpToDate && wantsElection(this.#role, this.#now)
+    if (event.isPreVote) return isUpToDate && mayGrantPreVote(this.#role, this.#now)
 
     // A node votes once in an epoch, and not at all if the epoch has a leader. It may repeat its vote.
     const { votedId, votedDirectoryId, leaderId } = this.#state
@@ -663,7 +663,7 @@ export class RaftCore {
     const { leadership } = this
     assert(leadership !== undefined, 'only a leader answers fetches')
     const highWatermark = leadership.knownHighWatermark(this.#highWatermark)
-    this.#outbox.show({
+    this.#outbox.pushExternal({
       type: 'respondToFetch',
       token,
       leader: this.leader,

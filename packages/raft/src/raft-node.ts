@@ -131,7 +131,7 @@ export class RaftNode {
   #timerAtMs = Infinity
   #isLeaving = false
   #persisting = Promise.resolve()
-  #requestsUnderWay = 0
+  #requestsInFlight = 0
   #snapshotFetch: Promise<void> = Promise.resolve()
   /** The last snapshot whose installation has begun. */
   #installed: SnapshotId | undefined
@@ -665,7 +665,7 @@ export class RaftNode {
     const deadline = this.#core.isVoter
       ? undefined
       : this.#world.timers.schedule(requestTimeoutMs, () => this.#step({ type: 'failed', id }))
-    this.#requestsUnderWay++
+    this.#requestsInFlight++
     this.#peers
       .ask(to, request)
       .then(
@@ -678,7 +678,7 @@ export class RaftNode {
       )
       .finally(() => {
         deadline?.cancel()
-        this.#requestsUnderWay--
+        this.#requestsInFlight--
         this.#endWhenQuiet()
       })
   }
@@ -711,7 +711,7 @@ export class RaftNode {
   }
 
   #endWhenQuiet(): void {
-    if (!this.#isLeaving || this.#requestsUnderWay > 0) return
+    if (!this.#isLeaving || this.#requestsInFlight > 0) return
     this.#timer?.cancel()
     this.#peers?.close()
   }

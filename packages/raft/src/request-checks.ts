@@ -6,7 +6,7 @@ import type { Role } from './roles.ts'
 import { isVoter, type NodeKey } from './voter-set.ts'
 
 /** True unless the member is the leader or has recently fetched from it. */
-export function wantsElection(role: Role, now: number): boolean {
+export function mayGrantPreVote(role: Role, now: number): boolean {
   return role.name !== 'leader' && !(role.name === 'follower' && role.hasFetched && role.leaderUntilMs > now)
 }
 

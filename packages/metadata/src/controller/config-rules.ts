@@ -66,7 +66,7 @@ export class ConfigRules {
    * Tools that manage a topic remove the overrides that they did not set. The tiered storage override stands in for a
    * default, so it is kept unless the remote records are to be deleted too.
    */
-  keepingDefaults({ type, name }: ConfigResource, changes: Changes, image: MetadataImage): Changes {
+  preserveTieringOverride({ type, name }: ConfigResource, changes: Changes, image: MetadataImage): Changes {
     if (type !== CONFIG_RESOURCE_TOPIC || changes.get('remote.storage.enable') !== null) return changes
     const existing = image.configs(type, name)
     const isTrue = (texts: Changes, key: string): boolean => texts.get(key)?.trim().toLowerCase() === 'true'

@@ -166,7 +166,10 @@ export function changedConfigRecords(
 ): MetadataRecord[] | ApiError {
   const { image } = state
   const existing = image.configs(resource.type, resource.name)
-  const allowed = keepingDelayedRecords(state.options.configRules.keepingDefaults(resource, changes, image), existing)
+  const allowed = preserveDeliverAtSetting(
+    state.options.configRules.preserveTieringOverride(resource, changes, image),
+    existing
+  )
   const changed = [...allowed].filter(
     ([name, value]) => resource.type === CONFIG_RESOURCE_BROKER || (existing.get(name) ?? null) !== value
   )
@@ -195,7 +198,7 @@ export function changedConfigRecords(
  * Turns the removal of `odradek.deliver.at.enable` into `false`. That value tells each later leader to look for records
  * that still wait, which retention would otherwise delete.
  */
-function keepingDelayedRecords(
+function preserveDeliverAtSetting(
   changes: ReadonlyMap<string, string | null>,
   existing: ReadonlyMap<string, string>
 ): ReadonlyMap<string, string | null> {

@@ -2,7 +2,7 @@
 // which is written when the cause appears and repeated every ten minutes.
 
 import type { Logger } from '@odradek/world'
-import { abridgedPartitions } from '../events/cluster-event.ts'
+import { abbreviatePartitions } from '../events/cluster-event.ts'
 import type { LeaderlessCause, RecoveryRound } from './unclean-recovery.ts'
 
 const LOGGER = 'org.apache.kafka.controller.UncleanRecovery'
@@ -40,7 +40,11 @@ export class RecoveryLog {
       const [{ cause, isLasting }] = partitions
       const names = partitions.map(({ name }) => name)
       const level = isLasting && cause.kind !== 'awaited' ? 'ERROR' : 'INFO'
-      this.#logger.log(level, LOGGER, `No leader for ${abridgedPartitions(names, NAMES_MAX)}: ${this.#explain(cause)}`)
+      this.#logger.log(
+        level,
+        LOGGER,
+        `No leader for ${abbreviatePartitions(names, NAMES_MAX)}: ${this.#explain(cause)}`
+      )
     }
     this.#loggedMs = loggedMs
   }

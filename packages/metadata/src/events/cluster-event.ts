@@ -20,9 +20,9 @@ const withRest = (shown: readonly string[], count: number): string =>
   shown.join(', ') + (count > shown.length ? ` and ${count - shown.length} more` : '')
 
 /** The first names of a list of any length. */
-export const abridged = (names: readonly string[]): string => withRest(names.slice(0, NAMES_MAX), names.length)
+export const abbreviateNames = (names: readonly string[]): string => withRest(names.slice(0, NAMES_MAX), names.length)
 
-export const abridgedPartitions = (names: readonly string[], namesMax = NAMES_MAX): string =>
+export const abbreviatePartitions = (names: readonly string[], namesMax = NAMES_MAX): string =>
   withRest(samplePartitions(names, namesMax), names.length)
 
 export const without = <T>(list: readonly T[], others: readonly T[]): T[] => list.filter((one) => !others.includes(one))

@@ -4,7 +4,7 @@
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'
 import { isReassigning, NO_LEADER, type PartitionRegistration, RECOVERING } from '../image/partition-registration.ts'
-import { abridgedPartitions, type ClusterEvent, info, warning, without } from './cluster-event.ts'
+import { abbreviatePartitions, type ClusterEvent, info, warning, without } from './cluster-event.ts'
 
 /** Each unclean election may have lost records, so an event lists many more of these partitions. */
 const UNCLEAN_NAMES_MAX = 1000
@@ -37,7 +37,7 @@ export function partitionEvents(delta: MetadataDelta, image: MetadataImage): Clu
   }
   return Array.from(groups.values(), ({ event, names }) => ({
     ...event,
-    message: `${event.message}: ${abridgedPartitions(names, event.type === 'unclean-election' ? UNCLEAN_NAMES_MAX : undefined)}`
+    message: `${event.message}: ${abbreviatePartitions(names, event.type === 'unclean-election' ? UNCLEAN_NAMES_MAX : undefined)}`
   }))
 }
 

@@ -3,7 +3,7 @@ import { brokerConfigDefinitions } from '@odradek/config'
 import { AclOperation, AclPermissionType, ConfigResourceType, PatternType, ResourceType } from '@odradek/protocol'
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import { type AccessControlEntry, CONFIG_RESOURCE_BROKER, type MetadataImage } from '../image/metadata-image.ts'
-import { abridged, type ClusterEvent, info } from './cluster-event.ts'
+import { abbreviateNames, type ClusterEvent, info } from './cluster-event.ts'
 
 const TEXT_LENGTH_MAX = 200
 
@@ -20,7 +20,7 @@ export function* settingEvents(delta: MetadataDelta, image: MetadataImage): Iter
     const changes = differences(base.configs(type, name), image.configs(type, name), type === CONFIG_RESOURCE_BROKER)
     const resource =
       name === '' ? 'all brokers' : `${enumName(ConfigResourceType, type).toLowerCase()} ${shortened(name)}`
-    if (changes.length > 0) yield info('config-changed', `Settings of ${resource}: ${abridged(changes)}`)
+    if (changes.length > 0) yield info('config-changed', `Settings of ${resource}: ${abbreviateNames(changes)}`)
   }
   for (const name of delta.changedFeatures) {
     const levels = `${base.featureLevels.get(name) ?? 0} to ${image.featureLevels.get(name) ?? 0}`
@@ -38,7 +38,7 @@ export function* settingEvents(delta: MetadataDelta, image: MetadataImage): Iter
     const entity = Array.from((after ?? before)?.entity ?? [], ([type, name]) => `${type} ${name ?? '<default>'}`)
     const changes = differences(before?.quotas ?? new Map(), after?.quotas ?? new Map(), false)
     if (changes.length > 0)
-      yield info('quota-changed', `Quotas of ${shortened(entity.join(', '))}: ${abridged(changes)}`)
+      yield info('quota-changed', `Quotas of ${shortened(entity.join(', '))}: ${abbreviateNames(changes)}`)
   }
   for (const key of delta.changedScramCredentials) {
     const credential = image.scramCredentials.get(key)

@@ -53,20 +53,20 @@ export class GenerationGuard {
   }
 
   /** Wraps a connection to another member. */
-  watch(line: Peer): Peer {
+  watch(connection: Peer): Peer {
     return {
       request: async (request, response, body, options) => {
-        if (!GUARDED_APIS.includes(request.apiKey ?? -1)) return line.request(request, response, body, options)
+        if (!GUARDED_APIS.includes(request.apiKey ?? -1)) return connection.request(request, response, body, options)
 
         // Until it has the snapshot, a follower may fetch in the later generation, but not stand for election.
         const generation = Math.max(this.#generation, request.apiKey === ApiKey.FETCH ? this.#followed : 0)
-        const reply = await line.request(request, response, stamped(body, generation), options)
+        const reply = await connection.request(request, response, withGeneration(body, generation), options)
 
         this.#learn(readGeneration(reply))
         if (this.#isSuperseded) throw new Error('the quorum was recovered without this node')
         return reply
       },
-      close: () => line.close()
+      close: () => connection.close()
     }
   }
 
@@ -80,7 +80,7 @@ export class GenerationGuard {
 
     const isOutdated = theirs < this.#generation && !this.#isCurrent(apiKey, request)
     const response = this.#isSuperseded || isOutdated ? REFUSAL : await respond()
-    return isOwnCluster ? stamped(response, this.#generation) : response
+    return isOwnCluster ? withGeneration(response, this.#generation) : response
   }
 
   /** Sends the generation to former controllers at intervals: they may not know the address of any present voter. */
@@ -88,9 +88,10 @@ export class GenerationGuard {
     if (this.#generation === 0) return
     this.close()
 
-    const request = stamped({ clusterId: this.#options.clusterId }, this.#generation)
+    const request = withGeneration({ clusterId: this.#options.clusterId }, this.#generation)
     this.#announcements = connectToFormer()
-    for (const line of this.#announcements) line.request(FetchRequest, FetchResponse, request).catch(() => {})
+    for (const connection of this.#announcements)
+      connection.request(FetchRequest, FetchResponse, request).catch(() => {})
 
     if (this.#announcements.length === 0) return
     this.#timer = this.#options.world.timers.schedule(ANNOUNCE_MS, () => this.announce(connectToFormer))
@@ -98,7 +99,7 @@ export class GenerationGuard {
 
   close(): void {
     this.#timer?.cancel()
-    for (const line of this.#announcements.splice(0)) line.close()
+    for (const connection of this.#announcements.splice(0)) connection.close()
   }
 
   #learn(generation: number): void {
@@ -132,7 +133,7 @@ export class GenerationGuard {
   }
 }
 
-function stamped<T>(message: T, generation: number): T {
+function withGeneration<T>(message: T, generation: number): T {
   if (generation === 0) return message
 
   const data = Buffer.alloc(GENERATION_BYTES)

@@ -46,15 +46,15 @@ export const generationAbove = (epoch: number): number => Math.round(epoch / EPO
 
 /** The first generation from `lowest` on that belongs to this node. */
 export function ownGeneration(node: { nodeId: number; nodeIds: Iterable<number>; lowest: number }): number {
-  const turn = findTurn(node.nodeId, node.nodeIds)
-  return turn + Math.ceil((node.lowest - turn) / GENERATIONS_PER_ROUND) * GENERATIONS_PER_ROUND
+  const slot = findSlot(node.nodeId, node.nodeIds)
+  return slot + Math.ceil((node.lowest - slot) / GENERATIONS_PER_ROUND) * GENERATIONS_PER_ROUND
 }
 
 /**
  * A node's slot is its id modulo the round size, which works even if two nodes know different members. If several nodes
  * have the same remainder, the lowest id keeps it, and the others take the unused slots, from the last slot down.
  */
-function findTurn(nodeId: number, nodeIds: Iterable<number>): number {
+function findSlot(nodeId: number, nodeIds: Iterable<number>): number {
   const remainder = (id: number): number => id % GENERATIONS_PER_ROUND
   const sorted = [...new Set([nodeId, ...nodeIds])].sort((a, b) => a - b)
   const byRemainder = Map.groupBy(sorted, remainder)
@@ -62,9 +62,9 @@ function findTurn(nodeId: number, nodeIds: Iterable<number>): number {
   const displaced = sorted.filter((id) => byRemainder.get(remainder(id))?.[0] !== id)
   if (!displaced.includes(nodeId)) return remainder(nodeId)
 
-  const turns = Array.from({ length: GENERATIONS_PER_ROUND }, (_, turn) => turn)
-  const freeTurns = turns.filter((turn) => !byRemainder.has(turn)).reverse()
-  return freeTurns.at(displaced.indexOf(nodeId)) ?? remainder(nodeId)
+  const slots = Array.from({ length: GENERATIONS_PER_ROUND }, (_, slot) => slot)
+  const freeSlots = slots.filter((slot) => !byRemainder.has(slot)).reverse()
+  return freeSlots.at(displaced.indexOf(nodeId)) ?? remainder(nodeId)
 }
 
 /** True for records of a leader before the last recovery. The metadata may have lost their topic or replica. */

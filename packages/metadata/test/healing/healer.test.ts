@@ -8,7 +8,7 @@ import { partial } from '@odradek/testkit/partial'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import type { World } from '@odradek/world'
 import { HealingLoop } from '../../src/controller/healing/healing-loop.ts'
-import { LeftThrottles } from '../../src/controller/healing/left-throttles.ts'
+import { LeftoverThrottles } from '../../src/controller/healing/leftover-throttles.ts'
 import { decodeLoadReport, encodeLoadReport } from '../../src/controller/healing/load-reports.ts'
 import { metadataRecord } from '../../src/index.ts'
 import { incarnation } from '../support.ts'
@@ -133,7 +133,7 @@ test('a changed ISR starts one round at once while copies run, and a round that 
 test('only a throttle of a command that is unused and unchanged at two checks gives way to the earlier rates', () => {
   const cluster = new ModelCluster(HEALING, 2).create([[1, 2]])
   const { controller } = cluster
-  const throttles = new LeftThrottles()
+  const throttles = new LeftoverThrottles()
   const keeps = (checks: number) =>
     assert.deepEqual(Array.from({ length: checks }, () => throttles.check(controller.image)).flat(), [])
   for (const side of ['leader', 'follower']) {

@@ -20,7 +20,7 @@ import {
   isNotController
 } from '../../src/controller-port.ts'
 import { ControllerRegistrar } from '../../src/controller-registrar.ts'
-import { DoubledController } from '../../src/doubled-controller.ts'
+import { DuplicateController } from '../../src/duplicate-controller.ts'
 import { ForeignCluster } from '../../src/foreign-cluster.ts'
 import type { Peer } from '../../src/quorum-member.ts'
 import { TestController } from '../controller/support.ts'
@@ -232,10 +232,10 @@ test('a node is foreign when all controllers say so before any has accepted it',
 test('a controller is doubled, once, after five fetch timeouts of refusals without an accepted fetch', async () => {
   const world = new VirtualWorld()
   const times: number[] = []
-  const line = new DoubledController({
+  const line = new DuplicateController({
     world: partial<World>(world),
     config: testConfig(),
-    onDoubled: () => times.push(world.clock.monotonicMs())
+    onDuplicate: () => times.push(world.clock.monotonicMs())
   }).watch(echo)
   const { INVALID_VOTER_KEY: refused, NOT_LEADER_OR_FOLLOWER: elsewhere } = ErrorCode
   for (const errorCode of [refused, NONE, refused, refused, elsewhere, refused, refused]) {

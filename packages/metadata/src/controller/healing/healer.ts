@@ -6,7 +6,14 @@
 import { partitionKey, topicPartitionKey } from '@odradek/base'
 import { type Move, type MoveReason, type Plan, planSteps, Spread, type Steps } from '@odradek/placement'
 import type { BrokerHeartbeatRequest } from '@odradek/protocol'
-import { abridged, abridgedPartitions, type ClusterEvent, info, warning, without } from '../../events/cluster-event.ts'
+import {
+  abbreviateNames,
+  abbreviatePartitions,
+  type ClusterEvent,
+  info,
+  warning,
+  without
+} from '../../events/cluster-event.ts'
 import { noteRecord } from '../../events/notes.ts'
 import { isActive } from '../../image/cluster.ts'
 import type { MetadataImage } from '../../image/metadata-image.ts'
@@ -26,7 +33,7 @@ export interface Round extends Plan {
 /**
  * After a broker has joined or left, spreading and balancing wait this long for load reports and for further brokers.
  */
-const CALM_MS = 3 * REPORT_INTERVAL_MS
+const SETTLE_MS = 3 * REPORT_INTERVAL_MS
 const MOVES_MAX = 250
 
 const PURPOSES: Record<Exclude<MoveReason, 'leaving'>, string> = {
@@ -73,7 +80,7 @@ export class Healer {
       .map(({ epoch }) => epoch)
       .join()
     if (this.#calm?.brokers !== brokers) this.#calm = { brokers, sinceMs: now }
-    const isCalm = now - this.#calm.sinceMs >= CALM_MS
+    const isCalm = now - this.#calm.sinceMs >= SETTLE_MS
 
     const healAfterMs = afterMs < 0 ? Infinity : afterMs
     const clusterLoad = new ClusterLoad({ image, now, healAfterMs, reports: this.#reports, before: this.#observed })
@@ -129,7 +136,7 @@ export class Healer {
       Map.groupBy(reasons, ({ event }) => event.message),
       ([message, group]) => ({
         ...group[0].event,
-        message: `${message}: ${abridgedPartitions(
+        message: `${message}: ${abbreviatePartitions(
           group.map(({ name }) => name),
           MOVES_MAX
         )}`
@@ -205,5 +212,5 @@ function findObstacles({ clusterLoad, blocked, wantsBalance }: Round): ClusterEv
   ]
   return obstacles
     .filter(([, names]) => names.length > 0)
-    .map(([text, names]) => warning('move-blocked', `${text} ${abridged(names)}`))
+    .map(([text, names]) => warning('move-blocked', `${text} ${abbreviateNames(names)}`))
 }

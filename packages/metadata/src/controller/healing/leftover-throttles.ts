@@ -11,7 +11,7 @@ import { configRecord } from '../configs.ts'
 export const THROTTLE_CHECK_MS = 30_000
 const SIDES = ['leader', 'follower']
 
-export class LeftThrottles {
+export class LeftoverThrottles {
   #lastFound = ''
 
   /**

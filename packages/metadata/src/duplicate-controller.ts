@@ -6,33 +6,33 @@ import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { Peer } from './quorum-member.ts'
 
-export interface DoubledControllerOptions {
+export interface DuplicateControllerOptions {
   readonly world: World
   readonly config: BrokerConfig
-  readonly onDoubled: (error: OdradekError) => void
+  readonly onDuplicate: (error: OdradekError) => void
 }
 
 /** The wait before stopping, as a multiple of the time after which a leader considers a voter gone. */
-const PATIENCE = 5
+const GRACE_FETCH_TIMEOUTS = 5
 
-export class DoubledController {
-  readonly #options: DoubledControllerOptions
+export class DuplicateController {
+  readonly #options: DuplicateControllerOptions
   #refusedSinceMs: number | undefined
   #isReported = false
 
-  constructor(options: DoubledControllerOptions) {
+  constructor(options: DuplicateControllerOptions) {
     this.#options = options
   }
 
   /** Wraps a connection, to check its responses. */
-  watch(line: Peer): Peer {
+  watch(connection: Peer): Peer {
     return {
       request: async (request, response, body, options) => {
-        const reply = await line.request(request, response, body, options)
+        const reply = await connection.request(request, response, body, options)
         this.#inspect(reply)
         return reply
       },
-      close: () => line.close()
+      close: () => connection.close()
     }
   }
 
@@ -42,12 +42,14 @@ export class DoubledController {
     const errorCode = responses?.[0]?.partitions?.[0]?.errorCode
     if (errorCode === ErrorCode.NONE) this.#refusedSinceMs = undefined
     if (errorCode !== ErrorCode.INVALID_VOTER_KEY || this.#isReported) return
-    const { world, config, onDoubled } = this.#options
+    const { world, config, onDuplicate } = this.#options
     const nowMs = world.clock.monotonicMs()
     this.#refusedSinceMs ??= nowMs
-    if (nowMs - this.#refusedSinceMs < PATIENCE * config.get('controller.quorum.fetch.timeout.ms')) return
+    if (nowMs - this.#refusedSinceMs < GRACE_FETCH_TIMEOUTS * config.get('controller.quorum.fetch.timeout.ms')) return
     this.#isReported = true
     const what = `Another controller with node.id ${config.nodeId} takes part in the metadata quorum`
-    onDoubled(new OdradekError('CONTROLLER_DOUBLED', `${what}: give each node an id of its own, or stop the other one`))
+    onDuplicate(
+      new OdradekError('CONTROLLER_DOUBLED', `${what}: give each node an id of its own, or stop the other one`)
+    )
   }
 }
