@@ -10,7 +10,7 @@ import { makePrivateFolder, type RunServerOptions, runServer } from './run-serve
 import { dieWithParent } from './services/supervisor.ts'
 
 const report = (message: FromBroker): void => void process.send?.(message, () => {})
-/** A killed node is started again at once, and must then find its ports and folders free. */
+/** The user may restart a killed node immediately, and its ports and directories must be free by then. */
 const crash = (): void => void process.kill(process.pid, 'SIGKILL')
 
 export async function runNode(): Promise<number> {

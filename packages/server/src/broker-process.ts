@@ -7,9 +7,9 @@ import type { ConsolePlan } from './console/node-console.ts'
 import type { StartTopics } from './declared/topic-creator.ts'
 import { Child } from './services/supervisor.ts'
 
-/** It travels as a message, because every user of a machine can read command lines. */
+/** Sent as an IPC message instead of arguments, because every user of a machine can read command lines. */
 export interface NodeTask {
-  /** Formats new folders. Left out at a restart, where an empty folder is a lost disk and not a new node. */
+  /** Used to format new directories. Omitted on restart, when an empty directory means a lost disk, not a new node. */
   readonly clusterId?: string
   readonly properties: Readonly<Record<string, string>>
   readonly overrides: readonly (readonly [string, string])[]
@@ -17,7 +17,7 @@ export interface NodeTask {
   readonly isEphemeral: boolean
   /** The number of brokers that share the machine. */
   readonly brokers: number
-  /** The broker is one core of a node, and stays fenced until it gets `serve`. */
+  /** The broker runs one core of a multi-core node, and stays fenced until it receives the `serve` message. */
   readonly isCore?: boolean
   readonly declaredTopics?: StartTopics | undefined
 }
@@ -32,7 +32,7 @@ export type FromBroker =
   | { readonly type: 'metrics'; readonly port: number }
   | { readonly type: 'registered'; readonly clusterId: string; readonly voters: readonly string[] }
   | { readonly type: 'started'; readonly plan: ConsolePlan }
-  /** The response to `drain` and `unregister`. Without `obstacle` the work is done. */
+  /** The response to `drain` and `unregister`. The step is complete if there is no `obstacle`. */
   | { readonly type: 'progress'; readonly obstacle?: string }
 
 interface BrokerProcessOptions {
@@ -44,9 +44,9 @@ interface BrokerProcessOptions {
 }
 
 export function startBrokerProcess({ nodeId, task, heapBytesMax, writeLog, onMessage }: BrokerProcessOptions): Child {
-  // A process group of its own: Ctrl-C then only reaches this process, which stops the brokers cleanly.
+  // With a separate process group, Ctrl-C reaches only this process, which then stops the brokers cleanly.
   const child = new Child(process.argv[1], {
-    // The second word is for those who look for a broker in the list of processes.
+    // The second argument only identifies the broker in process listings.
     args: ['__node', JSON.stringify({ 'node.id': String(nodeId) })],
     execArgv: process.execArgv,
     heapBytesMax,
@@ -54,7 +54,7 @@ export function startBrokerProcess({ nodeId, task, heapBytesMax, writeLog, onMes
     stdio: ['ignore', 'pipe', 'pipe', 'ipc']
   })
 
-  // Pass the output on line by line, with the id of its broker.
+  // Forward the output line by line, prefixed with the broker id.
   for (const [input, to] of [
     [child.output(1), process.stdout],
     [child.output(2), process.stderr]

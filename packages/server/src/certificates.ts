@@ -14,7 +14,7 @@ import { makePrivateFolder } from './run-server.ts'
 
 const DAY_MS = 86_400_000
 const VALIDITY_MS = 825 * DAY_MS
-/** A certificate that expires sooner is reissued. */
+/** A certificate that expires within this period is reissued. */
 const RENEWAL_MS = 30 * DAY_MS
 const AUTHORITY_NAME = 'Odradek development authority'
 

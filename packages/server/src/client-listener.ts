@@ -1,23 +1,23 @@
-// The listener for clients of a development node, for `odradek start --host`. The controller stays on loopback, unless
-// the node is a voter for other machines.
+// The client listener of a development node, for `odradek start --host`. The controller listener stays on loopback,
+// unless the node is a voter in a quorum that spans machines.
 import { isIP } from 'node:net'
 import { formatAddress, isLocalOnly, isWildcard, OdradekError } from '@odradek/base'
 
 /**
- * A name is advertised and served on all addresses, because containers and other machines may resolve it otherwise than
- * this one.
+ * A host name is advertised as given but bound on all interfaces, because containers and other machines may resolve it
+ * differently than this machine does.
  */
 export function listenAt(host: string | undefined, listeners: string): Record<string, string> {
   if (host === undefined || host === 'localhost') return { listeners }
   const [, name, port, rest] = /^(\w+):\/\/[^,]*:(\d+)(.*)$/.exec(listeners) as string[]
   const at = (address: string) => `${name}://${formatAddress({ host: address, port: Number(port) })}`
-  // Without a host a listener advertises the address that each client has dialled.
+  // A listener without an advertised host advertises the address that each client connected to.
   if (isWildcard(host)) return { listeners: at(host) + rest, 'advertised.listeners': at('') }
   if (isIP(host) !== 0) return { listeners: at(host) + rest }
   return { listeners: at('0.0.0.0') + rest, 'advertised.listeners': at(host) }
 }
 
-/** Throws for a host that cannot work. Returns a warning for one that works only from elsewhere. */
+/** Throws if the host cannot work. Returns a warning if the host only works from other machines. */
 export async function checkHost(host: string, brokers: number): Promise<string | undefined> {
   if (isIP(host) === 0 && !/^\w[\w.-]*$/.test(host))
     throw new OdradekError('USAGE', `--host must be an address or a name without a port, not ${host}`)
@@ -36,10 +36,10 @@ export async function checkHost(host: string, brokers: number): Promise<string |
   return `WARNING: ${host} cannot be resolved on this machine, so local clients and the console cannot connect. Use --host 0.0.0.0 to serve them too.`
 }
 
-/** True for `localhost:9092` and the like. */
+/** True for a loopback address such as `localhost:9092`. */
 export const isLocalAddress = (address: string): boolean => isLocalOnly(address.replace(/^\[|\]?:\d+(,.*)?$/g, ''))
 
-/** Other machines reach the controller where they reach the broker. `settings` are those of `listenAt`. */
+/** Binds and advertises the controller listener on the broker's host. `settings` is the result of `listenAt`. */
 export function openController(settings: Readonly<Record<string, string>>): Record<string, string> {
   const { listeners, 'advertised.listeners': advertised } = settings
   const [current, port] = /CONTROLLER:\/\/[^,]*:(\d+)/.exec(listeners) ?? []

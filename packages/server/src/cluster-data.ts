@@ -1,5 +1,5 @@
-// The data folder of `odradek start --brokers N`, with one folder for each node. A node's folder is formatted only when
-// it does not exist, because an empty one may be the mount point of a missing disk.
+// The data directory of `odradek start --brokers N`, with one subdirectory per node. A node's subdirectory is formatted
+// only if it does not exist, because an empty directory may be the mount point of a missing disk.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OdradekError } from '@odradek/base'
@@ -9,8 +9,8 @@ import { isSystemEntry } from '@odradek/world'
 import { makeFolder, nodeDisk } from '@odradek/world/node'
 
 /**
- * Accepts a new folder, or one with the same controllers and at most the requested number of brokers. Returns the id of
- * its cluster, if it has one.
+ * Checks that the directory is new, or holds a cluster with the same controllers and at most `brokers` brokers. Returns
+ * the stored cluster id, if any.
  */
 export async function checkClusterData(path: string, brokers: number): Promise<string | undefined> {
   makeFolder(path, 0o700)
@@ -35,7 +35,7 @@ export async function checkClusterData(path: string, brokers: number): Promise<s
   const unused = await Promise.all(formatted.map((id) => isHalfFormatted(nodeDisk, folder(id))))
   if (!unused.includes(false)) return clusterId
   const controllers = controllersFor(brokers)
-  // Empty controllers in the majority would elect one of themselves, and the others would drop their metadata.
+  // A majority of empty controllers would elect an empty leader, and the other controllers would drop their metadata.
   if (formatted.filter((id) => id <= controllers).length <= controllers / 2)
     throw new OdradekError(
       'STORAGE_NOT_FORMATTED',
@@ -50,7 +50,7 @@ export async function checkClusterData(path: string, brokers: number): Promise<s
   )
 }
 
-/** The folder of the last controller may be missing, but the others know how many there are. */
+/** Reads the voter count from a node's quorum state, because the last controller's directory may be missing. */
 function voterCount(folder: string): number {
   const file = join(folder, '__cluster_metadata-0', 'quorum-state')
   return existsSync(file) ? readFileSync(file, 'utf8').split('"voterId"').length - 1 : 0

@@ -1,17 +1,17 @@
-// Runs a server in the background (-daemon), with its output in kafkaServer.out or zookeeper.out, as Kafka's scripts
-// do. This command waits until the node serves clients, or prints why it does not; Kafka's script returns at once with
-// exit code 0.
+// Runs a server in the background (-daemon), with its output in kafkaServer.out or zookeeper.out, like Kafka's scripts.
+// Unlike those scripts, which exit immediately with code 0, this command waits until the node serves clients or prints
+// why it failed.
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { makeFolder } from '@odradek/world/node'
 import { logFolder } from './server-log.ts'
 
-/** A node with a long recovery takes more time; it then continues without this command. */
+/** If recovery takes longer than this, the command exits and the node continues to start in the background. */
 const WAIT_MS = 15_000
 const LINES_TOLD = 10
 const STARTED = 'started'
 
-/** Runs this command with `args` without a terminal. Returns its exit code. */
+/** Reruns the current command with `args`, detached from the terminal. Returns the exit code for this process. */
 export async function startDaemon(args: readonly string[], output = 'kafkaServer.out'): Promise<number> {
   const { spawn } = await import('node:child_process')
   const folder = logFolder()
@@ -41,7 +41,7 @@ export async function startDaemon(args: readonly string[], output = 'kafkaServer
   return 0
 }
 
-/** Reports the start to the command that waits for this node, if there is one. */
+/** Notifies the waiting -daemon command, if any, that the node has started. */
 export function notifyStarted(): void {
   if (process.connected) process.send?.(STARTED)
 }

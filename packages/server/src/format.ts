@@ -1,5 +1,5 @@
-// Formats the directories of a first start, like `kafka-storage format --standalone`. An unmounted or replaced disk
-// looks like a new one, so every other unformatted directory is left to the start, which refuses it.
+// Formats the log directories at first startup, like `kafka-storage format --standalone`. An unmounted or replaced disk
+// looks like a new one, so in any other case an unformatted directory is left alone, and the broker refuses to start.
 import { hostname } from 'node:os'
 import { randomUuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -8,8 +8,8 @@ import { parsePartitionDirectory, readMetaProperties } from '@odradek/storage'
 import type { Disk, World } from '@odradek/world'
 
 /**
- * `newClusterId` comes from a caller that has made the settings itself, and knows that this node is new to that
- * cluster. Without it only a single node is formatted, with a random id.
+ * Pass `newClusterId` only if the caller generated the settings and knows that this node is new to that cluster.
+ * Without it, only a single-node cluster is formatted, with a random id.
  */
 export async function formatNewDirectories(world: World, config: BrokerConfig, newClusterId?: string): Promise<void> {
   const directories = storageDirectories(config)
@@ -28,7 +28,7 @@ export async function formatNewDirectories(world: World, config: BrokerConfig, n
   await formatStorage(world, { config, clusterId, ignoreFormatted: true, standalone })
 }
 
-/** False for a directory that an interrupted formatting has left. */
+/** Returns false for a directory left behind by an interrupted format. */
 async function wasUsed(disk: Disk, path: string, isFormatted: boolean): Promise<boolean> {
   if (!(await disk.exists(path)) || (await isHalfFormatted(disk, path))) return false
   return isFormatted || (await disk.readdir(path)).some((name) => parsePartitionDirectory(name) !== undefined)

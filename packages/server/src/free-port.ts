@@ -1,6 +1,6 @@
-// Free ports for brokers whose address is needed before they start. The ports are below those that operating systems
-// assign (from 32768 on), so that no other program gets one in between. When no port can be bound, the last candidate
-// is returned, and the broker reports the error.
+// Finds free ports for brokers whose address must be known before they start. The ports are below the ephemeral range
+// (32768 and up), so the operating system does not assign them to another program in the meantime. If no candidate can
+// be bound, the last one is returned and the broker reports the error.
 import { createServer } from 'node:net'
 import { Worker } from 'node:worker_threads'
 
@@ -9,7 +9,7 @@ const WAIT_MS = 10_000
 
 const candidates = (): number[] => Array.from({ length: TRIES }, () => 10_000 + Math.floor(Math.random() * 10_000))
 
-/** The first of `count` ports in a row. */
+/** Returns the first of `count` consecutive free ports. */
 export async function freePort(host: string, count = 1): Promise<number> {
   const ports = candidates()
   while (ports.length > 1 && !(await canBindAll(host, ports[0], count))) ports.shift()

@@ -11,13 +11,13 @@ export interface NodeServices {
   close(): Promise<unknown>
 }
 
-/** Call it after the brokers have bound their ports, so that a default port is never one that they need. */
+/** Call after the brokers have bound their ports, so that a service's default port cannot take a broker's port. */
 export async function serveNodeServices(
   plans: readonly ConsolePlan[],
   defaults: { readonly console?: ConsoleAddress; readonly registry?: ConsoleAddress },
   audit?: Audit
 ): Promise<NodeServices> {
-  // The services must find the cluster while any one broker is down.
+  // Bootstrap from all brokers, so that the services can reach the cluster while any one broker is down.
   const [plan] = plans
   const forVisitors = plans.flatMap(({ access }) => (typeof access === 'string' ? [] : access.brokers)).join()
   const access = typeof plan.access === 'string' ? plan.access : { ...plan.access, brokers: forVisitors }

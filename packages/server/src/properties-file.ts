@@ -1,4 +1,4 @@
-// A file of settings that is named on the command line.
+// Reads a properties file given on the command line.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OdradekError } from '@odradek/base'
@@ -17,7 +17,9 @@ export function readProperties(file: string): Map<string, string> {
   }
 }
 
-/** Tutorials refer to the sample files of Kafka's distribution, which a project has in the installed package. */
+/**
+ * Tutorials refer to the sample configs in Kafka's distribution. Here, the samples are in the installed npm package.
+ */
 export function sampleHint(file: string): string {
   const sample = /(?:^|\/)(config\/.+)$/.exec(file.replaceAll('\\', '/'))?.[1]
   const hasSample = sample !== undefined && existsSync(join('node_modules/odradek', sample))

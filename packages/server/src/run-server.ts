@@ -1,8 +1,7 @@
-// Runs a node in this process until a signal ends it, for kafka-server-start and `odradek start`.
+// Runs a node in this process until it receives a stop signal, for kafka-server-start and `odradek start`.
 //
-// SIGTERM, SIGINT and SIGHUP stop it cleanly, even during its start. Another signal after more than a second ends the
-// process at once. So does an internal error of the node (world.halt), with exit code 1, so that nothing more is
-// written.
+// SIGTERM, SIGINT and SIGHUP stop the node cleanly, even during startup. A second signal more than a second later exits
+// immediately. An internal error (world.halt) also exits immediately, with code 1, so that nothing more is written.
 import { existsSync, readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { resolve } from 'node:path'
@@ -45,11 +44,11 @@ import { createServerWorld } from './server-world.ts'
 export interface RunServerOptions {
   readonly properties: ReadonlyMap<string, string> | Readonly<Record<string, string>>
   readonly overrides?: ReadonlyMap<string, string>
-  /** The variables with settings. Default: the environment of the process. */
+  /** The environment variables to read settings from. Default: process.env. */
   readonly env?: NodeJS.ProcessEnv
   /** Default: KAFKA_LOG4J_ROOT_LOGLEVEL, or INFO. */
   readonly logLevel?: LogLevel | 'OFF'
-  /** Gets the log lines, beside standard output. */
+  /** Receives a copy of the log lines that go to standard output. */
   readonly writeLog?: (lines: string) => void
   /** Default: the file systems of the machine. */
   readonly disk?: Disk
@@ -65,20 +64,21 @@ export interface RunServerOptions {
    */
   readonly console?: ConsoleAddress | false
   /**
-   * The address of the schema registry unless odradek.schema.registry.listener is set. It is served where the console
-   * is.
+   * The address of the schema registry unless odradek.schema.registry.listener is set. The process that serves the
+   * console also serves the registry.
    */
   readonly registry?: ConsoleAddress
   /** Called when the node serves clients. */
   readonly onStarted?: (server: BrokerServer, console?: NodeConsole, registry?: NodeConsole) => void
   /**
-   * The same for a node that may have several cores. Its program must pass the argument `__node` to broker-child.ts.
+   * Like `onStarted`, but also supports multi-core nodes. The calling program must dispatch the `__node` argument to
+   * broker-child.ts.
    */
   readonly onServing?: (node: ServingNode) => void
   readonly supervision?: BrokerServerOptions['supervision']
   /** The default of odradek.apply.fewer.replicas.enable. */
   readonly isDevelopment?: boolean
-  /** For a broker whose parent has read the declarations, and applies the rest of them. */
+  /** For a child broker. Its parent process reads the declarations, and applies everything except the topics. */
   readonly declaredTopics?: StartTopics | undefined
 }
 
@@ -92,7 +92,10 @@ interface ServingNode {
 
 const LOGGER = 'kafka.server.KafkaConfig'
 
-/** Resolves to the exit code when the node has stopped. If it does not start, the OdradekError says what to do. */
+/**
+ * Resolves to the exit code when the node has stopped. If startup fails, rejects with an OdradekError that says what to
+ * do.
+ */
 export async function runServer(options: RunServerOptions): Promise<number> {
   const { config, warnings } = loadConfig(options)
   const hasJoined = options.disk === undefined && existsSync(resolve(config.metadataLogDir, JOINED_FILE))
@@ -171,7 +174,7 @@ async function runWithJoinedSettings(options: RunServerOptions, config: BrokerCo
   const joined = await readJoined(nodeDisk, config.metadataLogDir, { hasJoinOption: false })
   assert(joined !== undefined, 'the node has joined')
 
-  // Such a command names its quorum itself.
+  // Without --join, the command's own settings define the quorum.
   const takenOver = Object.entries(joined.properties).filter(([name]) => !name.startsWith('controller.quorum.'))
   const own = options.properties instanceof Map ? options.properties : Object.entries(options.properties)
   const properties = new Map([...takenOver, ...own])
@@ -252,7 +255,8 @@ async function startUnlessInterrupted(
 ): Promise<BrokerServer | undefined> {
   try {
     const server = await BrokerServer.start({ ...options, interrupted })
-    // The launcher limits the heap from here on, and server-scripts.ts keeps the code of this start for the next one.
+    // On this event, the launcher starts limiting the heap, and server-scripts.ts saves the compile cache for the next
+    // startup.
     process.emit('odradek:started')
     return server
   } catch (error) {
@@ -261,7 +265,9 @@ async function startUnlessInterrupted(
   }
 }
 
-/** Loads the settings, and makes the paths that are set absolute, because the node has no working folder. */
+/**
+ * Loads the settings and makes the configured paths absolute, because the broker has no notion of a working directory.
+ */
 export function loadConfig(options: RunServerOptions): { config: BrokerConfig; warnings: string[] } {
   const { properties, env = process.env, overrides } = options
   const sources = { properties, env, overrides, providers: createNodeProviderSources() }

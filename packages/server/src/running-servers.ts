@@ -1,4 +1,4 @@
-// The servers of this machine: on Linux by the command lines of its processes, elsewhere by their notes.
+// Finds the servers running on this machine: on Linux from process command lines, elsewhere from PID files.
 
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { homedir, hostname } from 'node:os'
@@ -27,7 +27,10 @@ export interface RunningServer extends Identity {
 
 const hasProc = (): boolean => process.platform === 'linux' && existsSync('/proc/self')
 
-/** Machines may share a home folder, but the name of a Mac changes with its network. */
+/**
+ * The path includes the host name, because machines may share a home directory. On macOS it does not, because the host
+ * name changes with the network.
+ */
 const notesFolder = (): string =>
   join(homedir(), '.cache/odradek/servers', process.platform === 'darwin' ? '' : hostname())
 
@@ -38,13 +41,13 @@ export function runningServers(kind: RunningServer['kind']): RunningServer[] {
   return servers.filter((server) => server.kind === kind)
 }
 
-/** Asks for a clean stop, and does not wait for it. */
+/** Requests a graceful shutdown without waiting for it. */
 export function stopServer({ pid }: RunningServer): void {
   if (hasProc()) process.kill(pid, 'SIGTERM')
   else requestStop(notesFolder(), pid)
 }
 
-/** Lets the stop commands find this process, if its command line is that of a server. */
+/** Makes this process discoverable by the stop commands, if its command line starts a server. */
 export function announceServer(): void {
   const server = hasProc() ? undefined : toServer({ pid: process.pid, words: process.argv, env: process.env })
   try {
@@ -64,7 +67,7 @@ function toServer(found: Process): RunningServer | undefined {
 /** Needs /proc. */
 export function processes(): Process[] {
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
-  // Processes of other users, and processes that have ended, cannot be read or signalled.
+  // Skip processes that belong to other users or have exited: they cannot be read or signalled.
   return pids.flatMap((pid) => {
     try {
       const [words, variables] = ['cmdline', 'environ'].map((name) =>
@@ -80,23 +83,25 @@ export function processes(): Process[] {
   })
 }
 
-/** Parses the options of `odradek start`, whose command may be missing. */
+/** Matches an option of `odradek start`, because the `start` subcommand may be omitted. */
 const startOption = /^--(config|override|data|port|cores|ephemeral|secure|console|log-level)(=|$)/
 
-/** The program of a Node that runs the file itself; a shell or npm with the name in its arguments has none. */
+/**
+ * `program` is the script that Node runs. It is undefined for a shell or npm that only has the script in its arguments.
+ */
 function parseCommand([node = '', ...rest]: readonly string[]): { program?: string; args: readonly string[] } {
   if (!/^node/.test(basename(node))) return { args: [] }
   const at = rest.findIndex((word) => !word.startsWith('-'))
   return { program: basename(rest[at] ?? '').replace(/\.\w+$/, ''), args: rest.slice(at + 1) }
 }
 
-/** True for the process of the service itself, false for one that only starts it in the background. */
+/** True for the ZooKeeper server process, false for the -daemon command that launches it. */
 export function isZooKeeper(words: readonly string[]): boolean {
   const { program, args } = parseCommand(words)
   return program === 'zookeeper-server-start' && args[0] !== '-daemon'
 }
 
-/** The arguments after the program, if it is a broker or a controller. */
+/** Returns the server's arguments if the command line runs a broker or a controller. */
 export function argumentsOfServer(words: readonly string[]): readonly string[] | undefined {
   const { program, args } = parseCommand(words)
   if (program === 'kafka-server-start') return ['-daemon', '__node'].includes(args[0]) ? undefined : args
@@ -106,7 +111,7 @@ export function argumentsOfServer(words: readonly string[]): readonly string[] |
 }
 
 /**
- * The node's id and roles from the properties file, the environment and the overrides; a server without a file is the
+ * Reads the node's id and roles from its properties file, environment and overrides. A server without a file is the
  * development node.
  */
 function identity(args: readonly string[], { folder = '.', env = {} }: Process): Identity {

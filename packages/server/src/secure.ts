@@ -117,8 +117,8 @@ function formatClientProperties(folder: CertificateFolder, password: string): st
 }
 
 /**
- * The client settings with which the admin of such a node reaches its controller, which accepts only the certificate in
- * the admin's folder. Undefined for the settings of any other user or cluster.
+ * Returns the client settings with which a --secure node's admin connects to the controller, which accepts only the
+ * certificate in the admin's directory. Returns undefined for the settings of any other user or cluster.
  */
 export function controllerSettingsOfAdmin(
   settings: Readonly<Record<string, string>>

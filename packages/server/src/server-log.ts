@@ -1,5 +1,5 @@
-// The file server.log, where Kafka's scripts have it. Standard output stays the log that counts: a file that cannot be
-// written is given up, and a slow disk loses lines instead of delaying the node.
+// Writes server.log in the same location as Kafka's scripts. Standard output remains the primary log, and this file is
+// best effort: write errors are ignored, and a slow disk drops lines instead of delaying the node.
 import { appendFileSync, mkdirSync, statSync } from 'node:fs'
 import { appendFile, rename } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -13,7 +13,7 @@ export function logFolder(): string {
   return resolve(process.env.LOG_DIR || 'logs')
 }
 
-/** Returns the function that appends lines. A full file becomes server.log.1 and replaces the one before it. */
+/** Returns a function that appends lines. A full file is rotated to server.log.1, replacing the previous one. */
 export function openServerLog(folder = logFolder(), fileBytesMax = FILE_BYTES_MAX): (lines: string) => void {
   const path = resolve(folder, 'server.log')
   let fileBytes: number
@@ -22,7 +22,7 @@ export function openServerLog(folder = logFolder(), fileBytesMax = FILE_BYTES_MA
     appendFileSync(path, '', FILE_MODE)
     fileBytes = statSync(path).size
   } catch (error) {
-    // A service or a container often has no folder to write to, and has not asked for one.
+    // Services and containers often have no writable directory, so only report the error if LOG_DIR is set.
     if (process.env.LOG_DIR) console.error(`LOG_DIR: ${path} cannot be written: ${(error as Error).message}`)
     return () => {}
   }
@@ -41,7 +41,7 @@ export function openServerLog(folder = logFolder(), fileBytesMax = FILE_BYTES_MA
     }
     isWriting = false
   }
-  // The last lines say why the node has ended.
+  // Flush on exit, because the last lines explain why the node stopped.
   process.once('exit', () => {
     try {
       appendFileSync(path, pending, FILE_MODE)

@@ -1,16 +1,16 @@
-// How servers are found and stopped where the system has no /proc: each keeps a note in a folder of its user, and stops
-// when a request appears beside it. Windows has no signal by which another process could ask for a clean stop.
+// Finds and stops servers on systems without /proc. Each server writes PID.json to a per-user directory, and stops when
+// PID.stop appears there. Windows has no signal with which another process could request a graceful shutdown.
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeFolder } from '@odradek/world/node'
 
 const POLL_MS = 250
 
-/** Keeps the note of this process until it exits. */
+/** Writes this process's PID file, and removes it on exit. */
 export function keepNote(folder: string, note: unknown, onStop: () => void): void {
   const [path, request] = ['json', 'stop'].map((suffix) => join(folder, `${process.pid}.${suffix}`))
   makeFolder(folder, 0o700)
-  // A killed process may have had this id.
+  // Remove a stale stop request for a killed process that had the same PID.
   rmSync(request, { force: true })
   writeFileSync(path, JSON.stringify(note))
   const poll = setInterval(() => {
@@ -21,7 +21,7 @@ export function keepNote(folder: string, note: unknown, onStop: () => void): voi
   process.once('exit', () => removeNote(folder, process.pid))
 }
 
-/** The notes of running processes. Those of killed ones are removed. */
+/** Reads the PID files of running processes, and removes those of killed processes. */
 export function readNotes<Note>(folder: string): Note[] {
   const names = existsSync(folder) ? readdirSync(folder).filter((name) => /^[1-9]\d*\.json$/.test(name)) : []
   return names.flatMap((name) => {
@@ -36,7 +36,7 @@ export function readNotes<Note>(folder: string): Note[] {
   })
 }
 
-/** Unlike a signal, this cannot harm a process that has inherited the id of a killed server. */
+/** Unlike a signal, a stop file cannot harm an unrelated process that has reused a killed server's PID. */
 export function requestStop(folder: string, pid: number): void {
   writeFileSync(join(folder, `${pid}.stop`), '')
 }

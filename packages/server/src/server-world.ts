@@ -1,7 +1,7 @@
 import type { World } from '@odradek/world'
 import { createNodeWorld, LoopWatch, type NodeWorldOptions } from '@odradek/world/node'
 
-/** The world of a broker that has a process for itself: with zero copy and a watch over its disk. */
+/** The World for a broker that runs in a dedicated process, with zero copy and disk stall detection. */
 export function createServerWorld({
   watchesDisk = true,
   ...options

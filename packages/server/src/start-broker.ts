@@ -1,4 +1,4 @@
-// Runs one broker in this process until a signal ends it.
+// Runs one broker in this process until it receives a stop signal.
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -54,14 +54,20 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
   return (await import('./join/run-joined.ts')).runJoined({ ...options, join: options.join }, server)
 }
 
-/** The built-in address of the quorum stands for this node, also when another setting has moved its listeners. */
+/**
+ * Generates a cluster id if the quorum address is the built-in default, which refers to this node even if its listeners
+ * were overridden.
+ */
 function newClusterIdFor(config: BrokerConfig, file: string | undefined, properties: object): string | undefined {
   const name = 'controller.quorum.bootstrap.servers'
   const isBuiltIn = file === undefined && config.staticTexts.get(name) === Reflect.get(properties, name)
   return isBuiltIn && config.quorumVoters.length === 0 ? randomUuid(randomBytes) : undefined
 }
 
-/** A folder with other content is left unchanged; an interrupted format does not count as other content. */
+/**
+ * Rejects a directory that holds unrelated files, without modifying it. Leftovers of an interrupted format are
+ * accepted.
+ */
 async function checkDataFolder(path: string): Promise<void> {
   try {
     makePrivateFolder(path)

@@ -1,6 +1,6 @@
-// odradek start --brokers N: a cluster on this machine with one process for each broker, so that each has a core of its
-// own and can be killed. This process starts them, prints their output, restarts killed ones, serves their console, and
-// stops them all at its end.
+// `odradek start --brokers N`: a local cluster with one process per broker, so that each broker can use a separate core
+// and be killed individually. This process starts the brokers, prints their output, restarts killed brokers, serves the
+// console, and stops all brokers when it exits.
 
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
@@ -36,13 +36,13 @@ export interface ClusterOptions {
   readonly logLevel: LogLevel | 'OFF'
   readonly defaultConsole: ConsoleAddress
   readonly defaultRegistry?: ConsoleAddress
-  /** All brokers serve clients. */
+  /** Called once all brokers are serving clients. */
   readonly onStarted: (started: Started) => void
 }
 
-/** A broker that ends earlier than this after its start is not started again. */
+/** A broker that exits sooner than this after startup is not restarted. */
 const LIFE_MIN_MS = 10_000
-/** Settings that must differ between the nodes take precedence over variables of the shell. */
+/** Per-node settings. They are passed as overrides, so that they take precedence over environment variables. */
 const OF_THE_NODE = ['process.roles', 'node.id', 'listeners', 'controller.quorum.voters', 'log.dirs']
 const METRICS = 'odradek.metrics.listener'
 
@@ -111,7 +111,7 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
   return nodes.some(({ hasFailed }) => hasFailed) ? 1 : 0
 }
 
-/** Without declarations the settings are not loaded here, and each broker reports a wrong one itself. */
+/** Without declarations, the settings are not loaded here, and each broker reports invalid settings itself. */
 async function readDeclaredOf({ properties, overrides, brokers }: NodeTask): Promise<Declared | undefined> {
   const given = new Map([...settingsFromEnvironment(process.env), ...overrides])
   if (!given.has('odradek.apply.files') && !given.has('odradek.apply.topics')) return undefined
@@ -122,8 +122,8 @@ async function readDeclaredOf({ properties, overrides, brokers }: NodeTask): Pro
 }
 
 /**
- * The nodes share a machine, so they get consecutive ports. A node finds a free one for port 0, and refuses an invalid
- * address itself.
+ * The nodes share a machine, so they use consecutive metrics ports. Returns no addresses for port 0 or an invalid
+ * address, which each node handles itself.
  */
 function metricsAddresses({ brokers, overrides }: ClusterOptions): string[] {
   const given = overrides.get(METRICS) ?? settingsFromEnvironment(process.env).get(METRICS) ?? ''
@@ -141,7 +141,7 @@ class NodeProcess {
   readonly #failure = Promise.withResolvers<false>()
   isUp = false
   hasFailed = false
-  /** Resolves when the broker ends during its start. */
+  /** Resolves if the broker exits during startup. */
   readonly whenFailed = this.#failure.promise
 
   constructor(nodeId: number, task: NodeTask) {
@@ -172,7 +172,7 @@ class NodeProcess {
 
   async stop(): Promise<void> {
     this.#isStopping = true
-    // On Windows a signal would end the broker at once.
+    // Send a message, because on Windows a signal would kill the broker immediately.
     this.#child?.send({ type: 'stop' } satisfies ToBroker)
     await this.#child?.ended
   }
@@ -186,7 +186,7 @@ class NodeProcess {
     this.isUp = false
     if (this.#isStopping) return
     if (this.#startedMs === undefined) {
-      // A broker that is killed again has not failed by itself.
+      // Being killed by a signal during a restart does not count as a failure.
       this.hasFailed = !this.#isRestarted || !how.startsWith('SIG')
       this.#log(
         `has ended (${how}) during its ${this.#isRestarted ? 'restart and stays down: the others continue without it' : 'start'}`

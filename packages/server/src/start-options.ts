@@ -1,4 +1,4 @@
-// The options of `odradek start`, and what it reports when the nodes run.
+// The options of `odradek start`, and the information that it prints once the nodes are running.
 import type { LogLevel } from '@odradek/world'
 import type { ConsoleAddress } from './services/listener.ts'
 
@@ -7,9 +7,11 @@ export interface StartOptions {
   readonly overrides: Map<string, string>
   readonly data: string
   readonly port: number
-  /** The address of the listener for clients, or the name that it advertises. */
+  /** The client listener's address, or the host name that it advertises. */
   readonly host: string | undefined
-  /** The name that should lead to this machine when it joins. Undefined when the user has set advertised.listeners. */
+  /**
+   * The host name that must resolve to this machine when it joins. Undefined if the user has set advertised.listeners.
+   */
   readonly hostToCheck?: string | undefined
   readonly brokers: number
   readonly isVoter?: boolean
@@ -24,11 +26,11 @@ export interface StartOptions {
 }
 
 export interface JoinOptions {
-  /** Brokers of the cluster. */
+  /** The cluster's bootstrap brokers. */
   readonly address: string
-  /** The id of a dead node. */
+  /** The id of the dead node that this node replaces. */
   readonly replaced: number | undefined
-  /** The properties of an administrator's client. */
+  /** The path of an administrator's client properties file. */
   readonly clientFile: string | undefined
   readonly isDryRun: boolean | undefined
 }
@@ -36,13 +38,13 @@ export interface JoinOptions {
 export interface Started {
   readonly bootstrap: string
   readonly directories: readonly string[]
-  /** The port for clients of each broker of a node. */
+  /** The client port of each broker in the node. */
   readonly corePorts?: readonly number[]
-  /** The address of the console, or the reason why there is none; undefined when it is turned off. */
+  /** The console's URL, or the reason why it is unavailable. Undefined if it is turned off. */
   readonly console: string | undefined
-  /** The same for the schema registry. */
+  /** Like `console`, for the schema registry. */
   readonly registry?: string
   readonly http?: string
-  /** The addresses that the nodes of a cluster have got for their metrics. */
+  /** The metrics address of each node in the cluster. */
   readonly metrics?: readonly string[]
 }

@@ -3,7 +3,7 @@ import { adminConfigDefinitions } from '@odradek/config'
 import { loadTls, readTlsSettings } from '@odradek/transport'
 import type { TlsOptions } from '@odradek/world'
 
-/** Reads the key store and the trust store that the `ssl.*` settings of a client name: PEM, PKCS12 or JKS. */
+/** Reads the key store and trust store (PEM, PKCS12 or JKS) configured in a client's `ssl.*` settings. */
 export function loadStores(
   settings: Readonly<Record<string, string>>,
   readFile: (path: string) => Promise<Buffer>,

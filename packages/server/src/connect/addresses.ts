@@ -1,4 +1,4 @@
-// The addresses of a worker's REST interface, for itself and for other workers.
+// The addresses on which a worker's REST API listens, and the address that it advertises to other workers.
 
 import { formatAddress, isWildcard } from '@odradek/base'
 import { ConfigError, list, oneOf, type Settings } from '@odradek/connect'
@@ -17,7 +17,8 @@ export interface Listener extends Address {
 }
 
 /**
- * Settings of Apache Kafka's REST interface that have no effect here. Throws a ConfigError for those that protect it.
+ * Returns warnings for Apache Kafka REST settings that have no effect here. Throws a ConfigError for ignored security
+ * settings.
  */
 export function restWarnings(worker: Settings): string[] {
   const ignored = ['access.control.allow.origin', 'access.control.allow.methods']
@@ -56,7 +57,7 @@ export function restWarnings(worker: Settings): string[] {
 }
 
 /**
- * Those of `listeners` come first. The worker is only reachable from this machine, unless the settings say otherwise.
+ * Returns the entries of `listeners`, then those of `admin.listeners`. By default, the worker only listens on loopback.
  */
 export function parseListeners(worker: Settings): Listener[] {
   const given = list(worker.listeners)
@@ -85,7 +86,9 @@ function parseListener(text: string, setting: ListenersSetting): Listener {
   return { protocol: match[1] === '' ? 'http' : 'https', host, port: Number(match[3]), setting, hasAdmin: true }
 }
 
-/** The listener for other workers. Apache Kafka prefers HTTP when there are both kinds. */
+/**
+ * The listener that other workers connect to. Like Apache Kafka, prefers HTTP if both HTTP and HTTPS are configured.
+ */
 export function ownListener(worker: Settings, listeners: readonly Listener[]): Listener {
   const wanted = advertisedProtocol(worker, 'http')
   return listeners.find(({ setting, protocol }) => setting === 'listeners' && protocol === wanted) ?? listeners[0]
@@ -95,7 +98,7 @@ function advertisedProtocol(worker: Settings, byDefault: Listener['protocol']): 
   return oneOf({ [ADVERTISED]: worker[ADVERTISED]?.toLowerCase() || byDefault }, ADVERTISED, ['http', 'https'])
 }
 
-/** The settings `rest.advertised.*`, otherwise the address of the listener. */
+/** Applies the `rest.advertised.*` settings, which default to the listener's address. */
 export function advertisedListener(worker: Settings, listener: Listener): Listener {
   const { protocol, host, port } = listener
   const advertisedPort = worker['rest.advertised.port']

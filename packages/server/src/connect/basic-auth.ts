@@ -1,4 +1,4 @@
-// The passwords of the REST interface, with the settings and files of Apache Kafka's BasicAuthSecurityRestExtension.
+// Basic authentication for the REST API, using the settings and files of Apache Kafka's BasicAuthSecurityRestExtension.
 
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { readSettings } from './worker-command.ts'
 
 const MODULE = /^\S+\.PropertyFileLoginModule\s+\w+\s+file\s*=\s*(?:"([^"]*)"|([^\s;]+))\s*;$/
 
-/** Undefined when the worker asks for no password. */
+/** Returns undefined if the worker does not require authentication. */
 export function readAdmission(worker: Settings, kafkaOptions: string | undefined): Admission | undefined {
   if (!list(worker['rest.extension.classes']).some((name) => name.endsWith('BasicAuthSecurityRestExtension')))
     return undefined

@@ -1,5 +1,5 @@
-// The file connectors let each user of the REST interface read and write the worker's files, so the worker's owner can
-// switch them off or confine them to folders.
+// The file connectors let any REST API user read and write the worker's files, so the operator can disable them or
+// restrict them to certain directories.
 import { lstatSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
 import { ConfigError, type Connector, list, type Settings, workerFlag } from '@odradek/connect'
@@ -28,7 +28,7 @@ export function restrictFileConnectors(
     if (real !== undefined && folders.some((folder) => real.startsWith(folder))) return real
     throw ConfigError.forSetting({ setting: 'file', value: path, problem: `it is outside of the worker's ${ALLOWED}` })
   }
-  // A link may appear after the validation, so each opening is checked too.
+  // A symlink can be created after validation, so the path is checked again on every open.
   const open: World['disk']['open'] = async (path, ...rest) => world.disk.open(allowed(path), ...rest)
   const disk = new Proxy(world.disk, {
     get: (target, name) => {
@@ -51,7 +51,7 @@ export function restrictFileConnectors(
   ]
 }
 
-/** The path without links, also of a file that does not exist yet. Undefined for a link that leads nowhere. */
+/** Resolves symlinks, even if the file does not exist yet. Returns undefined for a dangling symlink. */
 function realPath(path: string, missingMax = 32): string | undefined {
   try {
     if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return realpathSync.native(path)

@@ -1,5 +1,5 @@
-// Keeps the mistakes of a connector's package within its task. An error that its timers, events or forgotten promises
-// throw would end the process, and with it all other connectors; here it fails the task whose call has started them.
+// Contains the errors of a third-party plug-in. An uncaught error from its timers, events or unawaited promises would
+// crash the process and all other connectors. Instead, it fails only the task that started the asynchronous operation.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createContext, Script } from 'node:vm'
 import {
@@ -23,12 +23,12 @@ import type { World } from '@odradek/world'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 
-/** Checks of settings run in the worker, whose session in its group lasts 10 s. */
+/** Time limit for validating settings. Validation blocks the worker, whose group session times out after 10 s. */
 const CHECK_MS_MAX = 5000
 
 /**
- * Calls `tasks` of a connector outside of the worker's process: no time limit could interrupt its part after an
- * `await`.
+ * Calls a connector's `tasks` method in a separate process, because an in-process timeout cannot interrupt code that
+ * runs after an `await`.
  */
 export type GenerateTaskConfigs = (call: {
   name: string
@@ -36,7 +36,7 @@ export type GenerateTaskConfigs = (call: {
   maxTasks: number
 }) => Promise<readonly Settings[]>
 
-/** The calls of one task, and everything that they have started. */
+/** The asynchronous context of one task: its calls into the plug-in, and every operation that those calls started. */
 class Scope {
   readonly #scopes: AsyncLocalStorage<Scope>
   readonly log: (message: string) => void
@@ -48,7 +48,7 @@ class Scope {
     this.log = log
   }
 
-  /** A timer that was left behind may throw forever, so only the first error is logged. */
+  /** A leaked timer may throw repeatedly, so only the first error is logged. */
   fail(cause: unknown): void {
     if (this.#failure !== undefined) return
     this.log(`the connector threw an uncaught exception: ${cause instanceof Error ? cause.stack : cause}`)
@@ -76,7 +76,7 @@ export class Guard {
   readonly #context = createContext()
   readonly #call = new Script('call()')
 
-  /** Node passes unhandled rejections to the same event. */
+  /** Node also reports unhandled rejections as `uncaughtException`. */
   constructor(world: World) {
     this.#world = world
     process.on('uncaughtException', (error) => {
@@ -86,14 +86,14 @@ export class Guard {
     })
   }
 
-  /** For code of a package that belongs to no task: its errors are only logged. */
+  /** Runs plug-in code that does not belong to a task. Its uncaught errors are only logged. */
   outsideTasks<T>(name: string, work: () => T): T {
     return this.#loggedScope(name).run(work)
   }
 
   /**
-   * The plug-in keeps its own `this`, because it may be an instance of a class. Each call gets the defaults of its
-   * settings.
+   * Wraps a plug-in's methods, and fills in the setting defaults on each call. `this` is preserved, because the plug-in
+   * may be a class instance.
    */
   around(plugin: Plugin, generate?: GenerateTaskConfigs): Plugin {
     const complete = (settings: Settings): Settings => withDefaults(plugin.settings, settings)
@@ -136,7 +136,7 @@ export class Guard {
     }
   }
 
-  /** Interrupts a call that computes too long. */
+  /** Interrupts a synchronous call after CHECK_MS_MAX. */
   #limited<T>({ name }: Plugin, call: () => T): T {
     try {
       return this.#call.runInContext(Object.assign(this.#context, { call }), {
@@ -163,7 +163,7 @@ export class Guard {
         scope
           .call(() => records.next())
           .catch((error) => {
-            // The source still has to clean up when the error came from elsewhere.
+            // If the error came from outside the generator, the generator still has to run its cleanup.
             scope.run(() => records.return().catch(() => undefined))
             throw error
           }),
@@ -186,7 +186,7 @@ export class Guard {
   }
 }
 
-/** A promise would count as true, and would let every record through. */
+/** Rejects a promise, which is truthy and would match every record. */
 function checkedVerdict({ name }: PartPlugin, result: unknown): boolean {
   if (typeof result === 'boolean') return result
   throw new ServiceError(`The predicate ${name} must return true or false, not a promise`)

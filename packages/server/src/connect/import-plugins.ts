@@ -1,8 +1,8 @@
-// Imports the plug-ins of a package. Small processes use this too, so it loads nothing else.
+// Imports the plug-ins of a package. Lightweight child processes use this module too, so it loads nothing else.
 import { pathToFileURL } from 'node:url'
 import type { Plugin } from '@odradek/connect'
 
-/** The plug-ins are not checked yet. */
+/** Does not validate the plug-ins. */
 export async function connectorsIn(entry: string): Promise<Plugin[]> {
   const module = await import(pathToFileURL(entry).href)
   const exported: unknown = module.default?.default ?? module.default ?? module

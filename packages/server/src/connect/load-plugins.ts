@@ -1,5 +1,5 @@
-// The plug-ins of a worker: the built-in ones, and npm packages. `plugin.path` lists packages, files and folders. A
-// folder, or its node_modules, contains packages with `"odradek": "connector"` in their package.json.
+// Loads a worker's plug-ins, both built-in and from npm packages. `plugin.path` lists packages, files and directories.
+// A directory, or its node_modules, is searched for packages with `"odradek": "connector"` in their package.json.
 import { on } from 'node:events'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -36,7 +36,7 @@ const streams: StandardStreams = {
     new Promise((resolve, reject) => process.stdout.write(text, (error) => (error ? reject(error) : resolve())))
 }
 
-/** `packageFiles` has the files of the plug-ins of packages, by the name of the plug-in. */
+/** In the result, `packageFiles` maps the name of each third-party plug-in to its entry files. */
 export async function loadPlugins(
   world: World,
   version: string,
@@ -51,9 +51,9 @@ export async function loadPlugins(
   for (const create of [binaryDataConverter, cloudEventsConverter]) plugins.add(create(plugins, version))
   let guard: Guard | undefined
   for (const item of path) {
-    // Kafka's quickstart names the jar of the file connectors, which are built in.
+    // Kafka's quickstart lists the JAR of the file connectors, which are built in here.
     if (/(^|[\\/])connect-file-[\d.]+\.jar$/.test(item)) continue
-    // The files of Java's workers name folders for jars, which Java also passes over when they are missing.
+    // Configs written for Java workers list JAR directories. Java also skips those that do not exist.
     if (isAbsolute(item) && !/\.[cm]?[jt]s$/.test(item) && !existsSync(item)) {
       world.logger.log('WARN', LOGGER, `plugin.path: there is no folder ${item}`)
       continue
@@ -85,7 +85,7 @@ async function load(
   }
 }
 
-/** The files to load; none for a folder of Java's jars. */
+/** Returns the entry files to load. A directory of JARs has none. */
 export function findPluginEntries(item: string): string[] {
   const path = resolve(item)
   if (!existsSync(path)) {
@@ -117,7 +117,7 @@ function packageEntry(folder: string): string | undefined {
   return odradek === 'connector' ? createRequire(file).resolve(join(folder, importedFile(exports) ?? '')) : undefined
 }
 
-/** The file of `exports` that an import of the package loads. Node's own resolution of a folder reads only `main`. */
+/** Finds the file that `exports` selects for an import. Node only reads `main` when it resolves a directory. */
 function importedFile(exports: unknown): string | undefined {
   if (typeof exports === 'string') return exports
   return Object.entries(exports ?? {})

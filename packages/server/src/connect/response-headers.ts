@@ -1,12 +1,12 @@
-// `response.http.headers.config`: rules such as `add X-Frame-Options: DENY`, separated by commas; a rule with commas
-// stands in quotes.
+// Parses `response.http.headers.config`: comma-separated rules such as `add X-Frame-Options: DENY`. A rule that
+// contains commas must be quoted.
 import { ConfigError, type Settings } from '@odradek/connect'
 
 const SETTING = 'response.http.headers.config'
 const ITEM = /\s*(?:"([^"]*)"|([^,]+))/g
 const RULE = /^(set|add)\s+([\w!#$%&'*+.^`|~-]+)\s*:\s*([\t -~]*)$/i
 
-/** The headers of every response. */
+/** Returns the headers to add to every response. */
 export function responseHeaders(worker: Settings): Map<string, string[]> {
   const headers = new Map<string, string[]>()
   for (const [, quoted, bare] of (worker[SETTING] ?? '').trim().matchAll(ITEM)) {

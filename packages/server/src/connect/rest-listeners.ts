@@ -1,5 +1,4 @@
-// All listeners of a worker's REST interface: those of `listeners`, and those of `admin.listeners`, which take over
-// /admin.
+// Opens all listeners of a worker's REST API. If `admin.listeners` is set, /admin is served only on those listeners.
 import { isForAdmin, type Settings } from '@odradek/connect'
 import type { TlsOptions, World } from '@odradek/world'
 import { advertisedListener, type Listener, listenerUrl, ownListener, parseListeners } from './addresses.ts'
@@ -10,20 +9,20 @@ import { listenerTlsLoader, storesLoader } from './rest-tls.ts'
 const NOT_FOUND = { status: 404, body: { error_code: 404, message: 'HTTP 404 Not Found' } }
 
 export interface Rest {
-  /** The listeners with their bound ports. */
+  /** The URLs of the listeners, with the ports that were actually bound. */
   readonly urls: readonly string[]
-  /** `host:port` of the listener that is advertised, as it is bound. */
+  /** The bound `host:port` of the advertised listener. */
   readonly boundId: string
   /** The address for other workers, as `host:port` and as a URL. */
   readonly advertisedId: string
   readonly url: string
   forwardingTls(): Promise<TlsOptions>
-  /** Until it is called, requests get the response that the worker is starting. */
+  /** Until this is called, requests receive a 503 response saying that the worker is starting. */
   serve(handler: RequestHandler): void
   close(): Promise<void>
 }
 
-/** Rejects with a ConfigError, and then leaves no port open. */
+/** On failure, closes all ports and rejects with a ConfigError. */
 export async function openRest(world: World, worker: Settings, admits?: Admission): Promise<Rest> {
   const opened: { server: RestServer; listener: Listener }[] = []
   const close = async (): Promise<void> => void (await Promise.all(opened.map(({ server }) => server.close())))

@@ -1,5 +1,4 @@
-// One HTTP or HTTPS listener of a Connect worker: accepts requests of a limited size and passes them to the REST
-// interface.
+// One HTTP or HTTPS listener of a Connect worker. Enforces size limits on requests and passes them to the REST API.
 import { FairShare } from '@odradek/base'
 import {
   BODY_BYTES_MAX,
@@ -15,15 +14,15 @@ const LIMITS = { connectionsMax: 1000, connectionsPerAddressMax: 500, headersMs:
 const REFUSALS_LOGGED_PER_SECOND = 10
 const LOGGER = 'org.apache.kafka.connect.runtime.rest.RestServer'
 
-/** The requests that are being read or handled, by address. */
+/** Tracks in-flight requests and their bytes per client address. */
 class Budget {
   readonly bytes = new FairShare(() => 32 * 1024 * 1024)
   readonly requests = new FairShare(() => 256)
 }
 
 /**
- * Shared by the listeners of a worker. Anyone can send a request between workers, so these cannot use up the budget of
- * the others.
+ * Shared by all listeners of a worker. Inter-worker requests need no password, so they have a separate budget and
+ * cannot starve user requests.
  */
 export class RestBudgets {
   readonly ofUsers = new Budget()
@@ -42,7 +41,7 @@ export interface RestServerOptions {
 
 export type RequestHandler = (request: RestRequest) => Promise<RestResponse>
 
-/** Decides before the body is read whether a request is answered. */
+/** Authenticates a request before its body is read. */
 export type Admission = (
   request: Pick<RestRequest, 'method' | 'url'>,
   authorization: ServedRequest['headers'][string]
@@ -65,7 +64,7 @@ export class RestServer {
     this.#budgets = options.budgets ?? new RestBudgets()
   }
 
-  /** Resolves to the address. Until `serve` is called, requests get the response that the worker is starting. */
+  /** Resolves to the bound address. Until `serve` is called, requests receive a 503 response. */
   async listen({ host, port }: Address, setting = 'listeners'): Promise<Address> {
     const { world, tls, renewTls } = this.#options
     try {
@@ -133,8 +132,8 @@ export class RestServer {
 const refusal = (status: number, message: string): RestResponse => ({ status, body: { error_code: status, message } })
 
 /**
- * Resolves to the body or to its refusal. Only bytes that have arrived count, so that a peer cannot hold the budget
- * with a header.
+ * Resolves to the body, or to an error response. Only received bytes are counted, so that a client cannot exhaust the
+ * budget by declaring a large Content-Length.
  */
 async function read(
   request: ServedRequest,

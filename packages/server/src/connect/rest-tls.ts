@@ -1,6 +1,5 @@
-// The certificates of a worker's HTTPS listeners, and of its requests to other workers. As in Apache Kafka, one setting
-// with the prefix of the listeners hides all `ssl.*` settings without it, which then belong to the connections to
-// brokers alone.
+// TLS for a worker's HTTPS listeners and for its requests to other workers. As in Apache Kafka, if any setting has the
+// listener prefix (such as `listeners.https.`), all unprefixed `ssl.*` settings apply only to broker connections.
 import { readFile } from 'node:fs/promises'
 import { hasReason, OdradekError } from '@odradek/base'
 import { ConfigError, oneOf, type Settings, withPrefix } from '@odradek/connect'
@@ -11,7 +10,7 @@ export type ListenersSetting = 'listeners' | 'admin.listeners'
 
 const CLIENT_AUTH = 'ssl.client.auth'
 
-/** Each call reads the files again. */
+/** The returned function rereads the files on each call. */
 export function listenerTlsLoader(
   world: World,
   worker: Settings,
@@ -45,8 +44,8 @@ async function loadListenerTls(
 }
 
 /**
- * Each call reads the files again. Without a trust store, Apache Kafka's workers trust the certificates of their key
- * store.
+ * The returned function rereads the files on each call. As in Apache Kafka, a worker without a trust store trusts the
+ * certificates in its key store.
  */
 export function storesLoader(worker: Settings, setting: ListenersSetting, side?: 'server'): () => Promise<TlsOptions> {
   const prefix = tlsPrefix(worker, setting)
@@ -76,14 +75,17 @@ export function storesLoader(worker: Settings, setting: ListenersSetting, side?:
   }
 }
 
-/** An authority in the chain of a key is not trusted for that reason. PEM has no trusted entries to tell them apart. */
+/**
+ * Removes the CAs that appear only in the key's certificate chain, which does not make them trusted. PEM does not mark
+ * trusted entries.
+ */
 function withoutIssuers(certificates: readonly (string | Buffer)[], chain: string): string[] {
   const [own, ...issuers] = chain.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
   const all = certificates.map((pem) => String(pem).trim())
   return all.filter((pem, at) => pem === own || !issuers.includes(pem) || all.indexOf(pem) !== at)
 }
 
-/** The prefix would silently open a listener that is meant to ask for certificates. */
+/** Throws if prefixed settings hide `ssl.client.auth`, which would silently disable client authentication. */
 export function checkClientAuth(worker: Settings, setting: ListenersSetting): void {
   const prefix = tlsPrefix(worker, setting)
   const name = prefix + CLIENT_AUTH

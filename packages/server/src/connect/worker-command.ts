@@ -1,11 +1,11 @@
-// The common part of the Connect commands: reading properties files and stopping in order.
+// Code shared by the Connect commands: reading properties files and shutting down gracefully.
 import { readFileSync } from 'node:fs'
 import { OdradekError } from '@odradek/base'
 import { adminConfigDefinitions, isProviderSetting, parseProperties, resolveConfigProviders } from '@odradek/config'
 import { ConfigError, type Settings } from '@odradek/connect'
 import { createNodeProviderSources } from '@odradek/world/node'
 
-/** The time for the last output, before the process ends although a connector has left timers or sockets behind. */
+/** Time to flush output before a forced exit, which is needed if a connector has leaked timers or sockets. */
 const EXIT_MS = 500
 
 /** Runs until SIGINT or SIGTERM. Errors in the settings are printed without a stack. */
@@ -37,7 +37,8 @@ export function readSettings(file: string): Settings {
 }
 
 /**
- * Blanks after a value are dropped, as Java does when it uses the value. A value of blanks alone may be a separator.
+ * Trims trailing whitespace from values, as Java does when it uses them. A value that is only whitespace is kept,
+ * because it may be a separator.
  */
 export function settingsIn(bytes: Buffer): Settings {
   return Object.fromEntries(

@@ -14,7 +14,7 @@ import { createConfigResolver } from './worker-command.ts'
 export interface WorkerSetup extends Pick<WorkerOptions, 'worker' | 'resolve' | 'levels' | 'launch' | 'forwardingTls'> {
   readonly world: World
   readonly plugins: Plugins
-  /** It listens already, and the caller closes it. */
+  /** Already listening. The caller must close it. */
   readonly rest: Rest
 }
 

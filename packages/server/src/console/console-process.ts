@@ -1,4 +1,4 @@
-// The process of a node's console (see served-by-child.ts).
+// The child process that serves a node's console (see served-by-child.ts).
 import { serveParent } from '../services/serve-parent.ts'
 import { createConsoleServer } from './server.ts'
 import { type VisitOptions, Visits } from './visits.ts'

@@ -1,5 +1,5 @@
-// The console that a node serves beside its listeners. It is an ordinary client of the node and has no credentials of
-// its own: a node that authenticates its clients gets a console with a login, or none.
+// The web console that a node serves in addition to its listeners. The console is an ordinary client without
+// credentials, so if the node authenticates clients, the console either requires a login or is disabled.
 import { isLoopback, isWildcard, OdradekError } from '@odradek/base'
 import { subjectClaim } from '@odradek/broker'
 import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
@@ -29,7 +29,7 @@ export interface ConsolePlan {
   readonly access: Access | string
   readonly hasAcls: boolean
   readonly isReadOnly?: boolean
-  /** The PEM file with the key and the certificates of a console with TLS. */
+  /** The PEM file with the console's TLS key and certificates. */
   readonly keyStore?: string
   readonly hostNames: readonly string[]
 }
@@ -41,7 +41,7 @@ interface Access {
 }
 
 export interface NodeConsole extends Partial<ConsoleListener> {
-  /** The address and the protection of the console, or the reason why there is none. */
+  /** For display: the console's URL and whether it requires a login, or the reason why it is disabled. */
   readonly text: string
 }
 
@@ -68,8 +68,8 @@ export function planConsole(server: ServingNode): ConsolePlan {
 }
 
 /**
- * Without `fallback` there is a console only if the setting asks for one. Rejects when the configured address cannot be
- * used.
+ * Without `fallback`, the console is served only if odradek.console.listener is set. Rejects if the configured address
+ * cannot be used.
  */
 export async function serveNodeConsole(
   plan: Omit<ConsolePlan, 'registry' | 'http'>,
@@ -110,11 +110,11 @@ export async function serveNodeConsole(
 }
 
 function consoleAccess({ config, listeners, image }: ServingNode): Access | string {
-  // A plaintext listener beside others is often the brokers' own, on which anonymous clients have all permissions.
+  // A plaintext listener next to secured ones is often the inter-broker listener, where anonymous clients have all
+  // permissions.
   const isOpen = config.brokerListeners.every(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
   const usable = config.brokerListeners.filter((endpoint) => isOpen || takes(config, endpoint, /^(PLAIN$|SCRAM-)/))
-  // In a container the broker may not reach the address that it advertises to the outside, but always that for other
-  // brokers.
+  // In a container, the broker's external address may be unreachable, but its inter-broker address always works.
   const isBest = ({ listenerName, securityProtocol }: Endpoint): boolean =>
     isOpen ? listenerName === config.interBrokerListenerName : securityProtocol === 'SASL_PLAINTEXT'
   const chosen = usable.find(isBest) ?? usable.at(0)
@@ -147,7 +147,7 @@ function saslClient(
     const value = config.getForListener(bound.name, name)
     if (value !== null) settings[name] = value
   }
-  // The certificate of a listener on all addresses has the advertised name.
+  // For a wildcard listener, use the advertised host name, because the certificate was issued for that name.
   const hasTls = chosen.securityProtocol === 'SASL_SSL'
   const host = isWildcard(bound.host)
     ? advertisedHost({ config, image: hasTls ? image : undefined }, bound.name)

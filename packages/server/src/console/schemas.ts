@@ -1,16 +1,16 @@
-// The schema registry of a console. Its client and the libraries of the formats are loaded at their first use.
+// The console's access to the schema registry. The client and the schema format libraries are loaded lazily.
 
 import type { Credentials } from '@odradek/console'
 import type { Clients } from '@odradek/operations'
 import type { SchemaRegistryOptions } from '@odradek/schema-registry'
 
-/** Plain data, because a node sends it to the process of its console. */
+/** Plain data, because a node sends it to its console process. */
 export interface RegistryAccess extends Pick<SchemaRegistryOptions, 'url' | 'auth' | 'tls'> {
-  /** The registry gets the name and the password of each visitor who has logged in. */
+  /** Forward each logged-in user's credentials to the registry. */
   readonly inheritsLogin?: boolean
 }
 
-/** A person waits for the page. */
+/** Short, because a user is waiting for the page. */
 const TIMEOUT_MS = 10_000
 
 export function schemaClients(

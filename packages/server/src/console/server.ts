@@ -1,4 +1,4 @@
-// The limits of the console and of the schema registry, on the HTTP server of `world`.
+// The HTTP server of the console and the schema registry, with their connection and request limits.
 import { Shares } from '@odradek/base'
 import type { Console } from '@odradek/console'
 import type { Logger, ServedRequest, ServedResponse, TlsListenerOptions } from '@odradek/world'
@@ -9,9 +9,9 @@ import type { ConnectionTaker } from '../services/listener.ts'
 const BODY_BYTES_MAX = 2 * 1024 * 1024
 const ALL_BODIES_BYTES_MAX = 96 * 1024 * 1024
 const ADDRESS_BODIES_BYTES_MAX = 32 * 1024 * 1024
-/** Bodies are counted in blocks. Those of at most one block always pass. */
+/** Body sizes are counted in blocks. A body of at most one block is always accepted. */
 const BLOCK_BYTES = 16 * 1024
-/** Has the fields of the console's errors and of the registry's. */
+/** Has the fields of both the console's and the registry's error format. */
 const BUSY: ServedResponse = {
   status: 503,
   headers: { 'content-type': 'application/json', 'retry-after': '1' },
@@ -24,13 +24,13 @@ const BUSY: ServedResponse = {
 const LIMITS = {
   connectionsMax: 1000,
   connectionsPerAddressMax: 200,
-  /** The id of an event has an offset for each partition of its topic. */
+  /** An event id contains an offset for each partition of its topic, so headers can be large. */
   headerBytesMax: 256 * 1024,
   headersMs: 30_000,
   requestMs: 30_000
 }
 
-/** Browsers break off many handshakes, so only errors are printed. */
+/** Browsers often abort handshakes, so only errors are logged. */
 const logger: Logger = {
   isEnabled: (level) => level === 'ERROR',
   log: (level, _, message, error) => level === 'ERROR' && console.error(`${message}: ${error}`)
@@ -38,7 +38,7 @@ const logger: Logger = {
 
 export type ConsoleHandler = Pick<Console, 'answer'> & { close?(): Promise<void> }
 
-/** With `pem`, a key and its certificates, it serves TLS. Renewed ones are read from `keySource`. */
+/** Serves TLS if `pem` (a key and its certificates) is given. Renewed certificates are read from `keySource`. */
 export function createConsoleServer(
   console: ConsoleHandler,
   pem?: string,
@@ -63,9 +63,7 @@ export function createConsoleServer(
   }
 }
 
-/**
- * A body is read before its login is checked, so the bodies in progress have a limit, of which an address gets a part.
- */
+/** A body is read before authentication, so in-flight body bytes are limited, both in total and per client address. */
 export function createConsoleHandler(console: ConsoleHandler): (request: ServedRequest) => Promise<ServedResponse> {
   const blocks = new Shares(ALL_BODIES_BYTES_MAX / BLOCK_BYTES, ADDRESS_BODIES_BYTES_MAX / BLOCK_BYTES)
   return async (request) => {
@@ -80,7 +78,7 @@ export function createConsoleHandler(console: ConsoleHandler): (request: ServedR
     }
     try {
       const body = await readText(request, reserve)
-      // The server writes pieces of bytes as it writes those of text.
+      // The cast is safe, because the server writes byte chunks just like string chunks.
       if (typeof body === 'string') return (await console.answer({ ...request, body })) as ServedResponse
       const refusal = body.isTooLong
         ? ((await console.answer({ ...request, body: '', exceededBytes: BODY_BYTES_MAX })) as ServedResponse)
@@ -92,7 +90,7 @@ export function createConsoleHandler(console: ConsoleHandler): (request: ServedR
   }
 }
 
-/** A body that is too long, or for which there is no room, is dropped. */
+/** Discards a body that exceeds the size limit or for which `reserve` fails. */
 async function readText(
   { body }: ServedRequest,
   reserve: (bytes: number) => boolean
@@ -101,7 +99,8 @@ async function readText(
   let bytes = 0
   for await (const chunk of body) {
     bytes += chunk.length
-    // A client that is still sending would see a broken connection instead of the refusal.
+    // Keep reading up to this size: otherwise a client that is still sending sees a reset instead of the error
+    // response.
     if (bytes > 8 * BODY_BYTES_MAX) break
     if (chunks !== undefined && bytes <= BODY_BYTES_MAX && reserve(bytes)) chunks.push(chunk)
     else chunks = undefined

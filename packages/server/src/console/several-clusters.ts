@@ -1,7 +1,10 @@
-// One address for the consoles of several clusters, each below a path of its own.
+// Serves the consoles of several clusters at one address, each under a separate path prefix.
 import type { ConsoleHandler } from './server.ts'
 
-/** `consoles` are by their paths. A browser without one is led to the first; a program must name its cluster. */
+/**
+ * `consoles` is keyed by path prefix. Without a prefix, page requests are redirected to the first cluster and API
+ * requests fail.
+ */
 export function severalClusters(consoles: ReadonlyMap<string, ConsoleHandler>, basePath: string): ConsoleHandler {
   const needsCluster = (url: string) => url.startsWith(`${basePath}/clusters/`) || url.startsWith(`${basePath}/api`)
   return {

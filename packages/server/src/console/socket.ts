@@ -1,6 +1,6 @@
-// A WebSocket at /api/topics/{topic}/live. The server sends the events of the topic, and each message of the client is
-// one request to /api/topics/{topic}/records, with the same checks. Both directions wait for a slow client, and
-// responses keep the order of the messages.
+// The WebSocket at /api/topics/{topic}/live. The server sends the topic's events. Each client message is handled as a
+// request to /api/topics/{topic}/records, with the same checks. Both directions apply backpressure, and responses are
+// sent in message order.
 import { on } from 'node:events'
 import type { Duplex } from 'node:stream'
 import type { Console, ConsoleRequest, ConsoleResponse } from '@odradek/console'
@@ -35,14 +35,14 @@ export async function serveSocket(
   })
   if (typeof response.body === 'string') return refuse(socket, response)
   let opened: WebSocket | undefined
-  // The callback runs at once, or never when the handshake is invalid.
+  // The callback runs synchronously, or never if the handshake is invalid.
   new WebSocketServer({ noServer: true, maxPayload: messageBytesMax }).handleUpgrade(
     request,
     socket,
     head,
     (client) => {
       opened = client
-      // The library closes the connection with a code after an invalid message.
+      // After an invalid message, the library closes the connection with a close code.
       client.on('error', () => {})
       const post = {
         method: 'POST',
@@ -54,7 +54,7 @@ export async function serveSocket(
     }
   )
   try {
-    // The loop also runs without a client, because its end closes the consumer.
+    // Enter the loop even if the handshake failed, because leaving the loop closes the consumer.
     for await (const event of response.body) {
       if (opened === undefined) break
       await send(opened, String(event))
@@ -71,7 +71,7 @@ async function produce(console: ConsoleHandler, client: WebSocket, post: Omit<Co
   }
 }
 
-/** Resolves also for a closed socket, whose received messages are still produced. */
+/** Resolves even if the socket is closed, so that messages already received are still produced. */
 const send = (client: WebSocket, text: string): Promise<unknown> => new Promise((resolve) => client.send(text, resolve))
 
 function refuse(socket: Duplex, { status, headers, body }: ConsoleResponse): void {

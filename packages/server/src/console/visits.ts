@@ -1,6 +1,5 @@
-// A console that has clients only while it is visited: they are made for the first request, and closed ten minutes
-// after the last one has ended. Without visitors there is no connection, request or timer, unless the console has to
-// take samples for its charts.
+// A console whose Kafka clients are created on the first request and closed ten minutes after the last request
+// finishes. An idle console has no connections, requests or timers, unless it must sample metrics for its charts.
 import { Kafka } from '@odradek/client'
 import {
   Console,
@@ -18,12 +17,12 @@ import { type RegistryAccess, schemaClients } from './schemas.ts'
 export interface VisitOptions extends Omit<ConsoleOptions, 'clients'>, Pick<Clients, 'connectUrl'> {
   readonly registry?: RegistryAccess | undefined
   readonly brokers: string
-  /** The settings of the clients, by Kafka's names. */
+  /** Client settings, using Kafka's setting names. */
   readonly settings: Settings
-  /** True when each visitor acts as a Kafka user, with that user's password. */
+  /** True if users must log in with their Kafka credentials, and act as that Kafka user. */
   readonly hasLogin: boolean
   readonly logger?: Logger
-  /** Called when the console has closed its clients for lack of visitors. */
+  /** Called after the console has closed its clients because it was idle. */
   readonly onIdle?: () => void
 }
 
@@ -34,7 +33,7 @@ interface Opened {
 }
 
 const IDLE_MS = 10 * 60_000
-/** A person waits for the page, so timeouts are short. */
+/** Short timeouts, because a user is waiting for the page. */
 const PATIENCE = { 'default.api.timeout.ms': '10000' }
 const silent: Logger = { isEnabled: () => false, log: () => {} }
 
@@ -47,13 +46,12 @@ export class Visits {
 
   constructor(options: VisitOptions) {
     this.#options = options
-    // A connection may end without a request.
+    // Start the idle timer now, because a connection may close without sending a request.
     if (options.onIdle !== undefined) this.#closeLater()
   }
 
   /**
-   * Takes samples also without visitors, for as long as the brokers keep no metrics of their own. Throws for invalid
-   * settings.
+   * Keeps sampling metrics while idle, unless the brokers store their own metrics history. Throws for invalid settings.
    */
   watch(): void {
     this.#isWatching = true
@@ -65,7 +63,7 @@ export class Visits {
   async answer(request: ConsoleRequest): Promise<ConsoleResponse> {
     request.signal.throwIfAborted()
     this.#opened ??= open(this.#options)
-    // A stream lasts longer than this call, and the messages of a WebSocket share its signal.
+    // A streaming response outlives this call, and all messages of a WebSocket share its signal.
     const isStream = request.method === 'GET'
     this.#onBegin()
     if (isStream) request.signal.addEventListener('abort', () => this.#onEnd(), { once: true })
@@ -105,10 +103,9 @@ function open(options: VisitOptions): Opened {
   const { brokers, hasLogin, registry, connectUrl, logger = silent } = options
   const settings: Settings = { ...options.settings, ...PATIENCE }
   const kafka = new Kafka({ ...ofAdmin(settings), brokers, logger })
-  // A console with a login needs credentials of its own only for its samples.
+  // A console that requires a login uses its own credentials only for sampling metrics.
   const own = hasLogin && settings['sasl.jaas.config'] === undefined ? undefined : clientsOf(kafka, settings)
-  // The samples have their own connections, because a page would wait behind a request for the offsets of all
-  // partitions.
+  // Sampling uses separate connections, so that pages do not queue behind a request for the offsets of all partitions.
   const samples = own && new Samples({ ...own, admin: kafka.admin(ofAdmin(settings)) })
   const shared = { samples, connectUrl }
   const anonymous = Object.fromEntries(Object.entries(settings).filter(([name]) => !name.startsWith('sasl.')))

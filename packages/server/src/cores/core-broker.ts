@@ -14,7 +14,7 @@ interface CoreBrokerOptions {
   readonly heapBytesMax: number | undefined
   readonly logger: Logger
   readonly writeLog: ((lines: string) => void) | undefined
-  /** The broker serves when this has resolved. It is called at the first registration only. */
+  /** The broker starts serving once the returned promise resolves. Only called before the broker has first served. */
   readonly onRegistered?: (clusterId: string, voters: readonly string[]) => Promise<unknown>
   /** The broker has exited and cannot be restarted. */
   readonly onFailed: (reason: string) => void
@@ -43,7 +43,8 @@ export class CoreBroker {
   }
 
   /**
-   * Adds to the controllers that the broker asks for the leader, from its next start on. A static quorum needs none.
+   * Adds voters to the broker's quorum bootstrap servers, effective at its next startup. Does nothing for a static
+   * quorum.
    */
   addVoters(voters: readonly string[] = []): void {
     const name = 'controller.quorum.bootstrap.servers'
@@ -55,7 +56,7 @@ export class CoreBroker {
     this.#task = { ...this.#task, overrides: [...overrides] }
   }
 
-  /** Resolves when the broker has served. `clusterId` is for a broker in memory, which formats its own folders. */
+  /** Resolves once the broker first serves clients. An in-memory broker uses `clusterId` to format its directories. */
   start(clusterId?: string): Promise<ConsolePlan> {
     const task = { ...this.#task, clusterId }
     const beganMs = performance.now()
@@ -65,7 +66,9 @@ export class CoreBroker {
     return this.#started.promise
   }
 
-  /** One step at a time. Resolves to what remains, or to undefined when it is done. */
+  /**
+   * Runs one drain step; calls must not overlap. Resolves to a description of the remaining work, or undefined if done.
+   */
   request(step: Extract<ToBroker, { brokerIds: unknown }>): Promise<string | undefined> {
     if (!this.isUp) return Promise.resolve(`broker ${this.nodeId} is down`)
     this.#send(step)

@@ -1,8 +1,9 @@
-// A node with a broker for each core (odradek.cores). This process only supervises them, and serves their metrics.
+// A node that runs one broker per core (odradek.cores). This process only supervises the brokers and serves their
+// metrics.
 //
-// The first broker is the node itself, with its id, ports, folders and vote. The others start when it has registered,
-// so that a node.id in use changes nothing. It serves last, so that a response at the node's port means that all serve,
-// and it stops last, because the others may need its controller.
+// The first broker has the node's id, ports, directories and voter role. The additional brokers start after it has
+// registered, so that a duplicate node.id has no side effects. The first broker starts serving last, so a response on
+// the node's port means that all brokers are serving. It also stops last, because the others may need its controller.
 
 import { setTimeout } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
@@ -20,7 +21,7 @@ import { CORES_LOGGER, CoreBroker } from './core-broker.ts'
 import { checkCoreFolders, formatCoreFolders, removeCoreFolders } from './folders.ts'
 import { checkCollisions, coreListeners, coreSettings, formatListeners, portRefusal } from './settings.ts'
 
-/** The rest of a broker's memory is for buffers. V8 divides the memory of a container likewise. */
+/** The heap's share of a broker's memory; the rest is for buffers. V8 uses the same ratio in a container. */
 const HEAP_SHARE = 0.5
 const DRAIN_STEP_MS = 250
 const DRAIN_REPORT_MS = 10_000
@@ -33,20 +34,20 @@ interface CoreNodeOptions {
   readonly declaredTopics?: StartTopics | undefined
   readonly world: World
   readonly config: BrokerConfig
-  /** The cores to keep. */
+  /** The number of cores to keep. */
   readonly count: number
-  /** The cores beyond those, which an earlier start has used. */
+  /** Surplus cores that an earlier run used, and that must be drained. */
   readonly leaving: readonly number[]
   readonly memoryBytes: number
   readonly isEphemeral: boolean
 }
 
 export class CoreNode {
-  /** The settings of the node, without a port 0. */
+  /** The node's settings, with port 0 replaced by a concrete port. */
   readonly config: BrokerConfig
   readonly #options: CoreNodeOptions
   readonly #first: CoreBroker
-  /** By core. */
+  /** The additional brokers, by core number. */
   readonly #further = new Map<number, CoreBroker>()
   readonly #failure = Promise.withResolvers<never>()
   /** Rejects when the node cannot continue. */
@@ -107,7 +108,7 @@ export class CoreNode {
     })
   }
 
-  /** Resolves when all brokers serve, with the plans of those that stay. */
+  /** Resolves when all brokers are serving, to the console plans of the brokers that are not being drained. */
   async start(): Promise<ConsolePlan[]> {
     const { world, config, count, leaving } = this.#options
     const clusterId = await readClusterId(world.disk, config)
@@ -135,7 +136,7 @@ export class CoreNode {
   }
 
   async #startFurther(clusterId: string, voters: readonly string[]): Promise<void> {
-    // A new core has no metadata log that names the voters, and those in the settings may all have left.
+    // A new core has no metadata log that lists the voters, and the configured voters may all have left the quorum.
     for (const broker of this.#further.values()) broker.addVoters(voters)
 
     const { world, config, isEphemeral } = this.#options
@@ -158,7 +159,7 @@ export class CoreNode {
     else this.#log('INFO', `Metrics at http://${address.host}:${this.#metrics.port}/metrics`)
   }
 
-  /** The brokers that leave serve until their last partition has moved, however long that takes. */
+  /** Removes the surplus brokers. They keep serving until their last partition has moved, with no time limit. */
   async #retire(): Promise<void> {
     const { world, config, leaving } = this.#options
     const brokers = leaving.flatMap((core) => this.#further.get(core) ?? [])
@@ -185,7 +186,7 @@ export class CoreNode {
     this.#log('WARN', `All partitions have left ${names}, which the node no longer runs`)
   }
 
-  /** False when the node stops first. */
+  /** Resolves to false if the node stops before the drain completes. */
   async #drain(brokerIds: readonly number[], report: (obstacle: string) => void): Promise<boolean> {
     for (let step = 0; !this.#isStopping; step++) {
       const obstacle = await this.#first.request({ type: 'drain', brokerIds })
@@ -201,7 +202,10 @@ export class CoreNode {
   }
 }
 
-/** The other ports follow from the node's, and a restarted broker must get the same ones. */
+/**
+ * Replaces port 0 with a free port, because the other cores' ports are derived from it and must survive a broker
+ * restart.
+ */
 async function withFixedPorts(config: BrokerConfig, cores: number): Promise<BrokerConfig> {
   const open = config.listeners.filter(({ port }) => port === 0)
   if (open.length === 0) return config

@@ -1,12 +1,13 @@
-// The steps by which the first broker of a node removes those of the cores that the node gives up. All progress is in
-// the metadata, so a step can be repeated after any crash. A step resolves to what remains, or to undefined when done.
+// The steps with which a node's first broker removes the brokers of surplus cores. All progress is stored in the
+// cluster metadata, so any step can be repeated after a crash. A step resolves to a description of the remaining work,
+// or to undefined when done.
 import { counted } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
 import { hasUncordonedDirectory, isActive } from '@odradek/metadata'
 import { planDrain } from '@odradek/placement'
 import { AlterPartitionReassignmentsRequest, ErrorCode, errorByCode, UnregisterBrokerRequest } from '@odradek/protocol'
 
-/** Each moving partition is on the disk twice. */
+/** Limits concurrent reassignments, because a partition takes twice its disk space while it moves. */
 const MOVING_MAX = 8
 
 type Remainder = Promise<string | undefined>
@@ -41,7 +42,7 @@ export async function drain(server: BrokerServer, brokerIds: readonly number[]):
     .map((broker) => ({
       id: broker.id,
       rack: broker.rack ?? undefined,
-      // The leaving cores of another node are the emptiest brokers, and the controller refuses replicas for them.
+      // Another node's draining cores look like the least loaded brokers, but the controller rejects replicas on them.
       isClosed: !isActive(broker) || !hasUncordonedDirectory(broker)
     }))
   const moves = planDrain([...next, ...others], staying, brokerIds)
@@ -57,7 +58,7 @@ export async function drain(server: BrokerServer, brokerIds: readonly number[]):
   return refusal([response, ...response.responses.flatMap(({ partitions }) => partitions)]) ?? remainder
 }
 
-/** For brokers that have stopped. They may have got a partition since they were drained. */
+/** Call after the brokers have stopped. Checks again for partitions that were assigned to them since the drain. */
 export async function unregister(server: BrokerServer, brokerIds: readonly number[]): Remainder {
   const { remainder } = await readPartitions(server, brokerIds)
   if (remainder !== undefined) return remainder
@@ -67,7 +68,7 @@ export async function unregister(server: BrokerServer, brokerIds: readonly numbe
     if (refused !== undefined) return refused
   }
   await server.whenMetadataApplied()
-  // Only metadata without the brokers is sure to have every partition that they ever got.
+  // Only a metadata image without these brokers is guaranteed to include every partition ever assigned to them.
   if (brokerIds.some((id) => server.image.brokers.has(id))) return 'the metadata of this node lags'
   return (await readPartitions(server, brokerIds)).remainder
 }

@@ -1,4 +1,4 @@
-// Checks, formats and removes the folders of a node's further cores.
+// Checks, formats and removes the log directories of a node's additional cores.
 import { accessSync, constants, existsSync, statSync } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -10,7 +10,7 @@ import { parsePartitionDirectory, readMetaProperties } from '@odradek/storage'
 import type { Disk, World } from '@odradek/world'
 import { corePath, markerPath } from './markers.ts'
 
-/** Null for a directory that cannot be read, which its broker takes offline. */
+/** Resolves to null if the directory is unreadable. Its broker will take it offline. */
 const readMeta = (disk: Disk, path: string) => readMetaProperties(disk, path).catch(() => null)
 
 /** Writes nothing. */
@@ -76,7 +76,7 @@ export async function formatCoreFolders(world: World, node: BrokerConfig, core: 
   }
 }
 
-/** For a core that the cluster has forgotten. Returns the folders that stay. */
+/** Call after the core's broker has been unregistered. Returns the directories that were not removed. */
 export async function removeCoreFolders(disk: Disk, node: BrokerConfig, core: number): Promise<string[]> {
   const kept: string[] = []
   for (const directory of storageDirectories(node)) {

@@ -1,5 +1,6 @@
-// The folder of a core lies beside each directory of its node, because Apache Kafka refuses a log directory with a
-// foreign folder in it. It ignores files, so a file in the node's directory records that the folder exists.
+// A core's directory is a sibling of each log directory of its node, because Apache Kafka rejects a log directory that
+// contains an unknown subdirectory. Kafka ignores unknown files, so a marker file in the node's directory records that
+// the sibling exists.
 
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,7 +12,7 @@ export const markerPath = (directory: string, core: number): string => join(dire
 export const parseMarkers = (names: readonly string[]): number[] =>
   names.flatMap((name) => /^core-(\d+)\.marker$/.exec(name)?.[1] ?? []).map(Number)
 
-/** The further cores that have a folder beside the directory. */
+/** Returns the additional cores that have a marker file in the directory. */
 export function markedCores(directory: string): number[] {
   try {
     return parseMarkers(readdirSync(directory))

@@ -3,7 +3,7 @@ import { get, type IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
 import type { CoreBroker } from './core-broker.ts'
 
-/** A broker that hangs must not cost the scraper the metrics of the others. */
+/** A timeout, so that one hung broker does not block the metrics of the others. */
 const SCRAPE_MS = 5000
 
 export async function collectMetrics(brokers: readonly CoreBroker[]): Promise<Iterable<string>> {
@@ -42,7 +42,7 @@ function request(port: number, path: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => get(options, resolve).on('error', reject))
 }
 
-/** The format demands that the samples of a family stand together, under one line with its type. */
+/** The Prometheus format requires all samples of a metric family to be grouped under a single TYPE line. */
 function mergePages(pages: readonly (readonly [number, string])[]): Iterable<string> {
   const families = new Map<string, string>()
   for (const [nodeId, page] of pages) {

@@ -8,7 +8,7 @@ const SAMPLES_IN_A_ROW = 3
 const BUSY_SHARE = 0.9
 const IDLE_CORES_MIN = 0.75
 
-/** Totals since any fixed time. */
+/** The times are cumulative, measured from an arbitrary starting point. */
 export interface Usage {
   readonly nowMs: number
   readonly loopBusyMs: number
@@ -50,7 +50,7 @@ export function watchSaturation(logger: Pick<Logger, 'log'>, measure = measureUs
 
 function isSaturated(before: Usage, now: Usage): boolean {
   const share = (name: keyof Usage): number => (now[name] - before[name]) / (now.nowMs - before.nowMs)
-  // The idle cores of a host are of no use beyond the quota of a container.
+  // A container cannot use the host's idle cores beyond its CPU quota.
   const idleCores = Math.min(share('machineIdleMs'), now.cores - Math.max(1, share('processMs')))
   return share('loopBusyMs') >= BUSY_SHARE && idleCores >= IDLE_CORES_MIN
 }

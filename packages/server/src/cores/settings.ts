@@ -1,14 +1,14 @@
-// How many brokers a node runs, and how their settings follow from the node's. The functions are pure.
+// Pure functions that decide how many brokers a node runs, and derive each broker's settings from the node's settings.
 import { formatAddress, isWildcard, OdradekError } from '@odradek/base'
 import { type BrokerConfig, configuredCores, type Endpoint } from '@odradek/config'
 import { CORES_MAX, CORES_NODE_ID_MAX, coreBrokerId } from '@odradek/placement'
 import { corePath } from './markers.ts'
 
 const MIB = 2 ** 20
-/** A broker under load keeps to this. */
+/** The memory budget of a broker under load. */
 const BROKER_BYTES = 256 * MIB
 const IDLE_BROKER_BYTES = 96 * MIB
-/** The defaults of these are meant for a machine. */
+/** The defaults of these settings are sized for a whole machine, so they are divided among the brokers. */
 const SHARED_BUFFERS = ['log.cleaner.dedupe.buffer.size', 'odradek.remote.cache.bytes'] as const
 const SHARED_BUFFER_BYTES_MIN = 32 * MIB
 
@@ -40,7 +40,7 @@ function shifted(node: BrokerConfig, endpoints: readonly Endpoint[], core: numbe
 export const coreListeners = (node: BrokerConfig, core: number): readonly Endpoint[] =>
   core === 1 ? node.listeners : shifted(node, node.brokerListeners, core)
 
-/** Refuses ids and ports of `further` cores that the settings use for something else. */
+/** Throws if an additional core needs a broker id or port that the settings already use for something else. */
 export function checkCollisions(node: BrokerConfig, further: readonly number[]): void {
   const services = {
     metrics: node.metricsListener,
@@ -75,12 +75,12 @@ export function portRefusal({ listenerName, port }: Endpoint, core: number, why:
 
 interface Core {
   readonly core: number
-  /** The brokers that run, with those that leave. */
+  /** The number of running brokers, including those being drained. */
   readonly count: number
   readonly isLeaving: boolean
 }
 
-/** The settings in which the broker of a core differs from its node. */
+/** Returns the settings that a core's broker overrides in the node's settings. */
 export function coreSettings(node: BrokerConfig, { core, count, isLeaving }: Core): Map<string, string> {
   const settings = new Map([
     ['odradek.cores', String(count)],
@@ -111,7 +111,10 @@ export function coreSettings(node: BrokerConfig, { core, count, isLeaving }: Cor
   return settings.set('node.id', id).set('process.roles', 'broker').set('log.dirs', beside(node.logDirs))
 }
 
-/** The only controller never dials the address of its quorum, so that may have a port at which it does not listen. */
+/**
+ * Adds the node's controller address if the bootstrap servers lack its port. A sole controller never connects to its
+ * bootstrap servers, so they may list a port on which it does not listen.
+ */
 function quorumServers(node: BrokerConfig): string {
   const servers = node.quorumBootstrapServers
   const own = node.advertisedControllerListeners.at(0)

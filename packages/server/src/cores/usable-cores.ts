@@ -1,9 +1,9 @@
-// Node rounds a CPU quota down to whole cores and takes 0 for no quota, so that a container with half a core gets the
-// count of its host.
+// Node rounds a CPU quota down to whole cores and treats 0 as unlimited, so a container with half a core reports the
+// host's core count. This module reads the cgroup quota directly.
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 
-/** Empty where the system has no such file. */
+/** Returns an empty string if the file cannot be read. */
 function readText(path: string): string {
   try {
     return readFileSync(path, 'utf8')
@@ -14,7 +14,7 @@ function readText(path: string): string {
 
 export function usableCores(reported = availableParallelism(), read = readText): number {
   const group = /^0::(.*)$/m.exec(read('/proc/self/cgroup'))?.[1] ?? ''
-  // The quota of each enclosing group holds too. Version 1 of cgroups has two files.
+  // The quota of every ancestor cgroup applies too. cgroup v1 stores the quota and the period in separate files.
   const quotas = [
     ...group
       .split('/')

@@ -42,7 +42,7 @@ export async function createMissing(
   const failures: Problem[] = []
   const differences: string[] = []
 
-  // Each kind has a plan of its own, so that users can log in while a queue still waits for brokers.
+  // Each kind of resource is planned separately, so that users can log in while a queue is still waiting for brokers.
   const apply = async (part: Partial<Declarations>): Promise<void> => {
     if (Object.values(part).flat().length === 0) return
     const plan = await planApply(clients, { ...NOTHING, ...part }, { onlyMissing: true })
@@ -53,7 +53,7 @@ export async function createMissing(
     differences.push(...(outcome ?? plan).differences.map(describeDifference))
     for (const { kind, name, text } of plan.notes) logger.log('INFO', APPLY_LOGGER, `${kind} ${name}: ${text}`)
 
-    // After a failure only single writes are known to have happened.
+    // After a failure, only the individual writes in `outcome.done` are known to have succeeded.
     const created = outcome?.failures.length === 0 && outcome.done.length > 0 ? plan.changes : []
     const lines = created.map(({ kind, name, place }) =>
       describeCreation(`${kind} ${name}`, { origin: formatPlace(place) })
@@ -86,7 +86,7 @@ export async function createMissing(
 const isInvalidInput = ({ code }: Problem): boolean =>
   code === undefined || (code.startsWith('INVALID_') && code !== 'INVALID_REPLICATION_FACTOR')
 
-/** One line, for the log. */
+/** Formats a difference as one log line. */
 function describeDifference({ action, kind, name, details }: Change): string {
   return `${kind} ${name}: ${action === 'delete' ? 'it is declared as deleted' : details.join('; ')}`
 }

@@ -1,8 +1,8 @@
-// What a start declares, from its files to the cluster. A start only creates what is missing and logs the other
-// differences, so that a node with an old file undoes nothing.
+// Reads the declarations for startup and applies them to the cluster. Startup only creates missing resources and logs
+// all other differences, so that a node with an outdated file cannot revert a change.
 //
-// The brokers create the topics before they serve (topic-creator.ts). Users, queues and schemas follow here, through
-// the planner of `odradek apply`. One process does that for all brokers that a command runs.
+// The brokers create the topics before they serve clients (topic-creator.ts). This module then creates users, queues
+// and schemas with the planner of `odradek apply`, in one process for all brokers that a command runs.
 import { closest, errorText, holdsBrokerState, OdradekError } from '@odradek/base'
 import { type BrokerConfig, topicConfigDefinitions, validateTopicConfig } from '@odradek/config'
 import { isSingleNode, topicNameProblem } from '@odradek/metadata'
@@ -30,11 +30,11 @@ import { APPLY_LOGGER, type StartTopic, type StartTopics, TopicCreator } from '.
 import { parseTopicList } from './topic-list.ts'
 
 export interface DeclaredOptions {
-  /** Paths and `topic()` objects, besides those of the settings. */
+  /** File paths and `topic()` objects, in addition to the declarations in the settings. */
   readonly given?: readonly (string | Parameters<typeof declareTopics>[0][number])[] | undefined
   /** The number of nodes that the command starts. Default 1. */
   readonly nodes?: number
-  /** These nodes are the whole cluster. It is the default of odradek.apply.fewer.replicas.enable. */
+  /** True if these nodes are the whole cluster. Provides the default for odradek.apply.fewer.replicas.enable. */
   readonly isDevelopment?: boolean
 }
 
@@ -42,7 +42,7 @@ interface Serving {
   readonly plan: ConsolePlan
   readonly registry: NodeConsole | undefined
   readonly logger: Logger
-  /** Resolves when the node is told to stop. */
+  /** Resolves when the node receives a stop request. */
   readonly stopped?: Promise<unknown>
 }
 
@@ -104,8 +104,8 @@ export class Declared {
   }
 
   /**
-   * Call it when the brokers serve. Resolves after the first attempt, to false if the node was stopped during it. What
-   * that attempt has left is tried again until `close`, or else the call rejects: see `#attempt`.
+   * Call once the brokers are serving. Resolves after the first attempt, to false if the node was stopped meanwhile.
+   * Anything still missing is retried in the background until `close`, unless the failure is fatal (see `#attempt`).
    */
   async complete({ plan, registry, logger, stopped }: Serving): Promise<boolean> {
     const { signal } = this.#closed
@@ -179,7 +179,7 @@ export class Declared {
     return isDone
   }
 
-  /** Leaves out what a node cannot create, and logs it. */
+  /** Filters out the declarations that a node cannot apply, and logs a warning for them. */
   #selectSupported(hasRegistry: boolean, logger: Logger): Declarations {
     const { topics, connectors, subjects, skipped } = this.#declarations
     const warn = (kind: string, left: readonly { name: string }[], why: string): void => {
@@ -209,7 +209,7 @@ function startTopic({ name, partitions, replicas, configs, place }: DeclaredTopi
   return { name, partitions, replicas, configs: given, origin: formatPlace(place) }
 }
 
-/** The node knows its own rules, so it finds these without a cluster. */
+/** Validates a topic's name and settings locally, without contacting the cluster. */
 function topicProblems(topic: DeclaredTopic): Problem[] {
   const nameProblem = topicNameProblem(topic.name)
   const problems = nameProblem === undefined ? [] : [{ place: topic.place, text: nameProblem }]

@@ -34,7 +34,10 @@ export async function openNodeClients({ client, advertised, needsRegistry }: Nod
   }
 }
 
-/** A node in a container often advertises an address that only the outside reaches. */
+/**
+ * Connects to this node through its local address, because a container often advertises an address that is only
+ * reachable from outside.
+ */
 function withLocalRoute(world: World, client: NodeClient, advertised: HostPort | undefined): World {
   const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(client.brokers) ?? []
   const connect: World['network']['connect'] = (options) => {
@@ -44,7 +47,10 @@ function withLocalRoute(world: World, client: NodeClient, advertised: HostPort |
   return { ...world, network: Object.assign(Object.create(world.network), { connect }) }
 }
 
-/** A private registry on the same topic, because the node may lack credentials for the one that it serves. */
+/**
+ * Opens an in-process registry on the same topic, because the node may have no credentials for the registry that it
+ * serves.
+ */
 async function openRegistry(kafka: Kafka, world: World) {
   const [{ Registry }, { SchemaRegistry }] = await Promise.all([
     import('@odradek/registry-server'),

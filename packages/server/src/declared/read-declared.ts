@@ -5,8 +5,8 @@ import type { Declared, DeclaredOptions } from './declared.ts'
 export type { Declared } from './declared.ts'
 
 /**
- * Reads what the settings and the options declare. Rejects with the file, line and cause of a mistake, so call it
- * before anything listens.
+ * Reads the declarations in the settings and options. Rejects with the file, line and cause of any error, so call it
+ * before opening listeners.
  */
 export async function readDeclared(config: BrokerConfig, options: DeclaredOptions): Promise<Declared | undefined> {
   const hasSettings = config.get('odradek.apply.files').length > 0 || Boolean(config.get('odradek.apply.topics'))

@@ -1,8 +1,9 @@
-// Creates the missing topics of a start's declarations, in the process of a broker and with the node's own access to
-// the controller.
+// Creates the declared topics that are missing at startup. Runs in the broker's process and uses the broker's
+// connection to the controller.
 //
-// The first attempt ends before the broker reads a request. A topic that needs more brokers is created later, while the
-// node serves. Any number of nodes may do this at once, because the controller creates each name only once.
+// The first attempt finishes before the broker reads any request. A topic that needs more brokers is created later,
+// while the node is serving. Several nodes can do this concurrently, because the controller creates each topic only
+// once.
 import { errorText, OdradekError } from '@odradek/base'
 import type { BrokerServer, BrokerServerOptions, DeclaredTopic } from '@odradek/broker'
 import { isActive } from '@odradek/metadata'
@@ -17,7 +18,7 @@ export interface StartTopic extends DeclaredTopic {
   readonly origin: string
 }
 
-/** Plain data, because it travels to the brokers of `--brokers` and `--cores`. */
+/** Plain data, because it is sent to the broker processes of `--brokers` and `--cores`. */
 export interface StartTopics {
   readonly topics: readonly StartTopic[]
   /** The topics of queues. They are never created automatically, because their queue sets them up. */
@@ -25,7 +26,7 @@ export interface StartTopics {
   readonly allowsFewerReplicas: boolean
   /** The number of nodes that start together. */
   readonly nodes: number
-  /** The broker is a further core of a node. It starts before the first one, and leaves the creation to that. */
+  /** The broker is an additional core. It starts serving before the node's first broker, which creates the topics. */
   readonly isFurtherCore?: boolean
 }
 
@@ -35,13 +36,13 @@ interface Failure {
   readonly cause: string
 }
 
-/** How long a node waits for the nodes that start with it, so that it does not get all partitions itself. */
+/** How long a node waits for its peers to start, so that it is not assigned all partitions. */
 const PEERS_WAIT_MS = 10_000
 const PEERS_POLL_MS = 20
 const TIMEOUT_MS = 15_000
 const RETRY_BACKOFF = { initialMs: 100, maxMs: 1_000 }
 const REPORT_MS = 60_000
-/** The controller takes 10,000 records in one request: one for each topic, partition and setting. */
+/** The controller accepts at most 10,000 metadata records per request. Each topic, partition and setting needs one. */
 const BATCH_RECORDS_MAX = 2_000
 const NAMES_SHOWN_MAX = 10
 
@@ -73,7 +74,7 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
     return topic?.replicas === undefined ? topic : { ...topic, replicas: Math.min(topic.replicas, this.#replicasMax) }
   }
 
-  /** Rejects when the controller refuses a topic for another reason than a lack of brokers. */
+  /** Rejects if the controller returns a non-retriable error for a topic. Having too few brokers is retriable. */
   async beforeServing(server: BrokerServer, stopped: AbortSignal): Promise<void> {
     if (this.#given.allowsFewerReplicas) {
       this.#replicasMax = Math.max(this.#given.nodes, countMachines([...server.image.brokers.values()]))
@@ -91,7 +92,7 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
     })
   }
 
-  /** The other voters of a node with both roles are usually brokers too. */
+  /** If this node has both roles, the other voters are usually brokers too, so wait for that many brokers. */
   async #awaitPeers(server: BrokerServer, stopped: AbortSignal): Promise<void> {
     const { world, config, metadata } = server
     const expected = Math.max(this.#given.nodes, config.isController ? metadata.membership.voters.length : 1)
@@ -101,7 +102,7 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
     while (active() < expected && world.clock.monotonicMs() < deadlineMs) await sleep(world, PEERS_POLL_MS, stopped)
   }
 
-  /** Ends when the topics exist or the node stops. */
+  /** Retries until the topics exist or the node stops. */
   async #retry(server: BrokerServer, first: readonly Failure[], stopped: AbortSignal): Promise<void> {
     const { world } = server
     let reportedMs = Number.NEGATIVE_INFINITY
@@ -120,7 +121,7 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
     }
   }
 
-  /** Resolves to the topics that neither existed nor were accepted. */
+  /** Resolves to the failures. A topic that already exists is not a failure. */
   async #request(
     server: BrokerServer,
     topics: readonly StartTopic[],

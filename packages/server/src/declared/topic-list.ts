@@ -1,7 +1,7 @@
-// The value of odradek.apply.topics, which the image fills from KAFKA_CREATE_TOPICS.
+// Parses odradek.apply.topics, which the container image sets from KAFKA_CREATE_TOPICS.
 //
-// The image of wurstmeister pastes each entry into a command line of kafka-topics, so files for it also have spaces
-// around entries, and `--config NAME=VALUE` after the policy.
+// The wurstmeister/kafka image pastes each entry into a kafka-topics command line, so values written for that image may
+// have spaces around entries, and `--config NAME=VALUE` after the cleanup policy.
 import { OdradekError } from '@odradek/base'
 import { splitOnce } from '@odradek/config'
 import type { DeclaredTopic } from '@odradek/operations/apply'
@@ -28,7 +28,7 @@ function parseEntry(entry: string): DeclaredTopic {
 
   const [head, ...options] = entry.split(/\s+--config[=\s]+/)
   const fields = head.split(':').map((field) => field.trim())
-  // A policy with a comma falls into two entries, and its second half must not become a topic.
+  // A policy that contains a comma is split into two entries, and the second entry must not become a topic.
   if (fields.length < 3 || fields.length > 4) {
     refuse('write NAME:PARTITIONS:REPLICAS[:POLICY]. A policy with a comma needs KAFKA_CREATE_TOPICS_SEPARATOR')
   }

@@ -1,5 +1,5 @@
-// What is checked before a machine joins. A node that registers gets replicas, so one that cannot serve them is
-// refused.
+// Checks that run before a machine joins a cluster. A registered node is assigned replicas, so a node that could not
+// serve them must not join.
 import { errorText, formatAddress, isLocalOnly, OdradekError } from '@odradek/base'
 import { type BrokerConfig, configuredCores } from '@odradek/config'
 import { storageDirectories } from '@odradek/metadata'
@@ -29,7 +29,7 @@ export async function checkFit(command: JoinCommand, admission: Admission, confi
   await checkOwnName(command, config)
 }
 
-/** Each core of the replaced node is a broker with replicas, which only the same core of this node can take over. */
+/** Each core of the replaced node was a broker with replicas, which only the same core of this node can take over. */
 export function checkCores({ id, replaced }: Admission, config: BrokerConfig): void {
   const asked = configuredCores(config)
   if (replaced === undefined || (asked === 'all' ? usableCores() : asked) >= replaced.cores) return
@@ -73,8 +73,8 @@ async function checkController({ world, join }: JoinCommand, { activeController 
 }
 
 /**
- * Listens where the broker will, and connects to the name in --host. Refuses if another server accepts the connection.
- * A failed connection proves nothing, because behind NAT the name may work only from other machines.
+ * Listens on the broker's port and connects to the --host name. Throws if a different server accepts the connection. A
+ * failed connection only causes a warning, because behind NAT the name may work only from other machines.
  */
 async function checkOwnName({ world, print, hostToCheck: host }: JoinCommand, config: BrokerConfig): Promise<void> {
   const endpoint = config.brokerListeners.at(0)

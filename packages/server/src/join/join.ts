@@ -1,5 +1,6 @@
-// Makes this machine a node of a running cluster. The first start asks the cluster, checks that the node fits, and
-// formats. A later start renews what it has stored if the cluster responds, and does without if it is down.
+// Joins this machine to a running cluster. The first startup queries the cluster, checks that the node is compatible,
+// and formats its directories. Later startups refresh the stored cluster information, or use it unchanged if the
+// cluster is down.
 import { counted, errorText, formatAddress, samplePartitions, ZERO_UUID } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import {
@@ -38,7 +39,7 @@ import {
 } from './node-settings.ts'
 
 const CALL_MS = 15_000
-/** The longest that a restart waits for a response, because the quorum may depend on this node. */
+/** How long a restart waits for the cluster. Kept short, because the quorum may depend on this node. */
 const RENEWAL_MS = 2000
 const ATTEMPTS_MAX = 30
 const RETRY_MS = 1000
@@ -47,10 +48,10 @@ const NAMED_MAX = 20
 const configFor = (command: JoinCommand, joined: Omit<Joined, 'hadVote'>): BrokerConfig =>
   loadConfig(nodeSettings(command, joined)).config
 
-/** The settings to start the node with. Undefined after a dry run. */
+/** Returns the settings with which to start the node, or undefined after a dry run. */
 export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | undefined> {
   const { world, join, print } = command
-  // A draft finds the directories, which do not depend on what the cluster says.
+  // A draft config is enough to locate the directories, which do not depend on the cluster's response.
   const draft = configFor(command, {
     id: 0,
     isVoter: wantsVote(command),
@@ -132,7 +133,7 @@ function settingsOfReplaced(command: JoinCommand, { replaced }: Admission): [nam
   return [...settings].filter(([name]) => ownSetting(command, name) === undefined)
 }
 
-/** Reads the voters and the settings again. Rejects when the cluster does not respond at once. */
+/** Refreshes the voters and inherited settings. Rejects if the cluster does not respond within RENEWAL_MS. */
 async function renew(command: JoinCommand, stored: Joined, clusterId: string | undefined): Promise<Joined> {
   // Try a connection first, because the client would retry a broker that is down until it times out.
   const dial = async (address: { host: string; port: number }) =>
@@ -160,7 +161,7 @@ async function withCurrentVoters(clients: TaskClients, joined: Joined): Promise<
   return { ...joined, properties: { ...others, ...quorumProperties(membership) } }
 }
 
-/** Only reports a failure, so that a node with a full disk still starts. */
+/** Only prints a warning on failure, so that a node with a full disk still starts. */
 async function remember({ world, print }: JoinCommand, directory: string, joined: Joined): Promise<void> {
   try {
     await writeJoined(world.disk, directory, joined)
@@ -169,10 +170,14 @@ async function remember({ world, print }: JoinCommand, directory: string, joined
   }
 }
 
-/** Releases the claim of the id, and asks for the vote. The node serves without them, so a failure is only reported. */
+/**
+ * Releases the claim on the node id, and asks to be added as a voter. The node can serve without either, so failures
+ * are only printed.
+ */
 export async function finishJoin(command: JoinCommand, config: BrokerConfig, signal: AbortSignal): Promise<void> {
   const { world, join, print } = command
-  // Ask this node's own broker too: the one in --join may have left the cluster since the first start.
+  // Also bootstrap from this node's broker, because the --join broker may have left the cluster since the first
+  // startup.
   const own = config.advertisedListeners.find(({ listenerName }) => listenerName === config.interBrokerListenerName)
   const brokers = config.isBroker && own?.host ? `${join.address},${formatAddress(own)}` : join.address
 
@@ -200,7 +205,7 @@ async function settle(command: JoinCommand, clients: TaskClients, config: Broker
   const directoryId = (await readMetaProperties(world.disk, metadataLogDir))?.directoryId ?? ZERO_UUID
   const asksForVote = config.isController && !joined.hadVote
   const endpoints = (asksForVote ? config.advertisedControllerListeners : []).map(
-    // For localhost the leader takes the host that the controller has registered.
+    // The leader replaces localhost with the host that the controller registered.
     ({ listenerName, host, port }) => ({ listener: listenerName, host: host || 'localhost', port })
   )
   const hasVote = await completeJoin(clients, { id, directoryId, endpoints })

@@ -1,5 +1,5 @@
-// What a joined node keeps in its metadata directory, so that it starts while the rest of the cluster is down.
-// The command writes joined.json. The broker renews inherited.json while it runs.
+// The files that a joined node keeps in its metadata directory, so that it can start while the rest of the cluster is
+// down. The start command writes joined.json. The running broker keeps inherited.json up to date.
 
 import { errorText, METADATA_TOPIC, OdradekError } from '@odradek/base'
 import {
@@ -15,7 +15,7 @@ import { type Disk, sleep, type World } from '@odradek/world'
 
 export interface Joined {
   readonly id: number
-  /** The node has the role of a controller. */
+  /** The node has the controller role. */
   readonly isVoter: boolean
   /** The node has been a voter. If it is not one now, an operator has removed it. */
   readonly hadVote: boolean
@@ -37,14 +37,15 @@ export async function readJoined(
   const path = `${directory}/${JOINED_FILE}`
   if (!(await disk.exists(path))) return undefined
   const stored = parseJoined(path, String(await disk.readFile(path)), hasJoinOption)
-  // A node whose metadata log was emptied after the loss of a quorum asks for its vote like a new one.
+  // If the metadata log was cleared to recover from a lost quorum, the node must ask to become a voter again.
   const joined = { ...stored, hadVote: stored.hadVote && (await hasMetadataLog(disk, directory)) }
 
   try {
     const text = String(await disk.readFile(`${directory}/${INHERITED_FILE}`))
     return { ...joined, inheritance: parseInheritance(text) }
   } catch {
-    // The settings in joined.json stand in. They have no epochs, so no record is removed before they are renewed.
+    // Fall back to the settings in joined.json. They have no epochs, so no records are deleted until they are
+    // refreshed.
     return joined
   }
 }
@@ -87,8 +88,9 @@ export async function writeJoined(disk: Disk, directory: string, { inheritance, 
 }
 
 /**
- * Copies each change of inherited.json into joined.json, for the last time when `stopped` aborts. An earlier release
- * reads only that file, and would delete by an outdated retention after a crash. Nothing else may write it meanwhile.
+ * Copies each change of inherited.json into joined.json, and copies once more when `stopped` aborts. Earlier releases
+ * read only joined.json, and after a crash they would otherwise delete records using outdated retention settings.
+ * Nothing else may write joined.json while this runs.
  */
 export async function copyInheritedUntil(world: World, directory: string, stopped: AbortSignal): Promise<void> {
   const { disk } = world
@@ -101,7 +103,7 @@ export async function copyInheritedUntil(world: World, directory: string, stoppe
     copiedText = text
   }
 
-  // The broker may not have written its file yet, and it reports a disk that fails.
+  // Ignore errors: the broker may not have written inherited.json yet, and it reports disk failures itself.
   while (!stopped.aborted) {
     await copy().catch(() => {})
     await sleep(world, COPY_INTERVAL_MS, stopped).catch(() => {})

@@ -9,7 +9,7 @@ import type { Joined } from './joined-files.ts'
 export interface JoinCommand extends Pick<StartOptions, 'config' | 'overrides' | 'isVoter' | 'hostToCheck'> {
   readonly world: World
   readonly join: JoinOptions
-  /** The settings in the file of --config, or else those of the development node. */
+  /** The settings from the --config file, or the development node's defaults if there is no file. */
   readonly given: ReadonlyMap<string, string>
   print(line: string): void
 }
@@ -22,7 +22,7 @@ export interface NodeSettings {
 export const BOOTSTRAP_SERVERS = 'controller.quorum.bootstrap.servers'
 export const STATIC_VOTERS = 'controller.quorum.voters'
 
-/** What the user has set, as opposed to the defaults of the development node. */
+/** Returns a setting only if the user set it explicitly, ignoring the development node's defaults. */
 export function ownSetting({ overrides, config, given }: JoinCommand, name: string): string | undefined {
   const inFile = config === undefined ? undefined : given.get(name)
   return overrides.get(name) ?? settingsFromEnvironment(process.env).get(name) ?? inFile
@@ -45,7 +45,7 @@ export function nodeSettings(command: JoinCommand, joined: Omit<Joined, 'hadVote
     return { properties: new Map([...properties, ...own]), overrides }
   }
 
-  // Take only these from the development node: its other settings are those of a cluster of one.
+  // Take only these from the development defaults. The other defaults only suit a single-node cluster.
   for (const name of ['listeners', 'log.dirs']) properties.set(name, given.get(name) ?? '')
   if (!joined.isVoter) {
     removeControllerListener(properties)
@@ -54,7 +54,7 @@ export function nodeSettings(command: JoinCommand, joined: Omit<Joined, 'hadVote
   return { properties, overrides }
 }
 
-/** A file that was made from a sample names a quorum of one node at localhost. */
+/** Detects the single-voter localhost quorum of a file that was copied from a sample config. */
 function isQuorumOfSample(name: string, text: string): boolean {
   if (name !== BOOTSTRAP_SERVERS && name !== STATIC_VOTERS) return false
   return !text.includes(',') && isLocalAddress(text.trim().replace(/^\d+@/, ''))

@@ -1,9 +1,9 @@
-// The registry's lines in the audit log. A broker writes them, because each line has the hash of the one before it.
+// The registry's audit log entries. A broker writes them, because each entry includes the hash of the previous entry.
 import type { AuditEvent, BrokerServer } from '@odradek/broker'
 
 export type Audit = (event: AuditEvent) => void
 
-/** A client can repeat a failure without limit. */
+/** Failures are deduplicated, because a client can repeat them without limit. */
 export function writeAudit({ audit }: Pick<BrokerServer, 'audit'>, event: AuditEvent): void {
   if (event.outcome === 'DONE') audit?.log(event)
   else audit?.logOnce(event)

@@ -1,17 +1,17 @@
-// Checks batches against their schemas in a child process, so that no schema can delay the node or fill its memory. The
-// process starts with the first batch, and again after a crash. A topic whose batch takes long moves to a second
-// process for a while, so that it does not delay the others.
+// Validates batches against their schemas in a child process, so that no schema can block the node or exhaust its
+// memory. The process starts with the first batch, and restarts after a crash. A topic with slow batches is temporarily
+// moved to a second process, so that it does not delay other topics.
 
 import type { BatchCheck, BatchChecker, BatchVerdict, BrokerServer } from '@odradek/broker'
 import { Child, programPath, SERVICE_HEAP_BYTES_MAX, Supervisor } from '../services/supervisor.ts'
 import { type NodeClient, nodeClient } from './node-client.ts'
 
 export interface CheckerOptions {
-  /** Reads the topic `_schemas` itself, unless there is a `url`. */
+  /** Used to read the `_schemas` topic directly if `url` is null. */
   readonly client: NodeClient | undefined
   readonly url: string | null
   readonly userInfo: string | null
-  /** The process gives up a batch that takes long, and leaves its topic to the other one. */
+  /** The process abandons a slow batch, and leaves that topic to the second process. */
   readonly isQuick: boolean
 }
 
@@ -21,7 +21,7 @@ export type FromChecker = { readonly id: number } & (
   | { readonly failure: string; readonly isSlow?: boolean }
 )
 
-/** Less than the request timeout of producers, and more than the process allows itself. */
+/** Shorter than the producers' request timeout, and longer than the child process's own timeout. */
 const CHECK_MS = 20_000
 const WAITING_MAX = 10_000
 const RESTART_MS = 1000

@@ -1,4 +1,4 @@
-// The process of batch-checker.ts. It ends with the node.
+// The child process of batch-checker.ts. It exits when the node exits.
 
 import { Script } from 'node:vm'
 import { Lru } from '@odradek/base'
@@ -19,7 +19,7 @@ const CALL_WORK = new Script('globalThis[Symbol.for("odradek.work")]()')
 
 class TooSlow extends Error {}
 
-/** The times until which topics belong to the other process. */
+/** For each slow topic, the time until which the second process validates it. */
 const slowTopics = new Lru<string, number>(SLOW_TOPICS_MAX)
 
 function runLimited(work: () => void, topic: string): boolean {
@@ -30,7 +30,10 @@ function runLimited(work: () => void, topic: string): boolean {
   throw new TooSlow()
 }
 
-/** Stops even a regular expression. Only CPU time counts against a record, because the machine may be starved. */
+/**
+ * Can interrupt even a regular expression. Only CPU time counts toward rejecting a record, because the machine may be
+ * overloaded.
+ */
 function runWithin(workMs: number, work: () => void): boolean {
   Object.assign(globalThis, { [Symbol.for('odradek.work')]: work })
   for (const timeout of [workMs, 3 * workMs]) {

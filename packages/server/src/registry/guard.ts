@@ -1,5 +1,5 @@
-// Guards a secured node's registry: a request is parsed only after its user is known, and it gets the permissions
-// that the cluster's ACLs give to its user at its address.
+// Authentication and authorization for a secured node's registry. A request is parsed only after its user is
+// authenticated, and is then authorized by the cluster's ACLs for that user and client address.
 import { SerialQueue } from '@odradek/base'
 import type { Admin, Kafka } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
@@ -9,7 +9,7 @@ import type { Audit } from './audit.ts'
 import { type Visit, type VisitorOptions, Visitors } from './visitors.ts'
 
 export interface GuardOptions extends VisitorOptions {
-  /** Without it every user may do everything. */
+  /** If omitted, all users have all permissions. */
   readonly authorizer?: { readonly superUsers: readonly string[]; readonly allowsWithoutAcl: boolean } | undefined
 }
 
@@ -23,12 +23,15 @@ interface Permission {
 
 interface Served {
   readonly response: Response
-  /** The last permission that the user lacked, and the last one for a change that it had. */
+  /** For the audit log: the last permission denied, and the last write permission granted. */
   denied?: Permission
   changed?: Permission
 }
 
-/** A permission that was removed lasts this long. A refusal always rests on current ACLs. */
+/**
+ * How long ACLs are cached, and so how long a revoked permission still works. A denial is always rechecked against
+ * fresh ACLs.
+ */
 const ACLS_MS = 1000
 const LOGGED_LENGTH_MAX = 1000
 const CALL = { timeoutMs: 10_000 }
@@ -56,7 +59,7 @@ export class Guard {
     try {
       const identity = await this.#visitors.identify(request)
       if (identity === undefined) {
-        // The path is left out, so that strangers cannot fill the log with different lines.
+        // Omit the path, so that unauthenticated clients cannot flood the log with distinct entries.
         this.#log(anonymous(request.address ?? ''), 'HTTP', { operation: 'AUTHENTICATE' }, 'DENIED')
         return failure(401, 40101, this.#visitors.advice)
       }
@@ -108,7 +111,7 @@ export class Guard {
     })
   }
 
-  /** Callers share a request that has not begun yet, so each sees all changes before its call. */
+  /** Callers only share a read that has not started yet, so each caller sees all ACL changes made before its call. */
   #readAcls(): Promise<StandardAuthorizer> {
     this.#nextRead ??= this.#reads.run(async () => {
       this.#nextRead = undefined

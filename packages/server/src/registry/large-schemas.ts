@@ -1,4 +1,4 @@
-// Parses and compares large schemas in a child process, one at a time, so that the registry serves its other clients.
+// Parses and compares large schemas in a child process, one at a time, so that the registry stays responsive.
 import { SerialQueue } from '@odradek/base'
 import type { Job, Outcome } from '@odradek/registry-server/jobs'
 import { Child, programPath, SERVICE_HEAP_BYTES_MAX, Supervisor } from '../services/supervisor.ts'
@@ -46,7 +46,10 @@ export class LargeSchemas {
     this.#timer = setTimeout(() => void this.#end(`no result within ${delayMs} ms`), delayMs).unref()
   }
 
-  /** The next job waits for the end, because a late outcome would be taken for its own. */
+  /**
+   * Fails the job only after the process has exited, because the next job could otherwise receive this job's late
+   * result.
+   */
   async #end(reason: string): Promise<void> {
     const running = this.#running
     this.#running = undefined

@@ -1,5 +1,5 @@
-// How a node's schema registry and its checks of records reach the cluster: as the node itself, at its listener for
-// other brokers.
+// Client settings for a node's schema registry and schema validation. Both authenticate as the node itself, on its
+// inter-broker listener.
 
 import { formatAddress } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
@@ -24,14 +24,14 @@ export interface RegistryPlan {
   readonly listener: HostPort | 'off' | undefined
   readonly client: NodeClient | undefined
   readonly authorizer?: { readonly superUsers: readonly string[]; readonly allowsWithoutAcl: boolean }
-  /** A PEM file of the registry's own. */
+  /** A dedicated PEM key store for the registry. */
   readonly keyStore?: string
-  /** The `ssl.*` settings of the listener whose users the registry has, if that has TLS. */
+  /** The `ssl.*` settings of the listener that authenticates the registry's users, if that listener uses TLS. */
   readonly listenerTls?: Readonly<Record<string, string>>
   /** A TLS listener accepts anonymous clients. */
   readonly hasAnonymousTls?: boolean
   readonly tokens?: readonly TokenListener[]
-  /** The `ssl.*` settings and the mapping rules of the listener that names clients by their certificates. */
+  /** The `ssl.*` settings and principal mapping rules of the listener that authenticates clients by certificate. */
   readonly certificates?: { readonly tls: Readonly<Record<string, string>>; readonly rules: string } | undefined
   readonly isAudited?: boolean
 }
@@ -88,7 +88,9 @@ export function planRegistry(server: ServingNode): RegistryPlan {
   }
 }
 
-/** A port has one trust store, so a listener for clients is preferred to that of the brokers. */
+/**
+ * The registry's port can have only one trust store, so a client listener is preferred to the inter-broker listener.
+ */
 function certificateLogin(config: BrokerConfig): RegistryPlan['certificates'] {
   const names = config.brokerListeners
     .filter(({ securityProtocol }) => securityProtocol === 'SSL')
@@ -110,7 +112,9 @@ export function clientAddressOf({ host, port }: HostPort): string {
   return formatAddress({ host, port })
 }
 
-/** The host of the settings, or the one that a broker of several has registered in its place. */
+/**
+ * Returns the configured advertised host. In a multi-node cluster, falls back to the host that the broker registered.
+ */
 export function advertisedHost({ config, image }: Omit<ServingNode, 'listeners'>, name: string): string {
   const given = config.advertisedListeners.find(({ listenerName }) => listenerName === name)?.host
   if (given || isSingleNode(config)) return given ?? ''
@@ -133,7 +137,7 @@ export function nodeClient({ config, listeners, image }: ServingNode): NodeClien
       values[key] = config.getForMechanism(name, mechanism, key)
   }
   const given = Object.entries(values).filter(([, value]) => value !== null && value !== undefined)
-  // The certificate and the Kerberos principal of the listener have the advertised name.
+  // The listener's certificate and Kerberos principal are issued for the advertised host name.
   const needsName = protocol.endsWith('SSL') || values['sasl.mechanism'] === 'GSSAPI'
   const host = (needsName && advertisedHost({ config, image }, name)) || bound.host
   return {
@@ -142,7 +146,10 @@ export function nodeClient({ config, listeners, image }: ServingNode): NodeClien
   }
 }
 
-/** A broker's section may have several modules and the passwords of all users; a client takes one module. */
+/**
+ * Extracts one client login module from a broker's JAAS section, which may have several modules and all users'
+ * passwords.
+ */
 function loginModule(section: string, mechanism: string): string {
   const kind = ({ PLAIN: 'plain', OAUTHBEARER: 'oauthbearer', GSSAPI: 'kerberos' } as const)[mechanism] ?? 'scram'
   const entries = parseJaasSection(section)

@@ -1,5 +1,5 @@
-// The schema registry that a node serves beside its listeners. It writes as the node, and lets in whom the node's
-// listeners let in.
+// The schema registry that a node serves in addition to its listeners. It writes with the node's identity, and accepts
+// the same users as the node's listeners.
 import { isIP } from 'node:net'
 import { isLoopback } from '@odradek/base'
 import type { HostPort } from '@odradek/config'
@@ -15,7 +15,7 @@ export const DEFAULT_REGISTRY_ADDRESS: HostPort = { host: '127.0.0.1', port: 808
 export const REGISTRY_NAME = 'schema registry'
 
 export interface NodeRegistry extends NodeConsole {
-  /** For the console of the node. */
+  /** How the node's console connects to the registry. */
   readonly access?: RegistryAccess
 }
 
@@ -28,8 +28,8 @@ async function loadInChildProcess(options: RegistryServerOptions, audit?: Audit)
 }
 
 /**
- * Without `fallback` there is a registry only if the setting asks for one. Rejects when the configured address cannot
- * be used.
+ * Without `fallback`, the registry is served only if odradek.schema.registry.listener is set. Rejects if the configured
+ * address cannot be used.
  */
 export async function serveNodeRegistry(
   { registry: plan, access, audit }: Pick<ConsolePlan, 'registry' | 'access'> & { readonly audit?: Audit | undefined },
@@ -46,7 +46,7 @@ export async function serveNodeRegistry(
     }
   const login = typeof access !== 'string' && access.hasLogin ? access : undefined
   const host = listener.host || '0.0.0.0'
-  // Clients that send their passwords to a listener without TLS expect the same of the registry.
+  // Clients that send passwords to a listener without TLS also expect a registry without TLS.
   const listenerTls = plan.listenerTls ?? (login === undefined ? certificates?.tls : undefined)
   const keySource = { keyStore: plan.keyStore, listenerTls, clientTrust: certificates?.tls }
   const stores = (plan.keyStore ?? listenerTls) === undefined ? undefined : await import('../services/key-store.ts')
@@ -57,7 +57,8 @@ export async function serveNodeRegistry(
   try {
     const address = { ...listener, host, hasTls: pem !== undefined, name: REGISTRY_NAME }
     const served = await listenForConsole(address, () => load(options, audit))
-    // This process holds the socket at that address, and the certificate is for the node's public name.
+    // Skip verification for an IP or loopback address: this process owns that socket, and the certificate is issued for
+    // the node's public name.
     const tls = { rejectUnauthorized: isIP(host) === 0 && !isLoopback(host) }
     return {
       ...served,

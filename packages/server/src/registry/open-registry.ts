@@ -4,13 +4,13 @@ import { createNodeWorld } from '@odradek/world/node'
 
 export interface OpenOptions extends Omit<RegistryOptions, 'kafka' | 'world'> {
   readonly brokers: string
-  /** The settings of its clients. */
+  /** Settings for the registry's Kafka clients. */
   readonly settings?: Readonly<Record<string, string>>
 }
 
-/** A registry with clients of its own, which `close` ends too. */
+/** Opens a registry with dedicated Kafka clients, which `close` also closes. */
 export function openRegistry(options: OpenOptions): Pick<Registry, 'handle' | 'load' | 'close'> & { kafka: Kafka } {
-  // A fence by another instance is no fault, and other failures are in the responses.
+  // No client logging: being fenced by another instance is normal, and other failures appear in the responses.
   const logger = { isEnabled: () => false, log: () => {} }
   const { brokers, settings } = options
   const kafka = new Kafka({ 'client.id': 'schema-registry', ...settings, brokers, logger } as KafkaOptions)

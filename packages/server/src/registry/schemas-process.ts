@@ -1,4 +1,4 @@
-// The process of large-schemas.ts.
+// The child process of large-schemas.ts.
 import { type Job, Jobs } from '@odradek/registry-server/jobs'
 import { endWithParent } from '../services/supervisor.ts'
 

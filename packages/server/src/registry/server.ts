@@ -13,10 +13,10 @@ export interface RegistryServerOptions extends OpenOptions, GuardOptions {
   /** The key and the certificates for TLS. */
   readonly pem?: string
   readonly keySource?: KeySource
-  /** The authorities of client certificates. */
+  /** The trusted CAs for client certificates. */
   readonly trust?: Partial<TlsListenerOptions> | undefined
   readonly isAudited?: boolean | undefined
-  /** Large schemas go to a child process. A registry within a user's program starts none. */
+  /** Allows a child process for large schemas. A registry embedded in a user's program never forks. */
   readonly mayFork?: boolean
 }
 

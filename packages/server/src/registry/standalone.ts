@@ -1,5 +1,5 @@
-// A schema registry of its own, for any Kafka cluster, with the properties of Confluent's. A setting that is not
-// understood stops the start, because it might protect something.
+// A standalone schema registry for any Kafka cluster, configured with Confluent Schema Registry's properties. An
+// unsupported setting fails startup, because it might be a security setting.
 
 import { isLoopback, OdradekError } from '@odradek/base'
 import { adminConfigDefinitions, settingName } from '@odradek/config'
@@ -14,7 +14,7 @@ const STORE = 'kafkastore.'
 export const registrySettings = defineSettings(
   {
     listeners: setting.string(''),
-    // Kubernetes puts a URL into the variable of this setting, which does no harm beside `listeners`.
+    // A string, because Kubernetes sets SCHEMA_REGISTRY_PORT to a URL. The value is ignored if `listeners` is set.
     port: setting.string('8081'),
     'ssl.keystore.location': setting.string(),
     'ssl.keystore.type': setting.string(),
@@ -31,12 +31,12 @@ export const registrySettings = defineSettings(
   ({ name, expected }) => new OdradekError('CONFIG_INVALID', `${name} must be ${expected}`)
 )
 const OLD_LEVEL = 'avro.compatibility.level'
-/** These concern the election of a leader, Java, or times that are fixed here. */
+/** Settings that are safe to ignore: they concern leader election, Java, or timeouts that are fixed here. */
 const WITHOUT_EFFECT =
   /^(debug|access\.control\.skip\.options|host\.(name|port)|(leader|master)\.eligibility=true|(schema\.registry\.)?inter\.instance\.(protocol|listener\.name)|kafkastore\.((init\.)?timeout\.ms|group\.id|connection\.url)|schema\.cache\.\w+(\.\w+)?|metrics\..*|authentication\.method=NONE|ssl\.client\.auth(=false|entication=NONE))(=|$)/i
 /**
- * Confluent's sample file has these. The placeholder protects nothing, and requests to the registry of keys are
- * refused.
+ * Lines from Confluent's sample file that are safe to ignore. The placeholder secret protects nothing, and requests to
+ * the DEK registry are rejected.
  */
 const SAMPLE_LINES = [
   'metadata.encoder.secret=REPLACE_ME_WITH_HIGH_ENTROPY_STRING',
@@ -44,7 +44,10 @@ const SAMPLE_LINES = [
 ]
 
 const PREFIX = 'SCHEMA_REGISTRY_'
-/** These are for Java and the scripts of Confluent's image, for clients, or what Kubernetes sets for a service. */
+/**
+ * Ignored variables: those for Java, for the scripts in Confluent's image or for clients, and those that Kubernetes
+ * sets for a Service.
+ */
 const OTHER_VARIABLES =
   /^((\w+_)?OPTS=|(JMX|(TOOLS_)?LOG4J2?|C?UB)_|(URL|HOST|HOME|VERSION|LOG_DIR)=|(\w+_)?(SERVICE_(HOST|PORT)|PORT_\d|PORT=\w+:))/
 
@@ -57,8 +60,8 @@ function isOwnSetting([name, value]: readonly [string, string]): boolean {
 }
 
 /**
- * The settings in variables, as Confluent's image names them. Beside a file, unknown ones may be meant for another
- * program.
+ * Reads settings from environment variables, named as in Confluent's image. If there is also a `file`, unknown
+ * variables are ignored, because they may be meant for another program.
  */
 export function readRegistryVariables(
   env: Readonly<Record<string, string | undefined>>,
@@ -134,7 +137,7 @@ export function readRegistryProperties(
   }
 }
 
-/** Resolves when the topic is read and the registry listens. */
+/** Resolves once the schemas topic is loaded and the registry is listening. */
 export async function startRegistry(properties: ReadonlyMap<string, string>): Promise<ConsoleListener> {
   const options = readRegistryProperties(properties)
   const server = createRegistryServer({ ...options, mayFork: true })

@@ -11,7 +11,7 @@ export interface VisitorOptions {
   readonly tokens?: readonly TokenListener[] | undefined
   /** The ssl.principal.mapping.rules for client certificates. */
   readonly certificateRules?: string | undefined
-  /** Otherwise a request without credentials is from ANONYMOUS. It is implied by `login`. */
+  /** If false, a request without credentials is treated as ANONYMOUS. Implied by `login`. */
   readonly needsName?: boolean
 }
 
@@ -40,7 +40,10 @@ export class Visitors {
     return `Log in with the ${ways.filter(Boolean).join(' or the ')} of a user of the cluster`
   }
 
-  /** Undefined for a refusal. As on a listener with SASL, a password or a token counts before a certificate. */
+  /**
+   * Returns undefined if authentication fails. As on a SASL listener, a password or token takes precedence over a
+   * certificate.
+   */
   async identify(visit: Visit): Promise<Identity | undefined> {
     const { headers, address: host, certificate } = visit
     if (host === undefined) return undefined
@@ -64,7 +67,10 @@ export class Visitors {
     return (await this.#passwords?.clientsFor({ username, password }, visit)) && username
   }
 
-  /** The claims count only after a listener has accepted the token. That verdict is kept, but not beyond the expiry. */
+  /**
+   * The claims are trusted only after a listener has accepted the token. That result is cached, but not past the
+   * token's expiry.
+   */
   async #checkToken(token: string, visit: Visit): Promise<string | undefined> {
     const claims = readClaims(token)
     if (typeof claims?.exp !== 'number' || claims.exp * 1000 <= Date.now()) return undefined

@@ -1,4 +1,4 @@
-// The clients that a console or a checkup works with.
+// The Kafka clients used by the console and by health checks.
 import type { ConsumerOptions, Kafka } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { Catalog, type Clients, LagWatch } from '@odradek/operations'
@@ -12,7 +12,7 @@ export type Settings = Readonly<Record<string, string>>
 const SHORT_WAIT = { 'fetch.max.wait.ms': 50 }
 /** Each page and stream holds one fetch in memory. */
 const SMALL_FETCH = { 'fetch.max.bytes': 4 << 20 }
-/** A reader whose offset was deleted continues with the oldest record, so that it skips none that still exists. */
+/** If a reader's offset was deleted, it resumes at the oldest record, so that it skips no record that still exists. */
 const READING = {
   'allow.auto.create.topics': false,
   'enable.auto.commit': false,

@@ -7,7 +7,7 @@ import { OdradekError } from '@odradek/base'
 export interface KeySource {
   readonly keyStore?: string | undefined
   readonly listenerTls?: Readonly<Record<string, string>> | undefined
-  /** The `ssl.*` settings of the listener whose client certificates count. */
+  /** The `ssl.*` settings of the listener whose trust store verifies client certificates. */
   readonly clientTrust?: Readonly<Record<string, string>> | undefined
 }
 
@@ -19,7 +19,7 @@ export async function readPem({ keyStore, listenerTls }: KeySource, name?: strin
   return `${key}\n${cert}`
 }
 
-/** The options that ask clients for a certificate, if the source trusts any. */
+/** Returns the TLS options that request a client certificate, if the source has `clientTrust`. */
 export async function readClientTrust({ clientTrust }: KeySource) {
   if (clientTrust === undefined) return undefined
   const { ca } = await (await import('../stores.ts')).loadStores(clientTrust, readFile)

@@ -15,13 +15,13 @@ export interface ConsoleAddress extends HostPort {
   readonly hasTls?: boolean
   /** Default 1,000. */
   readonly connectionsMax?: number
-  /** What is served, for messages. Default: console. */
+  /** The service's name in messages. Default: console. */
   readonly name?: string
 }
 
 export interface ConsoleListener {
   readonly port: number
-  /** For use on this machine: it has the loopback address for a listener on all addresses. */
+  /** The URL for local use. For a wildcard listener, its host is the loopback address. */
   readonly url: string
   close(): Promise<void>
 }

@@ -1,4 +1,5 @@
-// The child's side of served-by-child.ts: it serves the connections that the node passes to it, until told to stop.
+// The child's side of served-by-child.ts. It serves the connections that the node passes to it, until it receives
+// `stop`.
 
 import type { Socket } from 'node:net'
 import type { ConnectionTaker } from './listener.ts'

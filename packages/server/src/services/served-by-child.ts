@@ -71,7 +71,7 @@ export class ServedByChild implements ConnectionTaker {
     try {
       if (child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
     } catch {
-      // The node has a lower priority already, and may not raise that of its child.
+      // This fails if the node's priority is already lower, because it may not raise its child's priority.
     }
     return child
   }

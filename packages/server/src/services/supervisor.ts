@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream'
 import { errorText } from '@odradek/base'
 
 export const SERVICE_HEAP_BYTES_MAX = 512 * 2 ** 20
-/** A program that the child has started may keep its pipes open, so their end is not awaited for long. */
+/** A grandchild process may keep the child's pipes open, so the wait for them to close is limited. */
 const LAST_OUTPUT_MS = 1000
 
 export interface ChildOptions extends Pick<ForkOptions, 'detached' | 'execArgv' | 'serialization' | 'stdio'> {
@@ -15,7 +15,7 @@ export interface ChildOptions extends Pick<ForkOptions, 'detached' | 'execArgv' 
   readonly heapBytesMax?: number
 }
 
-/** The file of a program of this package, such as `console/console-process`, in a checkout and in a built package. */
+/** Resolves a program of this package, such as `console/console-process`, in both a checkout and a built package. */
 export const programPath = (name: string): string =>
   join(import.meta.dirname, '..', name + extname(import.meta.filename))
 
@@ -51,7 +51,7 @@ export class Child {
     this.#process?.send?.(message, () => {})
   }
 
-  /** The child gets a descriptor of its own, so closing this one does not end the connection. */
+  /** The child receives a duplicate descriptor, so closing the parent's socket does not close the connection. */
   handOver(socket: Socket): void {
     if (this.#process?.connected) this.#process.send('connection', socket, { keepOpen: true }, () => socket.destroy())
     else socket.destroy()
@@ -79,7 +79,7 @@ function startProcess(
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     ...options,
     execArgv: [
-      // A second debugger would find its port taken.
+      // The child must not inherit --inspect, because the debugger port is already in use.
       ...execArgv.filter((flag) => !flag.startsWith('--inspect')),
       ...(heapBytesMax === undefined ? [] : [`--max-old-space-size=${Math.ceil(heapBytesMax / 2 ** 20)}`]),
       '--disable-warning=ExperimentalWarning'
@@ -103,7 +103,7 @@ function awaitEnd(child: ChildProcess): Promise<string> {
   })
 }
 
-/** Keeps one process of a service: it starts on demand, and again after it exits. */
+/** Supervises one process of a service, starting it on demand and again after it exits. */
 export class Supervisor {
   readonly #start: () => Child
   readonly #onLost: (reason: string) => void
@@ -125,7 +125,10 @@ export class Supervisor {
     return child
   }
 
-  /** Leaves it to the caller to end the process. Undefined if `child` has been lost or released already. */
+  /**
+   * Stops supervising the process and returns it; the caller must terminate it. Returns undefined if `child` has
+   * already exited or been released.
+   */
   release(child = this.#child): Child | undefined {
     if (child !== this.#child) return undefined
     this.#child = undefined
@@ -150,6 +153,6 @@ export function dieWithParent(): void {
     functions.prctl(PR_SET_PDEATHSIG, SIGKILL)
     lib.close()
   } catch {
-    // Older releases of Node have no node:ffi. The process then ends when it sees its channel closed.
+    // Older Node versions have no node:ffi. The process then exits when it notices that its IPC channel has closed.
   }
 }

@@ -1,12 +1,12 @@
-// The calls between a worker and the process of one of its tasks. They arrive in order.
+// RPC between a worker and one of its task processes. Calls arrive in order.
 import { type Settings, stackTrace, type TaskId } from '@odradek/connect'
 import type { LogLevel } from '@odradek/world'
 
-/** The watchdog of a task's process writes here why it ends the process. */
+/** The file descriptor to which a task's watchdog writes its reason for killing the process. */
 export const REASON_FD = 4
 
 export interface TaskConfigsRequest {
-  /** The file of the package. */
+  /** The package's entry file. */
   readonly entry: string
   readonly name: string
   readonly settings: Settings
@@ -25,7 +25,7 @@ export interface Assignment {
   readonly settings: Settings
   readonly connectorSettings: Settings
   readonly worker: Settings
-  /** The worker's `config.providers`, by which the task finds the secrets that its dead letters must not have. */
+  /** The worker's `config.providers` settings. The task uses them to find the secrets to redact from dead letters. */
   readonly providers: Settings
   readonly packageFiles: readonly string[]
   readonly workerPid: number
@@ -34,7 +34,7 @@ export interface Assignment {
   readonly isDebugLogged: boolean
 }
 
-/** A partition of a source and its offset, as JSON. */
+/** Pairs of source partition and offset, each encoded as JSON. */
 export type OffsetTexts = readonly (readonly [partition: string, offset: string])[]
 
 export interface WorkerCalls {
@@ -89,7 +89,7 @@ export class Channel<Own extends Calls<Own>, Other extends Calls<Other>> {
     port.on('message', (message) => this.#onMessage(message as Message | null))
   }
 
-  /** Stays pending when the other process has ended. */
+  /** The promise never settles if the other process has exited. */
   call<Name extends keyof Other & string>(name: Name, ...args: Parameters<Other[Name]>) {
     const id = this.#nextId++
     const result = Promise.withResolvers<unknown>()
@@ -102,12 +102,12 @@ export class Channel<Own extends Calls<Own>, Other extends Calls<Other>> {
     this.#send({ odradek: 'call', id: undefined, name, args })
   }
 
-  /** A closed channel is detected when the other process exits. */
+  /** Send errors are ignored, because the exit of the other process is detected separately. */
   #send(message: Message): void {
     this.#port.send?.(message, () => undefined)
   }
 
-  /** A library in a connector may send messages of its own, meant for a process manager. */
+  /** Ignores unrelated messages, which a connector's libraries may send for a process manager. */
   #onMessage(message: Message | null): void {
     if (message?.odradek === 'call') void this.#serve(message)
     else if (message?.odradek === 'result' || message?.odradek === 'error') {

@@ -1,4 +1,4 @@
-// The process in which a connector of a package generates its task configs (see launcher.ts).
+// The child process in which a third-party connector generates its task configs (see launcher.ts).
 import { once } from 'node:events'
 import type { Connector } from '@odradek/connect'
 import { connectorsIn } from '../import-plugins.ts'

@@ -1,6 +1,6 @@
-// Runs a task in a process of its own. A thread would not do: V8 ends the whole process after some heap overflows, and
-// a thread's limits do not count buffers. The process has the task's clients too, so records never pass the channel;
-// offsets, fencing and the log do.
+// Runs a task in a separate process. A thread is not enough: V8 aborts the whole process on some heap overflows, and a
+// thread's resource limits exclude buffers. The task's Kafka clients also run in that process, so the IPC channel
+// carries only offsets, fencing and log messages, never records.
 
 import { totalmem } from 'node:os'
 import {
@@ -34,7 +34,7 @@ const PING_MS = 1000
 /** A standalone worker handles no other change while it waits for task configs. */
 const TASK_CONFIGS_MS_MAX = 30_000
 const STALL_WARNING_MS = 10_000
-/** The rest is for buffers, code and the young generation. */
+/** The heap's share of the task's memory limit. The rest is for buffers, code and the young generation. */
 const HEAP_SHARE = 0.75
 const MEMORY = 'odradek.task.memory.max.bytes'
 const STALL = 'odradek.task.stall.timeout.ms'
@@ -42,7 +42,7 @@ const STALL = 'odradek.task.stall.timeout.ms'
 interface LauncherOptions {
   readonly worker: Settings
   readonly providers: Settings
-  /** The files of `plugin.path`, by the names of their plug-ins. */
+  /** The entry files from `plugin.path`, by plug-in name. */
   readonly packageFiles: ReadonlyMap<string, readonly string[]>
 }
 
@@ -57,7 +57,7 @@ export function createLauncher({ worker, providers, packageFiles }: LauncherOpti
   }
 }
 
-/** By default a task cannot take the worker's share of a small machine or container. */
+/** The default limit is capped at half of the machine's or container's memory, to leave room for the worker. */
 function memoryBytesMax(worker: Settings): number {
   const machineBytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY)
   return Math.min(workerNumber(worker, MEMORY), worker[MEMORY] === undefined ? machineBytes / 2 : Infinity)
@@ -85,7 +85,7 @@ export async function requestTaskConfigs(
     return await new Promise((resolve, reject) => {
       const fail = (why: string): void => reject(new Error(`${call.name} has generated no task configs: ${why}`))
       void child.ended.then((how) => fail(`its process exited (${how})`))
-      // A library in the connector may send messages of its own, meant for a process manager.
+      // Ignore unrelated messages, which the connector's libraries may send for a process manager.
       child.on('message', (response: TaskConfigsResponse | null) => {
         if (response?.odradek === 'tasks') resolve(response.tasks)
         else if (response?.odradek === 'error') reject(errorWithTrace(response.trace))
@@ -106,7 +106,7 @@ class TaskProcess implements RunningTask {
   readonly #child: Child
   readonly #channel: Channel<WorkerCalls, TaskCalls>
   #timer: ReturnType<Timers['schedule']> | undefined
-  /** The time that the last ping has waited. It counts timers, so that a pause of the whole machine is no stall. */
+  /** How long the last ping has gone unanswered. Counts timer ticks, so that a suspended machine is not a stall. */
   #stalledMs = 0
   #isAssigned = false
   #outcome: { readonly error: Error | undefined } | undefined
@@ -212,7 +212,7 @@ class TaskProcess implements RunningTask {
         return offset && formatOffset(offset)
       },
       writeOffsets: async (texts) => {
-        // The offsets of a cancelled task could replace those of its successor.
+        // Drop the offsets of a cancelled task, which could overwrite those of its replacement.
         if (this.#outcome === undefined) await offsets.put(id.connector, parseOffsets(texts))
       },
       copyOffsets: (texts) => exactlyOnce?.copy(parseOffsets(texts)),

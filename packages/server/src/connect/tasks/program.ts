@@ -1,4 +1,4 @@
-// The process of one task (see launcher.ts).
+// The child process that runs one task (see launcher.ts).
 import { Kafka } from '@odradek/client'
 import {
   type ConnectorOffset,
@@ -22,7 +22,7 @@ let isPaused = false
 let isStopped = false
 const topics = new Set<string>()
 
-// A terminal or a service manager signals all processes, and the worker then stops its tasks in order.
+// Terminals and service managers signal the whole process group. Ignore that: the worker stops its tasks gracefully.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => undefined)
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
 
@@ -50,7 +50,9 @@ const offsets: TaskHost['offsets'] = {
   put: async (_, entries) => channel.call('writeOffsets', formatOffsets(entries))
 }
 
-/** A source may change its topic with each record, so the topics of a turn share one message. */
+/**
+ * A source may use a different topic for each record, so topics are batched into one message per event loop iteration.
+ */
 function onTopic(_: unknown, topic: string): void {
   if (topics.size === 0)
     setImmediate(() => {

@@ -1,11 +1,11 @@
-// Ends the process of a task that uses too much memory, or whose worker is gone. It is a thread, because the task may
-// never pause.
+// Kills a task's process if it uses too much memory or if its worker has exited. The watchdog is a thread, because the
+// task may block the event loop.
 import { Worker } from 'node:worker_threads'
 import { REASON_FD } from './channel.ts'
 
 const CHECK_MS = 50
 
-/** The thread runs this text, since loading a module would double its memory. */
+/** The thread's code is an inline string, because loading a module would double the thread's memory use. */
 const SOURCE = `
 const { workerPid, memoryBytesMax } = require('node:worker_threads').workerData
 const hasWorker = () => {
