@@ -1,6 +1,6 @@
 import { OdradekError, type OdradekErrorOptions } from '@odradek/base'
 
-/** The errors of Connect have Java's names, which show in the status of a task and in the headers of a dead letter. */
+/** Connect errors use Java's exception names, which appear in task statuses and in dead letter headers. */
 export class ConnectError extends OdradekError {
   override readonly name: string = 'ConnectException'
 

@@ -1,4 +1,4 @@
-// The interface of connectors. A package with a connector only has to export it.
+// The connector interface. A connector package only has to export an object that implements it:
 //
 //   export default {
 //     type: 'source',
@@ -24,24 +24,22 @@ export interface SettingsOrigin {
   readonly isStored?: boolean
 }
 
-/** A setting of a connector: it is checked before the connector starts, and shown in forms. */
+/** Defines a connector setting, which is validated before the connector starts and shown in forms. */
 export interface SettingDefinition extends SettingDescription {}
 
 interface Plugin {
-  /** The value of `connector.class`; aliases may be names of Java classes. */
+  /** The value of `connector.class`. Aliases may be Java class names. */
   readonly name: string
   readonly aliases?: readonly string[]
   readonly version: string
   readonly settings?: Readonly<Record<string, SettingDefinition>>
-  /** Throws for settings that contradict each other. */
+  /** Validates the settings as a whole. Throws if they conflict. */
   check?(settings: Settings, origin?: SettingsOrigin): void
-  /**
-   * Divides the work: the settings of each task, at most `maxTasks`. Default: one task with the connector's settings.
-   */
+  /** Returns the config of each task, at most `maxTasks` of them. Default: one task with the connector's settings. */
   tasks?(settings: Settings, maxTasks: number): readonly Settings[] | Promise<readonly Settings[]>
 }
 
-/** A record from the external system, with its position there. */
+/** A record from the external system, with its source partition and offset. */
 export interface SourceRecord {
   /** Default: the setting `topic`. */
   readonly topic?: string
@@ -50,74 +48,81 @@ export interface SourceRecord {
   readonly value: ConnectValue
   readonly valueSchema?: Schema | null
   readonly headers?: readonly ConnectHeader[]
-  /** Milliseconds; default: when it is sent. */
+  /** In milliseconds. Default: the time at which the record is sent. */
   readonly timestamp?: number | null
   /** The partition in the topic; default: selected by the key. */
   readonly topicPartition?: number | null
   /**
-   * The part of the source that the record comes from, and the position after it: after a restart the source continues
-   * after `offset`.
+   * The source partition that the record comes from, such as a file or a table. After a restart, the source resumes
+   * that partition after `offset`.
    */
   readonly partition: ConnectObject
   readonly offset: ConnectObject
-  /** Nothing is sent, but the offset is stored after those of earlier records: the source has advanced without data. */
+  /**
+   * Stores the offset without sending a record, once all earlier records are delivered. Use it when the source advances
+   * without data.
+   */
   readonly isOffsetOnly?: boolean
   /** Deletes the stored offset of `partition` instead of storing `offset`, because the partition no longer exists. */
   readonly deletesOffset?: boolean | undefined
   /**
-   * On the last record of a batch: the offsets are stored before the source is read again, unless it has its own
-   * transactions.
+   * Set on the last record of a batch to store the offsets before the source is read again. Ignored if the connector
+   * defines its own transactions.
    */
   readonly storesOffsets?: boolean | undefined
-  /** The StringConverter writes its key and value as Java does, `Struct{id=1}`, and not as JSON. */
+  /** Makes the StringConverter write the key and value in Java's format, `Struct{id=1}`, instead of JSON. */
   readonly hasJavaText?: boolean
 }
 
 export interface SourceContext {
   readonly settings: Settings
-  /** Aborted when the task ends: stop waiting and return. */
+  /** Aborted when the task stops. The source should then stop waiting and return. */
   readonly signal: AbortSignal
-  /** The last position in a part of the source; undefined when it was never read. */
+  /** Returns the stored offset of a source partition, or undefined if there is none. */
   offsetOf(partition: ConnectObject): Promise<ConnectObject | undefined>
   /**
-   * The ids of those of the topics that exist and can be described. A topic that was created again has another id.
-   * Absent without a worker.
+   * Returns the ids of the given topics, omitting topics that do not exist or cannot be described. A recreated topic
+   * has a new id. Absent when the source runs without a worker.
    */
   topicIds?(topics: readonly string[]): Promise<ReadonlyMap<string, string>>
-  /** Called with each offset after it was stored: the source may drop older data. */
+  /** The listener is called after each offset is stored, so that the source can discard older data. */
   onCommitted(listener: (partition: ConnectObject, offset: ConnectObject) => void): void
   /**
-   * Called for each acknowledged record, with its position in the topic. Records of one partition are reported in
-   * order.
+   * The listener is called for each acknowledged record, with its topic, partition and offset. Records of one partition
+   * are reported in order.
    */
   onDelivered(listener: (record: SourceRecord, position: DeliveredPlace) => void): void
   /**
-   * Called for each record that Kafka refuses and `errors.tolerance` does not skip. With a listener the task goes on,
-   * unless that throws. Records and offsets of the source partition are dropped until `resume`, after which the source
-   * must read it again from its first refused record. Exactly-once tasks call it only with `transaction.boundary=poll`.
+   * The listener is called for each record that Kafka rejects and `errors.tolerance` does not skip. The task then keeps
+   * running, unless the listener throws. Records and offsets of that source partition are dropped until `resume` is
+   * called, after which the source must reread the partition from its first rejected record. Exactly-once tasks call
+   * the listener only with `transaction.boundary=poll`.
    */
   onRefused?(listener: (refusal: Refusal) => void): void
   log(message: string, level?: 'INFO' | 'WARN'): void
-  /** True when records and offsets share transactions, so that the topics have no records beyond the stored offset. */
+  /**
+   * True if records and offsets are committed in the same transaction, so that the topics have no records beyond the
+   * stored offset.
+   */
   readonly isExactlyOnce?: boolean
-  /** Only with `transaction.boundary=connector` on a worker with exactly-once sources. */
+  /** Only present with `transaction.boundary=connector`, on a worker with exactly-once source support. */
   readonly transaction?: SourceTransaction | undefined
 }
 
 export interface Refusal {
   readonly record: SourceRecord
-  /** Undefined for a record that was only aborted with a refused one. */
+  /** Undefined if the record was not rejected itself, but was in the same aborted transaction as a rejected record. */
   readonly error: Error | undefined
   resume(): void
 }
 
-/** The open transaction, with all records since the last one. */
+/** The open transaction, which contains all records since the last commit or abort. */
 export interface SourceTransaction {
   /** Commits the records, and stores their offsets. */
   commit(): Promise<void>
   /**
-   * Skips the records permanently. Their offsets are kept, so that they are not read again; to read them again, throw
-   * an error.
+   * Skips the records permanently: their offsets are stored, so they are not read again. To reread them, throw an error
+   * instead.
    */
   abort(): Promise<void>
 }
@@ -132,21 +137,24 @@ export interface DeliveredPlace {
 export interface SourceConnector extends Plugin {
   readonly type: 'source'
   /**
-   * Yields records, one or many at a time. The worker requests more only when it can send more, and calls it again
-   * after a RetriableError.
+   * Yields single records or batches. The worker applies backpressure by pulling only when it can send more. After a
+   * RetriableError, the worker calls `read` again.
    */
   read(context: SourceContext): AsyncIterable<SourceRecord | readonly SourceRecord[]>
   /**
-   * For `exactly.once.support=required`: returns whether the source continues exactly after the last offset of a
-   * restart.
+   * For `exactly.once.support=required`: returns whether the source resumes exactly after its stored offset when it
+   * restarts.
    */
   isExactlyOnce?(settings: Settings): boolean
   /**
-   * True when the connector can end its own transactions with `context.transaction`, for
-   * `transaction.boundary=connector`.
+   * True if the connector supports `transaction.boundary=connector`, by committing and aborting through
+   * `context.transaction`.
    */
   readonly hasTransactions?: boolean
-  /** Throws for offsets that do not belong to this connector (REST: PATCH and DELETE of offsets). */
+  /**
+   * Validates offsets that are changed through the REST API (PATCH and DELETE). Throws if they are invalid for this
+   * connector.
+   */
   checkOffsets?(
     settings: Settings,
     offsets: readonly { partition: ConnectObject; offset: ConnectObject | null }[]
@@ -159,7 +167,7 @@ export interface SinkRecord extends ConnectRecord {
   readonly offset: number
   /** The topic that the record was read from, if a transform has changed `topic`. */
   readonly originalTopic?: string
-  /** The id of the topic that the record was read from. A topic that is created again has another one. */
+  /** The id of the topic that the record was read from. A recreated topic has a new id. */
   readonly topicId?: string | undefined
 }
 
@@ -169,7 +177,7 @@ export interface SinkPartition {
   readonly partition: number
 }
 
-/** A topic that is created again has another id. Brokers before Kafka 3.1 give none. */
+/** A recreated topic has a new id. Brokers before Kafka 3.1 report no ids. */
 export interface TopicIdentity {
   readonly topic: string
   readonly topicId?: string | undefined
@@ -178,28 +186,34 @@ export interface TopicIdentity {
 export interface CopyState {
   readonly table: string
   readonly hasRows: boolean
-  /** From a table that stores the ids of its topics: whether it has only an earlier topic of this name. */
+  /** For a table that stores topic ids: true if it only has data from an earlier topic with the same name. */
   readonly hasEarlierTopic?: boolean
-  /** From a table that counts its commits. */
+  /** The table's commit count, if it keeps one. */
   readonly commits?: number
-  /** Whether the content of a record chooses its table, so that a table may begin in the middle of a topic. */
+  /** True if records are routed to tables by their content, so that a table may start in the middle of a topic. */
   readonly isRouted?: boolean
-  /** Whether anything but this topic's records removes its rows in ordinary use. */
+  /** True if, in normal use, something other than this topic's records can delete the table's rows. */
   readonly hasOtherWriters?: boolean
 }
 
-/** Lets a keyed copy notice that its topic was created again, or that its table lacks records before its offsets. */
+/**
+ * Lets an upsert sink detect that its topic was recreated, or that its table is missing records before the committed
+ * offsets.
+ */
 export interface CopyWatch {
   /**
-   * Before records of the topic are written to the table. Throws at a loss that is not accepted. `lookAgain` is for a
-   * state that may be old.
+   * Call before writing the topic's records to the table. Throws if data was lost and the user has not accepted the
+   * loss. Pass `lookAgain` to refresh a `state` that may be stale.
    */
   check(source: TopicIdentity, state: CopyState, lookAgain?: () => Promise<CopyState>): Promise<void>
-  /** Before a commit that leaves the table empty, and after one that leaves rows. */
+  /** Records the table's state. Call it before a commit that empties the table, and after a commit that leaves rows. */
   note(source: TopicIdentity, state: CopyState): Promise<void>
 }
 
-/** What a sink remembers of its destination. All its tasks share the notes, which outlast the connector's offsets. */
+/**
+ * Persistent metadata about a sink's destination. It is shared by all tasks, and survives a reset of the connector's
+ * offsets.
+ */
 export interface SinkNotes {
   get(subject: string): Promise<ConnectObject | undefined>
   put(subject: string, note: ConnectObject): Promise<void>
@@ -210,28 +224,30 @@ export interface SinkContext {
   readonly signal: AbortSignal
   /** Sends a record that the sink cannot write to the dead letter queue. Throws when errors are not tolerated. */
   reject(record: SinkRecord, error: Error): Promise<void>
-  /** The full class name of the converter of values. Absent in `writeTo`. */
+  /** The full class name of the value converter. Absent in `writeTo`. */
   readonly valueConverter?: string
-  /** The offset after the last record that the partition has now. Absent without a broker, as in `writeTo`. */
+  /** Returns the partition's current end offset. Absent without a broker, as in `writeTo`. */
   endOffset?(partition: SinkPartition): Promise<number>
-  /** The number of partitions that a topic has now. Absent in `writeTo`. */
+  /** Returns the topic's current partition count. Absent in `writeTo`. */
   countPartitions?(topic: string): Promise<number>
   /**
-   * For a keyed copy: whether the record comes after all earlier ones of its topic's other partitions, and before all
-   * later ones.
+   * For an upsert sink: whether the record is delivered after all earlier records in the topic's other partitions, and
+   * before all later ones.
    */
   isInOrder?(record: SinkRecord): Promise<boolean>
   /** Absent in `writeTo`. */
   readonly notes?: SinkNotes
   /** For the `GenerationBarrier` of an upsert sink. Use it in `tick`. Absent in `writeTo`. */
   readonly progress?: TopicProgress | undefined
-  /** Only for a keyed copy. */
+  /** Only present for an upsert sink. */
   readonly copyWatch?: CopyWatch | undefined
-  /** Resolves when the dead letters of all rejected records are stored. For a sink that keeps its offsets itself. */
+  /** Resolves when all rejected records are in the dead letter queue. For a sink that stores its own offsets. */
   flushRejected?(): Promise<void>
   /** Releases all partitions, and delivers their records again from the committed offsets. Absent in `writeTo`. */
   rewind?(): void
-  /** A consumer with the task's connection and these settings, which the sink closes. Absent in `writeTo`. */
+  /**
+   * Creates a consumer with the task's connection settings and `settings`. The sink must close it. Absent in `writeTo`.
+   */
   createConsumer?(settings: Settings): Consumer
   log(message: string, level?: 'INFO' | 'WARN'): void
 }
@@ -244,54 +260,64 @@ export interface Sink {
    */
   replacesRows?(record: SinkRecord): Promise<boolean>
   /**
-   * Throws a RetriableError for temporary errors: the same records are then delivered again. Any other error ends the
+   * Throw a RetriableError for a temporary failure, and the same records are delivered again. Any other error fails the
    * task.
    */
   write(records: readonly SinkRecord[]): void | Promise<void>
   /**
-   * All written records count as delivered when it resolves, except those that `heldFrom` reports. After a
-   * RetriableError they come again. With `isFinal` the task is about to end, or to give up partitions.
+   * Once this resolves, all written records count as delivered, except those that `heldFrom` reports. After a
+   * RetriableError, the records are delivered again. `isFinal` means that the task is about to stop or to lose
+   * partitions.
    */
   flush?(options?: { readonly isFinal?: boolean }): void | Promise<void>
   /**
-   * For sinks that collect records beyond a flush: the first offset that a restart must deliver again, or undefined for
-   * none.
+   * For sinks that buffer records across flushes: returns the first offset that must be redelivered after a restart, or
+   * undefined if nothing is buffered.
    */
   heldFrom?(partition: SinkPartition): number | undefined
-  /** The task has lost these partitions: the sink drops their held records, which the next owner gets again. */
+  /**
+   * Called when the task loses partitions. The sink must drop their buffered records, which are redelivered to the next
+   * owner.
+   */
   release?(partitions: readonly SinkPartition[]): void
-  /** Called between writes, and twice a second without records. Its errors are handled like those of `write`. */
+  /** Called between writes, and twice a second while idle. Errors are handled as for `write`. */
   tick?(): void | Promise<void>
   close?(): void | Promise<void>
 }
 
 /**
- * A sink that keeps one row for each key. It gets the records of a topic in the order of time, and stops when some are
- * lost.
+ * Describes an upsert sink, which keeps one row per key. It receives a topic's records in timestamp order, and stops if
+ * records were lost.
  */
 export interface KeyedCopy {
   readonly appliesTombstones: boolean
-  /** How a user gets an empty copy, for messages: `empty its table`. Without it, lost records only get a warning. */
+  /**
+   * How the user can clear the target, for messages: `empty its table`. If omitted, lost records only cause a warning.
+   */
   readonly emptying?: string
-  /** The settings that the sink lacks for a new generation to remove stale rows, for messages. */
+  /** The settings that must be added before a new generation can remove stale rows, for messages. */
   readonly missingForSwap?: string | undefined
 }
 
 export interface SinkConnector extends Plugin {
   readonly type: 'sink'
   /**
-   * Whether the converters keep or refuse a value that Java's would change. A number that a long or a double cannot
-   * hold then arrives as a bigint or a Decimal, and JSON of another type than its schema is a bad record.
+   * If true, the converters preserve or reject values that Java's converters would silently change. A number that does
+   * not fit a long or a double arrives as a bigint or a Decimal, and JSON that does not match its schema's type is a
+   * bad record.
    */
   readonly keepsValues?: boolean
-  /** Undefined if these settings keep no row for each key. */
+  /** Returns undefined unless these settings make the connector an upsert sink. */
   keyedCopy?(settings: Settings): KeyedCopy | undefined
   open(context: SinkContext): Sink | Promise<Sink>
 }
 
 export type Connector = SourceConnector | SinkConnector
 
-/** The `tasks` of a sink that can write in parallel: the consumer group divides the partitions among equal tasks. */
+/**
+ * A `tasks` implementation for sinks that can write in parallel. All tasks get the same config, and the consumer group
+ * divides the partitions.
+ */
 export function equalTasks(settings: Settings, maxTasks: number): Settings[] {
   return Array.from({ length: maxTasks }, () => settings)
 }
@@ -299,7 +325,7 @@ export function equalTasks(settings: Settings, maxTasks: number): Settings[] {
 /** The external system is unavailable or busy: the worker retries. */
 export class RetriableError extends ConnectError {
   override readonly name = 'RetriableException'
-  /** The wait before the next attempt, from a sink that counts and ends its retries itself. */
+  /** The delay before the next attempt. A sink that sets it must count and limit its retries itself. */
   readonly retryAfterMs: number | undefined
 
   constructor(
@@ -310,7 +336,9 @@ export class RetriableError extends ConnectError {
     this.retryAfterMs = options?.retryAfterMs
   }
 
-  /** A connector's package can have its own copy of this class, from another installation than the worker's. */
+  /**
+   * Matches by name, because a connector's package may have a separate copy of this class from another installation.
+   */
   static override [Symbol.hasInstance](value: unknown): boolean {
     const hasName = value instanceof Error && value.name === 'RetriableException'
     // biome-ignore lint/complexity/noThisInStatic: subclasses inherit this method, and must only match their own instances

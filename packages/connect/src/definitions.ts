@@ -1,4 +1,4 @@
-// The settings of a connector as forms and the REST interface show them, and the checks of their types.
+// Connector setting definitions for forms and the REST API, and type validation of their values.
 
 import { assert } from '@odradek/base'
 import { setting } from '@odradek/config/define'
@@ -324,7 +324,7 @@ const sink: readonly Row[] = [
 
 const defaults = new Map([...common, ...errors, ...sink].map(([name, , byDefault]) => [name, byDefault]))
 
-/** A setting of all connectors, or its default. */
+/** Returns the value of a setting that is common to all connectors, or its default. */
 export function commonSetting(settings: Settings, name: string): string {
   const value = settings[name]?.trim() ?? defaults.get(name)
   assert(typeof value === 'string', 'the setting has a default')
@@ -391,7 +391,10 @@ export function definitionFields(
   })
 }
 
-/** The settings of all connectors of a type. Only with a worker do the converters have defaults, which are its own. */
+/**
+ * The settings common to all sources or all sinks. The converters have defaults only if `worker` is given, and take
+ * them from it.
+ */
 export function commonFields(connector: Connector, worker?: Settings): Field[] {
   const defaultText = ({ name, type, default_value }: SettingInfo): string | null => {
     if (name === 'connector.plugin.version') return connector.version
@@ -409,7 +412,7 @@ export function recommendedValues({ info: { name, type, default_value }, definit
   return name.endsWith('.plugin.version') && default_value !== null ? [default_value] : []
 }
 
-/** False for a text that has no value of the setting's type. */
+/** Whether the string can be parsed as the setting's type. */
 export function isOfType({ type }: SettingInfo, text: string): boolean {
   const value = text.trim()
   if (type === 'BOOLEAN') return setting.boolean(false).parse(value) !== undefined

@@ -1,5 +1,4 @@
-// The plug-ins that are not connectors: transforms, predicates and converters, with their settings for validation and
-// for forms.
+// Plug-ins other than connectors ("parts"): transforms, predicates and converters, with their setting definitions.
 
 import type { SettingDefinition } from './connector.ts'
 import type { Converter, RecordConverter } from './converters/converter.ts'
@@ -17,7 +16,7 @@ import type { Transform, TransformContext } from './transforms/transform.ts'
 export type Definitions = Readonly<Record<string, SettingDefinition>>
 
 export interface PartContext extends TransformContext {
-  /** True for the converter of keys. */
+  /** True for the key converter. */
   readonly isKey: boolean
   /** True for the converters of a sink with `keepsValues`. */
   readonly keepsValues?: boolean
@@ -25,17 +24,19 @@ export interface PartContext extends TransformContext {
 
 export interface Part<T> {
   /**
-   * The value of `transforms.NAME.type`, `predicates.NAME.type` or `value.converter`; aliases may be names of Java
-   * classes.
+   * The value of `transforms.NAME.type`, `predicates.NAME.type` or `value.converter`. Aliases may be Java class names.
    */
   readonly name: string
   readonly aliases?: readonly string[]
   readonly version: string
-  /** With definitions, other settings are refused. */
+  /** If given, settings without a definition are rejected. */
   readonly settings?: Definitions | undefined
   /** The converters that this one uses, with the prefixes of their settings. */
   delegates?(settings: Settings): readonly { readonly type: string; readonly prefix: string }[]
-  /** Called for each task, and to validate settings: it throws for wrong ones, and opens nothing. */
+  /**
+   * Called for each task, and also to validate settings. It must throw for invalid settings, and must not open any
+   * resources.
+   */
   create(settings: Settings, context: PartContext): T
 }
 
@@ -43,7 +44,7 @@ export type TransformPlugin = Part<Transform> & { readonly type: 'transformation
 export type PredicatePlugin = Part<Predicate> & { readonly type: 'predicate' }
 export type ConverterPlugin = Part<RecordConverter> & { readonly type: 'converter' }
 
-/** The product of each type of plug-in. */
+/** What `create` returns for each plug-in type. */
 export interface PartTypes {
   readonly transformation: Transform
   readonly predicate: Predicate
@@ -51,12 +52,12 @@ export interface PartTypes {
   readonly header_converter: Converter
 }
 
-/** The release of Apache Kafka whose plug-ins these are. */
+/** The Apache Kafka version that the built-in plug-ins report. */
 export const VERSION = '4.3.1'
 
 const HEADERS_ONLY = 'org.apache.kafka.connect.storage.SimpleHeaderConverter'
 
-/** The names of the classes by the type of plug-in, in the order of the REST interface. */
+/** The class names by plug-in type, in the order in which the REST API lists them. */
 export const partNames = {
   transformation: [...transforms.keys()].sort(),
   predicate: [...predicates.keys()].sort(),
@@ -79,7 +80,7 @@ function definitionsOfPart(name: string): Definitions {
   return byFamily[name.replace(/^.*\.|\$.*$/g, '')] ?? {}
 }
 
-/** The built-in plug-ins by type, in the order of the REST interface. */
+/** The built-in plug-ins by type, in the order in which the REST API lists them. */
 export function builtInParts(): { [Type in keyof PartTypes]: Part<PartTypes[Type]>[] } {
   const parts = <T>(names: readonly string[], makers: ReadonlyMap<string, Part<T>['create']>): Part<T>[] =>
     names.map((name) => ({ name, version: VERSION, settings: definitionsOfPart(name), create: makers.get(name)! }))

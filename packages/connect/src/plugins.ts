@@ -26,7 +26,7 @@ export class RestError extends HttpError {
   override readonly name = 'ConnectRestException'
 }
 
-/** The search for a similar name takes time for each character. */
+/** No similar name is suggested for a longer class name, because the search cost grows with the length. */
 const CLASS_LENGTH_MAX = 255
 
 const simpleName = (name: string): string => name.slice(name.lastIndexOf('.') + 1)

@@ -1,4 +1,4 @@
-// Settings of plug-ins: texts by name, from properties files and the REST interface.
+// Reads plug-in settings, which are strings from properties files or the REST API.
 
 import {
   defineSettings,
@@ -13,12 +13,12 @@ import { ConnectError } from './connect-error.ts'
 
 export type Settings = Readonly<Record<string, string>>
 
-/** A setting that is missing or wrong. */
+/** A missing or invalid setting. */
 export class ConfigError extends ConnectError {
   override readonly name = 'ConfigException'
   override readonly code = 'CONFIG_INVALID'
 
-  /** An invalid value, in the words of Java's ConfigException. Omit `value` if it may be a secret. */
+  /** An invalid value, worded like Java's ConfigException. Omit `value` if it may be a secret. */
   static forSetting({ setting, value, problem }: { setting: string; value?: string; problem: string }): ConfigError {
     const message = `Invalid value ${value === undefined ? '' : `${value} `}for configuration ${setting}: ${problem}`
     return new ConfigError(message, { reason: 'SETTING_INVALID', details: { setting, problem } })
@@ -38,7 +38,7 @@ export const missingSetting = (name: string): ConfigError =>
     details: { setting: name }
   })
 
-/** The error of `defineSettings` in the words of Java's ConfigDef. */
+/** Converts an error from `defineSettings` to the wording of Java's ConfigDef. */
 export function invalidValue({ name, text, expected, values, isMissing }: InvalidSetting): ConfigError {
   if (isMissing) return missingSetting(name)
   const reason = values
@@ -47,7 +47,7 @@ export function invalidValue({ name, text, expected, values, isMissing }: Invali
   return ConfigError.forSetting({ setting: name, value: expected === NOT_EMPTY ? '[]' : text, problem: reason })
 }
 
-/** The table of a built-in plug-in. Its `descriptions` are the plug-in's `settings`. */
+/** Defines the settings of a built-in plug-in. Use the result's `descriptions` as the plug-in's `settings`. */
 export function definePluginSettings<Values>(
   settings: {
     readonly [Name in keyof Values]: Setting<Values[Name]>
@@ -64,7 +64,7 @@ export const requiredItems: Setting<readonly string[]> = {
   parse: (text) => (list(text).length === 0 ? undefined : list(text))
 }
 
-/** For a setting that only some values of other settings require. */
+/** For a setting that is required only for certain values of other settings. */
 export function required(settings: Settings, name: string): string {
   return readSetting(settings, name, requiredText, invalidValue)
 }
@@ -99,18 +99,18 @@ export function oneOf<T extends string>(settings: Settings, name: string, values
   return readSetting(settings, name, setting.required(setting.caseSensitive(setting.oneOf(values))), invalidValue)
 }
 
-/** Like `oneOf`, for the settings whose values Java accepts in any case. */
+/** Like `oneOf`, for settings whose values are case-insensitive in Java. */
 export function caseless<T extends string>(settings: Settings, name: string, values: readonly T[], byDefault: T): T {
   return readSetting({ [name]: settings[name] ?? byDefault }, name, setting.oneOf(values, byDefault), invalidValue)
 }
 
-/** The full name of a Java class that is given with or without its package, and a converter also without that word. */
+/** Resolves a Java class name to its full form. The package and the suffix `Converter` may be omitted. */
 export function classNamed(given: string, names: Iterable<string>): string | undefined {
   const name = given.trim()
   const found = [...names].filter(
     (full) => full === name || full.endsWith(`.${name}`) || full.endsWith(`.${name}Converter`)
   )
-  // Debezium has a Filter and a ByteArrayConverter too.
+  // Prefer Apache Kafka's class, because Debezium also has a Filter and a ByteArrayConverter.
   return found.find((full) => full.startsWith('org.apache.')) ?? found[0]
 }
 
@@ -119,7 +119,7 @@ export function withPrefix(settings: Settings, prefix: string): Settings {
   return Object.fromEntries(names.map((name) => [name.slice(prefix.length), settings[name]]))
 }
 
-/** The settings with the defaults of their definitions. */
+/** Fills in the defaults from the definitions. */
 export function withDefaults(
   definitions: Readonly<Record<string, { readonly default?: string | undefined }>> | undefined,
   settings: Settings
@@ -140,7 +140,7 @@ export function patternSetting(settings: Settings, name: string): Pattern {
   }
 }
 
-/** Must match the whole text, as in Java. */
+/** Returns a pattern that must match the whole string, as in Java. */
 export function wholePattern(settings: Settings, name: string): RegExp {
   return patternSetting(settings, name).whole
 }

@@ -5,11 +5,11 @@ import type { ConnectObject } from './data/value.ts'
 import { type Settings, withDefaults } from './settings.ts'
 
 export interface ReadOptions {
-  /** The number of awaited records. */
+  /** The number of records to wait for. */
   readonly records: number
   /** Offsets of an earlier run, by partition. */
   readonly offsets?: readonly { readonly partition: ConnectObject; readonly offset: ConnectObject }[]
-  /** Ends the wait for records. */
+  /** Stops waiting for records. */
   readonly signal?: AbortSignal
 }
 

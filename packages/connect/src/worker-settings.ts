@@ -1,4 +1,4 @@
-// The settings of a worker: the defaults of its numbers and flags, and the check for names that it does not know.
+// Worker settings: the defaults of numeric and boolean settings, and the check for unknown names.
 
 import { closest } from '@odradek/base'
 import {
@@ -36,7 +36,9 @@ const workerSettings = defineSettings(
 type Values = typeof workerSettings.defaults
 type NameWith<T> = { [Name in keyof Values]: Values[Name] extends T ? Name : never }[keyof Values]
 
-/** Apache Kafka's other settings: served, reported by the listeners, or without an effect on records and requests. */
+/**
+ * Other known settings. They are read elsewhere, reported as unsupported by the REST listeners, or harmless to ignore.
+ */
 const OTHERS = [
   'group.id',
   'connect.protocol',
@@ -70,7 +72,7 @@ const OTHERS = [
 const FAMILY = /^(?:(?:key|value|header)\.converter(?:\.|$)|(?:config|offset|status)\.storage\.|metrics\.context\.)/
 const CLIENT = /^(?:producer|consumer|admin)\./
 const HTTPS = /^(?:admin\.)?listeners\.https\.(?=ssl\.)/
-/** A worker that ignores such a setting may be less protected than its owner thinks. */
+/** Ignoring such a setting could leave the worker less secure than the operator expects. */
 const SECURITY =
   /^(?:(?:admin\.)?listeners\.|rest\.(?:ext|servlet|auth)|authentication\.|inter\.worker\.|connector\.client\.|odradek\.)/
 const CLIENT_SECURITY = /^(?:ssl|sasl|security)\./
@@ -83,7 +85,7 @@ export function workerFlag(worker: Settings, name: NameWith<boolean>): boolean {
   return workerSettings.get(worker, name)
 }
 
-/** The tasks that get a process of their own. */
+/** Which tasks run in a separate process. */
 export function taskIsolation(worker: Settings): 'packages' | 'all' | 'none' {
   return workerSettings.get(worker, 'odradek.task.isolation')
 }
@@ -94,8 +96,8 @@ export function checkWorkerValues(worker: Settings): void {
 }
 
 /**
- * Throws a ConfigError for an unknown setting that concerns security. Returns a warning for each other one, because the
- * files and images of Java's workers have settings of their distribution.
+ * Throws a ConfigError for an unknown security setting. Other unknown settings only produce warnings, because the
+ * config files and images of Java workers contain vendor-specific settings.
  */
 export function checkWorkerNames(worker: Settings): string[] {
   const clients = [adminConfigDefinitions, producerConfigDefinitions, consumerConfigDefinitions]
@@ -111,7 +113,7 @@ export function checkWorkerNames(worker: Settings): string[] {
     const message = `${name} is not a setting of a worker${meant === undefined ? '' : `; did you mean ${prefix}${meant}?`}`
     if (SECURITY.test(name)) throw new ConfigError(message)
     if (CLIENT_SECURITY.test(rest) && mayAskForProtection(rest, known)) throw new ConfigError(message)
-    // The herder reports the settings of clients.
+    // The herder reports unknown client settings.
     return prefix === '' ? [message] : []
   })
 }

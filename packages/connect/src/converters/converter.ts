@@ -5,8 +5,8 @@ import type { ConnectValue } from '../data/value.ts'
 /** Converts Connect's data to the bytes of a record, and back. Throws a DataError for invalid data. */
 export interface Converter {
   /**
-   * True when the bytes of a text are its UTF-8, which the producer can write into its batch without a buffer in
-   * between.
+   * True if strings are serialized as plain UTF-8, which the producer can write into its batch without an intermediate
+   * buffer.
    */
   readonly keepsText?: boolean
   fromConnect(schema: Schema | null, value: ConnectValue): Buffer | null
@@ -23,7 +23,7 @@ export interface RawHeader {
  */
 export interface RecordConverter {
   readonly keepsText?: boolean
-  /** Whether `fromConnect` gets the headers of the record, to read them or to add some. */
+  /** Whether `fromConnect` receives the record's headers, to read or append to them. */
   readonly usesHeaders?: boolean
   fromConnect(
     schema: Schema | null,
@@ -39,7 +39,7 @@ export interface RecordConverter {
 }
 
 /**
- * A service of a converter refuses its work. The record is not at fault, so the task ends even when errors are
+ * A service that a converter depends on has failed. The record is not at fault, so the task fails even if errors are
  * tolerated.
  */
 export class ServiceError extends ConnectError {}

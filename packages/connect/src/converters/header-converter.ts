@@ -1,4 +1,4 @@
-// Connect's default for headers: values as text, whose types are recognised when it is read.
+// Connect's default header converter. Writes values as strings, and infers their types when reading.
 
 import type { Schema, SchemaAndValue } from '../data/schema.ts'
 import { formatValue, parseText } from '../data/text.ts'
@@ -12,7 +12,7 @@ export class SimpleHeaderConverter implements Converter {
     return value === null ? null : Buffer.from(formatValue(schema, value))
   }
 
-  /** Bytes that are not text stay bytes. */
+  /** Bytes that are not valid UTF-8 are returned as BYTES. */
   toConnect(bytes: Uint8Array | null): SchemaAndValue {
     if (bytes === null) return { schema: null, value: null }
     try {

@@ -1,4 +1,4 @@
-// The built-in converters, by the names in settings.
+// The built-in converters, by class name.
 
 import type { Settings } from '../settings.ts'
 import type { Converter } from './converter.ts'

@@ -1,4 +1,4 @@
-// Connect's JsonConverter: with an envelope that has the schema (schemas.enable, the default) or plain JSON.
+// Connect's JsonConverter: JSON in an envelope with its schema (schemas.enable, the default), or plain JSON.
 
 import { setting } from '@odradek/config/define'
 import { Decimal } from '../data/decimal.ts'
@@ -42,13 +42,13 @@ export const jsonConverterSettings = definePluginSettings({
 const DAY_MS = 86_400_000
 const BITS = { INT8: 8, INT16: 16, INT32: 32, INT64: 64 } as const
 const ANY_BASE64 = /^[\w+/\s=-]*$/
-/** With the padding, so that few numbers in text pass for the bytes of a decimal. */
+/** Requires correct padding, so that a numeric string is rarely mistaken for an encoded decimal. */
 const STANDARD_BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/
 const NO_ENVELOPE =
   'JsonConverter with schemas.enable requires "schema" and "payload" fields and may not contain additional fields. ' +
   'If you are trying to deserialize plain JSON data, set schemas.enable=false in your converter configuration.'
 
-/** A value of JSON that has another type than its schema, or is too great for it. */
+/** A JSON value that does not match its schema's type, or is out of range for it. */
 export class WrongType extends DataError {
   readonly #schema: Schema
   readonly #path: string
@@ -64,7 +64,7 @@ export class WrongType extends DataError {
   }
 }
 
-/** Puts the field's name into the error for a wrong type. */
+/** Adds the field's name to a WrongType error. */
 export function readField(field: Field, read: (field: Field) => ConnectValue): ConnectValue {
   try {
     return read(field)
@@ -82,15 +82,15 @@ export class JsonConverter implements Converter {
   readonly #cacheSize: number
   /** `schema.content`: the schema of all records that are read. */
   readonly #schema: Schema | null
-  /** True when `schema.content` has decimals, whose scale is in their text. */
+  /** True if `schema.content` has decimals, whose scale must be read from the number's source text. */
   readonly #hasDecimals: boolean
   readonly #texts = new WeakMap<Schema, string>()
   readonly #schemas = new Map<string, Schema | null>()
 
   /**
-   * With `keepsValues`, a value that Java would change is kept or refused: it reads a great number with all digits,
-   * refuses one of the wrong type, and writes a null as null. `isExact` also keeps how a number is written, and the
-   * digits of a declared double.
+   * With `keepsValues`, a value that Java would change is preserved or rejected: large numbers keep all their digits, a
+   * value of the wrong type is an error, and null is written as null. `isExact` also preserves each number's source
+   * text, and all digits of a value declared as a double.
    */
   constructor(settings: Settings = {}, { isExact = false, keepsValues = false } = {}) {
     this.#isExact = isExact
@@ -119,7 +119,7 @@ export class JsonConverter implements Converter {
     return this.readDocument(this.#isExact ? parseExactly(bytes) : parseJson(bytes, this.#hasDecimals))
   }
 
-  /** As `toConnect`, for JSON that is parsed already. */
+  /** Like `toConnect`, for JSON that is already parsed. */
   readDocument(json: Json): SchemaAndValue {
     if (!this.#hasEnvelope) return this.#readUntyped(json)
     if (this.#schema !== null) return { schema: this.#schema, value: this.#read(this.#schema, json) }
@@ -319,7 +319,7 @@ export class JsonConverter implements Converter {
   }
 }
 
-/** Reads only own properties, because names from outside may be those of object methods. */
+/** Reads only own properties, because a field name may match an Object.prototype method. */
 function own<T>(object: { readonly [key: string]: T }, name: string): T | null {
   return Object.hasOwn(object, name) ? object[name] : null
 }
@@ -335,7 +335,7 @@ function validDate(value: Date): Date {
   return value
 }
 
-/** Days, or milliseconds. */
+/** Converts a Date to days (logical type Date) or milliseconds (Time and Timestamp). */
 export function toTicks(schema: Schema, value: ConnectValue): number {
   const what = schema.name?.split('.').at(-1)
   if (!(value instanceof Date))
@@ -364,7 +364,7 @@ function readTemporal(schema: Schema, json: Json): Date {
   return validDate(new Date(toNumber(json) * (schema.name === DATE ? DAY_MS : 1)))
 }
 
-/** Node skips the characters that are not Base64, where Java throws. */
+/** Validates first, because Node silently skips invalid Base64 characters whereas Java throws. */
 function readBase64(text: string, form: RegExp): Buffer {
   if (!form.test(text)) throw new DataError('Invalid bytes field: its text is not Base64')
   return Buffer.from(text, 'base64')
@@ -381,12 +381,12 @@ function readDecimal(schema: Schema, json: Json): Decimal {
   )
 }
 
-/** Java's converter writes these texts too, but reads them as 0. */
+/** Java's converter writes these strings too, but reads them as 0. */
 const isSpecialFloat = (json: Json): boolean => json === 'NaN' || json === 'Infinity' || json === '-Infinity'
 
 const toFloat = (json: Json): number => (isSpecialFloat(json) ? Number(json) : toNumber(json))
 
-/** Maps and structs check their JSON themselves. */
+/** Maps and structs are checked where they are read. */
 function hasType(json: Json, { type }: Schema): boolean {
   if (type === 'BOOLEAN') return typeof json === 'boolean'
   if (type === 'STRING' || type === 'BYTES') return typeof json === 'string'

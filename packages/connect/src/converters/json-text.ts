@@ -1,4 +1,4 @@
-// JSON for the JsonConverter of Connect, with all digits of numbers that JavaScript would round.
+// JSON parsing for the JsonConverter, preserving the digits of numbers that JavaScript would round.
 
 import { errorText, parseExactJson } from '@odradek/base'
 import { Decimal } from '../data/decimal.ts'
@@ -6,7 +6,7 @@ import { floatMark, setMark } from '../data/floats.ts'
 import { DataError, DECIMAL, type Schema } from '../data/schema.ts'
 import { type ConnectValue, integer } from '../data/value.ts'
 
-/** A number whose text is kept: long ones, and all of them for exact decimals. */
+/** A number's source text. Used for long numbers, and for all numbers if exact decimals are needed. */
 export class NumberText {
   readonly text: string
 
@@ -22,15 +22,16 @@ export class NumberText {
 export type Json = null | boolean | number | string | NumberText | readonly Json[] | { readonly [key: string]: Json }
 
 /**
- * A number that may lose digits in a double. V8 searches for this pattern several times as fast as for one with {15}.
+ * Matches a number that may lose digits as a double. V8 runs this unrolled pattern several times faster than one with
+ * {15}.
  */
 const LONG_NUMBER = new RegExp(`\\d${'[\\d.]'.repeat(15)}`)
-/** A float that may be whole, such as 10.0 and 1e3, and would lose its type. */
+/** Matches a float that may be integral, such as 10.0 or 1e3, and would be mistaken for an integer. */
 const WHOLE_FLOAT = /\d(?:\.0+|[eE][+-]?\d+)(?:[\s,\]}]|$)/
 const ENDS_IN_ZERO = /\.\d*0(?:[\s,\]}]|$)/
-/** Fast printers of doubles write up to this many digits, of which the last is not always the nearest. */
+/** Fast double formatters write up to this many digits, and do not always round the last digit correctly. */
 const DOUBLE_DIGITS = 17
-/** From here on the last of those digits may be a cent. */
+/** From this magnitude on, the last of those digits may be the cents of a monetary amount. */
 const AMOUNT_MIN = 1e13
 /** The limit of `toPrecision`. */
 const PRINTED_DIGITS_MAX = 100
@@ -52,8 +53,8 @@ export function parseJson(bytes: Uint8Array, isExact = false): Json {
 }
 
 /**
- * The numbers of a parsed text as values of Connect, with their marks. Java keeps the low 64 bits, or rounds to a
- * double.
+ * Converts parsed JSON to Connect values, adding float markers. Like Java, keeps the low 64 bits of an integer and
+ * rounds other numbers to a double, unless `keepsDigits` is set.
  */
 export function untypedValue(json: Json | undefined, options = { keepsDigits: false }): ConnectValue {
   if (json === undefined) return null
@@ -63,7 +64,7 @@ export function untypedValue(json: Json | undefined, options = { keepsDigits: fa
     return json.isFloat ? Number(json.text) + 0 : integer(BigInt.asIntN(64, BigInt(json.text)))
   }
 
-  // The parsed text has no other owner, so its containers are changed in place.
+  // Nothing else references the parsed JSON, so its containers are modified in place.
   const container = json as Record<string, Json | ConnectValue>
   for (const key of Array.isArray(json) ? json.keys() : Object.keys(json)) {
     const item = container[key] as Json
@@ -74,7 +75,7 @@ export function untypedValue(json: Json | undefined, options = { keepsDigits: fa
   return container as ConnectValue
 }
 
-/** A number of JSON that a double would print in another way, such as 10.0, 1.50 or one with 30 digits. */
+/** A JSON number that would be formatted differently as a double, such as 10.0, 1.50 or a 30-digit number. */
 export class WrittenNumber extends Decimal {
   readonly #source: NumberText
 
@@ -89,7 +90,7 @@ export class WrittenNumber extends Decimal {
     return this.#source.isFloat
   }
 
-  /** Whether neither a long nor a double would give it back. */
+  /** True if the number survives a round trip through neither a long nor a double. */
   get needsDecimal(): boolean {
     return needsDecimal(this.#source)
   }
@@ -103,7 +104,7 @@ export class WrittenNumber extends Decimal {
   }
 }
 
-/** Also keeps the text of a fraction that ends in 0. */
+/** Also preserves the source text of a fraction with a trailing zero. */
 export function parseExactly(bytes: Uint8Array): Json {
   return parseJson(
     bytes,
@@ -114,7 +115,7 @@ export function parseExactly(bytes: Uint8Array): Json {
 const significantDigits = (text: string): string =>
   /[1-9](?:\d*[1-9])?/.exec(text.split(/e/i)[0].replace('.', ''))?.[0] ?? ''
 
-/** True for an integer beyond the safe ones, and for a float that a double would print with other digits. */
+/** True for an integer outside the safe range, and for a float whose digits would change as a double. */
 export function isLongNumber(json: Json): boolean {
   if (!(json instanceof NumberText)) return false
   const number = Number(json.text)
@@ -123,7 +124,7 @@ export function isLongNumber(json: Json): boolean {
     : !Number.isSafeInteger(number)
 }
 
-/** Programs print a double with 17 digits or more too, so 0.10000000000000001 is the double 0.1. */
+/** Some programs print doubles with 17 or more digits, so 0.10000000000000001 counts as the double 0.1. */
 function needsDecimal(json: NumberText): boolean {
   if (!isLongNumber(json)) return false
   if (!json.isFloat) return BigInt.asIntN(64, BigInt(json.text)) !== BigInt(json.text)
@@ -137,7 +138,7 @@ function needsDecimal(json: NumberText): boolean {
   return significantDigits(printed) !== digits
 }
 
-/** As `untypedValue`, but no number loses a digit, and none needs a mark. */
+/** Like `untypedValue`, but preserves every digit and needs no float markers. */
 export function exactValue(json: Json | undefined): ConnectValue {
   if (json === undefined) return null
   if (typeof json !== 'object' || json === null) return json
@@ -167,7 +168,7 @@ export function isJsonObject(json: Json | undefined): json is { readonly [key: s
   return typeof json === 'object' && json !== null && !Array.isArray(json) && !(json instanceof NumberText)
 }
 
-/** As in Java: characters beyond 16 bits are written as two codes, with capital letters. */
+/** Like Java, escapes characters outside the BMP as surrogate pairs, with uppercase hex digits. */
 export function quote(text: string): string {
   const quoted = JSON.stringify(text)
   return NEEDS_CODES.test(quoted) ? quoted.replace(CODES, unicodeEscape) : quoted

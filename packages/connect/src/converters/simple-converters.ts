@@ -1,4 +1,4 @@
-// Converters of one type each: text, bytes, numbers, booleans.
+// Converters for a single type: strings, bytes, numbers and booleans.
 
 import { setting } from '@odradek/config/define'
 import type { Schema, SchemaAndValue, SchemaType } from '../data/schema.ts'

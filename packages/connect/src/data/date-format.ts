@@ -1,4 +1,4 @@
-// The date pattern of a setting, in UTC.
+// Formats and parses dates in UTC with a SimpleDateFormat pattern from a setting.
 
 import { SimpleDateFormat } from '@odradek/java/dates'
 import { ConfigError } from '../settings.ts'
@@ -17,7 +17,8 @@ export function dateFormat(pattern: string, setting: string): DateFormat {
   } catch (error) {
     throw ConfigError.forSetting({ setting, value: pattern, problem: (error as Error).message })
   }
-  // Java reads only one spelling of an offset for each letter, although the others name the same time.
+  // Java accepts only one zone offset format per pattern letter. The other formats denote the same instant, so try them
+  // too.
   const variants = ['XXX', 'XX'].map((zone) => pattern.replace(/('[^']*')|[zZX]+/g, (_, quoted) => quoted ?? zone))
   const fallbacks = variants.filter((variant) => variant !== pattern).map((variant) => new SimpleDateFormat(variant))
   const parse = (text: string, nowMs: number): number | undefined => {

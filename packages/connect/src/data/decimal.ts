@@ -1,7 +1,7 @@
 // Exact decimal numbers for the logical type Decimal: unscaled × 10^-scale.
 
 const NUMBER = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/
-/** Java's greatest scale, and a limit for digits. */
+/** Java's maximum scale, and a limit on the number of digits. */
 const SCALE_MAX = 2147483647
 const DIGITS_MAX = 100_000
 
@@ -14,7 +14,7 @@ export class Decimal {
     this.scale = scale
   }
 
-  /** Undefined for a text that is not a number. */
+  /** Returns undefined if the string is not a number. */
   static parse(text: string): Decimal | undefined {
     const match = text.length > DIGITS_MAX ? null : NUMBER.exec(text)
     if (match === null) return undefined
@@ -52,7 +52,7 @@ export class Decimal {
     return Number(`${this.unscaled}e${-this.scale}`)
   }
 
-  /** The value as a whole number, or undefined. Returns undefined above 10^40. */
+  /** Returns the value as an integer, or undefined if it has a fraction or its exponent exceeds 40. */
   toWhole(): bigint | undefined {
     const { unscaled, scale } = this
     if (unscaled === 0n) return 0n
@@ -66,7 +66,7 @@ export class Decimal {
     return (this.unscaled < 0n ? -this.unscaled : this.unscaled).toString()
   }
 
-  /** As in Java: with an exponent when the number would otherwise get additional zeros. */
+  /** Like Java's BigDecimal, uses an exponent if the scale is negative or the number is very small. */
   toString(): string {
     const { scale } = this
     const digits = this.#digits()

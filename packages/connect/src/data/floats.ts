@@ -1,8 +1,8 @@
-// Floating point numbers as Java has them.
+// Preserves Java's distinction between floats and integers in schemaless values.
 //
-// Without a schema Java still knows that 10.0 is a Double, and systems that derive their types from JSON depend on it.
-// Connectors get plain numbers, so the object or array that contains such a number remembers it. A number without a
-// container gets the mark as its schema.
+// Even without a schema, Java knows that 10.0 is a Double, and systems that infer types from JSON depend on that.
+// Connectors receive plain numbers, so a float marker ("mark") is recorded on the containing object or array. A
+// top-level number uses the marker as its schema.
 
 import { doubleToString, floatToString } from '@odradek/java'
 import type { Schema } from './schema.ts'
@@ -12,20 +12,20 @@ const FLOAT32_MARK: Schema = { type: 'FLOAT32', optional: true }
 const FLOAT64_MARK: Schema = { type: 'FLOAT64', optional: true }
 const marks = new WeakMap<object, Map<string, Schema>>()
 
-/** An entry of a map without a schema. A third item that is no mark is ignored. */
+/** An entry of a schemaless map. The third element is ignored unless it is a float marker. */
 export type MarkedEntry = readonly [name: string, value: ConnectValue, mark?: Schema | null]
 
-/** "1.0", "1.0E10": the text is part of the bytes that JSON and headers have. */
+/** Formats like Java ("1.0", "1.0E10"), because the string becomes part of serialized JSON and headers. */
 export function formatFloat(value: number, bits: 32 | 64): string {
   return bits === 32 ? floatToString(value) : doubleToString(value)
 }
 
-/** Null for a number that is written as a double anyway. */
+/** Returns null for a number that needs no marker, because it is written as a double anyway. */
 export function floatMark(value: number, bits: 32 | 64): Schema | null {
   return bits === 32 ? FLOAT32_MARK : Number.isInteger(value) ? FLOAT64_MARK : null
 }
 
-/** Null for a mark, which is no schema to Java. */
+/** Returns null for a float marker, because Java would have no schema there. */
 export function withoutMark(schema: Schema | null): Schema | null {
   return schema === FLOAT32_MARK || schema === FLOAT64_MARK ? null : schema
 }
@@ -35,7 +35,7 @@ export function setMark(container: object, key: string | number, mark: Schema | 
     marks.set(container, (marks.get(container) ?? new Map()).set(String(key), mark))
 }
 
-/** A connector may have put another type of value in the place of the number. */
+/** Ignores the marker if a connector has replaced the number with a value of another type. */
 export function markAt(container: object, key: ConnectValue, value: ConnectValue): Schema | null {
   return typeof value === 'number' ? (marks.get(container)?.get(String(key)) ?? null) : null
 }
@@ -45,7 +45,7 @@ export function markedEntries(object: ConnectObject): MarkedEntry[] {
   return marks.has(object) ? entries.map(([name, value]) => [name, value, markAt(object, name, value)]) : entries
 }
 
-/** A later entry replaces an earlier one of its name, with its mark. */
+/** A later entry replaces an earlier entry with the same name, including its marker. */
 export function markedObject(entries: readonly MarkedEntry[]): ConnectObject {
   const object: ConnectObject = Object.fromEntries(entries)
   for (const [name, , mark] of entries) {
@@ -55,7 +55,7 @@ export function markedObject(entries: readonly MarkedEntry[]): ConnectObject {
   return object
 }
 
-/** Numbers that a copy has in the same places as its original remain floats. */
+/** Copies the float markers of all numbers that `copy` has at the same path as `original`. */
 export function copyFloatMarks(original: ConnectValue, copy: ConnectValue): void {
   const isContainer = (value: ConnectValue): value is ConnectObject => isObject(value) || Array.isArray(value)
   if (original === copy || !isContainer(original) || !isContainer(copy)) return

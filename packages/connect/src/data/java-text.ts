@@ -1,5 +1,5 @@
-// The text that Java's toString gives a value, such as `Struct{id=1}`. Bytes are base64, because Java writes their
-// address.
+// Formats a value like Java's toString, such as `Struct{id=1}`. Bytes are written as base64, because Java would print
+// the array's address.
 
 import { javaStringHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'

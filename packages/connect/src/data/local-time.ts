@@ -1,10 +1,10 @@
-// The time of day in the zone that a setting names.
+// Local time in the time zone given by a setting.
 
 import { ConfigError, type Settings } from '../settings.ts'
 
 const MINUTE_MS = 60_000
 
-/** Shifts times so that their fields in UTC are those of the zone. */
+/** Returns a function that shifts a timestamp so that its UTC fields show the zone's local time. */
 export function localTime(settings: Settings, name: string): (timeMs: number) => number {
   const timeZone = settings[name] === 'Z' ? 'UTC' : settings[name]
   let zone: Intl.DateTimeFormat

@@ -8,12 +8,12 @@ const BITS: Partial<Record<SchemaType, 8 | 16 | 32 | 64>> = { INT8: 8, INT16: 16
 const INT_MAX = 2 ** 31 - 1
 const FLOAT_TEXT = /^[+-]?(?:NaN|Infinity|(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?[fFdD]?)$/
 const EXPONENT_TEXT = /^[+-]?\d{1,19}(?:\.\d{1,19})?[eE][+-]?\d{1,2}$/
-/** A decimal with more zeros is a multiple of 2^64. */
+/** A decimal with at least this many trailing zeros is a multiple of 2^64. */
 const ZEROS_MAX = 64
 
 /**
- * Integer.parseInt, Double.parseDouble and their relatives; undefined where they throw, except that `10.0` and `1e3`
- * are whole.
+ * Like Integer.parseInt, Double.parseDouble and so on, but returns undefined where they throw. Unlike in Java, `10.0`
+ * and `1e3` are accepted as integers.
  */
 export function parseAs(text: string, type: SchemaType): number | bigint | undefined {
   const bits = BITS[type]
@@ -28,7 +28,7 @@ export function parseAs(text: string, type: SchemaType): number | bigint | undef
   return whole !== undefined && BigInt.asIntN(bits, whole) === whole ? integer(whole) : undefined
 }
 
-/** Java's cast: a whole number wraps around, while a float stops at the limits of an int or a long. */
+/** Casts like Java: an integer wraps around, whereas a float saturates at the limits of an int or a long. */
 export function castNumber(value: number | bigint | Decimal, type: SchemaType, isFloat: boolean): number | bigint {
   const bits = BITS[type]
   if (bits === undefined) {

@@ -1,5 +1,5 @@
-// A recursive type is a struct whose list of fields is reached again from one of these fields. Code that follows a
-// value needs no care. Code that follows a schema alone uses these functions.
+// Helpers for recursive types: structs whose field list is reachable from one of their own fields. Traversing a value
+// always terminates, but code that traverses only a schema must use these functions.
 import { ServiceError } from '../converters/converter.ts'
 import type { Schema } from './schema.ts'
 
@@ -7,7 +7,7 @@ type Part = Schema | null | undefined
 
 const innerSchemas = ({ fields, keys, values }: Schema): Part[] => fields?.map(({ schema }) => schema) ?? [keys, values]
 
-/** Whether the schema, or one within it, matches. */
+/** Whether the schema or any nested schema matches. */
 export function someSchema(root: Part, matches: (schema: Schema) => boolean): boolean {
   const seen = new Set<unknown>()
   const visit = (schema: Part): boolean => {
@@ -33,7 +33,7 @@ export function hasRecursion(root: Part): boolean {
   return visit(root)
 }
 
-/** The records of such a schema are not at fault, so they are not skipped. */
+/** A ServiceError, because the records are not at fault and must not be skipped. */
 export function recursionError(reader: string): Error {
   return new ServiceError(`${reader} cannot take a recursive type: leave its field out with the transform ReplaceField`)
 }

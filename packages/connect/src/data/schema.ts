@@ -1,5 +1,5 @@
-// The schemas of Connect's data. A schema is a plain object; values are plain JavaScript (see value.ts) without a
-// reference to it.
+// Connect schemas. A schema is a plain object. Values are plain JavaScript (see value.ts), and do not reference their
+// schema.
 
 import { ConnectError } from '../connect-error.ts'
 import type { ConnectValue } from './value.ts'
@@ -20,7 +20,7 @@ export type SchemaType =
 
 export interface Schema {
   readonly type: SchemaType
-  /** Whether null is a value. */
+  /** Whether the value may be null. */
   readonly optional?: boolean
   readonly name?: string
   readonly version?: number
@@ -29,7 +29,7 @@ export interface Schema {
   readonly default?: ConnectValue
   /** Avro's logical type where Connect has none, such as `timestamp-micros` or `uuid`. No converter writes it. */
   readonly avroType?: string
-  /** The values of this struct may have further fields, which have no schema. No converter sets or writes it. */
+  /** Values of this struct may have additional, schemaless fields. No converter sets or writes this flag. */
   readonly isOpen?: boolean
   /** The fields of a STRUCT. */
   readonly fields?: readonly Field[]
@@ -42,7 +42,7 @@ export interface Schema {
 export interface Field {
   readonly name: string
   readonly schema: Schema
-  /** The former names that its Avro schema gives. No converter writes them. */
+  /** The field's former names, from its Avro schema. No converter writes them. */
   readonly aliases?: readonly string[]
 }
 

@@ -1,8 +1,8 @@
-// Converts values to the text of headers and back: `5`, `true`, `[1,2]`, `{"a":1}`, `2024-01-02`, and any other text
+// Converts values to and from header strings: `5`, `true`, `[1,2]`, `{"a":1}`, `2024-01-02`. Any other string is
 // unchanged.
 //
-// A text becomes a typed value only if the whole text is one, so that writing the value restores the text. Apache Kafka
-// reads `12:13` as 12.
+// A string is parsed as a typed value only if all of it matches, so that writing the value restores the string. In
+// contrast, Apache Kafka reads `12:13` as 12.
 
 import { Decimal } from './decimal.ts'
 import { formatFloat, markAt } from './floats.ts'
@@ -66,8 +66,8 @@ function formatNumber(schema: Schema | null, value: number): string {
 }
 
 /**
- * Apache Kafka drops the day of a time before 1970. Only a typed header or cast follows it in that, because its readers
- * see the same.
+ * Apache Kafka drops the date of a timestamp before 1970. Only typed headers and casts copy that behaviour
+ * (`isAsJava`), so that their readers see the same result as with Java.
  */
 function formatTemporal(value: Date, isAsJava: boolean): string {
   const text = value.toISOString()
@@ -78,7 +78,7 @@ function formatTemporal(value: Date, isAsJava: boolean): string {
 
 // ---- reading
 
-/** Parses a text; texts that match no other type are strings. */
+/** Infers the type of a header string, falling back to STRING. */
 export function parseText(text: string): SchemaAndValue {
   const trimmed = text.trim()
   if (/^[[{]/.test(trimmed)) {
@@ -128,7 +128,7 @@ function parseNumber(text: string): SchemaAndValue | undefined {
   return { schema: decimalSchema(decimal.scale), value: decimal }
 }
 
-/** Lists and maps. */
+/** Parses lists and maps. */
 class Reader {
   readonly #text: string
   #at = 0
@@ -154,7 +154,7 @@ class Reader {
     return found
   }
 
-  /** Times contain colons too. */
+  /** Distinguishes the colon after a map key from the colons in a time. */
   #isEndOfKey(): boolean {
     return this.#text[this.#at] === ':' && !/^:\d\d[:.]/.test(this.#text.slice(this.#at, this.#at + 4))
   }

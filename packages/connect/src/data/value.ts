@@ -28,7 +28,7 @@ export interface ConnectObject {
   readonly [key: string]: ConnectValue
 }
 
-/** A plain object with keys from outside: `__proto__` is an ordinary key. */
+/** Builds a plain object from untrusted keys. `__proto__` is treated as an ordinary key. */
 export function objectFromEntries(entries: Iterable<readonly [string, ConnectValue]>): ConnectObject {
   return Object.fromEntries(entries)
 }
@@ -39,7 +39,7 @@ export function isObject(value: ConnectValue): value is ConnectObject {
   return prototype === Object.prototype || prototype === null
 }
 
-/** A whole number with the type for users of connectors. */
+/** Converts an integer to the representation that connectors see: a number if it is safe, otherwise a bigint. */
 export function integer(value: bigint): number | bigint {
   const number = Number(value)
   return Number.isSafeInteger(number) ? number : value
@@ -50,7 +50,7 @@ export function isLong(value: number): boolean {
   return Number.isInteger(value) && Math.abs(value) <= 2 ** 63
 }
 
-/** `value` as a whole number of `bits` bits, truncated like in Java. */
+/** Converts `value` to an integer of `bits` bits, truncating like Java. */
 export function toInteger(value: number | bigint, bits: 8 | 16 | 32 | 64): number | bigint {
   if (typeof value === 'number') {
     if (Number.isNaN(value)) return 0

@@ -1,13 +1,13 @@
-// Distributes connectors and tasks among the workers (KIP-415). They stay on their worker if possible. When a worker
-// has left, its work waits up to `scheduled.rebalance.max.delay.ms` for its return. Work moves in two rounds: first it
-// is revoked, then given to another worker, so that nothing runs twice.
+// Assigns connectors and tasks to workers with incremental cooperative rebalancing (KIP-415). Assignments are sticky.
+// When a worker leaves, its work is reserved for up to `scheduled.rebalance.max.delay.ms` in case it returns. Moving
+// work takes two rebalances, one to revoke it and one to reassign it, so that nothing runs twice.
 
 import { isConnector } from './group-protocol.ts'
 import { toWork, type Unit, type Work, without } from './work.ts'
 
 export interface Round {
   readonly generationId: number
-  /** The last generation whose assignment this worker has received itself. */
+  /** The last generation for which this worker received its own assignment. */
   readonly lastGenerationId: number
   /** The current work of each member. */
   readonly members: ReadonlyMap<string, Work>
@@ -22,10 +22,7 @@ export interface AssignmentResult {
   readonly delayMs: number
 }
 
-/**
- * The first pause between two rounds that revoke work to balance the load; members that do not give it up are asked
- * less and less often.
- */
+/** The base of the exponential backoff between consecutive rebalances that revoke work to balance the load. */
 const PAUSE_MS = 40
 
 export class CooperativeAssignor {
@@ -34,12 +31,12 @@ export class CooperativeAssignor {
   #expected: Work = new Map()
   #members: ReadonlySet<string> = new Set()
   #generationId = -1
-  /** The end of the wait for a worker that has left. */
+  /** The deadline for a departed worker to return. */
   #waitEndMs: number | undefined
   /** The number of members before a worker left. */
   #fullSize = 0
   #hasBalanced = false
-  /** The number of consecutive pauses. */
+  /** The number of consecutive backoff delays. */
   #pauses = 0
 
   constructor(maxDelayMs: number) {
@@ -73,7 +70,7 @@ export class CooperativeAssignor {
     return { assigned, revoked, delayMs }
   }
 
-  /** How long lost work is kept for the return of a worker. */
+  /** Returns how much longer lost work stays reserved for a departed worker. */
   #waitFor(lost: Work, { members, nowMs }: Round): number {
     const hasLeft = [...this.#members].some((member) => !members.has(member))
     if (lost.size === 0 || (this.#waitEndMs === undefined && !hasLeft)) {
@@ -91,7 +88,8 @@ export class CooperativeAssignor {
   }
 
   /**
-   * Removes the excess over a member's share from `kept`. Returns the length of the pause that follows such a round.
+   * Removes each member's work above its fair share from `kept`. If the previous rebalance already did so, returns a
+   * backoff delay instead.
    */
   #balance(kept: ReadonlyMap<string, Map<string, Unit>>, wanted: Work): number {
     const surplus = [...findSurplus(kept, wanted, true), ...findSurplus(kept, wanted, false)]
@@ -113,7 +111,7 @@ export class CooperativeAssignor {
 
 const isOfKind = (unit: Unit, isOfConnectors: boolean): boolean => isConnector(unit) === isOfConnectors
 
-/** The connectors, or tasks, of a member above an even share. */
+/** Finds the connectors, or the tasks, that members hold above an even share. */
 function findSurplus(
   kept: ReadonlyMap<string, Map<string, Unit>>,
   wanted: Work,
@@ -133,7 +131,7 @@ function findSurplus(
   })
 }
 
-/** Gives each unit to the member with the fewest of its type. */
+/** Assigns each connector or task to the member that has the fewest of that kind. */
 function give(free: Work, kept: ReadonlyMap<string, Work>): Map<string, Map<string, Unit>> {
   const given = new Map([...kept.keys()].map((member) => [member, new Map<string, Unit>()]))
   for (const isOfConnectors of [true, false]) {
@@ -151,7 +149,7 @@ function give(free: Work, kept: ReadonlyMap<string, Work>): Map<string, Map<stri
   return given
 }
 
-/** The eager protocol: distributes all work again, connectors first, to the workers in turn. */
+/** The eager protocol: reassigns all work round-robin, connectors first. */
 export function assignEagerly(members: Iterable<string>, wanted: Work): Map<string, Work> {
   const names = [...members].sort()
   const ordered = [...wanted.values()].sort(

@@ -1,4 +1,4 @@
-// Changes of the config topic since the last tick of the herder.
+// Collects the config topic changes since the herder's last tick.
 
 import type { ConfigChange, ConfigSnapshot, RestartRequest } from './config-state.ts'
 
@@ -70,6 +70,6 @@ export class Changes {
   }
 }
 
-/** The request with the most restarts replaces the others. */
+/** Of several restart requests for a connector, the one that restarts the most wins. */
 const restartImpact = ({ includeTasks, onlyFailed }: RestartRequest): number =>
   Number(includeTasks) + (onlyFailed ? 0 : 2)

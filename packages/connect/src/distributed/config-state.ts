@@ -1,5 +1,6 @@
-// The state in the config topic: connectors, their tasks, their target states, and the key that signs requests between
-// workers. Only `apply` changes it, record by record. Task configs become valid with their commit record.
+// The state stored in the config topic: connectors, their task configs and target states, and the session key that
+// signs inter-worker requests. Only `apply` changes it, one record at a time. Task configs take effect at their commit
+// record.
 
 import type { TargetState } from '../herder/connector-state.ts'
 import type { Settings } from '../settings.ts'
@@ -27,7 +28,7 @@ export type ConfigChange =
 interface Committed {
   readonly count: number
   readonly settings: readonly Settings[]
-  /** The connector settings that led to these tasks; undefined when unknown. */
+  /** The connector settings from which these task configs were generated, if known. */
   readonly source: Settings | undefined
   /** False when compaction has removed some of the task configs, so that another commit has to follow. */
   readonly isWhole: boolean
@@ -70,7 +71,7 @@ export class ConfigState {
   readonly #fencingCounts = new Map<string, number>()
   readonly #unfenced = new Set<string>()
 
-  /** This view changes with each record. */
+  /** A live view, which reflects later records. */
   get view(): ConfigSnapshot {
     return createView(
       this.offset,

@@ -1,5 +1,5 @@
-// Reads and writes the config topic, the shared state of all workers. With exactly-once sources the leader writes in
-// transactions, so that a former leader cannot write any more.
+// Reads and writes the config topic, which holds the state shared by all workers. With exactly-once sources, the leader
+// writes in transactions, so that a former leader is fenced.
 
 import type { Kafka, Producer } from '@odradek/client'
 import type { World } from '@odradek/world'
@@ -24,7 +24,7 @@ export interface ConfigStoreOptions {
   /** Undefined: records are written without transactions. */
   readonly transactionalId: string | undefined
   readonly isReadCommitted: boolean
-  /** Called for each change after the start. */
+  /** Called for each change after startup. */
   onChange(change: ConfigChange): void
 }
 
@@ -79,12 +79,12 @@ export class ConfigStore {
     await Promise.all([this.#log.stop(), this.resign()])
   }
 
-  /** The current state, which later records change. */
+  /** A live view, which reflects later records. */
   get view(): ConfigSnapshot {
     return this.#state.view
   }
 
-  /** A copy that does not change. */
+  /** An immutable copy. */
   snapshot(): ConfigSnapshot {
     return this.#state.snapshot()
   }
@@ -93,7 +93,7 @@ export class ConfigStore {
     return this.#state.sessionKey
   }
 
-  /** False when the end of the topic was not reached in time. */
+  /** Reads to the end of the topic. Resolves to false on timeout. */
   async refresh(timeoutMs: number, options?: { awaitsTransactions: boolean }): Promise<boolean> {
     const timeUp = new AbortController()
     const timer = this.#options.world.timers.schedule(timeoutMs, () => timeUp.abort())
@@ -108,12 +108,14 @@ export class ConfigStore {
     }
   }
 
-  /** False after a write failed because another worker may lead. */
+  /** False after a transactional write has failed, because another worker may have become the leader. */
   get canLead(): boolean {
     return this.#options.transactionalId === undefined || this.#leader !== undefined
   }
 
-  /** Called when this worker becomes the leader, which alone may write configs. */
+  /**
+   * Call when this worker becomes the leader. Initializes the transactional producer, which fences the previous leader.
+   */
   async claim(): Promise<void> {
     const { kafka, clientId, transactionalId } = this.#options
     if (transactionalId === undefined || this.#leader !== undefined) return
@@ -133,7 +135,7 @@ export class ConfigStore {
     await leader?.close({ timeoutMs: 0 })
   }
 
-  /** Only the leader may write these records. Resolves when the state of this worker contains them. */
+  /** Only the leader may write these records. Resolves once this worker has read them back. */
   async write(records: readonly ConfigRecord[]): Promise<void> {
     if (this.#options.transactionalId === undefined) await this.#log.write(records)
     else await this.#writeAsLeader(records)

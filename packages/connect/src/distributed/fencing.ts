@@ -1,5 +1,6 @@
-// Before a task of a source starts exactly once, the producers of the connector's earlier tasks are fenced, because an
-// isolated worker may still run them (KIP-618). The leader does it, once for all tasks that start together.
+// Zombie fencing (KIP-618). Before an exactly-once source task starts, the producers of the connector's earlier tasks
+// are fenced, because an isolated worker may still be running them. The leader does this once per generation of task
+// configs.
 
 import { ElsewhereError } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'
@@ -18,8 +19,8 @@ export interface FencingOptions extends ClusterAccess {
   /** True for exactly.once.source.support=enabled. */
   readonly isEnabled: boolean
   /**
-   * True when the workers cannot send requests to each other: the leader then fences without a request, and the others
-   * wait for its record.
+   * True if the workers cannot send requests to each other. The leader then fences on its own initiative, and the other
+   * workers wait for its task count record.
    */
   readonly isByLeader: boolean
   /** Aborted when the worker stops. */
@@ -28,13 +29,13 @@ export interface FencingOptions extends ClusterAccess {
 
 const LOGGER = 'org.apache.kafka.connect.runtime.distributed.DistributedHerder'
 const REFRESH_MS = 30_000
-/** The timeout to find the leader, and for its rebalance to end. */
+/** How long to wait for a leader to be known and for a rebalance to finish. */
 const WAIT_MS = 60_000
 const RETRY_MS = 500
 
 export class Fencing {
   readonly #options: FencingOptions
-  /** Running fencings, by connector. */
+  /** Fencing operations in progress, by connector. */
   readonly #running = new Map<string, Promise<void>>()
 
   constructor(options: FencingOptions) {
@@ -126,7 +127,7 @@ export class Fencing {
       }
     }
 
-    // The record of the fencing counts only for the generation of task configs that was read above.
+    // The task count record is valid only for the generation of task configs that was read above.
     await requests.run(async () => {
       await this.#refresh()
       if (configs.view.committedTasks(name)?.generation !== generation)
@@ -135,7 +136,9 @@ export class Fencing {
     })
   }
 
-  /** The leader may be this worker. Temporary refusals, as during a rebalance, are no reason for a task to fail. */
+  /**
+   * Asks the leader, which may be this worker, to fence. Retries temporary errors, such as those during a rebalance.
+   */
   async #askFor(name: string): Promise<void> {
     const { signal } = this.#options
     const { world } = this.#options.options

@@ -1,6 +1,6 @@
 // The subscriptions and assignments of a Connect group, in the format of Apache Kafka's workers. Version 0 is the eager
-// protocol. Versions 1 and 2 are the cooperative one, in which members report their work and get only changes. In
-// version 2 requests between workers are signed.
+// protocol. Versions 1 and 2 are cooperative: members report their current work and receive only the changes. Version 2
+// also signs inter-worker requests.
 
 import { FieldReader, FieldWriter } from '@odradek/base'
 import { CONNECTOR, toWork, type Unit, type Work } from './work.ts'
@@ -10,7 +10,7 @@ export interface GroupProtocol {
   readonly version: 0 | 1 | 2
 }
 
-/** The protocols that a worker offers by `connect.protocol`, the newest first. */
+/** The protocols that a worker offers for each value of `connect.protocol`, newest first. */
 const offered = {
   sessioned: [
     { name: 'sessioned', version: 2 },
@@ -35,7 +35,7 @@ export function protocolNamed(name: string): GroupProtocol {
 
 /** The data that a worker sends when it joins. */
 export interface WorkerState {
-  /** The address of its REST interface. */
+  /** The URL of the worker's REST API. */
   readonly url: string
   /** The offset up to which it has read the config topic. */
   readonly configOffset: number
@@ -43,14 +43,14 @@ export interface WorkerState {
 }
 
 export interface Assignment {
-  /** CONFIG_MISMATCH means that the leader has not read all records that another member has read: join again. */
+  /** CONFIG_MISMATCH means that the leader is behind another member in the config topic, so the members must rejoin. */
   readonly error: number
   readonly leader: string
   readonly leaderUrl: string
   readonly configOffset: number
   readonly assigned: Work
   readonly revoked: Work
-  /** The group has to join again after this time, because some work is still reserved; 0 when nothing is. */
+  /** Members must rejoin after this delay, because some work is still unassigned. 0 if no rebalance is scheduled. */
   readonly delayMs: number
 }
 
@@ -66,7 +66,7 @@ function writeWork(writer: FieldWriter, work: Work): FieldWriter {
   return writer
 }
 
-/** Older workers leave out the fields at the end. */
+/** Older workers omit the trailing fields. */
 function readWork(reader: FieldReader): Map<string, Unit> {
   const readUnits = (connector: string): Unit[] => reader.list(() => ({ connector, task: reader.int32() }))
   return toWork(reader.isAtEnd ? [] : reader.list(() => readUnits(reader.text())).flat())

@@ -1,8 +1,8 @@
-// A worker in distributed mode. Configs, offsets and states are in topics, and a group distributes connectors and
-// tasks. Only its leader writes configs, so that other workers forward such requests to it.
+// A worker in distributed mode. Configs, offsets and statuses are stored in topics, and a group assigns connectors and
+// tasks to workers. Only the group's leader writes configs, so other workers forward such requests to it.
 //
-// Changes of the config topic, rebalances and requests that change something run one after the other. Running
-// connectors and read requests do not wait for them.
+// Config changes, rebalances and mutating requests are handled serially. Running connectors and read-only requests do
+// not wait for them.
 
 import type { AdminOptions } from '@odradek/client'
 import { SettingsChecks } from '../herder/checks.ts'
@@ -47,11 +47,11 @@ export interface DistributedOptions extends WorkerOptions {
   /** The client settings of `kafka`, for the worker's membership in the group. */
   readonly clients: AdminOptions
   /**
-   * The address of this worker's REST interface for other workers: `http://host:port/`. Undefined without one; the
-   * leader then does more itself.
+   * The URL at which other workers reach this worker's REST API: `http://host:port/`. If undefined, the leader
+   * generates all task configs and fences tasks without being asked.
    */
   readonly url: string | undefined
-  /** Called when this worker begins to lead the group. */
+  /** Called when this worker becomes the group's leader. */
   readonly onLead?: () => void
 }
 
@@ -76,17 +76,17 @@ export class DistributedHerder implements Herder {
   readonly #changes = new Changes()
   readonly #stopping = new AbortController()
   readonly #isReady = Promise.withResolvers<void>()
-  /** The configs that the last tick knew of. */
+  /** The config snapshot of the last tick. */
   #seen: ConfigSnapshot
-  /** The last assignment that is not applied yet. */
+  /** The latest assignment, until it has been applied. */
   #assignment: Assignment | undefined
-  /** Some work is reserved for a worker that has left; the group rebalances afterwards. */
+  /** When to trigger the scheduled rebalance, such as for work that is reserved for a departed worker. */
   #rejoinAtMs = Infinity
   #wasLeader = false
   #sleeping = new AbortController()
   #running: Promise<Error | undefined> = Promise.resolve(undefined)
 
-  /** Throws a ConfigError for settings that are missing or wrong. */
+  /** Throws a ConfigError for missing or invalid settings. */
   constructor(options: DistributedOptions) {
     const { world, kafka, worker, workerId, url, clients } = options
     const wake = (): void => this.#sleeping.abort()
@@ -185,7 +185,7 @@ export class DistributedHerder implements Herder {
     if (failure !== undefined) throw failure
   }
 
-  /** Resolves when the worker can no longer be part of its group, with the reason; or after `stop`, with undefined. */
+  /** Resolves to the error if the group rejects the worker permanently, or to undefined after `stop`. */
   get ended(): Promise<Error | undefined> {
     return this.#running
   }
@@ -244,7 +244,7 @@ export class DistributedHerder implements Herder {
     await this.#requests.runNext()
     if (!this.#requests.isEmpty || !this.#changes.isEmpty) return
 
-    // Sleep until a request or a change arrives, the session key expires, or the wait for a worker ends.
+    // Sleep until a request or config change arrives, the session key expires, or a scheduled rebalance is due.
     this.#requests.stage = 'waiting for requests'
     const { clock } = this.options.world
     const keyMs =
@@ -263,13 +263,16 @@ export class DistributedHerder implements Herder {
     this.#sleeping.abort()
   }
 
-  /** Takes a snapshot of the config topic, which the group learns and the worker applies. */
+  /**
+   * Takes a config snapshot. The worker reports its offset to the group, and applies the assignment to the same
+   * snapshot.
+   */
   #takeSnapshot(): ConfigSnapshot {
     this.#seen = this.#configs.snapshot()
     return this.#seen
   }
 
-  /** Stops tasks with changed settings before the group rebalances, so that no old task runs beside a new one. */
+  /** Stops reconfigured tasks before the rebalance, so that old and new tasks never run at the same time. */
   async #applyChanges(): Promise<void> {
     if (this.#changes.isEmpty) return
     const { connectors, targets, tasks, restarts, needsRound } = this.#changes.take()
@@ -409,7 +412,7 @@ export class DistributedHerder implements Herder {
     return known !== undefined && isSame(known, settings)
   }
 
-  /** Undefined while no worker has reported it. */
+  /** Returns undefined until a worker has reported the connector's status. */
   statusReport(name: string): Pick<ConnectorStatus, 'connector' | 'tasks'> | undefined {
     return buildStatus(this.#statuses.state, name)
   }
@@ -545,7 +548,7 @@ export class DistributedHerder implements Herder {
     })
   }
 
-  /** The tasks of other workers may still be leaving the sink's group. */
+  /** Retries, because tasks on other workers may still be leaving the sink's consumer group. */
   async #alterSink(settings: Settings, changes: readonly ConnectorOffset[]): Promise<void> {
     const { world } = this.options
     const endMs = world.clock.monotonicMs() + ALTER_MS
@@ -576,5 +579,5 @@ export class DistributedHerder implements Herder {
 const NO_URL = 'NOTUSED'
 const MAX_SLEEP_MS = 2 ** 31 - 1
 
-/** The group has refused the worker permanently. */
+/** The group has permanently rejected this worker. */
 class GroupError extends Error {}

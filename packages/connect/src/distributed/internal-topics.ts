@@ -1,5 +1,5 @@
-// The compacted topics in which the workers of a cluster keep configs, offsets and states. They are made with the
-// settings `config.storage.*`, `offset.storage.*` and `status.storage.*` of the first worker.
+// The compacted topics in which a cluster's workers store configs, offsets and statuses. The first worker creates them
+// from its `config.storage.*`, `offset.storage.*` and `status.storage.*` settings.
 
 import type { Admin, NewTopic } from '@odradek/client'
 import type { Settings } from '../settings.ts'
@@ -48,7 +48,7 @@ export function defineInternalTopic(
   }
 }
 
-/** Throws a ConfigError for a topic that would lose records, or that cannot be made. */
+/** Throws a ConfigError if the topic cannot be created, or if its cleanup policy would delete records. */
 export async function ensureTopic(
   admin: Admin,
   worker: Settings,

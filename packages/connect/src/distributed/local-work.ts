@@ -1,4 +1,4 @@
-// The connectors and tasks that run in this worker. It writes their states to the status topic.
+// Runs this worker's connectors and tasks, and writes their states to the status topic.
 
 import type { Connector } from '../connector.ts'
 import type { SettingsChecks } from '../herder/checks.ts'
@@ -24,7 +24,7 @@ export interface LocalWorkOptions extends WorkerOptions {
 
 interface Started {
   readonly unit: Unit
-  /** Undefined when this worker does not have the connector. */
+  /** Undefined if the connector class is not installed on this worker, or if the connector failed to start. */
   readonly connector: Connector | undefined
   readonly settings: Settings
   /** Undefined for connectors, and for tasks that have failed. */
@@ -45,7 +45,7 @@ export class LocalWork {
     return new Map([...this.#started].map(([key, { unit }]) => [key, unit]))
   }
 
-  /** The connector that runs here with these settings, when it has not failed. */
+  /** Returns the connector if it runs on this worker with these settings and has not failed. */
   findConnector(name: string, settings: Settings): Connector | undefined {
     const started = this.#started.get(unitKey({ connector: name, task: CONNECTOR }))
     return started?.settings === settings ? started.connector : undefined
@@ -92,7 +92,7 @@ export class LocalWork {
     }
   }
 
-  /** Resolves when all have ended, or after the timeout. */
+  /** Resolves when all have stopped, or after the graceful shutdown timeout. */
   async stop(units: Iterable<Unit>): Promise<void> {
     const { statuses } = this.#options
     const stopped = [...units].map(async (unit) => {
@@ -109,7 +109,7 @@ export class LocalWork {
     await statuses.flush()
   }
 
-  /** Pauses or resumes the connector and its tasks here. */
+  /** Pauses or resumes the connector and its tasks on this worker. */
   setTarget(name: string, target: TargetState): void {
     const { statuses } = this.#options
     for (const { unit, connector, running } of this.#started.values()) {
@@ -153,14 +153,14 @@ export class LocalWork {
         ? () => undefined
         : (id, topic) => statuses.addTopic(topic, id)
     }
-    // Task configs may omit settings for the worker, such as converters and transforms.
+    // Task configs may omit the settings that the worker reads, such as converters and transforms.
     const whole = checks.resolved({ ...connectorSettings, ...settings })
     const duties = connector.type === 'source' ? exactlyOnce(unit, connectorSettings) : undefined
     return createTask(host, { id: unit, connector, settings: whole, connectorSettings, exactlyOnce: duties })
   }
 }
 
-/** Tasks of a stopped connector are being stopped. */
+/** Tasks have no STOPPED state: a stopped connector's tasks count as running until they are shut down. */
 function stateForTarget(target: TargetState): State {
   return target === 'PAUSED' ? 'PAUSED' : 'RUNNING'
 }

@@ -1,4 +1,4 @@
-// The states of a connector and its tasks in the format of the REST interface.
+// Builds the status of a connector and its tasks in the REST API's format.
 
 import type { ConnectorStatus, RestartOptions, StateInfo } from '../herder/herder.ts'
 import type { Status, StatusState } from './status-state.ts'
@@ -21,7 +21,7 @@ export function buildStatus(statuses: StatusState, name: string): Report | undef
   }
 }
 
-/** The units to restart, and the status to report for the request. */
+/** Returns the connector and tasks to restart, and the status to send in the response. */
 export function restartPlan(
   statuses: StatusState,
   name: string,

@@ -1,4 +1,4 @@
-// Runs the herder's requests one at a time, from a queue. A request that waits too long is refused.
+// Runs the herder's requests one at a time, from a queue. A request that waits too long is rejected.
 
 import type { World } from '@odradek/world'
 import { RestError } from '../plugins.ts'
@@ -57,7 +57,7 @@ export class RequestQueue {
     return promise
   }
 
-  /** The worker stops: requests that wait are refused, and their timers end, which would keep the process alive. */
+  /** Rejects the queued requests and cancels their timers, which would otherwise keep the process alive. */
   close(): void {
     this.#isClosed = true
     for (const waiting of this.#waiting.splice(0)) waiting.refuse(stopping())

@@ -10,7 +10,7 @@ import { ConfigError, list, wholeNumber } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
 import type { SessionKey } from './config-state.ts'
 
-/** Java's names of the algorithms, with Node's and the default length of a key in bytes. */
+/** Maps Java's algorithm names to Node's hash names and the default key length. */
 const algorithms: ReadonlyMap<string, { readonly hash: string; readonly keyBytes: number }> = new Map([
   ['HmacSHA256', { hash: 'sha256', keyBytes: 32 }],
   ['HmacSHA384', { hash: 'sha384', keyBytes: 48 }],
@@ -60,7 +60,7 @@ export class SessionKeys {
     return { key: this.#random.bytes(this.#keyBytes), algorithm: this.#keyAlgorithm, createdMs: nowMs }
   }
 
-  /** When the leader has to make a new key. */
+  /** Returns the time at which the leader must generate a new key. */
   keyExpiry(key: SessionKey | undefined): number {
     if (key === undefined || key.algorithm !== this.#keyAlgorithm || key.key.length !== this.#keyBytes) return 0
     return this.#keyMs === 0 ? Infinity : key.createdMs + this.#keyMs

@@ -1,6 +1,6 @@
-// The topics with the source offsets of a cluster: the workers' topic, or a connector's own one
-// (`offsets.storage.topic`). Offsets in an own topic are copied to the workers' topic, so that the connector can return
-// to it.
+// The topics that store source offsets: the cluster's shared offsets topic, and per-connector topics
+// (`offsets.storage.topic`). Offsets in a per-connector topic are copied to the shared topic, so that the connector can
+// switch back to it.
 
 import type { Kafka } from '@odradek/client'
 import type { World } from '@odradek/world'
@@ -56,7 +56,7 @@ export class OffsetTopics {
     ])
   }
 
-  /** The topic that a connector's offsets are written to first. */
+  /** Returns the connector's primary offsets topic. */
   offsetsTopic(connector: Settings): string {
     return connector['offsets.storage.topic']?.trim() || internalTopicName(this.#options.worker, 'offset')
   }

@@ -6,9 +6,9 @@ import { CONNECTOR, type Unit, unitKey } from './work.ts'
 export interface Status {
   readonly state: State
   readonly trace: string | null
-  /** `host:port` of the worker's REST interface. */
+  /** The `host:port` of the worker's REST API. */
   readonly workerId: string
-  /** The generation of the group in which it was written. */
+  /** The group generation in which the status was written. */
   readonly generation: number
   /** The version of the connector. */
   readonly version: string | null
@@ -54,7 +54,7 @@ export class StatusState {
     return this.#units.get(unitKey(unit))?.status
   }
 
-  /** The tasks of a connector that have a status, in their order. */
+  /** Returns the statuses of a connector's tasks, ordered by task id. */
   taskConfigs(connector: string): { readonly task: number; readonly status: Status }[] {
     return [...this.#units.values()]
       .filter(({ unit }) => unit.connector === connector && unit.task !== CONNECTOR)
@@ -94,7 +94,7 @@ export class StatusState {
     }
     const status = parseStatus(value)
     const before = this.get(unit)
-    // The last state of a worker that lost the task must not replace the first state of the new one.
+    // A late UNASSIGNED from the task's previous worker must not overwrite RUNNING from its new worker.
     const isLate =
       status.state === 'UNASSIGNED' && before?.state === 'RUNNING' && before.generation >= status.generation
     if (!(isLate && unit.task !== CONNECTOR && before.workerId !== status.workerId))

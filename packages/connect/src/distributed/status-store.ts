@@ -1,4 +1,4 @@
-// The status topic of a cluster, with the states that this worker writes.
+// Reads the cluster's status topic, and writes this worker's status updates to it.
 
 import type { Kafka } from '@odradek/client'
 import type { World } from '@odradek/world'
@@ -19,7 +19,7 @@ export interface Report {
 
 export class StatusStore {
   readonly state = new StatusState()
-  /** The generation of the group that this worker knows. */
+  /** The latest group generation that this worker knows. */
   generation = 0
   readonly #world: World
   readonly #topic: string
@@ -27,7 +27,7 @@ export class StatusStore {
   readonly #log: TopicLog
   /** Pending writes. */
   #writing: Promise<unknown> = Promise.resolve()
-  /** The keys of reported topics until they are read back. After that any worker may reset them. */
+  /** Keys of the topic records that were written but not yet read back. Once read back, any worker may reset them. */
   readonly #toldTopics = new Set<string>()
 
   constructor({ world, kafka, worker, clientId, workerId }: StatusStoreOptions) {
@@ -88,7 +88,7 @@ export class StatusStore {
       this.report(unit, report)
   }
 
-  /** The topics of a connector go with it. */
+  /** Deletes a status. For a connector, also deletes its active topics. */
   forget(unit: Unit): void {
     if (unit.task === CONNECTOR) void this.forgetTopics(unit.connector)
     this.#write(statusRecords.unit(unit, null))

@@ -1,4 +1,5 @@
-// The worker that runs a connector divides its work into tasks; the leader writes them, and the group starts them.
+// The worker that runs a connector generates its task configs. The leader writes them to the config topic, and the next
+// rebalance starts the tasks.
 
 import { exactBackoffMs } from '@odradek/world'
 import type { Connector } from '../connector.ts'
@@ -17,7 +18,7 @@ import type { SessionKeys } from './session.ts'
 import { CONNECTOR } from './work.ts'
 import type { WorkerGroup } from './worker-group.ts'
 
-/** The access to the cluster that a leader uses itself, and other workers use through it. */
+/** The herder's components that are needed to act as the leader or to send requests to the leader. */
 export interface ClusterAccess {
   readonly options: WorkerOptions
   readonly configs: ConfigStore
@@ -49,8 +50,8 @@ export class TaskConfigs {
   }
 
   /**
-   * Starts in the background if the connector runs here. Retries until it succeeds or the settings of the connector
-   * change.
+   * Generates the task configs in the background if the connector runs on this worker. Retries until it succeeds or the
+   * connector's settings change.
    */
   generate(name: string, seen: ConfigSnapshot): void {
     const settings = seen.connectors.get(name)

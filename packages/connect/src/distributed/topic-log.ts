@@ -1,5 +1,5 @@
-// A topic with shared state of the workers. It is read from its beginning when the worker starts, and followed
-// afterwards. Each record is delivered once, in the order of its partition.
+// A topic that holds state shared by the workers. It is read from the beginning at startup, and then tailed. Each
+// record is delivered once, in partition order. In Apache Kafka: KafkaBasedLog.
 
 import type { Admin, Consumer, Kafka, Producer } from '@odradek/client'
 import type { World } from '@odradek/world'
@@ -18,7 +18,7 @@ export interface TopicLogOptions {
   readonly kafka: Kafka
   readonly topic: string
   readonly clientId: string
-  /** Records of open and aborted transactions are left out. */
+  /** Skips the records of open and aborted transactions. */
   readonly isReadCommitted: boolean
   onRecord(record: LogRecord): void
 }
@@ -82,8 +82,8 @@ export class TopicLog {
   }
 
   /**
-   * A broker learns of a new topic after the controller has confirmed it. Without partitions this log would stay empty
-   * forever.
+   * Retries, because a broker may learn of a new topic only after the controller has confirmed its creation. Without
+   * partitions, this log would stay empty forever.
    */
   async #findPartitions(): Promise<number[]> {
     const { world, topic } = this.#options
@@ -101,9 +101,9 @@ export class TopicLog {
   }
 
   /**
-   * Resolves when all records from before the call were delivered; rejects with the reason of the signal. Committed
-   * records can lie behind the last stable offset: those after an open transaction, and on Apache Kafka those whose
-   * markers are not written yet.
+   * Resolves when all records written before the call have been delivered, and rejects if the signal aborts. Use
+   * `awaitsTransactions` to include committed records beyond the last stable offset: those after an open transaction,
+   * and on Apache Kafka those whose markers are not written yet.
    */
   async readToEnd(signal?: AbortSignal, { awaitsTransactions = false } = {}): Promise<void> {
     const { topic } = this.#options
@@ -129,7 +129,7 @@ export class TopicLog {
     }
   }
 
-  /** Resolves when the brokers have the records. */
+  /** Resolves when the brokers have acknowledged the records. */
   async write(entries: readonly Entry[]): Promise<void> {
     const { kafka, clientId, topic } = this.#options
     this.#producer ??= kafka.producer({ 'client.id': clientId })

@@ -9,7 +9,7 @@ export interface Unit {
 /** Used instead of a task number for the connector itself. */
 export const CONNECTOR = -1
 
-/** Units by their keys. */
+/** Connectors and tasks, by `unitKey`. */
 export type Work = ReadonlyMap<string, Unit>
 
 export const unitKey = ({ connector, task }: Unit): string => `${task}:${connector}`

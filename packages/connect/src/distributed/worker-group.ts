@@ -1,5 +1,5 @@
-// The group of the workers, with its assignments and leader. The leader distributes the work when members join, leave
-// or request it.
+// This worker's membership in the Connect group. The leader reassigns work whenever a member joins, leaves or requests
+// a rebalance.
 
 import { formatAddress, splitAddress, withUnusableAddress } from '@odradek/base'
 import type { AdminOptions } from '@odradek/client'
@@ -29,7 +29,7 @@ export interface WorkerGroupOptions {
   /** The settings of the worker's clients. */
   readonly clients: AdminOptions
   readonly worker: Settings
-  /** The address of this worker's REST interface for the other workers. */
+  /** The URL at which other workers reach this worker's REST API. */
   readonly url: string
   readonly clientId: string
   snapshot(): ConfigSnapshot
@@ -51,7 +51,7 @@ export class WorkerGroup {
   #assignment: Assignment | undefined
   /** The work that the group has assigned to this worker. */
   #running: Work = new Map()
-  /** The addresses of the workers that run each unit; only the leader knows them. */
+  /** The URL of the worker that runs each connector or task. Only known on the leader. */
   #owners: ReadonlyMap<string, string> = new Map()
 
   constructor(options: WorkerGroupOptions) {
@@ -104,7 +104,7 @@ export class WorkerGroup {
     return /^https?:/.test(url) ? url : undefined
   }
 
-  /** The address of the worker with this unit. Only the leader knows it. */
+  /** Returns the URL of the worker that runs the connector or task. Only known on the leader. */
   findOwner(unit: Unit): string | undefined {
     return this.isLeader ? this.#owners.get(unitKey(unit)) : undefined
   }
@@ -129,7 +129,9 @@ export class WorkerGroup {
     this.#assignment = undefined
   }
 
-  /** Undefined means: stop everything, call `forget`, and join again (see GroupMember.join). */
+  /**
+   * If this resolves to undefined, the caller must stop all work, call `forget` and join again (see GroupMember.join).
+   */
   async join(signal: AbortSignal): Promise<Assignment | undefined> {
     const joined = await this.#member.join(signal)
     if (joined === undefined) return undefined
@@ -206,7 +208,7 @@ export class WorkerGroup {
       return send(() => ({ error: CONFIG_MISMATCH }))
     }
 
-    // The eager protocol divides all work anew. The cooperative one moves only a part of what runs.
+    // The eager protocol reassigns all work. The cooperative protocol moves only what is necessary.
     if (protocol.version === 0) {
       const assignment = assignEagerly(members.keys(), configs.work())
       this.#noteOwners(members, assignment)
@@ -228,7 +230,8 @@ export class WorkerGroup {
     ])
     this.#noteOwners(members, new Map(whole))
 
-    // Revoked work is assigned in the next round, which other members would only notice at their next heartbeat.
+    // Revoked work is assigned in the next rebalance. Schedule it, or other members would only notice it at their next
+    // heartbeat.
     const isMoving = [...revoked.values()].some(({ size }) => size > 0)
     const nextMs = delayMs === 0 && isMoving ? NEXT_ROUND_MS : delayMs
     return send((member) => ({

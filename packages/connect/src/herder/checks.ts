@@ -29,12 +29,12 @@ export class SettingsChecks {
     this.#warnOfForeign(options.worker)
   }
 
-  /** Replaces secrets in a text by their references, so that the text can be shown. */
+  /** Replaces the secrets in a string with their config provider references, so that the string is safe to show. */
   conceal(settings: Settings, text: string): string {
     return this.#secretMasker(settings)(text)
   }
 
-  /** For the tasks of a connector, whose logs and dead letters have none of its secrets. */
+  /** Returns a World and a function that redact a connector's secrets from its tasks' logs and dead letters. */
   concealing(settings: Settings): { world: World; conceal: (text: string) => string } {
     const { world } = this.#options
     const conceal = this.#secretMasker(settings)
@@ -63,7 +63,7 @@ export class SettingsChecks {
   }
 
   /**
-   * All errors of the settings, each with its setting. The values are shown as they are given, with their references.
+   * Returns all validation errors, grouped by setting. Values are shown as given, with secret references unresolved.
    */
   check(connector: Connector, name: string, settings: Settings): CheckedSettings {
     return this.#validate(connector, name, settings, {}).checked
@@ -94,7 +94,7 @@ export class SettingsChecks {
     return { checked: { name, error_count: errorCount, groups, configs }, warnings: validation.warnings }
   }
 
-  /** The connector for valid settings; throws a RestError with all errors. */
+  /** Returns the connector if the settings are valid. Otherwise throws a RestError that lists all errors. */
   validated(settings: Settings, origin: SettingsOrigin = {}): Connector {
     const type = settings['connector.class']
     if (type === undefined) {

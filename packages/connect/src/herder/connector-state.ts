@@ -1,4 +1,4 @@
-// A connector of a worker with its tasks: target state and current state.
+// A connector and its tasks on a standalone worker, with their target and current states.
 
 import type { Connector } from '../connector.ts'
 import type { Settings } from '../settings.ts'
@@ -16,7 +16,7 @@ interface Task {
   error: Error | undefined
 }
 
-/** Other changes of a standalone worker wait while a connector divides its work. */
+/** Time limit for generating task configs, which blocks all other changes on a standalone worker. */
 const DIVIDE_MS_MAX = 30_000
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 
@@ -78,7 +78,7 @@ export class ConnectorState {
     const taskId = { connector: name, task: id }
     task.error = undefined
     try {
-      // Task configs may omit settings for the worker, such as converters and transforms.
+      // Task configs may omit the settings that the worker reads, such as converters and transforms.
       const settings = this.#host.resolve({ ...this.settings, ...task.settings })
       const running = createTask(this.#host, { id: taskId, connector, settings, connectorSettings: this.settings })
       task.running = running

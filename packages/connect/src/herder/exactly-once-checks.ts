@@ -12,7 +12,7 @@ export function exactlyOnceSupport(worker: Settings): (typeof SUPPORT)[number] {
   return caseless(worker, 'exactly.once.source.support', SUPPORT, 'disabled')
 }
 
-/** Each check with its setting. */
+/** Returns pairs of a setting name and the function that validates it. */
 export function checkExactlyOnce(
   connector: SourceConnector,
   settings: Settings,

@@ -1,4 +1,4 @@
-// The interface of a standalone or distributed worker for the REST interface.
+// The interface through which the REST API controls a standalone or distributed worker.
 
 import type { Kafka } from '@odradek/client'
 import type { TlsOptions, World } from '@odradek/world'
@@ -16,16 +16,14 @@ export interface WorkerOptions {
   readonly kafka: Kafka
   readonly worker: Settings
   readonly plugins: Plugins
-  /** `host:port` of its REST interface. */
+  /** The `host:port` of the worker's REST API. */
   readonly workerId: string
   /** Replaces references to secrets in a connector's settings. The secrets are never shown. */
   readonly resolve?: (settings: Settings) => Settings
   readonly launch?: TaskLauncher
   /** The levels of the world's logger, if they can be changed. */
   readonly levels?: LoggerLevels
-  /**
-   * The certificates for a request to a worker with an HTTPS address. Default: the authorities that the runtime trusts.
-   */
+  /** TLS options for requests to other workers over HTTPS. Default: the CAs that the runtime trusts. */
   readonly forwardingTls?: () => Promise<TlsOptions>
 }
 
@@ -59,7 +57,7 @@ export interface RestartOptions {
   readonly onlyFailed: boolean
 }
 
-/** A request of another worker, with the signature that proves its membership in the cluster. */
+/** A request from another worker, with the signature that proves its membership in the cluster. */
 export interface Signed {
   readonly body: string
   readonly signature: string | undefined
@@ -81,7 +79,7 @@ export interface Herder {
   patch(name: string, changes: Readonly<Record<string, string | null>>): Promise<ConnectorInfo>
   delete(name: string): Promise<void>
   setTarget(name: string, target: TargetState): Promise<void>
-  /** Resolves to the new states, if tasks are included or only some are restarted. */
+  /** Resolves to the new status if `includeTasks` or `onlyFailed` is set. */
   restart(name: string, options: RestartOptions): Promise<ConnectorStatus | undefined>
   restartTask(name: string, task: number): Promise<void>
   activeTopics(name: string): readonly string[]
@@ -89,7 +87,7 @@ export interface Herder {
   connectorOffsets(name: string): Promise<readonly ConnectorOffset[]>
   /** Null offsets are deleted; without `offsets` all are deleted. */
   alterOffsets(name: string, offsets?: readonly ConnectorOffset[]): Promise<void>
-  /** Resolves when the worker is able to work. */
+  /** Resolves when the worker can handle requests. */
   health(): Promise<void>
   /** Only distributed workers have these methods. */
   readonly cluster?: ClusterDuties
@@ -99,13 +97,13 @@ export interface ClusterDuties {
   setLevel(logger: string, level: string): Promise<void>
   /** Throws for a request that does not come from a worker of the cluster. */
   verify(request: Signed): void
-  /** The leader receives the task configs of a connector from its worker. */
+  /** On the leader: stores the task configs that the connector's worker has generated. */
   putTasks(name: string, tasks: readonly Settings[]): Promise<void>
-  /** The leader fences earlier tasks before a worker starts one exactly once. */
+  /** On the leader: fences the connector's earlier tasks before an exactly-once task starts. */
   fence(name: string): Promise<void>
 }
 
-/** Another worker has to answer the request. */
+/** The request must be forwarded to another worker. */
 export class ElsewhereError extends ConnectError {
   override readonly name = 'RequestTargetException'
   /** Undefined while the group rebalances. */

@@ -6,7 +6,7 @@ import { RestError } from '../plugins.ts'
 const LOGGERS_MAX = 1000
 const NAME_LENGTH_MAX = 256
 
-/** Loggers with changeable levels; undefined gives a logger the level of its parent. */
+/** Loggers whose levels can be changed. Setting a level to undefined makes the logger inherit its parent's level. */
 export interface LoggerLevels {
   levels(): ReadonlyMap<string, LogLevel | 'OFF'>
   setLevel(logger: string, level: LogLevel | 'OFF' | undefined): void
@@ -36,7 +36,7 @@ export class Loggers {
     return new Map([...known, ...this.#changes].sort(([a], [b]) => (a < b ? -1 : 1)))
   }
 
-  /** Throws for a name that would let requests fill the memory. */
+  /** Limits the number and length of logger names, so that requests cannot exhaust memory. */
   checkRoom(name: string): void {
     if (name.length > NAME_LENGTH_MAX || (this.#changes.size >= LOGGERS_MAX && !this.#changes.has(name)))
       throw new RestError(

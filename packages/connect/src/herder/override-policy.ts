@@ -1,4 +1,4 @@
-// The worker's limit on the client settings that a connector may override.
+// The worker's policy on which client settings a connector may override.
 
 import { list, oneOf, type Settings } from '../settings.ts'
 
@@ -25,7 +25,7 @@ export class OverridePolicy {
     }[name]
   }
 
-  /** The refusals by setting. */
+  /** Returns the errors for disallowed overrides, by setting. */
   validateOverrides(settings: Settings): Map<string, string[]> {
     const problems = new Map<string, string[]>()
     for (const setting of Object.keys(settings)) {

@@ -1,13 +1,13 @@
-// The secrets of a connector. Texts that are shown or stored have the references of config providers in place of their
-// values.
+// Redacts a connector's secrets. Strings that are shown or stored contain config provider references instead of the
+// resolved values.
 
 import type { Settings } from '../settings.ts'
 
-/** Also matches an unclosed `${`, which the search would otherwise pass again for each `${` in it. */
+/** Also matches an unclosed `${`. Otherwise the search would rescan the rest of the string for each `${`. */
 const REFERENCE = /\$\{[^}]*\}?/g
 export const SECRET = /password|secret|jaas|token$|user\.info|(?:store|api|private)\.key$|authorization/i
 const URL_PASSWORD = /(\/\/[^/\s:@]{0,256}:)[^/\s@]{1,256}(?=@)|([?&;](?:ssl)?password=)[^&;\s]+/gi
-/** A shorter password may be a word, and its gaps in a text would reveal it. */
+/** A shorter password may be an ordinary word, and redacting every occurrence of that word would reveal it. */
 const DISTINCT_LENGTH = 12
 
 export function referencesIn(value: string): string[] {
@@ -15,7 +15,8 @@ export function referencesIn(value: string): string[] {
 }
 
 /**
- * Returns a function that replaces each secret in a text by its reference, also one that is only a part of its setting.
+ * Returns a function that replaces each secret in a string with its reference, even if the secret is only part of a
+ * setting's value.
  */
 export function createSecretMasker(
   settings: Settings,
@@ -27,22 +28,22 @@ export function createSecretMasker(
       const secret = resolve({ [name]: reference })[name]
       if (secret !== reference && secret.trim() !== '') references.set(secret.trim(), reference)
     } catch {
-      // A secret that cannot be looked up is in no text.
+      // A secret that cannot be resolved cannot appear in any output.
     }
   }
   for (const [name, value] of Object.entries(settings)) {
     const found = referencesIn(value)
-    // A worker's own `resolve` may have another syntax.
+    // A custom `resolve` function may use a different reference syntax.
     for (const reference of found.length === 0 && value.includes('$') ? [value] : found) note(name, reference)
   }
   if (references.size === 0) return (text) => text
-  // References are matched too, so that a short secret is not found within one.
+  // Match the references too, so that a short secret is not replaced inside a reference.
   const texts = [...references].flat().sort((a, b) => b.length - a.length)
   const pattern = new RegExp(texts.map((text) => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|'), 'g')
   return (text) => text.replace(pattern, (found) => references.get(found) ?? found)
 }
 
-/** Returns a function that removes all secrets of a connector from a text. */
+/** Returns a function that redacts all of a connector's secrets from a string. */
 export function createConcealer(
   settings: Settings,
   resolve: (settings: Settings) => Settings
@@ -52,7 +53,7 @@ export function createConcealer(
   return (text) => hidePasswords(secrets, conceal(text))
 }
 
-/** Hides the passwords that stand in the settings themselves, and those of URLs, in a message. */
+/** Redacts from a message the passwords that are written literally in the settings, and passwords in URLs. */
 export function hidePasswords(settings: Settings, message: string): string {
   let text = message.replace(URL_PASSWORD, (whole, user?: string, name?: string) =>
     whole.includes('${') ? whole : `${user ?? name}[hidden]`

@@ -21,11 +21,11 @@ export class StandaloneHerder implements Herder {
   readonly checks: SettingsChecks
   readonly loggers: Loggers
   readonly #connectors = new Map<string, ConnectorState>()
-  /** The names of new connectors that wait for their turn. */
+  /** The names of connectors whose creation is still queued. */
   readonly #creating = new Set<string>()
   readonly #topics = new Map<string, Set<string>>()
   /**
-   * Changes of connectors run one after the other. Each looks its connector up in its turn, because an earlier one may
+   * Connector changes run serially. Each change looks up its connector only when it runs, because an earlier change may
    * replace it.
    */
   readonly #changes = new SerialQueue()
@@ -108,7 +108,7 @@ export class StandaloneHerder implements Herder {
     })
   }
 
-  /** Makes or replaces a connector. */
+  /** Creates or replaces a connector. */
   put(
     settings: Settings,
     target?: TargetState,

@@ -1,4 +1,4 @@
-// Finds all errors in the settings of a connector at once, each with its setting.
+// Validates a connector's settings, collecting all errors by setting.
 
 import { runInNewContext } from 'node:vm'
 import { errorText, hasReason } from '@odradek/base'
@@ -14,12 +14,12 @@ import { checkTopicCreation } from '../worker/topic-maker.ts'
 import { checkExactlyOnce } from './exactly-once-checks.ts'
 import { SECRET } from './secrets.ts'
 
-/** Each alias adds settings to the response, and searches all others. */
+/** Each alias adds settings to the response and is compared with every other alias, so their number is limited. */
 const ALIASES_MAX = 1000
-/** These settings of transforms and predicates are compiled. */
+/** Matches the transform and predicate settings whose values are compiled as patterns. */
 const PATTERN = /(?:regex|pattern|format)$/
 const PATTERN_CHARACTERS_MAX = 50_000
-/** A pattern that needs longer for one name would stall the worker. */
+/** A pattern that takes longer to match one topic name would stall the worker. */
 const MATCH_MS_MAX = 20
 const MATCH_ATTEMPTS_MAX = 20
 
@@ -54,7 +54,7 @@ export class Validation {
     this.#check('name', () => connector.check?.(settings, origin))
   }
 
-  /** A setting without a definition gets one, so that forms can show its error. */
+  /** Adds a definition for an undefined setting, so that forms can show its error. */
   report(setting: string, message: string): void {
     if (!this.errors.has(setting))
       this.#add(definitionFields({ [setting]: { type: SECRET.test(setting) ? 'PASSWORD' : 'STRING' } }))
@@ -70,8 +70,8 @@ export class Validation {
   }
 
   /**
-   * The error belongs to the setting that it names, otherwise to `setting`. A plug-in names its settings without
-   * `prefix`.
+   * Runs `check`, and attributes its error to the setting that the error identifies, or otherwise to `setting`.
+   * Plug-ins identify their settings without `prefix`.
    */
   #check(setting: string, check: () => void, prefix = ''): void {
     try {
@@ -112,7 +112,7 @@ export class Validation {
       const group = `${isTransform ? 'Transforms' : 'Predicates'}: ${alias}`
       this.#add(definitionFields(definitions, { prefix, group }))
       this.#check(`${prefix}type`, () => (isTransform ? createStage : createPredicate)(host, settings, alias), prefix)
-      // The name of another alias may continue this one after a dot.
+      // Exclude the settings of other aliases that start with this alias and a dot.
       const longer = [...aliases].filter((other) => other.startsWith(`${alias}.`)).map((other) => `${other}.`)
       const names = Object.keys(withPrefix(settings, prefix)).filter(
         (name) => !ofWorker.includes(name) && !longer.some((other) => `${alias}.${name}`.startsWith(other))
@@ -149,7 +149,7 @@ function checkTopics(settings: Settings): void {
 
 function matchesQuickly(pattern: RegExp, queue: string): boolean {
   if (queue === '') return false
-  // On a busy machine the time can run out before the match begins, or after it has ended.
+  // On a busy machine, the timeout can fire before the match starts or after it has finished.
   const match: { pattern: RegExp; queue: string; begun: number; result?: boolean } = { pattern, queue, begun: 0 }
   for (let attempt = 0; attempt < MATCH_ATTEMPTS_MAX && match.begun < 3; attempt++) {
     try {
@@ -160,7 +160,7 @@ function matchesQuickly(pattern: RegExp, queue: string): boolean {
   throw new ConfigError('topics.regex backtracks too long on the name of the dead letter queue; simplify it')
 }
 
-/** The tasks of a sink have a group of their own, which must differ from that of the workers. */
+/** A sink's consumer group must differ from the workers' group. */
 function checkGroup(worker: Settings, settings: Settings): void {
   const workers = worker['group.id']
   if (workers === undefined) return

@@ -32,7 +32,7 @@ export class FileBacking implements OffsetBacking {
 
   write(changes: ReadonlyMap<string, Buffer | null>): Promise<void> {
     return this.#writes.run(async () => {
-      // A change that is reported as failed must not reach the file with the next one.
+      // Work on a copy, so that a failed change is not written by the next write.
       const entries = new Map(this.#entries)
       for (const [key, value] of changes) {
         if (value === null) entries.delete(key)

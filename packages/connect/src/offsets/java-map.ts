@@ -1,5 +1,5 @@
-// The offset file of a standalone worker: a java.util.HashMap of byte arrays in Java's serialization, so that Java
-// workers can continue with it, and the other way round.
+// The offset file of a standalone worker: a Java-serialized java.util.HashMap of byte arrays, so that the file is
+// interchangeable with that of a Java worker.
 
 const MAGIC = 0xaced0005
 const NULL = 0x70

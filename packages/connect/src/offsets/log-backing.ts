@@ -1,5 +1,5 @@
-// Offsets in a topic that all workers of a cluster write and read: a task that moves to another worker continues at its
-// position.
+// Stores source offsets in a topic shared by all workers, so that a task resumes from its offsets after moving to
+// another worker.
 
 import { TopicLog, type TopicLogOptions } from '../distributed/topic-log.ts'
 import type { OffsetBacking } from './offset-store.ts'
@@ -24,7 +24,7 @@ export class LogBacking implements OffsetBacking {
     return this.#entries
   }
 
-  /** An older offset would make a task repeat records that it has committed. */
+  /** Waits for open transactions, because a stale offset would make a task repeat records that it has committed. */
   refresh(): Promise<void> {
     return this.#log.readToEnd(undefined, { awaitsTransactions: true })
   }

@@ -1,5 +1,4 @@
-// How far connectors have read their sources. Keys and values are JSON, as Java workers write them: [connector,
-// partition] → offset.
+// Stores source offsets. Keys and values are JSON in the format of Java workers: [connector, partition] → offset.
 
 import { stringsInHashOrder } from '@odradek/java'
 import { JsonConverter } from '../converters/json-converter.ts'
@@ -21,14 +20,14 @@ export interface ConnectorOffset {
 
 /** Reads and stores the offsets of tasks. */
 export interface SourceOffsets {
-  /** Applies the records of other workers. */
+  /** Catches up with the offsets that other workers have written. */
   refresh(): Promise<void>
   get(connector: string, partition: ConnectObject): ConnectObject | undefined
   offsetEntries(connector: string): OffsetEntry[]
   put(connector: string, entries: readonly ConnectorOffset[]): Promise<void>
 }
 
-/** The part of the offsets that a task uses, perhaps from another process. */
+/** The offset operations that a task uses, possibly from another process. */
 export interface TaskOffsets extends Pick<SourceOffsets, 'refresh' | 'put'> {
   get(connector: string, partition: ConnectObject): ConnectObject | undefined | Promise<ConnectObject | undefined>
 }
@@ -37,7 +36,7 @@ export interface TaskOffsets extends Pick<SourceOffsets, 'refresh' | 'put'> {
 export interface OffsetBacking {
   load(): Promise<Map<string, Buffer>>
   write(entries: ReadonlyMap<string, Buffer | null>): Promise<void>
-  /** Exists only when other workers write too: the map of `load` then follows their changes. */
+  /** Only present if other workers write too. The map returned by `load` is then updated with their changes. */
   refresh?(): Promise<void>
 }
 
@@ -91,7 +90,7 @@ export function offsetRecords(connector: string, entries: readonly ConnectorOffs
   )
 }
 
-/** An offset or a partition as it is stored. Throws a DataError for one that is no JSON. */
+/** Serializes an offset or a source partition for storage. Throws a DataError if it cannot be represented as JSON. */
 export function formatOffset(offset: ConnectObject | null): string {
   return String(json.fromConnect(null, offset && withTaggedDates(offset)))
 }
@@ -105,7 +104,7 @@ export function partitionText(partition: ConnectObject): string {
   return String(json.fromConnect(null, partition))
 }
 
-/** Operators write offsets into the topic by hand, and a mistyped key stays there. */
+/** Tolerates malformed keys, because operators write offsets to the topic by hand, and a mistyped key stays there. */
 function parseKey(key: string): [string, ConnectObject] | undefined {
   try {
     const { value } = json.toConnect(Buffer.from(key))
@@ -115,15 +114,15 @@ function parseKey(key: string): [string, ConnectObject] | undefined {
   }
 }
 
-/** Java workers compare the bytes of keys, so the entries of a partition need the order that its maps have there. */
+/** Java workers compare keys byte by byte, so a partition's entries must be in the order of Java's HashMap. */
 function offsetKey(connector: string, partition: ConnectObject): string {
   const ordered = stringsInHashOrder(Object.keys(partition).sort()).map((name) => [name, partition[name]])
   return String(json.fromConnect(null, [connector, withTaggedDates(Object.fromEntries(ordered))]))
 }
 
 /**
- * A source compares its offset with the times of its data, so a Date must come back as a Date. It is stored as
- * `{"$date":"…"}`.
+ * Stores a Date as `{"$date":"…"}`. It must be read back as a Date, because sources compare offsets with timestamps in
+ * their data.
  */
 function withTaggedDates(position: ConnectObject): ConnectObject {
   return mapEntries(position, (value) => (value instanceof Date ? { $date: value } : value))

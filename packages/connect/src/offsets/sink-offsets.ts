@@ -10,7 +10,7 @@ type Host = Pick<TaskHost, 'kafka' | 'worker'>
 const sinkGroupId = ({ worker }: Host, settings: Settings): string =>
   settings['consumer.override.group.id'] ?? worker['consumer.group.id'] ?? `connect-${settings.name}`
 
-/** `Number` would take null and an empty text for 0, and the sink would get its whole topic again. */
+/** `Number` alone would convert null and an empty string to 0, and the sink would reprocess its whole topic. */
 const isWholeNumber = (value: unknown): boolean =>
   !Array.isArray(value) && /^\+?\d+$/.test(String(value)) && Number.isSafeInteger(Number(value))
 

@@ -1,4 +1,4 @@
-// The REST interface of a worker: the actions and responses of all requests. The server is in the cli package.
+// The routes and handlers of a worker's REST API. The HTTP server is in server/src/connect.
 
 import { checkAllowed } from '@odradek/config'
 import { HttpError, Router } from '@odradek/http'
@@ -25,7 +25,7 @@ export interface RestRequest {
   readonly url: string
   readonly contentType: string | undefined
   readonly body: string
-  /** By names in lower case. */
+  /** Keyed by lowercase name. */
   readonly headers?: Readonly<Record<string, string | readonly string[] | undefined>>
 }
 
@@ -46,7 +46,7 @@ interface Call {
 
 type Handler = (call: Call) => RestResponse | Promise<RestResponse>
 
-/** The validation of a connector compares settings with each other, and looks up each reference. */
+/** These limits bound the cost of validation, which compares settings with each other and resolves each reference. */
 const SETTINGS_MAX = 10_000
 const REFERENCES_MAX = 200
 const LIST_ITEMS_MAX = 20_000
@@ -60,7 +60,7 @@ const created = (body: unknown, name: string): RestResponse => ({
   location: `/connectors/${encodeURIComponent(name)}`
 })
 
-/** `*` matches any one step of the path. */
+/** `*` matches any single path segment. */
 const routes: Readonly<Record<string, Readonly<Record<string, Handler>>>> = {
   '/': {
     GET: async ({ herder }) => {
@@ -309,7 +309,8 @@ export async function handleRequest(herder: Herder, request: RestRequest): Promi
 const LARGE_BODY_LENGTH = 16 * 1024
 
 /**
- * Like `handleRequest`, but one large body is parsed in a turn of the event loop, so that tasks and heartbeats go on.
+ * Like `handleRequest`, but parses at most one large body per event loop iteration, so that tasks and heartbeats keep
+ * running.
  */
 export function createRestHandler(herder: Herder): (request: RestRequest) => Promise<RestResponse> {
   let lastTurn = Promise.resolve()
@@ -326,7 +327,7 @@ async function handleHere(herder: Herder, request: RestRequest): Promise<RestRes
   return await handler({ herder, path: steps, query, body: readBody(herder, request) })
 }
 
-/** Java's server accepts a slash at the end of a path, and many scripts have one. */
+/** Ignores a trailing slash, which Java's server accepts and many scripts send. */
 function parseTarget({ url }: Pick<RestRequest, 'url'>): { steps: string[]; query: URLSearchParams } {
   const parsed = URL.parse(url, 'http://worker')
   if (parsed === null) throw new RestError(400, 'The path of the request is invalid')
@@ -336,7 +337,7 @@ function parseTarget({ url }: Pick<RestRequest, 'url'>): { steps: string[]; quer
   }
 }
 
-/** These requests have the signature of the cluster instead of a password. */
+/** Inter-worker requests are authenticated by the session key's signature instead of a password. */
 export function isBetweenWorkers(request: Pick<RestRequest, 'method' | 'url'>): boolean {
   try {
     return betweenWorkers.find(request.method, parseTarget(request).steps) !== undefined
@@ -371,7 +372,7 @@ function requireTracking({ options }: Herder, setting: Parameters<typeof workerF
   if (!workerFlag(options.worker, setting)) throw new RestError(403, message)
 }
 
-/** A request between workers needs no password, so its signature is checked before its body costs anything. */
+/** Inter-worker requests need no password, so their signature is verified before the body is parsed. */
 function readBody(herder: Herder, request: RestRequest): unknown {
   const { body, contentType, method } = request
   const isInternal = isBetweenWorkers(request)
@@ -387,7 +388,7 @@ function requireObject(body: unknown): { readonly [key: string]: unknown } {
   return body as { readonly [key: string]: unknown }
 }
 
-/** Converts numbers and booleans in settings to text. */
+/** Converts numeric and boolean setting values to strings. */
 function parseSettings(body: unknown): Settings {
   const given = Object.entries(requireObject(body))
   if (given.length > SETTINGS_MAX) throw new RestError(413, `A connector has at most ${SETTINGS_MAX} settings`)
@@ -415,9 +416,9 @@ function parseOffset(item: unknown): ConnectorOffset {
 }
 
 /**
- * A connector's settings can override those of its clients, and some connectors have clients of their own.
- * Settings from the REST interface must not load code (CVE-2023-25194) and must
- * not send a file of the worker as a token (CVE-2025-27817). Files of the worker's owner may do both.
+ * A connector's settings can override its client settings, and some connectors create their own clients. Settings from
+ * the REST API must not load code (CVE-2023-25194) or send one of the worker's files as a token (CVE-2025-27817). The
+ * operator's properties files are trusted to do both.
  */
 function checkOverrides(herder: Herder, settings: Settings): void {
   for (const [name, value] of Object.entries(herder.checks.resolved(settings))) {

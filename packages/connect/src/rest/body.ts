@@ -1,12 +1,12 @@
-// The JSON of requests and responses. A body is measured before it is parsed, because a few bytes of JSON can cost a
-// thousand times their size in memory and time.
+// JSON request and response bodies. A body is scanned against limits before it is parsed, because a few bytes of JSON
+// can cost a thousand times their size in memory and time.
 
 import { rawJson } from '@odradek/base'
 import { NumberText } from '../converters/json-text.ts'
 import { RestError } from '../plugins.ts'
 
 export const BODY_BYTES_MAX = 10 * 1024 * 1024
-/** Items of lists and members of objects. */
+/** Counts array items and object members. */
 const VALUES_MAX = 200_000
 const DEPTH_MAX = 32
 
@@ -16,7 +16,7 @@ const CURLY = 0x20
 const [OPEN, CLOSE] = Buffer.from('{}')
 const [ZERO, NINE, MINUS] = Buffer.from('09-')
 
-/** Numbers keep their text when `isExact` is set. */
+/** With `isExact`, numbers keep their source text. */
 export function parseBody(body: string, isExact: boolean): unknown {
   const text = body.replace(/^\uFEFF/, '')
   const numberStarts = measure(text)
@@ -24,15 +24,14 @@ export function parseBody(body: string, isExact: boolean): unknown {
     const value: unknown = JSON.parse(text)
     return isExact && numberStarts.length > 0 ? parseExactly(text, numberStarts) : value
   } catch (error) {
-    // The message may quote a part of the body, with a password.
     // Foreign text: V8's SyntaxError quotes the input, which may contain a secret.
     throw new RestError(400, `The request is not JSON: ${(error as Error).message.replace(/(, )?(\.\.\.)?".*$/s, '')}`)
   }
 }
 
 /**
- * A reviver would take several times as long. So each number of the valid JSON is replaced by its index, which then
- * finds its text.
+ * Preserves the source text of numbers in valid JSON. A reviver would be several times slower, so each number is
+ * replaced with an index into a list of the source texts.
  */
 function parseExactly(json: string, numberStarts: readonly number[]): unknown {
   const numbers: NumberText[] = []
@@ -61,7 +60,7 @@ function numberEnd(json: string, start: number): number {
   return characters.lastIndex
 }
 
-/** Returns the position of each number. */
+/** Enforces the size limits, and returns the start position of each number. */
 function measure(body: string): number[] {
   if (body.length > BODY_BYTES_MAX) throw new RestError(413, `A request has at most ${BODY_BYTES_MAX} bytes`)
   const numberStarts: number[] = []
@@ -85,7 +84,7 @@ function measure(body: string): number[] {
   return numberStarts
 }
 
-/** Offsets may have whole numbers beyond 2^53. */
+/** Offsets may contain integers beyond 2^53. */
 export function responseText(body: unknown): string {
   try {
     return JSON.stringify(body)

@@ -1,5 +1,5 @@
-// Requests that another worker of the cluster has to respond: the leader for most changes, and the worker that runs a
-// task for its restart.
+// Forwards requests that another worker must handle. Most changes go to the leader, and a task restart goes to the
+// worker that runs the task.
 
 import type { ElsewhereError, WorkerOptions } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'
@@ -45,7 +45,10 @@ export async function forward(sender: Sender, request: RestRequest, { url }: Els
   })
 }
 
-/** Returns the response of another worker, also an error response; throws a RestError when there is none. */
+/**
+ * Sends a request to another worker and returns its response, even an error response. Throws a RestError if there is no
+ * response.
+ */
 export async function ask(
   { world, forwardingTls }: Sender,
   { method, url, headers, body }: WorkerRequest

@@ -1,4 +1,4 @@
-// Checks whether the worker is responsive: it responds as soon as it can.
+// The /health endpoint. A worker is healthy if it can handle a request within the timeout.
 
 import type { Herder } from '../herder/herder.ts'
 import { endsWithin } from '../worker/waiting.ts'

@@ -1,4 +1,5 @@
-// Names of nested fields (`field.syntax.version` V2): steps between dots, in back-ticks where a name has dots itself.
+// Parses nested field paths (`field.syntax.version` V2). Names are separated by dots, and a name that contains dots is
+// quoted with backticks.
 
 import { ConfigError } from '../settings.ts'
 
@@ -15,7 +16,7 @@ export function fieldPath(text: string, syntax: 'V1' | 'V2'): string[] {
   return steps
 }
 
-/** A back-tick ends a name only before a dot or the end. */
+/** A backtick closes a name only before a dot or at the end of the path. */
 function endOfQuoted(text: string, from: number): number {
   for (let at = text.indexOf('`', from); at >= 0; at = text.indexOf('`', at + 1)) {
     if (text[at - 1] !== '\\' && (at + 1 === text.length || text[at + 1] === '.')) return at

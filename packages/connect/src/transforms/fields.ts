@@ -43,7 +43,7 @@ export const extractField: TransformMaker = (settings, part) => {
   })
 }
 
-/** A name of a field that a schema does not have. */
+/** Thrown for a field name that is not in the schema. */
 export class IllegalArgumentError extends ConnectError {
   override readonly name = 'IllegalArgumentException'
 }
@@ -101,7 +101,7 @@ export const insertField: TransformMaker = (settings, part) => {
     const fields = requireFields(content, 'field insertion')
     const added = insertions.flatMap(({ field, dataOf }): [string, ConnectValue][] => {
       const value = dataOf(record)
-      // missing fields are omitted in a map
+      // In a schemaless map, missing values are omitted.
       return schema === null && value === null
         ? []
         : [[field.name, value instanceof Date && schema === null ? value.getTime() : value]]
@@ -167,7 +167,7 @@ function masked(schema: Schema | null, value: ConnectValue, replacement: string 
 }
 
 export const replaceField: TransformMaker = (settings, part) => {
-  // Kafka 3 knew the second names.
+  // `blacklist` and `whitelist` are the former names, which Kafka 3 accepted.
   const exclude = new Set(transformSettings.ReplaceField.get(settings, 'exclude' in settings ? 'exclude' : 'blacklist'))
   const include = new Set(transformSettings.ReplaceField.get(settings, 'include' in settings ? 'include' : 'whitelist'))
   const renames = new Map(
@@ -204,7 +204,7 @@ export const replaceField: TransformMaker = (settings, part) => {
   })
 }
 
-/** The fields of the key are named by their whole paths, as in Kafka. */
+/** As in Apache Kafka, the key's fields are named after their full paths. */
 export const valueToKey: TransformMaker = (settings) => {
   const {
     fields: names,
@@ -249,7 +249,8 @@ interface Parent {
 }
 
 /**
- * The struct or map that has the last step of a path. A struct on the way that is null has the default of its schema.
+ * Finds the struct or map that contains the last field of a path. A null struct along the path is replaced by its
+ * schema's default.
  */
 function findParent(root: Parent, path: readonly string[], name: string): Parent {
   return path.slice(0, -1).reduce((outer, step): Parent => {

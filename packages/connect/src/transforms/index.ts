@@ -1,4 +1,4 @@
-// The built-in transforms, by the names in settings.
+// The built-in transforms, by class name.
 
 import { cast } from './cast.ts'
 import { confluentTransforms } from './confluent.ts'

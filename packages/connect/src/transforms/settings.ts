@@ -1,4 +1,4 @@
-// The settings of Apache Kafka's transforms and predicates, by the names of their classes.
+// The settings of Apache Kafka's transforms and predicates, by class name.
 
 import { type Setting, setting } from '@odradek/config/define'
 import { definePluginSettings, requiredItems, requiredText } from '../settings.ts'

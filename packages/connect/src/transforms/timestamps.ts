@@ -25,7 +25,6 @@ const DAY_MS = 86_400_000
 /** Nanoseconds of each unit of `unix.precision`. */
 const PRECISIONS = { seconds: 1_000_000_000n, milliseconds: 1_000_000n, microseconds: 1000n, nanoseconds: 1n } as const
 
-/** An error in the settings of a connector or in its data. */
 export const timestampConverter: TransformMaker = (settings, part, context) => {
   const target = transformSettings.TimestampConverter.get(settings, 'target.type')
   const pattern = transformSettings.TimestampConverter.get(settings, 'format')
@@ -100,7 +99,7 @@ const SCHEMAS: Readonly<Record<(typeof TIMESTAMP_TARGETS)[number], Schema>> = {
   Timestamp: TIMESTAMP_SCHEMA
 }
 
-/** Java's TimeUnit stops at the limits of a long. */
+/** Like Java's TimeUnit, saturates at the limits of a long. */
 function toLong(value: bigint): number | bigint {
   return BigInt.asIntN(64, value) === value ? integer(value) : value > 0n ? 2n ** 63n - 1n : -(2n ** 63n)
 }

@@ -48,18 +48,18 @@ export function requireFields({ schema, value }: Content, purpose: string): Conn
   throw new DataError(`Only ${wanted} for [${purpose}], found: ${describeKind(value)}`)
 }
 
-/** Reads only own properties, because names from settings may be those of object methods. */
+/** Reads only own properties, because a configured field name may match an Object.prototype method. */
 export function ownField(fields: ConnectObject, name: string): ConnectValue {
   return Object.hasOwn(fields, name) ? fields[name] : null
 }
 
-/** The entry of a map without a schema, under another name if one is given. */
+/** Returns an entry of a schemaless map with its float marker, optionally renamed. */
 export function markedField(fields: ConnectObject, name: string, as = name): MarkedEntry {
   const value = ownField(fields, name)
   return [as, value, markAt(fields, name, value)]
 }
 
-/** A transform of the key or the value that keeps null, as most do. */
+/** Builds a transform of the key or the value that passes null through unchanged, as most transforms do. */
 export function onPart(part: Part, change: (content: Content, record: ConnectRecord) => Content): Transform {
   return (record) => {
     const content = recordContent(record, part)
@@ -80,7 +80,7 @@ export function remembered(make: (schema: Schema) => Schema): (schema: Schema) =
   }
 }
 
-/** `replace.null.with.default`. */
+/** Implements `replace.null.with.default`. */
 export function valueOrDefault(schema: Schema, value: ConnectValue | undefined, usesDefaults: boolean): ConnectValue {
   return value ?? (usesDefaults ? (schema.default ?? null) : null)
 }

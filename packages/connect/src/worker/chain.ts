@@ -1,4 +1,4 @@
-// The transforms of a connector, one after the other: `transforms=a,b`, `transforms.a.type`, `transforms.a.predicate`.
+// A connector's transform chain: `transforms=a,b`, `transforms.a.type`, `transforms.a.predicate`.
 
 import { closest } from '@odradek/base'
 import type { World } from '@odradek/world'
@@ -14,7 +14,9 @@ import type { FailedStage } from './failures.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.TransformationChain'
 const JAVA_CLASS = /^(?:org\.apache\.kafka|io\.debezium|io\.confluent)\./
-/** Apache Kafka added these to most plug-ins; where one lacks them, they could change nothing. */
+/**
+ * Apache Kafka added these settings to most plug-ins. They are accepted on the others, where they would have no effect.
+ */
 const ACCEPTED = ['plugin.version', 'replace.null.with.default']
 
 export interface PartHost {
@@ -70,7 +72,7 @@ export function partContext({ world }: PartHost): PartContext {
   return { now: () => world.clock.now(), warn: (message) => world.logger.log('WARN', LOGGER, message), isKey: false }
 }
 
-/** The settings among `given` that a plug-in does not have, each with the one that may be meant. */
+/** Returns the settings in `given` that the plug-in does not define, each with a suggested correction. */
 export function unknownSettings({ name, settings }: Part<unknown>, prefix: string, given: readonly string[]) {
   if (settings === undefined) return []
   const names = Object.keys(settings)
@@ -84,8 +86,9 @@ export function unknownSettings({ name, settings }: Part<unknown>, prefix: strin
 }
 
 /**
- * Throws for a misspelled setting of a transform or predicate, which could let fields through that were to be masked or
- * removed. Java's plug-ins ignore other unknown settings, and real files have them, so those are returned as warnings.
+ * Throws for a misspelled transform or predicate setting, which could leak fields that should be masked or removed.
+ * Other unknown settings of Java's plug-ins are returned as warnings, because Java ignores them and real configs
+ * contain them.
  */
 export function checkPartSettings(
   part: Part<unknown>,
@@ -99,7 +102,7 @@ export function checkPartSettings(
   })
 }
 
-/** The current step of a record, for error messages. */
+/** The stage that is currently processing a record, for error messages. */
 export interface Step {
   name: FailedStage['name']
   type: string

@@ -1,4 +1,4 @@
-// The converters of a task: those of its connector, otherwise those of the worker.
+// Creates a task's converters from the connector's settings, falling back to the worker's settings.
 
 import { closest } from '@odradek/base'
 import type { SettingsOrigin } from '../connector.ts'
@@ -24,9 +24,9 @@ export interface ConverterSet {
 
 export type ConverterHost = PartHost & { readonly worker: Settings }
 
-/** Each unknown name is compared with all known ones. */
+/** Limits the cost of comparing each unknown name with all known names. */
 const SETTINGS_MAX = 200
-/** Files pass these to every converter, or keep them from a former one. */
+/** Settings that configs often pass to every converter, or leave behind from a previous converter. */
 const OF_OTHER_CONVERTERS =
   /^(?:schemas\.enable|converter\.(?:type|encoding)|plugin\.version|(?:schema\.registry|basic\.auth|apicurio)\..*)$/s
 
@@ -42,9 +42,9 @@ export function taskConverters(host: ConverterHost, connector: Settings, { keeps
 }
 
 /**
- * Throws a ConfigError for an unknown class, or an invalid or unknown setting. Apache Kafka's converters only get a
- * warning for an unknown setting in a worker's file or a stored connector, which may have run with it. Returns the
- * warnings.
+ * Throws a ConfigError for an unknown class, or an invalid or unknown setting. For Apache Kafka's converters, an
+ * unknown setting in the worker's file or in a stored connector is only returned as a warning, because it may have
+ * worked before.
  */
 export function checkConverter(
   host: ConverterHost,
@@ -64,8 +64,8 @@ export function checkConverter(
 }
 
 /**
- * A setting of another converter changes nothing in Java either, however it is spelled, unless it resembles one of this
- * converter.
+ * Finds unknown settings. A setting of a different converter is ignored as in Java, even if it is misspelled, unless it
+ * resembles a setting of this converter.
  */
 function findMistakes(host: ConverterHost, part: Part<RecordConverter>, own: Settings, prefix: string): string[] {
   const inner = part.delegates?.(own) ?? []
@@ -95,8 +95,8 @@ function findConverter(
 }
 
 /**
- * Continues at once with a result that is no promise, because a promise for each record would cost more than the
- * record.
+ * Calls `next` synchronously unless `result` is a promise, because a promise per record would cost more than converting
+ * the record.
  */
 export function andThen<T, R>(result: T | Promise<T>, next: (value: T) => R | Promise<R>): R | Promise<R> {
   return result instanceof Promise ? result.then(next) : next(result)

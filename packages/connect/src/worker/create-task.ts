@@ -11,14 +11,14 @@ import type { RunningTask, TaskHost, TaskId } from './task.ts'
 export interface TaskSpec {
   readonly id: TaskId
   readonly connector: Connector
-  /** The settings of the task, with their secrets. */
+  /** The task's settings, with secrets resolved. */
   readonly settings: Settings
-  /** The settings of its connector, with references to the secrets. */
+  /** The connector's settings, with secret references unresolved. */
   readonly connectorSettings: Settings
   readonly exactlyOnce?: ExactlyOnce | undefined
 }
 
-/** Runs a task outside of the worker's process. Undefined for a task that stays in it. */
+/** Runs a task outside the worker's process. Returns undefined if the task should run in-process. */
 export type TaskLauncher = (host: TaskHost, spec: TaskSpec) => RunningTask | undefined
 
 export function createTask(host: TaskHost & { readonly launch?: TaskLauncher }, spec: TaskSpec): RunningTask {

@@ -1,5 +1,5 @@
-// The dead letter queue of a sink task. Letters are sent in batches, so the task must `flush` before it commits the
-// offsets of their records.
+// The dead letter queue of a sink task. Dead letters are sent in batches, so the task must call `flush` before it
+// commits their source records' offsets.
 
 import type { Producer } from '@odradek/client'
 import { commonSetting } from '../definitions.ts'
@@ -38,7 +38,7 @@ export class DeadLetters {
     return this.#topic !== ''
   }
 
-  /** Resolves when the producer has the letter. */
+  /** Resolves once the dead letter is in the producer's buffer. */
   async send(stage: FailedStage, error: Error, record: RawRecord): Promise<void> {
     if (!this.isEnabled) return
 
@@ -70,7 +70,7 @@ export class DeadLetters {
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  /** Resolves when all letters are written; rejects, also at later calls, when one is lost. */
+  /** Resolves when all dead letters are written. If any write has failed, this and all later calls reject. */
   async flush(): Promise<void> {
     await this.#producer?.flush()
     this.throwIfLost()

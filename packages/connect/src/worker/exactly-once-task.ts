@@ -1,9 +1,8 @@
-// Runs a task of a source exactly once: its records and its offsets become visible in one transaction. The producer's
-// transactional.id belongs to the task, so that a new worker aborts the open transaction of the previous one and fences
-// it.
+// Runs an exactly-once source task, which writes its records and offsets in the same transaction. Each task has a fixed
+// transactional.id, so a new instance of the task fences the previous instance and aborts its open transaction.
 //
-// `transaction.boundary` determines the end of a transaction: after each yield of the connector (poll), after a time
-// (interval), or on request of the connector (connector).
+// `transaction.boundary` determines when a transaction is committed: after each batch that the connector yields (poll),
+// periodically (interval), or when the connector requests it (connector).
 
 import type { Producer, SendCallback } from '@odradek/client'
 import { unlessAborted } from '@odradek/world'
@@ -29,11 +28,11 @@ export const BOUNDARIES = ['poll', 'interval', 'connector'] as const
 
 export interface ExactlyOnce {
   readonly transactionalId: string
-  /** The topic for the offsets, in the same transaction. */
+  /** The topic to which offsets are written, in the same transaction as the records. */
   readonly offsetsTopic: string
   /** Reads the offsets of committed transactions. */
   readonly offsets: TaskOffsets
-  /** Locks out the producers of earlier tasks of the connector. */
+  /** Fences the producers of the connector's earlier tasks. */
   fence(): Promise<void>
   /** Copies the offsets of a committed transaction to another topic. */
   copy(offsets: readonly Omit<SourceOffset, 'given'>[]): void
@@ -70,8 +69,8 @@ export class ExactlyOnceTask implements RunningTask {
   #oversized: Error | undefined
   #failure: Error | undefined
   /**
-   * Sends and commits run one after the other. After a failed one all are refused, because the transaction may have
-   * half a batch.
+   * Serializes sends and commits. After one fails, all later ones are rejected, because the transaction may contain a
+   * partial batch.
    */
   #requests: Promise<void> = Promise.resolve()
   readonly ended: Promise<Error | undefined>
@@ -189,7 +188,9 @@ export class ExactlyOnceTask implements RunningTask {
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  /** Only the connector may commit its own transactions. */
+  /**
+   * With `transaction.boundary=connector`, only the connector may commit, so the open transaction is aborted instead.
+   */
   #settle(): Promise<void> {
     return this.#boundary === 'connector' ? this.#inTurn(() => this.#rollBack()) : this.#commit()
   }
@@ -221,7 +222,7 @@ export class ExactlyOnceTask implements RunningTask {
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
 
-      // A change whose key has a new form, or a truncate, waits for the earlier records (key-barrier.ts).
+      // A truncate, or a change event whose key format has changed, waits for the earlier records (key-barrier.ts).
       if (this.#records.barrier.mustWait(record, outgoing.key)) await this.#records.barrier.wait(this.#producer)
       const { topic } = outgoing
       if (topic === offsetsTopic)
@@ -243,8 +244,8 @@ export class ExactlyOnceTask implements RunningTask {
     for (const key of this.#refusals.partitions) this.#offsets.delete(key)
     if (this.#passesRefusals) return
 
-    // Detects a lost record immediately, so that a long transaction does not continue until its commit. Aborted records
-    // are ignored.
+    // Fail as soon as a send fails, instead of at the commit of a possibly long transaction. Ignore errors caused by an
+    // abort.
     const aborts = this.#aborts
     last?.catch((error) => aborts === this.#aborts && this.#fail(error))
   }
@@ -261,7 +262,8 @@ export class ExactlyOnceTask implements RunningTask {
   }
 
   /**
-   * Aborts a transaction that has a refused record, and returns all its records to the source. Throws other failures.
+   * Aborts a transaction that contains a rejected record, and reports all its records to the source. Rethrows other
+   * failures.
    */
   async #passRefusals(failure: unknown): Promise<void> {
     if (!this.#passesRefusals) throw failure

@@ -1,5 +1,5 @@
-// Handles records that cannot be converted or transformed: retry, log, dead letter queue, or the end of the task
-// (`errors.*`).
+// Applies the `errors.*` settings to records that cannot be converted or transformed: retry, log, send to the dead
+// letter queue, or fail the task.
 
 import { formatRecordSuffix } from '@odradek/base'
 import { exactBackoffMs, type World } from '@odradek/world'
@@ -15,7 +15,7 @@ const LOGGER = 'org.apache.kafka.connect.runtime.errors.LogReporter'
 const RECORD_RETRY_MS = 300
 const CONNECTOR_RETRY_MS = 1000
 
-/** The step at which a record failed. */
+/** The stage at which a record failed. */
 export interface FailedStage {
   readonly name:
     | 'KEY_CONVERTER'
@@ -28,7 +28,7 @@ export interface FailedStage {
   readonly type: string
 }
 
-/** The record with the bytes in its topic. */
+/** A record as consumed from its topic, before conversion. */
 export interface RawRecord {
   readonly topic: string
   readonly topicId?: string | undefined
@@ -40,10 +40,10 @@ export interface RawRecord {
   readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[]
 }
 
-/** Ends a task whose errors are not tolerated. */
+/** Fails a task because of an error that is not tolerated. */
 export class ToleranceError extends ConnectError {}
 
-/** Ends a sink's task at a record that it cannot convert or write. */
+/** Fails a sink task because of a record that it cannot convert or write. */
 export class BadRecordError extends ToleranceError {
   readonly position: Pick<RawRecord, 'topic' | 'partition' | 'offset'>
 
@@ -53,7 +53,7 @@ export class BadRecordError extends ToleranceError {
   }
 }
 
-/** The trace has the causes too, because a ToleranceError alone does not say why its record failed. */
+/** Includes the causes, because a ToleranceError alone does not say why the record failed. */
 export function stackTrace(error: unknown, causesMax = 5): string {
   // A connector can throw any value.
   if (!(error instanceof Error)) return String(error)
@@ -64,7 +64,7 @@ export function stackTrace(error: unknown, causesMax = 5): string {
   )
 }
 
-/** The pauses between the attempts of one call, until it succeeds. */
+/** Exponential backoff for the retries of one call. */
 export class Backoff {
   readonly #clock: World['clock']
   readonly #limits: { readonly firstMs: number; readonly delayMaxMs: number; readonly timeoutMs: number }
@@ -80,7 +80,7 @@ export class Backoff {
     this.#attempts = 0
   }
 
-  /** Throws when the time is over. */
+  /** Throws once the retry timeout has expired. */
   nextDelayMs(error: RetriableError): number {
     const { firstMs, delayMaxMs, timeoutMs } = this.#limits
     if (this.#attempts === 0) this.#firstFailureMs = this.#clock.monotonicMs()
@@ -114,7 +114,8 @@ export class Failures {
   }
 
   /**
-   * For the calls of a connector. With the default timeout of 0 they are retried without a limit, as in Apache Kafka.
+   * The backoff for calls into a connector. With the default timeout of 0, they are retried indefinitely, as in Apache
+   * Kafka.
    */
   connectorBackoff(): Backoff {
     const timeoutMs = this.#timeoutMs || Infinity
@@ -122,8 +123,8 @@ export class Failures {
   }
 
   /**
-   * Continues after `convert` has thrown `first`. Resolves to undefined for a record that is skipped. A service that
-   * stays away is no fault of the record, so it ends the task. `step` contains the failed step.
+   * Retries or reports a record after `convert` has thrown `first`. Resolves to undefined if the record is skipped. An
+   * unavailable service is not the record's fault, so it fails the task. `step` identifies the stage that failed.
    */
   async recover<T>(
     first: unknown,
@@ -147,7 +148,7 @@ export class Failures {
     return undefined
   }
 
-  /** Resolves when the record is skipped, and its dead letter is on its way; rejects when errors end the task. */
+  /** Resolves once the record is skipped and its dead letter is queued. Rejects if errors are not tolerated. */
   async report(stage: FailedStage, thrown: unknown, record: RawRecord | undefined): Promise<void> {
     const error = thrown instanceof Error ? thrown : new Error(String(thrown))
     if (this.#isLogged || !this.isTolerant) this.#log(stage, error, record)

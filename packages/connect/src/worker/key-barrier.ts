@@ -1,5 +1,5 @@
-// Keeps a table's changes apart in time where their keys get another form, and around a truncate. Such records are in
-// different partitions than their predecessors, and a reader can only order them by their timestamps.
+// Ensures that a table's change events have distinct timestamps before and after a key format change or a truncate.
+// Such records are in different partitions from their predecessors, so a consumer can order them only by timestamp.
 
 import type { World } from '@odradek/world'
 import type { SourceRecord } from '../connector.ts'
@@ -12,14 +12,14 @@ const NEXT_TIMESTAMP_MS = 2
 
 export class KeyBarrier {
   readonly #world: World
-  /** By the topic that the source has named: the key of its last change. */
+  /** The key schema and format of the last change event, by the topic that the source specified. */
   readonly #last = new Map<string | undefined, { readonly schema: unknown; readonly form: string }>()
 
   constructor(world: World) {
     this.#world = world
   }
 
-  /** Notes the form of the converted `key`, and returns true when it differs from the last one of its topic. */
+  /** Records the format of the converted `key`, and returns true if it differs from the topic's previous key format. */
   mustWait({ topic, keySchema, value }: SourceRecord, key: Buffer | null): boolean {
     if (!isChangeEvent(value)) return false
     const last = this.#last.get(topic)
@@ -31,7 +31,7 @@ export class KeyBarrier {
     return last !== undefined && last.form !== form
   }
 
-  /** Resolves when the earlier records are in their logs, and the next one gets a later timestamp. */
+  /** Resolves once all earlier records are acknowledged and the next record is sure to get a later timestamp. */
   async wait(producer: { flush(): Promise<unknown> }): Promise<void> {
     await producer.flush()
     await sleep(this.#world, NEXT_TIMESTAMP_MS)

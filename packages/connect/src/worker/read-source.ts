@@ -1,5 +1,5 @@
-// Takes the batches of a source for both kinds of source tasks: none while the task is paused, and again from the
-// stored offsets after a temporary error.
+// The read loop shared by both kinds of source task. It stops reading while the task is paused, and restarts from the
+// stored offsets after a retriable error.
 
 import type { World } from '@odradek/world'
 import { RetriableError, type SourceRecord } from '../connector.ts'
@@ -7,7 +7,7 @@ import type { Backoff } from './failures.ts'
 import type { Gate } from './task.ts'
 import { sleep } from './waiting.ts'
 
-/** A source that never waits would otherwise keep the event loop from timers, sockets and other tasks. */
+/** Yield to the event loop this often, or a source that never waits would starve timers, sockets and other tasks. */
 const TURN_MS_MAX = 10
 
 export interface Reading {
@@ -17,7 +17,7 @@ export interface Reading {
   readonly signal: AbortSignal
   read(): AsyncIterable<SourceRecord | readonly SourceRecord[]>
   take(records: readonly SourceRecord[]): Promise<void>
-  /** Ends the work on the taken records, so that the stored offsets are the place to continue at. */
+  /** Commits or aborts the records taken so far, so that reading can resume from the stored offsets. */
   settle(): Promise<void>
   warn(message: string): void
 }

@@ -1,4 +1,5 @@
-// The source partitions of a task that wait behind a refused record, for a source that goes on with its others.
+// Tracks the source partitions that are blocked by a rejected record, so that the source can continue with its other
+// partitions.
 
 import { KafkaError } from '@odradek/client'
 import type { Refusal, SourceRecord } from '../connector.ts'
@@ -16,22 +17,25 @@ const OF_RECORD_OR_TOPIC: ReadonlySet<string> = new Set([
 
 export class Refusals {
   listener: ((refusal: Refusal) => void) | undefined
-  /** The partitions that their source has not resumed, by the keys of `noteOffsets`. */
+  /** The partitions that the source has not resumed yet, by `partitionText`. */
   readonly #waiting = new Set<string>()
-  /** Those, and the ones that were resumed while the current group is sent: its records were read before that. */
+  /**
+   * The blocked partitions, plus any resumed while the current batch is being sent, since that batch was read before
+   * the resume.
+   */
   #dropped = new Set<string>()
 
-  /** Called before a group of records is sent. */
+  /** Called before a batch of records is sent. */
   beginGroup(): void {
     if (this.#dropped.size > 0) this.#dropped = new Set(this.#waiting)
   }
 
-  /** The partitions whose records and offsets in the current group are dropped. */
+  /** The partitions whose records and offsets in the current batch are dropped. */
   get partitions(): ReadonlySet<string> {
     return this.#dropped
   }
 
-  /** The source takes over errors that concern only a record or its topic. */
+  /** Whether the source's listener handles the error, which must concern only a record or its topic. */
   handles(error: unknown): error is KafkaError {
     return this.listener !== undefined && error instanceof KafkaError && OF_RECORD_OR_TOPIC.has(error.code)
   }
@@ -40,7 +44,7 @@ export class Refusals {
     return this.#dropped.size > 0 && this.#dropped.has(partitionText(partition))
   }
 
-  /** Returns the key of the record's partition, whose unstored offsets the caller drops. */
+  /** Blocks the record's partition and returns its key. The caller must drop that partition's unstored offsets. */
   add(record: SourceRecord, error: Error | undefined): string {
     const key = partitionText(record.partition)
     this.#waiting.add(key)

@@ -1,4 +1,4 @@
-// Turns the bytes of a consumed record into the record that a sink gets: converters first, then transforms.
+// Converts a consumed record's bytes to a sink record, by applying the converters and then the transforms.
 import type { SinkRecord } from '../connector.ts'
 import type { SchemaAndValue } from '../data/schema.ts'
 import { enter, runChain, type Stage, type Step } from './chain.ts'
@@ -68,7 +68,7 @@ export class SinkConversion {
   }
 }
 
-/** The consumed record behind a result of `convert`. Undefined for a copy that a sink has made. */
+/** Returns the consumed record from which `convert` built `record`, or undefined if `record` is a sink's copy. */
 export function rawRecordOf(record: SinkRecord): RawRecord | undefined {
   return WithRawRecord.find(record)
 }
@@ -81,7 +81,10 @@ class ExistingRecord {
   }
 }
 
-/** Keeps a record's bytes in a field that sinks cannot see. A WeakMap would take longer than the whole conversion. */
+/**
+ * Attaches the raw record in a private field that sinks cannot see. A WeakMap would be slower than the whole
+ * conversion.
+ */
 class WithRawRecord extends ExistingRecord {
   readonly #raw: RawRecord
 

@@ -1,9 +1,13 @@
-// Keeps what a sink knows of its destination in the worker's offsets, under a name that no source has.
+// Stores a sink's metadata about its destination in the worker's offset store, under a connector name that no source
+// uses.
 
 import type { SinkNotes } from '../connector.ts'
 import type { TaskOffsets } from '../offsets/offset-store.ts'
 
-/** A worker that has only sinks may never have needed its offsets, so the sink goes on without them. */
+/**
+ * Offset store failures only cause a warning, because a worker that runs only sinks may never have needed a working
+ * store.
+ */
 export function createSinkNotes(offsets: TaskOffsets, connector: string, warn: (message: string) => void): SinkNotes {
   const owner = `odradek.sink:${connector}`
   let hasWarned = false

@@ -1,6 +1,5 @@
-// Runs a task of a sink: a member of the group `connect-NAME` that passes converted and transformed records to the
-// sink. Offsets are committed after the sink has flushed: records may be delivered again after a crash, but none is
-// skipped.
+// Runs a sink task: a member of the consumer group `connect-NAME` that passes converted and transformed records to the
+// sink. Offsets are committed after the sink has flushed, so delivery is at least once.
 
 import { assert, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
@@ -26,7 +25,7 @@ const LOGGER = 'org.apache.kafka.connect.runtime.WorkerSinkTask'
 
 type PartitionOffset = TopicPartition & { offset: number; topicId?: string | undefined }
 
-/** Whether two positions name different topics of one name. Old brokers report no ids. */
+/** Whether two positions belong to different topics with the same name. Old brokers report no topic ids. */
 function isRecreated(earlier: Pick<PartitionOffset, 'topicId'>, later: Pick<PartitionOffset, 'topicId'>): boolean {
   return Boolean(earlier.topicId && later.topicId) && earlier.topicId !== later.topicId
 }
@@ -45,14 +44,14 @@ export class SinkTask implements RunningTask {
   readonly #conversion: SinkConversion
   readonly #failures: Failures
   readonly #consumer: Consumer
-  /** Only for a sink that keeps one row for each key. */
+  /** Only for an upsert sink. */
   readonly #keyed: KeyedReading | undefined
   readonly #gate = new Gate()
   readonly #abort = new AbortController()
   readonly #flushMs: number
-  /** The first offsets that are not committed: the sink gets the records from there again when its flush has failed. */
+  /** The first uncommitted offset of each partition. After a failed flush, records are redelivered from there. */
   readonly #starts = new Map<string, PartitionOffset>()
-  /** The offsets after delivered records that are not committed yet. */
+  /** The next offset to commit for each partition that has delivered but uncommitted records. */
   readonly #delivered = new Map<string, PartitionOffset>()
   /**
    * The partitions that the task has lost since it polled the current records. Their next owner starts at the committed
@@ -196,7 +195,7 @@ export class SinkTask implements RunningTask {
   #subscribe(): void {
     const { topics, 'topics.regex': pattern } = this.#settings
     const listener = {
-      // New partitions of a task that waits are paused too, so that its polls return no records.
+      // While the task is paused or retrying, pause new partitions too, so that polls return no records.
       onAssigned: (partitions: readonly TopicPartition[]) => {
         if (this.#isRetrying || !this.#gate.isOpen) this.#consumer.pause(partitions)
       },
@@ -228,7 +227,7 @@ export class SinkTask implements RunningTask {
   }
 
   async #deliverInOrder(keyed: KeyedReading, polled: readonly ConsumerRecord[]): Promise<void> {
-    // The waiting records of a paused task keep waiting.
+    // A paused task does not deliver its buffered records.
     if (polled.length === 0 && !this.#gate.isOpen) return
 
     const records = await keyed.admit(polled)
@@ -270,8 +269,8 @@ export class SinkTask implements RunningTask {
     const converted = await this.#convertAll(records)
     this.#keyed?.losses.checkDecoded()
 
-    // A sink that holds records may finish a file in the middle of these records, so the offset before them is no
-    // longer a safe start.
+    // A buffering sink may finish a file partway through these records, so the offset before them is no longer safe to
+    // commit.
     if (this.#sink?.heldFrom !== undefined) {
       for (const end of ends) this.#delivered.delete(topicPartitionKey(end))
     }
@@ -285,7 +284,7 @@ export class SinkTask implements RunningTask {
     }
   }
 
-  /** Notes where each partition's uncommitted records begin, and returns the offsets after these records. */
+  /** Records each partition's first uncommitted offset, and returns the offsets that follow these records. */
   #noteRanges(records: readonly ConsumerRecord[]): PartitionOffset[] {
     const ends: PartitionOffset[] = []
     for (const record of records) {
@@ -305,7 +304,7 @@ export class SinkTask implements RunningTask {
     return ends
   }
 
-  /** Leaves out the records that a transform drops, and those whose failure the settings tolerate. */
+  /** Omits records that a transform drops, and failed records that `errors.tolerance` skips. */
   async #convertAll(records: readonly ConsumerRecord[]): Promise<SinkRecord[]> {
     const converted: SinkRecord[] = []
     const step: Step = { name: 'KEY_CONVERTER', type: '' }
@@ -333,7 +332,7 @@ export class SinkTask implements RunningTask {
     if (owned.length > 0) await this.#sink?.write(owned)
   }
 
-  /** The bytes for a dead letter. A sink may reject its own copy of a record. */
+  /** Finds the original bytes for a dead letter, even if the sink rejects a copy of the record. */
   #findRaw(record: SinkRecord, cause: Error): RawRecord | undefined {
     const { topic, originalTopic, partition, offset } = record
     const isOriginal = (given: SinkRecord): boolean =>
@@ -350,8 +349,8 @@ export class SinkTask implements RunningTask {
   }
 
   /**
-   * False when the task ended first. The sink is called until it succeeds or its time is over; meanwhile the consumer
-   * takes part in rebalances.
+   * Retries the call until it succeeds or the retry timeout expires, while the consumer keeps taking part in
+   * rebalances. Resolves to false if the task stops first.
    */
   async #retried(call: () => void | Promise<void>): Promise<boolean> {
     const { signal } = this.#abort
@@ -387,7 +386,7 @@ export class SinkTask implements RunningTask {
     }
   }
 
-  /** Has the sink store the delivered records, and then commits their offsets. */
+  /** Flushes the sink, and then commits the offsets of the delivered records. */
   async #flush({ isFinal = false } = {}): Promise<void> {
     this.#nextFlushMs = this.#host.world.clock.monotonicMs() + this.#flushMs
     const delivered = [...this.#delivered.values()]
@@ -408,10 +407,13 @@ export class SinkTask implements RunningTask {
     await this.#commit(this.#findCommittable(delivered))
   }
 
-  /** The flushed offsets of partitions that the task still has, set back to the first record that the sink holds. */
+  /**
+   * Returns the flushed offsets of the partitions that the task still owns, moved back to the first record that the
+   * sink has buffered.
+   */
   #findCommittable(flushed: readonly PartitionOffset[]): PartitionOffset[] {
-    // A position goes back when its topic is created again, and an offset of the old topic would skip records of the
-    // new one.
+    // The position moves back when a topic is recreated, and an offset from the old topic would skip records in the new
+    // topic.
     const positions = new Map(this.#consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
     const isConsumed = (next: PartitionOffset) => next.offset <= (positions.get(topicPartitionKey(next)) ?? -1)
 
@@ -427,8 +429,8 @@ export class SinkTask implements RunningTask {
     try {
       await this.#consumer.commitSync(offsets)
     } catch (error) {
-      // A rebalance or an absent coordinator refuses commits. The next flush repeats them, or the next owner repeats
-      // the records.
+      // Commits fail during a rebalance or without a coordinator. The next flush retries them, or the next owner
+      // reprocesses the records.
       return this.#warn('the offsets are not committed', error as Error)
     }
 
@@ -441,13 +443,13 @@ export class SinkTask implements RunningTask {
   }
 
   #retryFlush(error: RetriableError): void {
-    // The interval of the flushes is the pause, so only the time limit applies.
+    // The flush interval already provides the delay, so this only enforces the retry timeout.
     if (error.retryAfterMs === undefined) this.#flushBackoff.nextDelayMs(error)
     this.#warn(`the sink could not flush; it gets the records after the committed offsets again: ${error.message}`)
     this.#rewind()
   }
 
-  /** Goes back to the committed offsets, so that the sink gets the records after them again. */
+  /** Seeks to the committed offsets, so that all uncommitted records are redelivered to the sink. */
   #rewind(): void {
     const starts = [...this.#starts.values()]
     this.#release(starts)

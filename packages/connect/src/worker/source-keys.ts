@@ -1,5 +1,6 @@
-// The bytes of a key choose its partition, so they must not differ between releases. A key without a schema therefore
-// has JavaScript's numbers: a whole one is an integer, whatever its size and whichever transform has made it a float.
+// A key's bytes determine its partition, so they must not change between releases. A schemaless key therefore has no
+// float markers: an integral number is always written as an integer, whatever its size, even if a transform cast it to
+// a float.
 
 import { markAt, withoutMark } from '../data/floats.ts'
 import type { Schema } from '../data/schema.ts'

@@ -1,4 +1,4 @@
-// Converts the records of a source for a topic. A record that fails is skipped, or ends the task.
+// Transforms and serializes a source's records. A record that fails is either skipped or fails the task.
 
 import type { SourceRecord } from '../connector.ts'
 import { StringConverter } from '../converters/simple-converters.ts'
@@ -34,13 +34,13 @@ export interface SourceOffset {
   readonly partition: ConnectObject
   /** Null deletes the stored offset. */
   readonly offset: ConnectObject | null
-  /** The objects of the source. */
+  /** The original objects that the source provided. */
   readonly given: Pick<SourceRecord, 'partition' | 'offset'>
 }
 
 /**
- * Adds the last offset of each partition of the source, as a copy: the source may advance its object before the record
- * is delivered.
+ * Records the last offset of each source partition. Offsets are copied, because the source may mutate its object before
+ * the record is delivered.
  */
 export function noteOffsets(offsets: Map<string, SourceOffset>, records: readonly SourceRecord[]): void {
   for (let at = 0; at < records.length; at++) {
@@ -56,7 +56,10 @@ export function noteOffsets(offsets: Map<string, SourceOffset>, records: readonl
   }
 }
 
-/** A listener gets the source's own objects, which it may compare by identity, unless they have changed since. */
+/**
+ * Returns the source's original objects, so that a listener can compare them by identity, unless they have been mutated
+ * since.
+ */
 export function committedObjects({ partition, offset, given }: SourceOffset): [ConnectObject, ConnectObject] {
   return [unlessChanged(given.partition, partition), unlessChanged(given.offset, offset ?? given.offset)]
 }
@@ -91,8 +94,8 @@ export class SourceRecords {
   }
 
   /**
-   * Undefined when the record is skipped. A promise only after an error or a wait, because one for each record would
-   * cost more than the record.
+   * Returns undefined if the record is skipped. Returns a promise only after an error or for an asynchronous converter,
+   * because a promise per record would cost more than the conversion.
    */
   convert(record: SourceRecord, signal: AbortSignal): Outgoing | undefined | Promise<Outgoing | undefined> {
     if (record.isOffsetOnly) return undefined
@@ -111,7 +114,7 @@ export class SourceRecords {
     return this.failures.recover(error, { convert: () => this.#convert(record, step), step, signal })
   }
 
-  /** Runs the transforms and the converters. It writes each stage into `step`, so that a failure can name it. */
+  /** Runs the transforms and the converters. Records each stage in `step`, for error reporting. */
   #convert(record: SourceRecord, step: Step): Outgoing | undefined | Promise<Outgoing | undefined> {
     const transformed = runChain(this.#stages, this.#toConnectRecord(record), step)
     if (transformed === undefined) return undefined

@@ -1,7 +1,7 @@
-// Runs a task of a source: transforms, converts and sends its records, many at a time. In Apache Kafka:
-// WorkerSourceTask.
+// Runs a source task, which transforms, converts and sends records in batches. In Apache Kafka: WorkerSourceTask.
 //
-// An offset is stored only when all records before it are acknowledged. So a crash may repeat records, but loses none.
+// An offset is stored only after all earlier records are acknowledged, so a crash may duplicate records but never loses
+// them.
 
 import { SerialQueue } from '@odradek/base'
 import type { Producer, SendCallback } from '@odradek/client'
@@ -22,19 +22,18 @@ import { fetchTopicIds } from './topic-ids.ts'
 import { TopicMaker } from './topic-maker.ts'
 import { endsWithin } from './waiting.ts'
 
-/**
- * The source waits while more records are unacknowledged. `buffer.memory` alone would miss what each costs beside its
- * bytes.
- */
+/** The limit on unacknowledged records. `buffer.memory` alone would not account for the overhead of each record. */
 const RECORDS_MAX = 10_000
-/** After this wait for a stopping source, the offsets so far are stored, because the task may be cancelled next. */
+/**
+ * If the source has not stopped after this long, its offsets so far are stored, because the task may be cancelled next.
+ */
 const STOP_MS = 1000
 const PRODUCE: FailedStage = { name: 'KAFKA_PRODUCE', type: 'org.apache.kafka.clients.producer.KafkaProducer' }
 const LOGGER = 'org.apache.kafka.connect.runtime.WorkerSourceTask'
 
-/** The records that the source gave at once. */
+/** A batch of records that the source yielded together. */
 interface SentGroup {
-  /** The number of records that are neither acknowledged nor skipped, and one more until all are sent. */
+  /** The number of records that are neither acknowledged nor skipped, plus one until all have been sent. */
   pendingCount: number
   /** The last offset of each partition. */
   readonly offsets: Map<string, SourceOffset>
@@ -43,7 +42,8 @@ interface SentGroup {
 }
 
 /**
- * True for an error that every record would meet. `errors.tolerance` must not skip those, or it would skip them all.
+ * True for an error that would affect every record. `errors.tolerance` must not apply to it, or all records would be
+ * skipped.
  */
 function concernsAllRecords(error: Error): boolean {
   return error instanceof KafkaError && (error.retriable || /AUTHORIZATION|AUTHENTICATION|CLOSED/.test(error.code))
@@ -62,7 +62,7 @@ export class SourceTask implements RunningTask {
   readonly #abort = new AbortController()
   readonly #commitListeners: ((partition: ConnectObject, offset: ConnectObject) => void)[] = []
   #onDelivered: ((record: SourceRecord, position: DeliveredPlace) => void) | undefined
-  /** In the order of the source, from the first one that is not wholly acknowledged. */
+  /** In source order, starting at the first group that is not fully acknowledged. */
   readonly #pendingGroups: SentGroup[] = []
   #pendingSize = 0
   /** Offsets of acknowledged records that are not stored yet. */
@@ -83,7 +83,7 @@ export class SourceTask implements RunningTask {
     this.#producer = host.kafka.producer({
       'client.id': `connector-producer-${taskName(id)}`,
       ...SOURCE_BATCHING,
-      // A source waits for its brokers without a limit.
+      // A source waits for the brokers indefinitely.
       'delivery.timeout.ms': 2147483647,
       'max.block.ms': Number.MAX_SAFE_INTEGER,
       ...clientSettings(host.worker, settings, 'producer')
@@ -117,7 +117,7 @@ export class SourceTask implements RunningTask {
       timer = world.timers.schedule(intervalMs, commit)
     }
     let timer = world.timers.schedule(intervalMs, commit)
-    // The timer ends with the signal, because a source that hangs never reaches the end of this function.
+    // Cancel the timer on abort, because a hung source never reaches the end of this function.
     this.#abort.signal.addEventListener('abort', () => timer.cancel())
 
     let failure: Error | undefined
@@ -128,7 +128,7 @@ export class SourceTask implements RunningTask {
       if (!aborted || error !== reason) failure = error as Error
     }
 
-    // Also after a failure, store the offsets of what was delivered.
+    // Store the offsets of the delivered records, even after a failure.
     this.#abort.abort()
     try {
       await this.#awaitAcks(0)
@@ -205,7 +205,7 @@ export class SourceTask implements RunningTask {
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
 
-      // A change whose key has a new form, or a truncate, waits for the earlier records (key-barrier.ts).
+      // A truncate, or a change event whose key format has changed, waits for the earlier records (key-barrier.ts).
       if (this.#records.barrier.mustWait(record, outgoing.key)) await this.#records.barrier.wait(this.#producer)
 
       const { topic } = outgoing
@@ -221,14 +221,14 @@ export class SourceTask implements RunningTask {
       this.#producer.send(topic, outgoing, isTracked ? this.#callbackWithRecord(record, outgoing, onResult) : shared)
     }
 
-    // Skipped records advance the offsets too, except in the partitions that wait behind a refused record.
+    // Skipped records advance the offsets too, except in partitions that are blocked by a rejected record.
     noteOffsets(group.offsets, records)
     for (const key of this.#refusals.partitions) group.offsets.delete(key)
     this.#pendingGroups.push(group)
     this.#pendingSize += group.size
     finish()
 
-    // The source is read again when there is room, or, if it asks for that, when its offsets are stored.
+    // Before reading on, wait for capacity, or for the offsets to be stored if the source requested that.
     if (!records.at(-1)?.storesOffsets) return await this.#awaitAcks(RECORDS_MAX)
 
     await this.#awaitAcks(0)
@@ -294,7 +294,7 @@ export class SourceTask implements RunningTask {
     this.#onProgress()
   }
 
-  /** Waits until at most `recordsMax` records are unacknowledged; rejects when one was lost. */
+  /** Waits until at most `recordsMax` records are unacknowledged. Rejects if the task has failed. */
   async #awaitAcks(recordsMax: number): Promise<void> {
     while (this.#pendingSize > recordsMax && this.#failure === undefined) {
       await new Promise<void>((resolve) => {
@@ -317,7 +317,7 @@ export class SourceTask implements RunningTask {
     try {
       await this.#host.offsets.put(this.#id.connector, entries)
     } catch (error) {
-      // An offset that is no JSON would fail at every later commit too, while the task looks well.
+      // An offset that cannot be serialized would fail every later commit too, while the task appears healthy.
       if (error instanceof DataError) this.#fail(new DataError(`An offset cannot be stored: ${error.message}`))
       this.#unstoredOffsets = new Map([...taken, ...this.#unstoredOffsets])
       throw error

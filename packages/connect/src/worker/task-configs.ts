@@ -6,7 +6,7 @@ import { commonSetting } from '../definitions.ts'
 import { createSecretMasker } from '../herder/secrets.ts'
 import type { Settings } from '../settings.ts'
 
-/** Each task has clients of its own, so a mistyped `tasks.max` could use up the memory of all workers. */
+/** Each task has separate clients, so a mistyped `tasks.max` could exhaust the memory of all workers. */
 const TASKS_MAX = 1000
 
 export class TooManyTasksError extends ConnectError {
@@ -14,9 +14,9 @@ export class TooManyTasksError extends ConnectError {
 }
 
 /**
- * The connector gets its secrets; the result contains references to them instead, and no settings that `resolve` has
- * added. Throws when there are more tasks than `tasks.max` allows. Java workers look for the class of a task in its
- * settings.
+ * Calls the connector with resolved secrets. The result contains the secret references again, and omits settings that
+ * `resolve` added. It includes `task.class`, which Java workers require. Throws if there are more tasks than
+ * `tasks.max` allows.
  */
 export async function taskConfigs(
   connector: Connector,

@@ -1,4 +1,4 @@
-// The common part of all tasks: names, pausing, and reports of their state.
+// Code shared by all tasks: naming, pausing, stopping and client settings.
 
 import type { Admin, Kafka } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
@@ -10,7 +10,7 @@ import { workerNumber } from '../worker-settings.ts'
 import { endsWithin } from './waiting.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
-/** Sources yield many records at once. With the producer's usual 16 KiB, most of their time would go into requests. */
+/** Sources yield large batches. With the producer's default of 16 KiB, request overhead would dominate. */
 export const SOURCE_BATCHING = { 'batch.size': 64 * 1024, 'linger.ms': 5 }
 export const CLIENTS = {
   producer: producerConfigDefinitions,
@@ -30,21 +30,21 @@ export interface TaskHost {
   readonly worker: Settings
   readonly plugins: Plugins
   readonly offsets: TaskOffsets
-  /** Replaces the secrets of the connector in a text. */
+  /** Redacts the connector's secrets from a string. */
   conceal?(text: string): string
-  /** The settings with their secrets. */
+  /** Resolves the secret references in the settings. */
   resolve(settings: Settings): Settings
-  /** The connector sent to, or read from, the topic. */
+  /** Reports that the task has produced to or consumed from the topic. */
   onTopic(id: TaskId, topic: string): void
 }
 
 export interface RunningTask {
   pause(isPaused: boolean): void
-  /** Stops the task in order and stores the offsets of delivered records. */
+  /** Stops the task gracefully and stores the offsets of delivered records. */
   stop(): Promise<void>
-  /** Ends a task that `stop` could not end in time: it writes and commits nothing more. */
+  /** Forcibly stops a task after `stop` has timed out. The task writes and commits nothing further. */
   cancel(): void
-  /** Resolves when the task has ended, with its error if there is one. */
+  /** Resolves when the task has stopped, to its error if it failed. */
   readonly ended: Promise<Error | undefined>
 }
 
@@ -115,8 +115,8 @@ export function clientSettings(
 }
 
 /**
- * Java's clients pass unknown settings on to their plug-ins, so the files of workers have some. `admin.listeners` is
- * one of REST.
+ * True for a setting that the client does not know. Java's clients pass such settings to their plug-ins, so worker
+ * configs often contain some. `admin.listeners` is a REST setting, not an admin client setting.
  */
 function isForeign(kind: keyof typeof CLIENTS, name: string): boolean {
   return name === 'listeners' || (name.includes('.') && !CLIENTS[kind].has(name))
@@ -135,7 +135,10 @@ export function createAdmin({ kafka, worker }: Pick<TaskHost, 'kafka' | 'worker'
   return kafka.admin(clientSettings(worker, connector, 'admin'))
 }
 
-/** An admin client with the login of a task's other client, since a worker may have none for its admin clients. */
+/**
+ * Creates an admin client with the credentials of the task's producer or consumer, because the worker may have none for
+ * admin clients.
+ */
 export function createAdminLike(host: TaskHost, connector: Settings, kind: 'producer' | 'consumer'): Admin {
   const login = Object.entries(clientSettings(host.worker, connector, kind))
   return host.kafka.admin(Object.fromEntries(login.filter(([name]) => CLIENTS.admin.has(name))))

@@ -1,11 +1,11 @@
-// Fetches the ids of a source's topics, by which the source notices one that was deleted and created again.
+// Fetches the ids of a source's topics, so that the source can detect a recreated topic.
 
 import type { Settings } from '../settings.ts'
 import { createAdminLike, type TaskHost } from './task.ts'
 
 const TIMEOUT_MS = 5000
 
-/** Leaves out a topic that does not exist or cannot be described in time. */
+/** Omits topics that do not exist or cannot be described in time. */
 export async function fetchTopicIds(
   host: TaskHost,
   { settings, signal }: { settings: Settings; signal: AbortSignal },

@@ -1,5 +1,5 @@
-// Creates missing topics of sources with the settings `topic.creation.*`. Without these, the broker creates them when
-// that is enabled.
+// Creates a source's missing topics from the `topic.creation.*` settings. Without those settings, the broker creates
+// the topics if auto-creation is enabled.
 
 import type { Admin, NewTopic } from '@odradek/client'
 import { Pattern } from '@odradek/java'
@@ -39,7 +39,7 @@ export class TopicMaker {
       : undefined
   }
 
-  /** True while `ensure` has work to do for the topic. */
+  /** True if `ensure` still needs to be called for the topic. */
   isMissing(topic: string): boolean {
     return this.#groups !== undefined && !this.#known.has(topic)
   }
@@ -71,7 +71,9 @@ export class TopicMaker {
   }
 }
 
-/** Another worker may have created the topic a moment ago, so that the brokers cannot describe it yet. */
+/**
+ * Succeeds if the topic already exists: another worker may have just created it, before the brokers can describe it.
+ */
 export async function createTopic(admin: Admin, topic: NewTopic): Promise<void> {
   const error = (await admin.createTopics([topic]).outcomes()).errors.get(topic.name)
   if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') throw error

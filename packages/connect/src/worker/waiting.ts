@@ -4,7 +4,7 @@ import { sleep as sleepOrReject, type World } from '@odradek/world'
 export const sleep = (world: Pick<World, 'timers'>, delayMs: number, signal?: AbortSignal): Promise<void> =>
   sleepOrReject(world, delayMs, signal).catch(() => undefined)
 
-/** False after the timeout. */
+/** Resolves to false if the promise does not settle within the timeout. */
 export async function endsWithin(
   world: Pick<World, 'timers'>,
   promise: Promise<unknown>,

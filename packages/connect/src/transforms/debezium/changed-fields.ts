@@ -1,4 +1,4 @@
-// ExtractChangedRecordState and HeaderToValue: name the changed fields in headers, and put headers into the value.
+// ExtractChangedRecordState lists the changed fields in headers. HeaderToValue moves or copies headers into the value.
 
 import { isDeepStrictEqual } from 'node:util'
 import { isChangeEvent } from '../../data/change-event.ts'

@@ -1,4 +1,5 @@
-// EventRouter: turns the rows that are inserted into an outbox table into events, each in the topic of its kind.
+// EventRouter: turns rows inserted into an outbox table into events, and routes each event to a topic by its aggregate
+// type.
 
 import { isChangeEvent } from '../../data/change-event.ts'
 import { DataError, findField, type Schema, type SchemaAndValue } from '../../data/schema.ts'

@@ -6,7 +6,7 @@ import { type ConnectValue, integer, objectFromEntries } from '../../data/value.
 import { adjustName, type NameAdjustment } from './names.ts'
 
 export interface Expansion {
-  /** Whether null and an empty array, which have no type, get a field. */
+  /** Whether to create fields for nulls and empty arrays, whose type cannot be inferred. */
   readonly keepsNulls: boolean
   readonly keepsEmptyArrays: boolean
   readonly adjustment: NameAdjustment
@@ -19,10 +19,12 @@ class NoSchema extends Error {}
 const isStruct = (node: Node): node is { [name: string]: Node } =>
   typeof node === 'object' && node !== null && !Array.isArray(node)
 
-/** Whole numbers become bigints, so that 2 and 2.0 stay apart. */
+/** Parses integers as bigints, to distinguish 2 from 2.0. */
 const keepWholeNumbers = (digits: string, value: number): unknown => (/^-?\d+$/.test(digits) ? BigInt(digits) : value)
 
-/** Undefined for a text that is no JSON object, or that no schema describes: the event then keeps its text. */
+/**
+ * Returns undefined if the string is not a JSON object or no schema can be inferred. The event then keeps the string.
+ */
 export function expandJson(text: string, name: string, options: Expansion): SchemaAndValue | undefined {
   try {
     const node = parseExactJson(text, keepWholeNumbers) as Node
@@ -34,7 +36,7 @@ export function expandJson(text: string, name: string, options: Expansion): Sche
   }
 }
 
-/** The one schema of all `nodes`: the items of an array, or the same field of all its objects. */
+/** Infers a common schema for `nodes`, which are the items of an array or the same field in each of its objects. */
 function infer(nodes: readonly Node[], name: string, options: Expansion): Schema | undefined {
   const present = nodes.filter((node) => node !== null)
   const all = (type: string): boolean => present.every((node) => typeof node === type)

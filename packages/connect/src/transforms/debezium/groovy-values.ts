@@ -1,5 +1,5 @@
-// The values of Groovy's expressions, with its rules for truth, order and fields. Whatever is not listed here is an
-// error, not a guess.
+// Groovy's semantics for truthiness, comparison and field access. Any operation that is not implemented here is an
+// error.
 
 import { Decimal } from '../../data/decimal.ts'
 import { DataError, findField, type Schema } from '../../data/schema.ts'
@@ -71,7 +71,7 @@ export function concatenate(left: Content, right: Content): Content {
   return typeof left.value === 'string' ? plain(left.value + toText(right)) : fail('add', left, right)
 }
 
-/** A struct has only the fields of its schema, and a map has null for every other key. */
+/** Reading an unknown field of a struct is an error, whereas a missing map key yields null. */
 export function readField(content: Content, name: string): Content {
   const { schema, value } = content
   if (!isObject(value)) return fail(`read ${name} of`, content)
@@ -110,7 +110,7 @@ function schemaField(target: Content, name: Content): Content {
 type Method = (target: Content, ...args: Content[]) => Content
 const getter: Method = (target, name) => readField(target, text(name))
 
-/** The number of arguments of a method is that of its function, less one. */
+/** A method's argument count is its function's `length` minus one, for the target. */
 export const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
   ...['', 'String', 'Struct', 'Boolean', 'Int32', 'Int64'].map((type): [string, Method] => [`get${type}`, getter]),
   ['schema', structSchema],

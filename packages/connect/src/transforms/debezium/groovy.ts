@@ -1,5 +1,6 @@
-// Compiles the part of Groovy that conditions and routes need: fields, literals, comparisons, logic and some methods of
-// texts. No script runs, so whoever may create a connector cannot run code in the worker.
+// Compiles the subset of Groovy that conditions and routes need: fields, literals, comparisons, logical operators and
+// some string methods. There is no script engine, so permission to create a connector does not allow running code in
+// the worker.
 
 import { Decimal } from '../../data/decimal.ts'
 import { integer, objectFromEntries } from '../../data/value.ts'
@@ -24,7 +25,7 @@ type Operator = (left: Expression, right: Expression) => Expression
 /** Also limits the depth of the parser. */
 const LENGTH_MAX = 2000
 const TOKEN = /'(?:[^'\\]|\\['"\\])*'|"(?:[^"\\$]|\\['"\\$])*"|-?\d+(?:\.\d+)?(?!\w)|\w+|\?[.:]|[=!<>]=|&&|\|\||\S/g
-/** Groovy reads these from the private fields of Java's Struct. */
+/** For these property names, Groovy reads the private fields of Java's Struct instead of the record's fields. */
 const SHADOWED = ['schema', 'values', 'class']
 
 const test =
@@ -33,7 +34,7 @@ const test =
   (record) =>
     plain(holds(left(record), right(record)))
 
-/** From the weakest to the strongest. */
+/** Binary operators, from lowest to highest precedence. */
 const LEVELS: readonly Readonly<Record<string, Operator>>[] = [
   { '||': (left, right) => (record) => plain(isTrue(left(record)) || isTrue(right(record))) },
   { '&&': (left, right) => (record) => plain(isTrue(left(record)) && isTrue(right(record))) },
@@ -60,7 +61,7 @@ const NAMES: Readonly<Record<string, Expression>> = {
   header: ({ headers }) => plain(objectFromEntries(headers.map(({ name, value }) => [name, { value }])))
 }
 
-/** `setting` is for the ConfigError of an expression that is not supported. */
+/** Throws a ConfigError for `setting` if the expression is not supported. */
 export function compileGroovy(text: string, setting: string): Expression {
   const refuse = (why: string): never => {
     throw ConfigError.forSetting({ setting, value: text.slice(0, 200), problem: why })
@@ -132,7 +133,7 @@ class Parser {
       return (record) => plain(!isTrue(operand(record)))
     }
     let expression = this.#primary()
-    // After `?.`, null passes the rest of the chain.
+    // After `?.`, a null short-circuits the rest of the chain.
     for (let isSafe = false; this.#tokens[0] === '.' || this.#tokens[0] === '?.'; ) {
       isSafe = this.#tokens.shift() === '?.' || isSafe
       expression = this.#member(expression, isSafe)

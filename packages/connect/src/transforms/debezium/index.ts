@@ -20,7 +20,7 @@ import {
 import { timezoneConverter } from './timezone-converter.ts'
 import { logicalTableRouter } from './topic-router.ts'
 
-/** Refuses the settings of the original that would change the records here, and are not served. */
+/** Wraps a transform to reject unsupported Debezium settings that would affect the records. */
 const refusing =
   (unserved: RegExp, make: CreateTransform): CreateTransform =>
   (settings, context) => {
@@ -44,7 +44,7 @@ const classes: Readonly<Record<string, readonly [CreateTransform, readonly strin
   HeaderToValue: [headerToValue, headerSettings.names],
   TimezoneConverter: [timezoneConverter, timezoneSettings.names],
   ToLogicalTopicRouter: [logicalTableRouter, routerSettings.names],
-  // The name until Debezium 0.9, with the defaults of that time.
+  // The transform's name until Debezium 0.9, with that version's defaults.
   UnwrapFromEnvelope: [
     refusing(OLD_ADDITIONS, (settings, context) =>
       extractNewRecordState({ 'drop.tombstones': 'true', ...settings }, context)

@@ -1,4 +1,4 @@
-// ExtractNewRecordState: replaces the envelope of a change by its row.
+// ExtractNewRecordState: replaces a change event's envelope with its row.
 
 import { type ChangeEvent, isChangeEvent } from '../../data/change-event.ts'
 import { copyFloatMarks, markedEntries, markedObject } from '../../data/floats.ts'
@@ -104,7 +104,7 @@ function deletions(settings: Settings): Deletions {
   return { onDelete: mode === 'drop' ? 'drop' : 'rewrite', keepsTombstones: mode === 'rewrite-with-tombstone' }
 }
 
-/** Items are `op`, `table`, `source.ts_ms`, or `table:name` for another name. */
+/** Parses items such as `op`, `table` and `source.ts_ms`. `table:name` adds the field under a different name. */
 function additions(settings: Settings, setting: 'add.fields' | 'add.headers'): Addition[] {
   const prefix = newStateSettings.get(settings, `${setting}.prefix`)
   return newStateSettings.get(settings, setting).map((item) => {

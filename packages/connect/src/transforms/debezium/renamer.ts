@@ -1,6 +1,9 @@
 import { ConfigError, patternSetting, required, type Settings } from '../../settings.ts'
 
-/** Replaces names by the two named settings. Gives undefined for a name that does not match. */
+/**
+ * Builds a rename function from a regex setting and a replacement setting. It returns undefined if a name does not
+ * match.
+ */
 export function renamer(
   settings: Settings,
   names: { readonly regex: string; readonly replacement: string }

@@ -1,5 +1,5 @@
-// TimezoneConverter: times with an offset get that of a zone, and timestamps without one are taken as times of that
-// zone.
+// TimezoneConverter: times with an offset are given the configured zone's offset, and timestamps without an offset are
+// interpreted as local times in that zone.
 
 import { isChangeEvent } from '../../data/change-event.ts'
 import { localTime } from '../../data/local-time.ts'
@@ -10,7 +10,7 @@ import { ownField, type Transform, type TransformContext, valueOrDefault } from 
 import { timezoneSettings } from './settings.ts'
 
 const DAY_MS = 86_400_000
-/** Dates of JavaScript end here, and PostgreSQL's infinite times lie beyond. */
+/** Close to the maximum of a JavaScript Date. PostgreSQL's infinite timestamps exceed it. */
 const TIME_MS_MAX = 8.6e15
 const TICKS_PER_MS: Readonly<Record<string, bigint | undefined>> = {
   'io.debezium.time.Timestamp': 1n,
@@ -59,7 +59,7 @@ function convert(
   offsetAt: (timeMs: number) => number,
   now: () => number
 ): ConnectValue | undefined {
-  // A time of day that a change of the clocks skips or repeats has the offset from before the change.
+  // A local time in a daylight saving gap or overlap uses the offset from before the transition.
   const localOffset = (localMs: number): number => {
     const [before, after] = [offsetAt(localMs - DAY_MS), offsetAt(localMs + DAY_MS)]
     return offsetAt(localMs - before) === before || offsetAt(localMs - after) !== after ? before : after
@@ -99,7 +99,7 @@ function readSelection(settings: Settings): (topic: string, table: string) => (p
   }
 }
 
-/** An item without `source:` or `topic:` has the kind of the item before it. */
+/** An item without a `source:` or `topic:` prefix inherits the prefix of the previous item. */
 function readRules(settings: Settings, setting: 'include.list' | 'exclude.list'): Rule[] {
   let kind: string | undefined
   return timezoneSettings.get(settings, setting).map((item) => {

@@ -1,4 +1,4 @@
-// ByLogicalTableRouter: joins the topics of several tables, and keeps their keys apart.
+// ByLogicalTableRouter: merges the topics of several tables, and keeps their keys distinct.
 
 import { isChangeEvent } from '../../data/change-event.ts'
 import type { Schema } from '../../data/schema.ts'
@@ -48,7 +48,10 @@ export function logicalTableRouter(settings: Settings): Transform {
   }
 }
 
-/** Converters cache schemas by identity. A schema almost always stays with one topic. */
+/**
+ * Memoizes the result, because converters cache schemas by identity. Only the last topic is kept, since a schema rarely
+ * has several.
+ */
 function rememberedByTopic(make: (schema: Schema, topic: string) => Schema): typeof make {
   const known = new WeakMap<Schema, { topic: string; made: Schema }>()
   return (schema, topic) => {
