@@ -1,5 +1,5 @@
-// Debezium's converter for outboxes whose payload is serialized already: bytes pass, and another converter takes all
-// other values.
+// Debezium's converter for outboxes whose payload is already serialized. Bytes pass through unchanged, and a delegate
+// converter handles all other values.
 
 import {
   type ConverterPlugin,
@@ -34,7 +34,7 @@ export function binaryDataConverter(plugins: Plugins, version: string): Converte
           : plugins.part('converter', type, DELEGATE).create(withPrefix(settings, `${DELEGATE}.`), context)
       return {
         toConnect: (value) => ({ schema: { type: 'BYTES', optional: true }, value }),
-        // As in Debezium, the other converter gets no headers.
+        // As in Debezium, the delegate does not receive the headers.
         fromConnect(schema, value, topic) {
           const mayBeBytes = schema === null || schema.type === 'BYTES'
           if (mayBeBytes && value === null) return null

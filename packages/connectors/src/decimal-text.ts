@@ -1,9 +1,11 @@
 import type { Decimal } from '@odradek/connect'
 
-/** PostgreSQL's limit. Beyond it a short exponent would become a long text. */
+/** PostgreSQL's maximum scale. Beyond it, a short exponent would expand to a very long string. */
 const SCALE_MAX = 16_383
 
-/** Without the exponent that Java gives a small number, because a column of text would keep it. */
+/**
+ * Formats a decimal without the exponent that Java uses for small numbers, because a text column would store it as is.
+ */
 export function decimalText(value: Decimal): string {
   const { unscaled, scale } = value
   if (scale <= 0 || scale > SCALE_MAX) return value.toString()

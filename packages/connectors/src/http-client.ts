@@ -1,4 +1,4 @@
-// HTTP requests of sinks, and the responses that mean "try again later".
+// The HTTP client of the sinks, and the classification of retriable responses.
 
 import { RetriableError, type Settings } from '@odradek/connect'
 import { loadTls, readTlsSettings } from '@odradek/transport'
@@ -52,7 +52,7 @@ export async function exchange(world: World, request: Request): Promise<HttpResp
   return response
 }
 
-/** The header has seconds or a date. */
+/** Retry-After is either a number of seconds or a date. */
 function parseRetryAfter(header: string | readonly string[] | undefined, nowMs: number): number | undefined {
   if (typeof header !== 'string') return undefined
   const waitMs = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - nowMs
@@ -63,7 +63,10 @@ export function checkHttpUrl(url: string, { setting }: { setting: string }): voi
   if (!/^https?:\/\//.test(url) || !URL.canParse(url)) refuse(setting, 'not a URL that starts with http:// or https://')
 }
 
-/** The URL of a sink's own proxy; undefined without a host. `names` are the settings of its parts. */
+/**
+ * Returns the URL of the sink's proxy, or undefined if no host is set. `names` gives the setting for each part of the
+ * URL.
+ */
 export function readProxy(
   settings: Settings,
   names: { address: string; user?: string; password?: string },
@@ -81,7 +84,7 @@ export function readProxy(
   return proxy.href
 }
 
-/** Node would refuse such a header at each request, with an error that looks like one of the network. */
+/** Validates early, because Node would reject such a header on every request, with what looks like a network error. */
 export function checkHeaderValue(value: string, { setting }: { setting: string }): void {
   if (INVALID_HEADER_VALUE.test(value)) refuse(setting, 'a header cannot contain line breaks or special characters')
 }
@@ -97,7 +100,7 @@ export function basicAuthorization(user: string | undefined, password: string | 
     : { authorization: `Basic ${Buffer.from(`${user}:${password ?? ''}`).toString('base64')}` }
 }
 
-/** `ssl` has the names of Kafka's clients, such as `ssl.truststore.location`. */
+/** `ssl` uses Kafka's client setting names, such as `ssl.truststore.location`. */
 export async function loadHttpsOptions(
   { disk }: World,
   ssl: Settings,

@@ -1,5 +1,5 @@
-// Libraries of single connectors are optional peers, so that users of the broker or the client neither install nor load
-// them.
+// Libraries that only some connectors need are optional peer dependencies, so that users of the broker or the client
+// neither install nor load them.
 
 import { ConfigError, type SettingsOrigin } from '@odradek/connect'
 
@@ -22,7 +22,10 @@ const missing = ({ name, neededBy }: OptionalPackage, cause: unknown): ConfigErr
     { cause }
   )
 
-/** Refuses a new connector. A stored one fails in its tasks, so that the other connectors of its worker run. */
+/**
+ * Rejects a new connector if the package is missing. A stored connector fails in its tasks instead, so that the
+ * worker's other connectors still run.
+ */
 export function checkInstalled(wanted: OptionalPackage, { isStored }: SettingsOrigin = {}): void {
   try {
     if (!isStored) import.meta.resolve(wanted.name)

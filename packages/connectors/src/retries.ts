@@ -1,12 +1,11 @@
-// Counts the failed attempts of a sink, and chooses the wait before the next. The worker does the waiting, so that the
-// task stays in its group. `max.retries` and `errors.retry.timeout` end the retries; without them records wait as long
-// as it takes.
+// Counts a sink's failed attempts and computes the backoff. The worker does the waiting, so that the task stays in its
+// consumer group. `max.retries` and `errors.retry.timeout` limit the retries, which are otherwise unlimited.
 
 import { definePluginSettings, RetriableError, type Settings, setting } from '@odradek/connect'
 import { type Backoff, type Clock, exactBackoffMs } from '@odradek/world'
 
 const BACKOFF_MS_MAX = 60_000
-/** A wrong Retry-After must not stop a task for days. */
+/** An excessive Retry-After must not stall a task for days. */
 const RETRY_AFTER_MS_MAX = 3_600_000
 
 const retrySettings = definePluginSettings({
@@ -48,7 +47,7 @@ export class Retries {
     this.#failures = 0
   }
 
-  /** The error to throw: a RetriableError with its wait, or one that ends the task. */
+  /** Returns the error to throw: a RetriableError with its backoff, or a fatal error once the retries are exhausted. */
   afterFailure(error: RetriableError): Error {
     const nowMs = this.#clock.monotonicMs()
     if (this.#failures === 0) this.#firstFailureMs = nowMs

@@ -1,5 +1,5 @@
-// A sink runs under its own name and under the class names of Java connectors. Each class has the settings and defaults
-// of its original, and every one of them is served, known to have no visible effect, or refused by name.
+// A sink is available under its own class name and under those of Java connectors. Each class has the settings and
+// defaults of its original. Every setting is either supported, known to have no visible effect, or explicitly rejected.
 
 import { closest } from '@odradek/base'
 import {
@@ -19,32 +19,34 @@ export interface SinkClass {
   readonly name: string
   readonly aliases?: readonly string[]
   readonly served: Definitions
-  /** Served settings whose blanks and empty value mean something. */
+  /** Supported settings for which whitespace and an empty value are significant. */
   readonly verbatim?: readonly string[]
   /** Settings that only tune the Java implementation, or that it ignores itself. */
   readonly withoutEffect: readonly string[]
   /** Settings that would change the data, its protection or its route, with the only value that is accepted. */
   readonly unsupported: Settings
-  /** An unknown name of these families is a typing error or a feature of a later version, and is refused. */
+  /** An unknown setting with one of these prefixes is a typo or a feature of a later version, and is rejected. */
   readonly families: RegExp
   /**
-   * A class with this list refuses only misspelled names of its families, and only when they are submitted. Its stored
-   * connectors may have run with such names, and with these unsupported settings; they go on with a warning.
+   * If set, only misspelled settings in `families` are rejected, and only on submission. Stored connectors may have run
+   * with those, or with the unsupported settings in this list, so they continue with a warning.
    */
   readonly toleratedWhenStored?: readonly string[]
   /**
-   * Names that the original ignores, each with the setting that its author means. They are refused when submitted
-   * without it.
+   * Maps settings that the original ignores to the setting that the user probably meant. They are rejected on
+   * submission unless that setting is present too.
    */
   readonly mistaken?: Settings
-  /** Served names that are not listed one by one. */
+  /** Matches supported settings that are not listed individually. */
   readonly servedFamilies?: RegExp
 }
 
 const WORKER_SETTINGS =
   /^(name|tasks?\..*|topics(\.regex)?|connector\.(class|plugin\.version)|(key|value|header)\.converter.*|(transforms|predicates|errors|config)(\..*)?|(consumer|producer|admin)\.override\..*)$/
 
-/** `check` and `open` get trimmed settings with their defaults, and choices in the case of their definition. */
+/**
+ * `check` and `open` receive settings that are trimmed, include their defaults, and have enum values in canonical case.
+ */
 export function defineSink(
   sinkClass: SinkClass,
   version: string,
@@ -75,7 +77,7 @@ export function defineSink(
       check(withDefaults(sinkClass, given), { isStored })
     },
     open: (context) => {
-      // A stored connector starts without a new validation.
+      // A stored connector starts without being validated again.
       const tolerated = refuseUnsupported(sinkClass, context.settings, { isStored: true })
       const unknown = Object.keys(context.settings).filter(
         (name) => !isKnown(sinkClass, name) || tolerated.includes(name)

@@ -3,8 +3,8 @@ import { type ConnectValue, DataError } from '@odradek/connect'
 const REPLACEMENT_CHARACTER = '\ufffd'
 
 /**
- * Throws for a key that the StringConverter has made of other bytes than UTF-8. It replaces them all with one
- * character, so different keys, such as Java's longs 128 and 129, would share a row.
+ * Throws for a key that the StringConverter decoded from invalid UTF-8. All invalid bytes become the same character, so
+ * distinct keys, such as the Java longs 128 and 129, would share a row.
  */
 export function checkTextKey(key: ConnectValue): void {
   if (typeof key !== 'string' || !key.includes(REPLACEMENT_CHARACTER)) return

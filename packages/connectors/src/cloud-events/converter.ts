@@ -1,4 +1,4 @@
-// Debezium's CloudEventsConverter for sources: a change becomes a CloudEvent in the structured mode, as JSON or Avro.
+// Debezium's CloudEventsConverter for sources. Writes a change event as a structured-mode CloudEvent, in JSON or Avro.
 
 import {
   type ConnectValue,

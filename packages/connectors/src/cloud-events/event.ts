@@ -1,4 +1,4 @@
-// The attributes and the data of the CloudEvent for a change.
+// Builds the attributes and data of the CloudEvent for a change event.
 
 import {
   adjustName,
@@ -43,7 +43,7 @@ export class CloudEvents {
     this.#settings = settings
   }
 
-  /** Undefined for a record that is no change, such as a heartbeat. */
+  /** Returns undefined for a record that is not a change event, such as a heartbeat. */
   create(schema: Schema, value: ConnectValue, headers: readonly RawHeader[]): CloudEvent | undefined {
     const { isInHeaders, hasIdHeader, hasTypeHeader, hasDataNameHeader, hasExtensions } = this.#settings
     const hasHeader = (name: string): boolean => headers.some(({ key }) => key === name)
@@ -87,7 +87,7 @@ export class CloudEvents {
   }
 }
 
-/** An attribute has at most 32 bits, so longer numbers are texts. */
+/** CloudEvents integers have at most 32 bits, so INT64 values become strings. */
 function extensions(op: ConnectValue, schema: Schema, source: ConnectObject, transaction: ConnectValue): Attribute[] {
   const extension = (name: string, { type, optional = false }: Schema, value: ConnectValue): Attribute => ({
     name: `iodebezium${name.replace(/[^A-Za-z\d]/g, '')}`,

@@ -75,7 +75,7 @@ export function readCloudEventsSettings(settings: Settings) {
     schemaName: eventSettings.get(settings, 'schema.cloudevents.name'),
     nameAdjustment: eventSettings.get(settings, 'schema.name.adjustment.mode'),
     registryUrl: list(apicurioUrl ?? settings['avro.schema.registry.url'])
-      // Each event has this address, so a password must not be in it.
+      // This URL is written into every event, so remove any credentials.
       .map((url) => url.replace(/\/\/[^/]*@/, '//'))
       .join(),
     avroClass:

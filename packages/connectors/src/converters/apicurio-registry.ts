@@ -1,5 +1,5 @@
-// Version 2 of Apicurio's own interface, for Avro. Its global ids are not known to the interface that it shares with
-// Confluent.
+// A client for Apicurio's native v2 API, for Avro. It is needed because Apicurio's Confluent-compatible API does not
+// know global ids.
 
 import { DataError, ServiceError } from '@odradek/connect'
 import type { SchemaRegistry } from '@odradek/schema-registry'
@@ -18,7 +18,7 @@ interface Text {
 
 export type Registered = Parameters<SchemaRegistry['resolve']>[0] & { readonly id: number }
 
-/** The calls of the converters. */
+/** The registry operations that the converters use. */
 export interface Registry {
   register(subject: string, schema: Omit<Registered, 'id'>, options: { normalize: boolean }): Promise<number>
   lookup(
@@ -58,7 +58,7 @@ export class ApicurioRegistry implements Registry {
     return { id, ...(await this.getById(id)) }
   }
 
-  /** Apicurio's serializer registers each nested record as an artifact of its own. */
+  /** Dereferences the schema, because Apicurio's serializer registers each nested record as a separate artifact. */
   async getById(id: number | string): Promise<Omit<Registered, 'id'>> {
     const schema = await this.#request(`ids/globalIds/${id}?dereference=true`, {})
     if (schema === undefined) throw new DataError(`The registry has no schema with the id ${id}`)
@@ -71,7 +71,7 @@ export class ApicurioRegistry implements Registry {
     return id
   }
 
-  /** Undefined when there is no such thing. */
+  /** Resolves to undefined if the artifact, content or version does not exist. */
   async #request(path: string, { body, headers }: Partial<Request>): Promise<string | undefined> {
     const response = await exchange(this.#world, {
       method: body === undefined ? 'GET' : 'POST',
@@ -81,7 +81,7 @@ export class ApicurioRegistry implements Registry {
     })
     const text = response.body.toString()
     if (response.status < 300) return text
-    // A server without this interface answers with 404 too, and that is not the fault of a record.
+    // A server without this API also returns 404, which is not the record's fault.
     if (response.status === NOT_FOUND && /"(?:Artifact|Content|Version)NotFoundException"/.test(text)) return undefined
     throw new ServiceError(`The registry refuses ${path} (HTTP ${response.status}): ${text.slice(0, 300)}`)
   }

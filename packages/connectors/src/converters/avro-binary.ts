@@ -1,5 +1,5 @@
-// Avro's encoding, straight from and to the values of Connect. A library would need a second tree of values in between,
-// with other unions, longs and logical types.
+// Encodes and decodes Avro directly from and to Connect values. A library would need an intermediate value tree, with
+// different representations of unions, longs and logical types.
 
 import {
   type ConnectObject,
@@ -92,7 +92,7 @@ export class AvroWriter {
     return Buffer.concat(this.#parts)
   }
 
-  /** `schema` has the defaults of fields, and their names before scrubbing. */
+  /** `schema` provides the field defaults, and the field names before scrubbing. */
   write(type: AvroType, schema: Schema | null | undefined, value: ConnectValue): void {
     const { kind, inner, properties } = type
     if (kind === 'union') this.#union(type, schema, value)
@@ -167,7 +167,7 @@ export class AvroWriter {
       )
     else if (name === undefined) select(soleBranch(type), schema, value)
     else {
-      // The struct of a union has a field for each branch, in their order.
+      // A union is represented as a struct with one field per branch, in branch order.
       const index = schema?.fields?.findIndex((field) => field.name === name) ?? -1
       const others = type.inner.filter(({ kind }) => kind !== 'null')
       select(
@@ -178,7 +178,10 @@ export class AvroWriter {
     }
   }
 
-  /** The latest version of a subject may have more fields than the value, which get their defaults, but not fewer. */
+  /**
+   * The subject's latest schema may have more fields than the value, and those get their defaults. It must not have
+   * fewer.
+   */
   #record({ fields, fullName }: AvroType, schema: Schema | null | undefined, value: ConnectObject): void {
     const own = schema?.fields
     let found = 0

@@ -1,4 +1,4 @@
-// The Avro schema that Confluent's and Apicurio's converters register for a schema of Connect.
+// Builds the Avro schema that Confluent's and Apicurio's converters register for a Connect schema.
 
 import { rawJson } from '@odradek/base'
 import {
@@ -43,13 +43,13 @@ export interface AvroOptions {
   readonly isEnhanced: boolean
   readonly scrubsNames: boolean
   readonly usesDefaults: boolean
-  /** For reading: types that Confluent's converter refuses get a schema too. */
+  /** When reading, also supports types that Confluent's converter rejects. */
   readonly isExact?: boolean
-  /** A second, different type with the same name gets a number. Otherwise it is refused. */
+  /** Adds a numeric suffix to a different type that reuses a name, instead of rejecting it. */
   readonly renamesTypes?: boolean
-  /** A map with optional texts as keys is a map too, and no list of entries. */
+  /** Writes a map with optional string keys as an Avro map, instead of a list of entries. */
   readonly hasNoNullKeys?: boolean
-  /** Of a decimal that names none. */
+  /** The precision of a decimal that does not specify one. */
   readonly precision?: number
 }
 
@@ -92,10 +92,12 @@ export function anythingSchema(): AvroJson {
   return { type: 'record', name: shortName(ANYTHING), namespace: NAMESPACE, fields }
 }
 
-/** One instance for each schema. */
+/** Use one instance per schema. */
 export class AvroSchemaBuilder {
   readonly #options: AvroOptions
-  /** Avro defines a name once. The texts of the definitions tell equal schemas from different ones. */
+  /**
+   * Avro defines each name once. Maps each name to a key of its definition, to tell equal types from different ones.
+   */
   readonly #defined = new Map<string, string>()
   readonly #defaultNames = new Map<string, string>()
   #namespace = ''
@@ -141,7 +143,7 @@ export class AvroSchemaBuilder {
     return all.length === 1 ? String(base.type) : Object.fromEntries(all)
   }
 
-  /** A text refers to a type that is defined already. */
+  /** A string result is a reference to a type that is already defined. */
   #base(schema: Schema): Properties | string {
     const { type, name, parameters = {} } = schema
     if (new Set(schema.fields?.map((field) => avroName(field.name, this.#options))).size < (schema.fields?.length ?? 0))
@@ -189,13 +191,13 @@ export class AvroSchemaBuilder {
     if (given === undefined && !this.#defaultNames.has(text))
       this.#defaultNames.set(text, DEFAULT_NAME + (this.#defaultNames.size === 0 ? '' : this.#defaultNames.size + 1))
     const parts = (given ?? this.#defaultNames.get(text) ?? '').split('.').map((part) => avroName(part, this.#options))
-    // Avro for Java checks no namespace before version 1.12, and many of Debezium's begin with a topic prefix that has
-    // dashes.
+    // Java's Avro does not validate namespaces before version 1.12, and many Debezium namespaces start with a topic
+    // prefix that contains dashes.
     for (const [at, part] of parts.entries()) {
       if (at === parts.length - 1 || !/^[\w-]+$/.test(part)) checkName(part)
     }
     const fullName = parts.join('.')
-    // Within a namespace, only Java finds a name that has none.
+    // Inside a namespace, only Java's Avro can resolve a reference to a name without a namespace.
     if (this.#options.renamesTypes && this.#defined.has(fullName) && parts.length === 1 && this.#namespace !== '')
       return this.#named(`connect.${fullName}`, schema, type, rest)
     if (this.#defined.get(fullName) === text) return fullName

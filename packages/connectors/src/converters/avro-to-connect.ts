@@ -1,4 +1,4 @@
-// The schema of Connect that Confluent's and Apicurio's converters derive from an Avro schema.
+// Builds the Connect schema that Confluent's and Apicurio's converters derive from an Avro schema.
 
 import { numberDigits } from '@odradek/base'
 import {
@@ -45,16 +45,16 @@ const TEMPORAL: Readonly<Record<string, Schema>> = {
   'int time-millis': TIME_SCHEMA,
   'long timestamp-millis': TIMESTAMP_SCHEMA
 }
-/** A few named types that use each other twice describe millions of fields. */
+/** A few named types that each use the next one twice can expand to millions of fields. */
 const TYPES_MAX = 100_000
 
-/** The only branch besides null, of a union that needs no struct. */
+/** Returns a union's only non-null branch, if it has exactly one. Such a union needs no struct. */
 export function soleBranch({ inner }: AvroType): AvroType | undefined {
   const others = inner.filter(({ kind }) => kind !== 'null')
   return others.length === 1 ? others[0] : undefined
 }
 
-/** The logical type, also of schemas from converters that wrote only Connect's name. */
+/** Finds the logical type, even if the writing converter recorded only `connect.name`. */
 export function logicalSchema({ kind, properties }: AvroType): Schema | undefined {
   const { logicalType, scale, 'connect.name': name, 'connect.parameters': parameters } = properties
   if ((kind === 'bytes' || kind === 'fixed') && (logicalType === 'decimal' || name === DECIMAL))
@@ -62,7 +62,7 @@ export function logicalSchema({ kind, properties }: AvroType): Schema | undefine
   return TEMPORAL[`${kind} ${logicalType}`] ?? Object.values(TEMPORAL).find((one) => one.name === name)
 }
 
-/** The value of a default in an Avro schema. */
+/** Converts a default in an Avro schema to a Connect value. */
 export function defaultValue(type: AvroType, given: unknown): ConnectValue {
   const digits = type.kind === 'union' ? undefined : numberDigits(given)
   const isLong = type.kind === 'long' && /^-?\d+$/.test(digits ?? '')
@@ -88,7 +88,7 @@ export function defaultValue(type: AvroType, given: unknown): ConnectValue {
     : items
 }
 
-/** One instance for each schema. */
+/** Use one instance per schema. */
 export class ConnectSchemaBuilder {
   readonly #options: AvroOptions
   readonly #structs = new Structs<Field>()

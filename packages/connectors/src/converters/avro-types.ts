@@ -1,4 +1,4 @@
-// The names that Confluent's converter gives to the parts of Avro's schemas.
+// The names that Confluent's converter uses for Avro schema elements.
 
 import { type AvroType, shortName } from '@odradek/schema-registry/avro-model'
 
@@ -18,7 +18,7 @@ export function isMapEntries({ kind, inner: [item] }: AvroType): boolean {
   return kind === 'array' && (item.fullName === MAP_ENTRY || item.properties['connect.internal.type'] === 'MapEntry')
 }
 
-/** The field of a branch in the struct that stands for a union. */
+/** The name of a branch's field in the struct that represents a union. */
 export function branchName({ kind, fullName }: AvroType, isEnhanced: boolean): string {
   return fullName === undefined ? kind : isEnhanced ? fullName : shortName(fullName)
 }

@@ -1,4 +1,4 @@
-// Avro as a format of Connect's data.
+// The Avro format of the schema registry converters.
 
 import {
   type ConnectObject,
@@ -35,7 +35,8 @@ export function avroFormat(settings: Settings, { isExact = false } = {}): Format
   }
   // Java's serializer writes bare bytes without their length.
   const isBare = ({ kind, properties }: AvroType): boolean => kind === 'bytes' && properties.logicalType === undefined
-  // A decimal needs a setting: topics have it with a length too, and its bytes do not always tell.
+  // Decimals need a setting, because topics contain them both with and without a length, and the bytes can be
+  // ambiguous.
   const hasBareDecimals = avroSettings.get(settings, 'odradek.bare.decimals')
   const withLength = (payload: Buffer): Buffer => {
     if (hasBareDecimals) return Buffer.concat([encodeLong(payload.length), payload])

@@ -1,5 +1,5 @@
-// Converters whose schemas are in a registry, under the class names of Confluent and Apicurio. The formats
-// are loaded with the first record. A converter returns a promise only while it asks the registry.
+// The schema registry converters, under Confluent's and Apicurio's class names. Each format is loaded lazily, with the
+// first record. A converter returns a promise only if it must query the registry.
 
 import {
   ConfigError,
@@ -92,7 +92,10 @@ class RegistryConverter implements RecordConverter {
   readonly #isKey: boolean
   readonly #load: () => Promise<Loaded>
   #loaded: Promise<Loaded> | undefined
-  /** By topic. A source may make a new, equal schema for each record, so the writers are known by their text too. */
+  /**
+   * Writers by schema and topic. A source may create a new but equal schema for each record, so writers are also cached
+   * by `schemaKey`.
+   */
   readonly #writers = new WeakMap<Schema, Map<string, Writer>>()
   readonly #writersByText = new Map<string, Writer>()
   readonly #readers = new Map<string, Reader>()
@@ -132,7 +135,7 @@ class RegistryConverter implements RecordConverter {
     )
   }
 
-  /** Only a DataError is the fault of the record. */
+  /** Runs a registry operation and classifies its errors. Only a DataError is the record's fault. */
   async #asking<T>(ask: (loaded: Loaded) => Promise<T>): Promise<T> {
     try {
       this.#loaded ??= this.#load()
@@ -155,7 +158,7 @@ class RegistryConverter implements RecordConverter {
     const { schemaSource, normalize } = this.#settings
     const { text, name } = format.describe(schema)
     const subject = this.#subject(topic, name)
-    // Protobuf's text lacks the defaults of fields, which the writer has.
+    // Not keyed by `text`, because a .proto file omits the field defaults that the writer uses.
     const key = `${subject} ${schemaKey(schema)}`
     let writer = this.#writersByText.get(key)
     if (writer === undefined) {
@@ -182,16 +185,16 @@ class RegistryConverter implements RecordConverter {
 
   async #reader({ registry, resolve, format }: Loaded, id: SchemaId, topic: string): Promise<Reader> {
     const { hasVersions, strategy } = this.#settings
-    // The subject decides the context of the id. Apicurio has no contexts.
+    // The subject determines the schema context of the id. Apicurio has no contexts.
     const subject = hasVersions && strategy === 'TopicName' ? this.#subject(topic, undefined) : undefined
     const registered = await registry.getById(id, { subject }).catch((error) => {
-      // A registry without GUIDs does not know the route.
+      // A registry without GUID support returns 404 for the route itself.
       const isAbsent = error.errorCode === SCHEMA_NOT_FOUND || (typeof id === 'string' && error.status === 404)
       throw isAbsent ? new DataError(`The registry has no schema with the id ${id}`) : error
     })
     if (registered.schemaType !== format.schemaType)
       throw new DataError(`The schema ${id} has the type ${registered.schemaType}, not ${format.schemaType}`)
-    // The schema of a copied topic has no version in the subject of the copy.
+    // In a mirrored topic, the schema may not be registered under this topic's subject, and then has no version.
     const found =
       subject !== undefined
         ? await registry.lookup(subject, registered, { deleted: true }).catch((error) => {

@@ -1,4 +1,4 @@
-// The common part of Avro, Protobuf and JSON Schema as formats of Connect's data.
+// Code shared by the Avro, Protobuf and JSON Schema formats.
 
 import {
   type ConnectObject,
@@ -15,7 +15,7 @@ import type { ResolvedSchema, SchemaType } from '@odradek/schema-registry'
 
 export interface Format {
   readonly schemaType: SchemaType
-  /** The schema for the registry, and its name for the subject. */
+  /** Returns the schema to register, and its name for the subject name strategy. */
   describe(schema: Schema | null): { readonly text: string; readonly name: string | undefined }
   /** `registered` is the result of `describe`, or the latest version of the subject. */
   writer(schema: Schema | null, registered: ResolvedSchema): (value: ConnectValue) => Uint8Array
@@ -23,17 +23,19 @@ export interface Format {
 }
 
 export const PRECISION = 'connect.decimal.precision'
-/** The struct for a choice of types in a JSON Schema, which has one field for each. */
+/** The name of the struct that represents a JSON Schema oneOf, with one field per branch. */
 export const ONE_OF = 'io.confluent.connect.json.OneOf'
-/** The name of a STRING that has JSON. Debezium's is the only one that others know. */
+/** The schema name of a STRING that contains JSON. Debezium's name is the only widely recognized one. */
 export const JSON_TEXT = 'io.debezium.data.Json'
 export const DAY_MS = 86_400_000
 
-/** The records of such a schema are not at fault, so they are not skipped. */
+/** A ServiceError, because the records are not at fault and must not be skipped. */
 export const unsupported = (feature: string): ServiceError =>
   new ServiceError(`${feature} is not supported by this converter`)
 
-/** The members of the structs of one schema. A type within itself gets the list that is still being filled. */
+/**
+ * Builds the member lists of one schema's structs. A recursive reference receives the list that is still being built.
+ */
 export class Structs<Member> {
   readonly #lists = new Map<object, Member[]>()
   #hasRecursion = false
@@ -49,19 +51,19 @@ export class Structs<Member> {
     const list: Member[] = []
     this.#lists.set(type, list)
     for (const member of build(list)) list.push(member)
-    // Sinks unfold a schema without recursion, so each use of a type counts against its limit.
+    // Sinks expand a non-recursive schema in full, so each use of a type must count toward the size limit.
     if (!this.#hasRecursion) this.#lists.delete(type)
     return list
   }
 }
 
-/** A text that equal schemas share. */
+/** Returns a string that is the same for equal schemas. */
 export function schemaKey(schema: Schema | null): string {
   const numbers = hasRecursion(schema) ? new Map<unknown, number>() : undefined
   return JSON.stringify(schema, (name, value) => {
     if (name === 'fields' && numbers?.has(value)) return numbers.get(value)
     if (name === 'fields') numbers?.set(value, numbers.size)
-    // Two lists may share a field, which JSON.stringify would take for a circle.
+    // Copy objects, because two lists may share a field, which JSON.stringify would mistake for a cycle.
     if (numbers !== undefined && value?.constructor === Object) return { ...value }
     return typeof value === 'bigint' ? String(value) : value
   })
@@ -75,7 +77,7 @@ export function mapEntries(value: ConnectValue): (readonly [ConnectValue, Connec
   return value instanceof Map ? [...value] : isObject(value) ? Object.entries(value) : invalid('MAP', value)
 }
 
-/** Maps with other keys are lists of entries in Avro and JSON. */
+/** In Avro and JSON, a map with any other key type is written as a list of entries. */
 export const hasTextKeys = ({ keys }: Schema): boolean => keys?.type === 'STRING' && keys.optional !== true
 
 /** The schema of the items of an array or a map. */
@@ -94,14 +96,17 @@ export function fieldValue(
   return value ?? (usesDefaults || schema?.optional !== true ? (schema?.default ?? null) : null)
 }
 
-/** The parameters of an enum, `PREFIX.SYMBOL`, as symbols with their values. */
+/** Returns an enum's symbols and values, from the schema parameters named `PREFIX.SYMBOL`. */
 export function enumSymbols({ parameters = {} }: Schema, prefix: string): [string, string][] {
   return Object.entries(parameters).flatMap(([name, value]): [string, string][] =>
     name.startsWith(`${prefix}.`) ? [[name.slice(prefix.length + 1), value]] : []
   )
 }
 
-/** `scrub.invalid.names`: other characters are URL-encoded with `_` for `%`, and an invalid start gets an x. */
+/**
+ * Implements `scrub.invalid.names`: URL-encodes invalid characters with `_` for `%`, and prefixes an invalid start with
+ * x.
+ */
 export function scrubbed(name: string, invalidStart: RegExp): string {
   const encoded = new URLSearchParams({ n: name }).toString().slice(2)
   return (invalidStart.test(encoded) ? `x${encoded}` : encoded).replace(/\W/g, '_')

@@ -1,4 +1,4 @@
-// The place of a schema's id in a record: before the payload, or in a header.
+// Reads and writes a record's schema id, which is either a prefix of the payload or a header.
 
 import { DataError, type RawHeader, ServiceError } from '@odradek/connect'
 import {
@@ -9,7 +9,7 @@ import {
 } from '@odradek/schema-registry/wire-format'
 
 export interface Framing {
-  /** The size of an id before the payload. */
+  /** The size of the id in the payload prefix. */
   readonly idBytes: 4 | 8
   /** The name of the header with the id, such as `apicurio.value.globalId`. */
   readonly header?: string | undefined
@@ -19,7 +19,7 @@ export interface Framing {
 
 const encodingHeader = (header: string): string => header.replace(/\w+$/, 'encoding')
 
-/** Without `headers`, as inside of another converter, the id precedes the payload. */
+/** Without `headers`, as when called from another converter, the id is written as a prefix. */
 export function framer(
   { idBytes, header }: Framing,
   id: number

@@ -1,4 +1,4 @@
-// JSON Schema as a format of Connect's data, with the keywords `connect.*` of Confluent's converter.
+// The JSON Schema format of the schema registry converters, with the `connect.*` keywords of Confluent's converter.
 
 import { rawJson } from '@odradek/base'
 import {
@@ -43,10 +43,10 @@ import { jsonSchemaSettings } from './settings.ts'
 
 const NAMESPACE = 'io.confluent.connect.json'
 const ENUM = `${NAMESPACE}.Enum`
-/** The parameter of a text that has the JSON of a part without a type. */
+/** The schema parameter that marks a string as holding the JSON of an untyped subschema. */
 const FREE_FORM = 'odradek.free.form'
 const NULL_SYMBOL = '<NULL>'
-/** A choice without a type takes what no other does. */
+/** The lowest match score, so that an untyped branch is chosen only if no other branch matches. */
 const LEAST_FIT = 0.5
 const TYPES_MAX = 100_000
 const MERGE_DEPTH_MAX = 200
@@ -58,7 +58,7 @@ interface Node {
 }
 
 /**
- * With `isExact` it reads what Confluent's converter drops or refuses: undeclared properties, and parts without a type.
+ * With `isExact`, also reads what Confluent's converter drops or rejects: undeclared properties and untyped subschemas.
  */
 export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsValues = false } = {}): Format {
   const decimalFormat = jsonSchemaSettings.get(settings, 'decimal.format')
@@ -150,16 +150,19 @@ function describeNode(schema: Schema, options: { isNumeric: boolean; isOpen: boo
   return nullable.length === 0 ? node : { oneOf: [...nullable, node] }
 }
 
-/** One instance for each schema. */
+/** Use one instance per schema. */
 class SchemaReader {
   readonly #model: JsonSchemaModel
   readonly #values: JsonValues
   readonly #hasOptionals: boolean
   readonly #isExact: boolean
   readonly #structs = new Structs<Field>()
-  /** The lists of fields that are being filled, and those that can only be merged after them. */
+  /**
+   * The field lists that are still being built, and the merged lists that must wait for them, with their merge
+   * callbacks.
+   */
   readonly #unfinished = new Map<Schema['fields'], (() => void) | undefined>()
-  /** The nodes since the innermost struct. */
+  /** The nodes visited since entering the innermost struct, to detect cycles. */
   #open = new Set<Node>()
   #count = 0
 
@@ -207,9 +210,9 @@ class SchemaReader {
       ...(typeof description === 'string' && { doc: description }),
       ...(parameters !== undefined && { parameters: { ...base.parameters, ...parameters } })
     }
-    // A default cannot be read by a type whose fields are not known yet.
+    // A default cannot be decoded while the type's fields are still unknown.
     if (node.default !== undefined && JSON.stringify(node.default) !== '[]' && this.#isUnfinished(schema)) return schema
-    // Connect takes a null for the default, so Confluent's converter drops a default beside the choice of null.
+    // Connect replaces null with the default, so Confluent's converter drops the default of a nullable schema.
     return node.default === undefined || node.default === null || base.optional === true
       ? schema
       : { ...schema, default: this.#values.read(schema, node.default as Json) }
@@ -278,7 +281,7 @@ class SchemaReader {
     return { type: 'STRING', name: JSON_TEXT, optional: true, parameters: { [FREE_FORM]: 'true' } }
   }
 
-  /** The fields of all parts, or the first part that has another type. */
+  /** Resolves allOf: merges the fields of all subschemas, or returns the first subschema if it is not a struct. */
   #merged({ allOf: _, default: __, ...own }: Node, parts: readonly Node[]): Schema {
     const hasType = (part: Node) =>
       this.#model.parts(part).some((one) => one.type ?? one.properties ?? one.enum ?? one.const)
@@ -318,7 +321,7 @@ function refuseRecursiveMerge(): never {
   throw unsupported('allOf with several recursive types for one property')
 }
 
-/** Differs from the JsonConverter in unions, in maps with other keys than texts, and in absent fields. */
+/** Differs from the JsonConverter for unions, maps with non-string keys, and absent fields. */
 class JsonValues {
   readonly #leaves: JsonConverter
   readonly #usesDefaults: boolean
@@ -371,7 +374,7 @@ class JsonValues {
         fields.map((field) => [field.name, field === chosen ? this.read(field.schema, json) : null])
       )
     }
-    // Java reads a value of another type as 0, false or null.
+    // Java would silently read a value of the wrong type as 0, false or null.
     if (fit(schema, json) === 0 && !(type === 'STRUCT' && isJsonObject(json))) throw new WrongType(schema)
     if (Array.isArray(json))
       return type === 'ARRAY'
@@ -393,7 +396,7 @@ class JsonValues {
 const formatJson = (json: Json): string =>
   JSON.stringify(json, (_, value) => (value instanceof NumberText ? rawJson(value.text) : value))
 
-/** 0 when the value has another type. Of several structs, the one with most of the value's fields is chosen. */
+/** Scores how well a value matches a schema: 0 for a different type, and for a struct the number of matching fields. */
 function fit(schema: Schema, json: Json): number {
   const { type, name, fields = [] } = schema
   if (schema.parameters?.[FREE_FORM] !== undefined) return LEAST_FIT

@@ -1,4 +1,4 @@
-// The .proto file that Confluent's converter registers for a schema of Connect.
+// Builds the .proto file that Confluent's converter registers for a Connect schema.
 
 import { DATE, DECIMAL, type Field, type Schema, TIME, TIMESTAMP } from '@odradek/connect'
 import { checkName, enumSymbols, itemSchema, PRECISION, scrubbed, unsupported } from './format.ts'
@@ -15,21 +15,24 @@ export interface ProtobufOptions {
   readonly usesDefaults: boolean
   /** A wrapper such as StringValue is read as its value, and not as a struct. */
   readonly unwraps: boolean
-  /** How an optional primitive differs from one with the value 0. */
+  /** How to distinguish a null primitive from its zero value. */
   readonly nullables: 'none' | 'optional' | 'wrapper'
   /** Reads times in microseconds, a uint64 as a decimal, and a Struct as JSON. */
   readonly isExact?: boolean
-  /** Reads a uint64 from 2^63 on as that number, beyond its type INT64. In Confluent's converter it is negative. */
+  /**
+   * Reads a uint64 of 2^63 or more as its true value, although that exceeds INT64. Confluent's converter makes it
+   * negative.
+   */
   readonly keepsValues?: boolean
 }
 
-/** Whether a field of the type INT64 may have values up to 2^64. */
+/** Whether an INT64 field may have values up to 2^64. */
 export function isUnsigned(schema: Schema | null): boolean {
   const type = schema?.parameters?.[TYPE]
   return type === 'uint64' || type === 'fixed64'
 }
 
-/** The message and the file of each logical type. */
+/** The Protobuf message and import file for each logical type. */
 export const LOGICAL: Readonly<Record<string, readonly [string, string]>> = {
   [DECIMAL]: ['confluent.type.Decimal', 'confluent/type/decimal.proto'],
   [DATE]: ['google.type.Date', 'google/type/date.proto'],
@@ -53,7 +56,7 @@ export const protobufName = (name: string, { scrubsNames }: ProtobufOptions): st
 
 const capitalized = (name: string): string => name.replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())
 
-/** One instance for each schema. */
+/** Use one instance per schema. */
 export class ProtoFileBuilder {
   readonly #options: ProtobufOptions
   readonly #imports = new Set<string>()

@@ -1,4 +1,5 @@
-// Protobuf as a format of Connect's data. A message is compiled to its schema and to functions for its values.
+// The Protobuf format of the schema registry converters. Each message type is compiled to a Connect schema and a
+// reader.
 
 import {
   ConfigError,
@@ -54,7 +55,7 @@ type Type = ReturnType<ProtobufFile['message']>['type']
 type ProtoField = Type['fieldsArray'][number]
 type Message = Record<string, unknown>
 
-/** `read` gets undefined for a field that is absent. */
+/** `read` receives undefined for an absent field. */
 interface Reader {
   readonly schema: Schema
   read(value: unknown): ConnectValue
@@ -244,7 +245,7 @@ function fromValue(value: Message): unknown {
   return typeof chosen === 'number' && !Number.isFinite(chosen) ? String(chosen) : chosen
 }
 
-/** One instance for each message of a record. */
+/** Use one instance per top-level message type. */
 class ReaderBuilder {
   readonly #options: ProtobufOptions
   readonly #structs = new Structs<Field>()
@@ -268,7 +269,7 @@ class ReaderBuilder {
   }
 
   #members(type: Type): (Field & Reader)[] {
-    // The keyword optional makes a oneof of its own.
+    // The `optional` keyword creates a synthetic oneof.
     const oneofs = type.oneofsArray.filter(({ fieldsArray }) => !fieldsArray[0]?.options?.proto3_optional)
     const unions = oneofs.map((oneof, at) => {
       const { schema, read } = this.#struct(UNION + this.#name(oneof), oneof, () =>
@@ -303,7 +304,7 @@ class ReaderBuilder {
     }
   }
 
-  /** Its `read` gets the whole message. */
+  /** The returned `read` takes the whole message, not the field's value. */
   #field(field: ProtoField, isMember: boolean): Field & Reader {
     if (++this.#count > TYPES_MAX) throw unsupported(`A schema of more than ${TYPES_MAX} fields`)
     const isMessage = field.resolvedType !== null && 'fields' in field.resolvedType

@@ -1,5 +1,5 @@
-// The settings of Confluent's and Apicurio's converters. Each is served, has no effect on the data, or accepts only the
-// value that is served.
+// The settings of Confluent's and Apicurio's converters. Each setting is either supported, ignored because it does not
+// affect the data, or restricted to the one supported value.
 
 import {
   ConfigError,
@@ -23,10 +23,10 @@ export interface RegistrySettings {
   readonly schemaSource: 'register' | 'lookUp' | 'latest'
   readonly normalize: boolean
   readonly strategy: 'TopicName' | 'RecordName' | 'TopicRecordName'
-  /** Whether the schemas of read values have the version of their subject. */
+  /** Whether the schemas of decoded values carry their version in the subject. */
   readonly hasVersions: boolean
   readonly framing: Framing
-  /** Only for ids that Confluent's interface does not know. */
+  /** Only set for global ids, which the Confluent-compatible API does not know. */
   readonly apicurio?: ApicurioAccess | undefined
 }
 
@@ -187,8 +187,8 @@ export const definitions = {
 }
 
 /**
- * Settings with the prefixes of registries pass the check of other converters, so these converters check them
- * themselves.
+ * Rejects unknown registry settings. The worker's generic check ignores these prefixes, so the registry converters
+ * validate them here.
  */
 export function checkDefined(settings: Settings, known: Definitions, prefix: RegExp): void {
   for (const name of Object.keys(settings)) {
@@ -244,7 +244,7 @@ export function confluentSettings(settings: Settings, isKey: boolean): RegistryS
 }
 
 /**
- * Apicurio 3 writes content ids in Confluent's format, and its registry serves them under Confluent's interface too.
+ * Apicurio 3 writes content ids in Confluent's wire format, and also serves them through its Confluent-compatible API.
  */
 export function apicurioSettings(settings: Settings, isKey: boolean): RegistrySettings {
   const { origin, pathname } = parseUrl(apicurio.get(settings, 'apicurio.registry.url'), 'apicurio.registry.url')

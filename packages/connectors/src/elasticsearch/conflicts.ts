@@ -1,14 +1,15 @@
-// The records of a partition that met a document with the same or a higher version.
+// Tracks a partition's records that hit a version conflict: their document already has the same or a higher version.
 //
-// That version is usually the offset of a later record with the same key, which the task is about to read again. But it
-// can also come from a deleted topic of the same name or from another partition, and then nothing follows. So the
-// record is held, and its offset is not committed, until a later record of its key replaces it. If the task passes that
-// version without one, the record is written after all.
+// That version is usually the offset of a later record with the same key, which the task is about to reread. But it can
+// also come from a deleted topic with the same name or from another partition, and then no such record follows. The
+// record is therefore held, with its offset uncommitted, until a later record with its key replaces it. If the task
+// passes the offset of that version without seeing one, the held record is force-written.
 
 import type { Operation } from './operations.ts'
 
 /**
- * Beyond this the oldest records are written at once. Their documents are then older until the later records are read.
+ * Above this size, the oldest held records are written immediately. Their documents are then stale until the later
+ * records are read.
  */
 const HELD_LENGTH_MAX = 8_000_000
 const ENTRY_LENGTH = 256
@@ -16,7 +17,7 @@ const ENTRY_LENGTH = 256
 interface Held {
   readonly operation: Operation
   readonly version: number
-  /** The offset up to which a later record of the key is expected. */
+  /** The offset by which a later record with the same key is expected. */
   readonly dueOffset: number
 }
 
@@ -26,7 +27,7 @@ const heldLength = ({ document }: Operation): number => document.length + ENTRY_
 export class Conflicts {
   readonly #held = new Map<string, Held>()
   #length = 0
-  /** The offset of the last record whose operation has its result. */
+  /** The offset of the last record whose operation has completed. */
   lastOffset = -1
 
   get heldFrom(): number | undefined {
@@ -42,7 +43,7 @@ export class Conflicts {
     this.#length += heldLength(operation)
   }
 
-  /** The operation was stored, which replaces an earlier one of its document. */
+  /** Drops the held operation for the same document, because this operation supersedes it. */
   settle(operation: Operation): void {
     const held = this.#held.size === 0 ? undefined : this.#held.get(documentKey(operation))
     if (held === undefined) return
@@ -50,12 +51,14 @@ export class Conflicts {
     this.#length -= heldLength(held.operation)
   }
 
-  /** The operations to write now, with the version of their document. They stay held until they are settled. */
+  /**
+   * Returns the operations to force-write now, with their documents' versions. They stay held until they are settled.
+   */
   due({ partitions }: { partitions: number }): Operation[] {
     let excess = this.#length - HELD_LENGTH_MAX / partitions
     const due: Operation[] = []
     for (const { operation, version, dueOffset } of this.#held.values()) {
-      // Offsets go back when the topic is created again, and the later record is then gone.
+      // Offsets restart if the topic is recreated, and the later record then no longer exists.
       const isExpected = operation.record.offset <= this.lastOffset && this.lastOffset < dueOffset
       if (isExpected && excess <= 0) continue
       excess -= heldLength(operation)

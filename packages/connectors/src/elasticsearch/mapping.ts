@@ -1,4 +1,4 @@
-// The mapping of an index for a schema of Connect, and the form of maps that goes with it.
+// Derives an index mapping from a Connect schema, and converts maps to the matching document format.
 
 import { DECIMAL, Decimal, hasRecursion, isTemporal, type Schema, someSchema } from '@odradek/connect'
 
@@ -13,7 +13,7 @@ const TYPES = {
   FLOAT64: 'double'
 }
 
-/** Undefined where the schema is unknown or recursive, so that the server chooses the type. */
+/** Returns undefined for an unknown or recursive schema, so that the server infers the type. */
 export function toMapping(schema: Schema | null | undefined, compactsMaps: boolean): object | undefined {
   if (!schema) return undefined
   const inner = (part: Schema | null | undefined) => (hasRecursion(part) ? undefined : toMapping(part, compactsMaps))
@@ -51,8 +51,8 @@ export function hasEntryLists(schema: Schema | null | undefined, compactsMaps: b
 }
 
 /**
- * The JsonConverter writes a map as an object or as pairs. An index needs `{ key, value }`, because an array has one
- * type.
+ * Rewrites maps as lists of `{ key, value }`. The JsonConverter writes objects or [key, value] pairs, but all elements
+ * of an Elasticsearch array must have the same type.
  */
 export function withEntryLists(schema: Schema | null | undefined, json: unknown, compactsMaps: boolean): unknown {
   if (!schema || json === null || !hasEntryLists(schema, compactsMaps)) return json

@@ -14,16 +14,16 @@ export interface Operation {
   readonly record: SinkRecord
   readonly action: 'index' | 'create' | 'update' | 'delete'
   readonly index: string
-  /** Undefined when the server chooses it. */
+  /** Undefined if the server generates the id. */
   readonly id: string | undefined
   /** Empty for a deletion. */
   readonly document: string
   readonly version?: number | bigint | undefined
-  /** The operation repeats one that met a conflict, and also replaces a document of the same version. */
+  /** A retry of an operation that hit a version conflict. It also overwrites a document with the same version. */
   readonly isForced?: boolean
 }
 
-/** Undefined for a record without effect. Throws for a record that is no document. */
+/** Returns undefined for a record that has no effect. Throws if the record cannot be converted to a document. */
 export function toOperation(record: SinkRecord, index: string, options: Options): Operation | undefined {
   const { isUpsert, dataStream, onNull } = options
   const strategy = options.idStrategy(record.topic)
@@ -34,7 +34,7 @@ export function toOperation(record: SinkRecord, index: string, options: Options)
   }
   const position = `${record.originalTopic ?? record.topic}+${record.partition}+${record.offset}`
   const id = strategy === 'record.key' ? keyToId(record) : strategy === 'none' ? undefined : position
-  // Only a key can have several records, and an older one must not replace a newer one.
+  // Only ids from keys can be shared by several records, and an older record must not overwrite a newer one.
   const isVersioned = strategy === 'record.key' && !isUpsert && dataStream === undefined
   const version = isVersioned ? readVersion(record, options.versionHeader) : undefined
   if (record.value === null) return { record, action: 'delete', index, id, version, document: '' }
@@ -55,7 +55,7 @@ function keyToId({ keySchema, key }: SinkRecord): string {
   if (key === null) throw new DataError('the record has no key for its id: set key.ignore=true')
   checkTextKey(key)
   const id = formatValue(keySchema, key)
-  // The server would refuse the whole request.
+  // The server would reject the whole bulk request.
   if (id === '' || Buffer.byteLength(id) > ID_BYTES_MAX)
     throw new DataError(`a key must have 1 to ${ID_BYTES_MAX} bytes to be an id`)
   return id

@@ -1,4 +1,4 @@
-// The meaning of the result of one operation. Only the errors that are listed here count as the fault of a record.
+// Classifies the result of a bulk operation. Only the errors listed here are blamed on the record.
 
 import type { Operation } from './operations.ts'
 
@@ -25,9 +25,9 @@ const DOCUMENT_ERRORS = new Set([
   'action_request_validation_exception',
   'illegal_argument_exception'
 ])
-/** These end when an operator opens the index or makes room. */
+/** These errors persist until an operator reopens the index or frees up space. */
 const INDEX_ERRORS = new Set(['cluster_block_exception', 'index_closed_exception', 'validation_exception'])
-/** The server reports these states of an index with the types of DOCUMENT_ERRORS, for good documents too. */
+/** Index-level problems that the server reports with the types in DOCUMENT_ERRORS, even for valid documents. */
 const INDEX_REASONS =
   /limit of total fields|number of documents in the (index|shard)|shards open|no write index|pipeline with id|op_type of create|more than one index|fielddata|is read.only/i
 
@@ -48,13 +48,13 @@ export function describeError(error: ServerError | undefined): string {
   return `${error?.type}: ${error?.reason}${cause}`
 }
 
-/** A reason can quote the document, whose text must not make its record look like a fault of the index. */
+/** Strips quoted document values, which must not make a bad record look like an index-level problem. */
 function withoutValues(reason: string): string {
   // Foreign text: Elasticsearch quotes the document's values.
   return reason.replace(/(Preview of field's value|For input string).*/s, '')
 }
 
-/** The version of the stored document, from the text of a conflict. */
+/** Parses the stored document's version from a conflict message. */
 export function parseCurrentVersion({ error }: BulkItem): number | undefined {
   // Foreign text: Elasticsearch reports the current version only in its message.
   const digits = /current version \[(\d+)\] is higher[^[]*\[\d+\]$/.exec(error?.reason ?? '')?.[1]

@@ -1,4 +1,4 @@
-// The requests of the sink to the servers of one cluster.
+// The sink's HTTP client for the servers of one Elasticsearch or OpenSearch cluster.
 
 import { tryParseJson } from '@odradek/base'
 import { RetriableError, type Schema } from '@odradek/connect'
@@ -12,9 +12,9 @@ import type { Options } from './settings.ts'
 const FORBIDDEN = 403
 const NOT_FOUND = 404
 const TOO_LARGE = 413
-/** Daily indices would otherwise be remembered for ever. */
+/** Bounds the cache, which would otherwise grow forever with daily indices. */
 const INDICES_MAX = 1000
-/** Above the templates that come with the server, which have 100. */
+/** Higher than the server's built-in templates, whose priority is 100. */
 const TEMPLATE_PRIORITY = 200
 
 interface Body {
@@ -40,7 +40,7 @@ export class Servers {
     this.#tls = tls
   }
 
-  /** The result of each operation; undefined when the request is too large. */
+  /** Resolves to the result of each operation, or to undefined if the request is too large. */
   async bulk(operations: readonly Operation[]): Promise<BulkItem[] | undefined> {
     const body = operations.map(formatOperation).join('')
     const response = await this.#request('POST', '_bulk', body, 'application/x-ndjson')
@@ -57,8 +57,8 @@ export class Servers {
   }
 
   /**
-   * Creates a data stream, because the first document would create a plain index without a template; and a missing
-   * mapping.
+   * Creates the data stream and the mapping if they are missing. Without a template, the first document would otherwise
+   * create a plain index.
    */
   async prepare(index: string, schema: Schema | null, warn: (message: string) => void): Promise<void> {
     for (const known of [this.#streams, this.#mapped]) {
@@ -68,7 +68,7 @@ export class Servers {
     this.#streams.add(index)
     if (schema === null || this.#mapped.has(index)) return
     await this.#createMapping(index, schema).catch((error) => {
-      // A user may have the right to write documents and no other.
+      // The user may only have permission to write documents.
       if (!(error instanceof ForbiddenError)) throw error
       warn(`${index} keeps the mapping that the server gives it: ${error.message}`)
     })
@@ -90,7 +90,7 @@ export class Servers {
     }
   }
 
-  /** For a server that does not create indices by itself. */
+  /** Needed if the server does not create indices automatically. */
   async create(index: string): Promise<void> {
     if (this.#options.usesExisting)
       throw new Error(`${index} does not exist: create it, or correct the topic's mapping`)
@@ -128,13 +128,13 @@ export class Servers {
     await this.#put(path, `the data stream ${name}`)
   }
 
-  /** Another task may have been first. */
+  /** Succeeds if the resource already exists, because another task may have created it first. */
   async #put(path: string, what: string, body?: string): Promise<void> {
     const response = await this.#request('PUT', path, body)
     if (parseBody(response).error?.type !== 'resource_already_exists_exception') expectSuccess(response, what)
   }
 
-  /** Stays with a server until it fails, and then tries each of the others. */
+  /** Uses the same server until it fails, and then fails over to each of the others. */
   async #request(
     method: NonNullable<Request['method']>,
     path: string,
@@ -157,7 +157,7 @@ export class Servers {
   }
 }
 
-/** A new data stream has only its time field. */
+/** Ignores the timestamp field, which even a new data stream has. */
 function hasOwnFields(index: unknown): boolean {
   const mappings = (index as { mappings?: { properties?: object; dynamic?: unknown } } | null)?.mappings
   const fields = Object.keys(mappings?.properties ?? {})

@@ -1,4 +1,4 @@
-// The settings of the Elasticsearch sink under its own name, and under those of Confluent's and Aiven's connectors.
+// The settings of the Elasticsearch sink, for Odradek's, Confluent's and Aiven's connector classes.
 
 import { definePluginSettings, list, requiredList, type Settings, setting, withPrefix } from '@odradek/connect'
 import { basicAuthorization, checkHttpUrl, readProxy, TIMEOUT_MS } from '../http-client.ts'
@@ -140,8 +140,8 @@ export const sinkClasses: readonly SinkClass[] = [
     ...confluentSettings,
     name: 'io.confluent.connect.elasticsearch.ElasticsearchSinkConnector',
     aliases: ['ElasticsearchSinkConnector'],
-    // Where Confluent's defaults end the task, at a tombstone or after five retries, connectors rely on those of this
-    // sink.
+    // Confluent's defaults would fail the task on a tombstone or after five retries. Existing connectors rely on this
+    // sink's defaults there, so those are kept.
     served: changeDefaults(confluent, { 'schema.ignore': 'false', 'elastic.security.protocol': 'PLAINTEXT' })
   },
   {
@@ -160,7 +160,7 @@ export const sinkClasses: readonly SinkClass[] = [
       ...openSearch.descriptions,
       'topic.to.existing.resource.mapping': confluent['topic.to.external.resource.mapping']
     },
-    // The sink resolves version conflicts itself, and never fails or loses a record for one.
+    // The sink resolves version conflicts itself, so a conflict never fails the task or loses a record.
     withoutEffect: [...TUNING, 'behavior.on.version.conflict'],
     unsupported: { 'routing.type': 'none' },
     families,
@@ -170,15 +170,18 @@ export const sinkClasses: readonly SinkClass[] = [
 ]
 
 export interface DataStream {
-  /** The fields that give `@timestamp`; without any it is the time of the record. */
+  /** The fields from which `@timestamp` is taken. If empty, the record's timestamp is used. */
   readonly timestampFields: readonly string[]
-  /** Aiven's connector creates a template, and keeps the time field that a document has. */
+  /** Aiven's connector creates a template, and keeps a document's existing timestamp field. */
   readonly template?: { readonly name: string | undefined; readonly timestampField: string }
 }
 
 export type Options = ReturnType<typeof readOptions>
 
-/** `settings` has the defaults of its class. The names of other classes are not read, as their original would not. */
+/**
+ * `given` must include the class's defaults. Settings of other classes are ignored, as the original connector would
+ * ignore them.
+ */
 export function readOptions(given: Settings, { name: className, served, servedFamilies }: SinkClass) {
   const isServed = (name: string): boolean => Object.hasOwn(served, name) || servedFamilies?.test(name) === true
   const settings = Object.fromEntries(Object.entries(given).filter(([name]) => isServed(name)))
@@ -211,9 +214,12 @@ export function readOptions(given: Settings, { name: className, served, servedFa
     isUpsert,
     dataStream,
     indexName: readIndexNames(settings),
-    /** Confluent's connector ignores `topic.index.map` from version 11 on, so a connector may have run without it. */
+    /**
+     * Confluent's connector ignores `topic.index.map` since version 11, so an existing connector may have written to
+     * the unmapped index.
+     */
     unmappedName: className === AIVEN ? undefined : readIndexNames({ ...settings, 'topic.index.map': '' }),
-    /** The indices were named one by one, and must exist. */
+    /** Each index is mapped explicitly, and must already exist. */
     usesExisting: usesExisting(settings),
     idStrategy: readIdStrategy(settings, isUpsert),
     usesSchema: (topic: string): boolean => !ignoresSchema(topic),

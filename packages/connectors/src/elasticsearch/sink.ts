@@ -1,6 +1,6 @@
-// Writes records as documents to Elasticsearch or OpenSearch, many at a time. The version of a document with a key is
-// the offset of its record, so that older records do not replace newer ones; conflicts.ts decides about the records
-// that lose. Upserts have no version, and are repeated in their order.
+// Writes records as documents to Elasticsearch or OpenSearch, in bulk requests. A keyed document's version is its
+// record's offset, so that older records do not overwrite newer ones. conflicts.ts handles records that hit a version
+// conflict. Upserts have no version, and are retried in order.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
@@ -15,7 +15,7 @@ import { type BulkItem, classify, describeError, parseCurrentVersion } from './o
 import { Servers } from './servers.ts'
 import { type Options, readOptions, sinkClasses } from './settings.ts'
 
-/** A transform may make a new topic each day. */
+/** Bounds the cache, because a transform may route to a new topic every day. */
 const TOPICS_MAX = 10_000
 
 interface Result {
@@ -35,7 +35,7 @@ export function elasticsearchSinks(world: World, version: string): SinkConnector
       check: (settings) => [readOptions(settings, sinkClass), new Retries(world.clock, settings)],
       keyedCopy: (settings) => {
         const { idStrategy, dataStream, versionHeader } = readOptions(settings, sinkClass)
-        // No topic has an empty name, so `topic.key.ignore` is left out.
+        // No topic has an empty name, so this ignores `topic.key.ignore`.
         const needsOrder = idStrategy('') === 'record.key' && dataStream === undefined && versionHeader === undefined
         return needsOrder ? { appliesTombstones: false } : undefined
       },
@@ -54,17 +54,17 @@ class ElasticsearchSink implements Sink {
   readonly #servers: Servers
   readonly #retries: Retries
   /**
-   * A retry brings all records again. Those that were written or rejected are left out, so that no dead letter is
-   * repeated.
+   * Records that were already written or rejected. A retry redelivers all records, and skips these to avoid duplicate
+   * dead letters.
    */
   readonly #finished = new WeakSet<SinkRecord>()
   readonly #conflicts = new Map<string, Conflicts>()
   /**
-   * The first offsets of all partitions since a record is held. A restart delivers that record again, so the later ones
-   * of its key must come again too, wherever they are.
+   * Each partition's first offset since a record has been held. A restart redelivers the held record, so later records
+   * with its key must be redelivered too, from whichever partition they are in.
    */
   readonly #followers = new Map<string, number>()
-  /** By topic. */
+  /** The index name for each topic. */
   readonly #indices = new Map<string, string>()
   #hasWarnedOfVersions = false
 
@@ -114,7 +114,10 @@ class ElasticsearchSink implements Sink {
     if (this.#conflicts.size === 0) this.#followers.clear()
   }
 
-  /** The documents of a topic must not be divided between two indices when `topic.index.map` begins to take effect. */
+  /**
+   * Keeps a topic in its existing index, so that its documents are not split between two indices when `topic.index.map`
+   * takes effect.
+   */
   async #chooseIndex(topic: string): Promise<string> {
     const mapped = this.#options.indexName(topic)
     const unmapped = this.#options.unmappedName?.(topic) ?? mapped
@@ -185,7 +188,8 @@ class ElasticsearchSink implements Sink {
       if (outcome === 'wait' || outcome === 'missing index') obstacle = describeError(item.error)
       else if (outcome === 'malformed')
         await this.#rejectOperation(operation, describeError(item.error), this.#options.onMalformed !== 'fail')
-      // A deletion is forgotten after a minute, so it is repeated together with any earlier document that has to wait.
+      // The server keeps a deleted document's version for only a minute, so retry this operation along with the earlier
+      // one that must wait.
       else if (obstacle !== undefined && operation.id !== undefined) continue
       else if (outcome === 'stored') this.#settle(operation)
       else if (operation.action === 'create') duplicates.push({ operation, item })
@@ -198,14 +202,14 @@ class ElasticsearchSink implements Sink {
 
   #settle(operation: Operation): void {
     this.#finished.add(operation.record)
-    // The key may have moved, and the held record is the earlier one.
+    // Check all partitions: the key may have moved to another one, and the held record is the earlier one.
     for (const conflicts of this.#conflicts.values()) conflicts.settle(operation)
   }
 
   async #onConflict({ operation, item }: Result, endOffsets: Map<string, number>): Promise<void> {
     if (operation.version === undefined)
       throw new RetriableError(`a document has changed: ${describeError(item.error)}`)
-    // Versions from a header are the user's own order of the records.
+    // Versions from a header define the user's own record order, so the stored document wins.
     if (this.#options.versionHeader !== undefined) return this.#settle(operation)
     const version = parseCurrentVersion(item)
     if (version === undefined) {
@@ -236,8 +240,8 @@ class ElasticsearchSink implements Sink {
   }
 
   /**
-   * A data stream never replaces a document. One with the same position and another time comes from an earlier topic of
-   * this name.
+   * A data stream never overwrites a document. An existing document with the same topic, partition and offset but a
+   * different timestamp comes from an earlier topic with this name.
    */
   async #onDuplicates(duplicates: readonly Result[]): Promise<void> {
     const stored = await this.#servers.timestamps(
@@ -266,7 +270,7 @@ class ElasticsearchSink implements Sink {
     if (operation.isForced) this.#settle(operation)
   }
 
-  /** With `errors.tolerance=all` a skipped record reaches the dead letter queue too. */
+  /** With `errors.tolerance=all`, a skipped record also goes to the dead letter queue. */
   async #reject(record: SinkRecord, error: Error, isSkipped: boolean): Promise<void> {
     const isTolerant = this.#context.settings['errors.tolerance']?.toLowerCase() === 'all'
     if (isSkipped && !isTolerant) return this.#skip(record, error.message)
@@ -281,7 +285,7 @@ class ElasticsearchSink implements Sink {
   }
 }
 
-/** The server may return a time in another form than it got. */
+/** The server may return a timestamp in a different format than it was sent in. */
 function toTimeMs(time: unknown): number {
   return /^\d+$/.test(String(time)) ? Number(time) : Date.parse(String(time))
 }

@@ -9,7 +9,7 @@ import type { Readable } from './content.ts'
 export const SAMPLE_BYTES = 1024
 const DIGEST_LENGTH = 12
 
-/** The digest of the bytes before `end`, of which it covers at most SAMPLE_BYTES. */
+/** A digest of up to SAMPLE_BYTES bytes that end at `end`. */
 export interface Sample {
   readonly end: number
   readonly digest: string
@@ -31,11 +31,14 @@ export interface Cursor {
   position: number
   head: Sample
   tail: Sample
-  /** The file as it was last seen. */
+  /** The file's metadata when it was last seen. */
   state: FileState
-  /** All content that the file had in that state was sent. */
+  /** Everything that the file contained in that state has been sent. */
   isDrained: boolean
-  /** The file was cut off from the next one by a truncation, so its last line may continue there. */
+  /**
+   * The file was split from its successor by a truncation (copytruncate), so its last line may continue in the
+   * successor.
+   */
   isContinued: boolean
 }
 
@@ -74,8 +77,9 @@ export function isUnchanged(a: FileState, b: FileState): boolean {
 }
 
 /**
- * Returns the offset of a log for each position of `moving`. `position` is that in the live file, which is all that
- * Java's connector reads and writes. `files` has the cursors, as text because Java's workers refuse nested offsets.
+ * Returns a function that builds the log's offset for a position in `moving`. `position` is the position in the live
+ * file, the only field that Java's connector uses. `files` holds the cursors as a string, because Java workers reject
+ * nested offsets.
  */
 export function formatOffsets(cursors: readonly Cursor[], moving?: Cursor): (position: number) => ConnectObject {
   const livePosition = cursors.find(({ kind }) => kind === 'live')?.position ?? 0

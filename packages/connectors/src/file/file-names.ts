@@ -8,13 +8,13 @@ const SUFFIX = new RegExp(String.raw`(?<=.)(?:${DATE}|\.\d+|\.old)$`)
 /** `app.1.log`, `app-2026-01-31.0.log` */
 const INFIX = new RegExp(String.raw`(?<=.)(?:${DATE}|\.\d+)(?=\.[a-zA-Z]+$)`)
 
-/** rsyslog names logs after their hosts. */
+/** rsyslog names logs after host addresses, whose last octet looks like a rotation number. */
 const ADDRESS = /(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}$/
 
 export interface NameSettings {
   readonly file: string
   readonly rotatedFolder: string
-  /** Whether `app.1.log` beside `app.log` is its rotated file, and not a log of its own. */
+  /** Whether `app.1.log` is a rotated file of `app.log`, instead of a separate log. */
   readonly hasInfixes: boolean
 }
 
@@ -28,11 +28,11 @@ export const isPattern = (file: string): boolean => file.includes('*')
 
 export const hasInfix = (path: string): boolean => INFIX.test(splitPath(path).name.replace(COMPRESSION_SUFFIX, ''))
 
-/** Whether a file of the pattern may be a log of its own, although it has the name of a rotated one. */
+/** Whether a file that matches the pattern may be a separate log, although it is named like a rotated file. */
 export const mayBeOwnLog = ({ path, isLive, isWanted }: FileName): boolean =>
   isWanted && !isLive && !COMPRESSION_SUFFIX.test(path) && hasInfix(path)
 
-/** What rotation has added to the name of a file. */
+/** Parses the number or date that rotation has added to a file name. */
 export function parseRotation(path: string): { number?: number; date?: string } {
   const name = splitPath(path).name.replace(COMPRESSION_SUFFIX, '')
   const added = (SUFFIX.exec(name) ?? INFIX.exec(name))?.[0].slice(1) ?? ''
@@ -55,7 +55,7 @@ export class FileNames {
     this.#warn = warn
   }
 
-  /** The files of each log, by its path. The logs in `known` are always among them. */
+  /** Returns the files of each log, by the log's path. The logs in `known` are always included. */
   async findLogs(known: ReadonlySet<string>, only?: string): Promise<Map<string, FileName[]>> {
     const logs = new Map([...known].map((path) => [path, [liveName(path)]]))
     const { folder: folderPattern, name: namePattern } = splitPath(this.#file)
@@ -102,7 +102,7 @@ export class FileNames {
     return other === folder ? undefined : other
   }
 
-  /** The folders that a pattern matches. Each is empty or ends with a separator. */
+  /** Returns the directories that match a pattern. Each is either an empty string or ends with a separator. */
   async #expand(folderPattern: string): Promise<string[]> {
     if (!isPattern(folderPattern)) return [folderPattern]
     const { folder, name } = splitPath(folderPattern.slice(0, -1))
@@ -136,7 +136,7 @@ function splitPath(path: string): { folder: string; name: string } {
   return { folder: path.slice(0, at), name: path.slice(at) }
 }
 
-/** As in a shell, `*` does not match the dot that hides a file. */
+/** As in a shell, `*` does not match the leading dot of a hidden file. */
 function compile(name: string): RegExp {
   const parts = name.split('*').map((part) => part.replace(/[\\^$.+?()[\]{}|]/g, '\\$&'))
   return new RegExp(`^${name.startsWith('*') ? '(?!\\.)' : ''}${parts.join('.*')}$`, 's')

@@ -22,7 +22,7 @@ import { ListedFile } from './listed-file.ts'
 import { Matching } from './matching.ts'
 
 const WATCHED_MS = 5000
-/** Each file has an entry in the offset, which is one record. */
+/** Each file adds an entry to the offset, which must fit in one record. */
 const FILES_MAX = 2000
 /** A renamed or deleted file stays open until it has not grown for this long. */
 const HOLD_MS = 30_000
@@ -42,7 +42,9 @@ export interface Track {
   file?: ListedFile
   held?: Content
   headBytes?: Buffer
-  /** The bytes from the position to the end of the file; undefined until it is read in its present state. */
+  /**
+   * The bytes from the position to the end of the file. Undefined until the file has been read in its current state.
+   */
   rest?: Buffer
   /** The uncompressed size at the last read. */
   textLength?: number
@@ -52,7 +54,7 @@ export interface Track {
 export class FollowedLog {
   readonly path: string
   tracks: Track[]
-  /** Unfinished lines of files that have vanished. */
+  /** Partial lines from files that have vanished. */
   readonly orphanedLines: Buffer[] = []
   readonly #environment: LogEnvironment
   #isFirstScan: boolean
@@ -61,7 +63,9 @@ export class FollowedLog {
   /** The metadata of all files at the last scan, and when it was first seen. */
   #listing = { text: '', sinceMs: 0 }
 
-  /** Without an offset, `readsRotated` says whether the rotated files are new to the connector. */
+  /**
+   * If there is no offset, `readsRotated` says whether the rotated files are newer than the connector and must be read.
+   */
   constructor(environment: LogEnvironment, path: string, offset: ConnectObject | undefined, readsRotated: boolean) {
     const cursors = offset && parseOffset(offset)
     this.path = path
@@ -75,7 +79,7 @@ export class FollowedLog {
     return this.#environment.world.clock.monotonicMs()
   }
 
-  /** The offset of the log for each position in the file of `moving`. */
+  /** Returns a function that builds the log's offset for a position in the file of `moving`. */
   offsets(moving?: Cursor): (position: number) => ConnectObject {
     return formatOffsets(this.#cursors, moving)
   }
@@ -151,7 +155,10 @@ export class FollowedLog {
     }
   }
 
-  /** Closes the files that have stopped growing, and forgets those of them that have no name. Call it after reading. */
+  /**
+   * Closes files that have stopped growing, and drops the cursors of those that are no longer listed. Call it after
+   * reading.
+   */
   async releaseQuietFiles(): Promise<void> {
     for (const track of this.tracks) {
       const { cursor, held, rest } = track
@@ -195,7 +202,7 @@ export class FollowedLog {
 
   async #apply(matching: Matching, files: readonly ListedFile[], heldLive: Track | undefined): Promise<void> {
     const { hasSameLive } = matching
-    // The text of a blank cursor that has no file any more is in a new archive, or is lost.
+    // If an empty file has vanished, anything written to it since is either in a new archive or lost.
     const hasLostBlank = this.#cursors.some(
       (cursor) => isRead(cursor) && isBlank(cursor) && !matching.found.has(cursor)
     )
@@ -204,7 +211,7 @@ export class FollowedLog {
     for (const track of this.tracks) {
       const { cursor } = track
       const file = matching.found.get(cursor)
-      // The descriptor is of no use when the text has moved to a copy, or into a new live file.
+      // The descriptor is useless once the content has moved to a copy or to a new live file.
       if ((track === heldLive) !== (file?.isLive ?? false)) await release(track)
       if (cursor.kind === 'live' && !file?.isLive) {
         cursor.isContinued = hasSameLive
@@ -236,7 +243,7 @@ export class FollowedLog {
     }
 
     for (const track of tracks) await this.#place(track, matching.found.get(track.cursor))
-    // A new file may be older than a known one of which nothing was read.
+    // A new file may be older than a known file that has not been read yet, so sort the unread files by age.
     const age = ({ file }: Track): number => (file === undefined ? -1 : files.indexOf(file))
     const unread = tracks.splice(lastFixed + 1).sort((a, b) => age(a) - age(b))
     this.tracks = [...tracks, ...unread].sort(
@@ -269,7 +276,7 @@ export class FollowedLog {
 
   async #hold(track: Track, file: ListedFile): Promise<void> {
     track.held = await Content.open(this.#environment.world.disk, file.path).catch((error) => {
-      // logrotate creates the new file first, and then gives it its owner.
+      // logrotate creates the new file before it sets the owner, so an empty file may be briefly unreadable.
       if (isForbidden(error) && file.stat.size === 0) return undefined
       throw error
     })
@@ -317,7 +324,7 @@ export class FollowedLog {
 
     if (this.#isFirstScan) {
       const skipped = added.filter(({ kind }) => kind === 'skipped').length - unreadable.length
-      // Without an offset the log may have been moved here, with lines that were never read.
+      // Without an offset, the log may have been moved here with lines that were never read.
       const level = this.#barePosition > 0 ? 'INFO' : 'WARN'
       const message = `${this.path}: ${skipped} rotated files are older than the offsets of this path, and are not read`
       if (skipped > 0) this.#environment.log(message, level)
@@ -365,14 +372,14 @@ async function release(track: Track): Promise<void> {
   await held?.close()
 }
 
-/** Files may have grown, but must have kept their names and their text. */
+/** Files may have grown, but must have kept their names and their existing content. */
 async function haveMoved(before: readonly ListedFile[], after: readonly ListedFile[]): Promise<boolean> {
   const stats = new Map(after.map(({ path, stat }) => [path, stat]))
   const isKept = ({ path, stat, isLive }: ListedFile): boolean => {
     const later = stats.get(path)
     if (later === undefined || later.inode !== stat.inode) return false
 
-    // An empty copy has got no cursor, and the live file may have been truncated after it was filled.
+    // An empty copy has no cursor, and the live file may have been truncated after the copy was filled.
     return !isLive && stat.size === 0 ? later.size === 0 : later.size >= stat.size
   }
   if (before.length !== after.length || !before.every(isKept)) return true

@@ -36,7 +36,7 @@ export class LineSplitter {
     return Buffer.concat(this.#rest)
   }
 
-  /** A \r at the end of the bytes may be followed by \n, so its line is complete only with more bytes. */
+  /** A trailing \r may be followed by \n, so its line is not complete until more bytes arrive. */
   push(chunk: Buffer): Line[] {
     const hasEnd = chunk.includes(NEWLINE) || chunk.includes(RETURN) || this.#rest.at(-1)?.at(-1) === RETURN
     this.#rest.push(chunk)

@@ -9,7 +9,7 @@ const NOTHING: Buffer = Buffer.alloc(0)
 
 export class ListedFile implements Readable {
   readonly path: string
-  /** The file has the log's own name. All others are rotated ones. */
+  /** The file has the log's own name. All other files are rotated files. */
   readonly isLive: boolean
   /** The pattern matches this file itself, not just its log. */
   readonly isWanted: boolean
@@ -65,7 +65,7 @@ export class ListedFile implements Readable {
     return this.#use(NOTHING, (content) => content.read(start, end))
   }
 
-  /** The number of bytes in the text. */
+  /** The uncompressed size in bytes. */
   async length(): Promise<number> {
     if (!this.isCompressed) return this.stat.size
     return this.#use(0, (content) => content.measure())

@@ -1,4 +1,4 @@
-// Reads the new lines of a log's files, from the oldest file to the live one, and moves their cursors.
+// Reads the new lines of a log's files, from the oldest file to the live file, and advances their cursors.
 import type { ConnectObject } from '@odradek/connect'
 import { Content, isForbidden } from './content.ts'
 import { hasSamples, isBlank, isRead, isUnchanged, SAMPLE_BYTES, takeSample } from './cursor.ts'
@@ -6,9 +6,9 @@ import { mayBeOwnLog } from './file-names.ts'
 import { type FollowedLog, type LogEnvironment, setHead, type Track } from './followed-log.ts'
 import { type Encoding, inBatches, type Line, LineSplitter, unfinishedText } from './lines.ts'
 
-/** The time that a program has to finish its line in a renamed file, once the next file has text. */
+/** How long a program may take to finish its last line in a renamed file, once the next file has content. */
 const LINE_END_MS = 5000
-/** The same for a file that may be a log of its own. */
+/** Like LINE_END_MS, for a file that may be a separate log. */
 const OWN_LINE_END_MS = 3_600_000
 const NOTHING: Buffer = Buffer.alloc(0)
 
@@ -36,7 +36,7 @@ export class LogReader {
     this.#settings = settings
   }
 
-  /** Reads as far as the files reached at the last scan. Ends early at a file that has moved since. */
+  /** Reads up to the file sizes of the last scan. Stops early at a file that has moved since. */
   async *read(): AsyncGenerator<Batch> {
     const { orphanedLines } = this.#log
     if (orphanedLines.length > 0) yield this.#unfinished(Buffer.concat(orphanedLines.splice(0)))
@@ -60,7 +60,10 @@ export class LogReader {
     await this.#log.releaseQuietFiles()
   }
 
-  /** Files of a pattern that look like rotated ones, without a live file, may all be in use. */
+  /**
+   * Without a live file, files that match the pattern may all still be in use, even if they are named like rotated
+   * files.
+   */
   #isQuiet({ cursor, file, held, changedAtMs }: Track): boolean {
     const { clock } = this.#environment.world
     if (file?.isWanted && this.#log.tracks.at(-1)?.cursor.kind !== 'live') return false
@@ -75,7 +78,7 @@ export class LogReader {
     if (lines.some(({ text }) => text.includes('\ufffd')))
       warnOnce(`${path} has bytes that are not UTF-8, which become U+FFFD. encoding=latin1 keeps each byte`)
 
-    // A rotated file is last written to at about the time when the next one is made.
+    // A rotated file's last write is at about the time when its successor is created.
     const rotatedAtMs = tracks.find((track) => track.cursor.kind === 'live')?.cursor.state.birthtimeMs
     const isInUse = held === undefined && rotatedAtMs && cursor.state.mtimeMs > rotatedAtMs + LINE_END_MS
     if (file !== undefined && mayBeOwnLog(file) && isInUse && cursor.position > 0)
@@ -111,10 +114,10 @@ export class LogReader {
     return { lines: [{ text: unfinishedText(bytes, this.#settings.encoding), end: 0 }], offsetAt: this.#log.offsets() }
   }
 
-  /** Returns false when the file is not where the last scan has found it. */
+  /** Returns false if the file is no longer where the last scan found it. */
   async *#readFile(track: Track): AsyncGenerator<Batch, boolean> {
     const { cursor, file, held } = track
-    // A held file that is not the listed one was deleted after its compression, and may still be written to.
+    // If the open file differs from the listed file, it was deleted after compression, and may still be written to.
     const stat = held !== undefined && cursor.kind !== 'live' ? await held.stat() : cursor.state
     const isRestKnown = track.rest !== undefined && stat.size === cursor.position + track.rest.length
     const isSettled =
@@ -127,7 +130,7 @@ export class LogReader {
     if (content === undefined) return false
     try {
       const isInPlace = yield* this.#readContent(track, content, content.isCompressed ? Infinity : stat.size)
-      // The next scan must compare the text.
+      // Invalidate the state, so that the next scan compares the content.
       if (!isInPlace) cursor.state = { ...cursor.state, size: -1 }
       return isInPlace
     } finally {
@@ -156,13 +159,13 @@ export class LogReader {
     let recent = NOTHING
     let recentEnd = Math.max(0, start - SAMPLE_BYTES)
     for await (const chunk of content.verifiedChunks(recentEnd, end)) {
-      // A chunk counts only if the file was not truncated before it was read.
+      // A chunk is valid only if the file was not truncated before the chunk was read.
       if (!content.isCompressed && !(await hasSamples(content, cursor))) return false
       recent = Buffer.concat([recent.subarray(-SAMPLE_BYTES), chunk])
       recentEnd += chunk.length
       let fresh = chunk.subarray(Math.max(0, chunk.length - (recentEnd - start)))
 
-      // A program that does not append leaves a hole at the start of a truncated file.
+      // A program that does not use O_APPEND leaves a hole at the start of a truncated file.
       if (splitter === undefined && start === 0) fresh = withoutLeadingZeros(fresh)
       if (fresh.length === 0) continue
       splitter ??= new LineSplitter(

@@ -9,16 +9,19 @@ import { FollowedLog, type LogEnvironment } from './followed-log.ts'
 import { ListedFile } from './listed-file.ts'
 import { type Batch, LogReader, type ReaderSettings } from './log-reader.ts'
 
-/** Each log has an open file, and its name in one record of the offsets. */
+/** Each log needs an open file, and all log names must fit in one offset record. */
 const LOGS_MAX = 2000
 const WARNINGS_MAX = 10_000
 
 export interface LogSettings extends NameSettings, ReaderSettings {}
 
-/** A batch without lines only has an offset to store. */
+/** A batch without lines only stores an offset. */
 export interface LogBatch extends Batch {
   readonly path: string
-  /** Without this offset, a restart would take a file that was rotated meanwhile as older than the connector. */
+  /**
+   * This offset must be stored right away. Without it, a restart would treat a file that was rotated in the meantime as
+   * older than the connector.
+   */
   readonly isFirstOffset?: boolean
   /** The log has no files left. */
   readonly deletesOffset?: boolean
@@ -38,7 +41,7 @@ export class LogSet {
   readonly #names: FileNames
   readonly #entries = new Map<string, Entry>()
   readonly #warnings = new Set<string>()
-  /** The names in the offset of the pattern; undefined until it has one. */
+  /** The log names in the pattern's offset. Undefined until the pattern has an offset. */
   #sentNames: string | undefined
 
   constructor(world: World, settings: LogSettings, context: SourceContext) {
@@ -141,7 +144,7 @@ export class LogSet {
     yield { ...offsetOnly(this.#settings.file, { position: 0, logs }), isFirstOffset }
   }
 
-  /** One log of a pattern that the worker may not read does not stop the others. */
+  /** With a pattern, a permission error for one log does not stop the other logs. */
   async #guard<T>(path: string, work: () => Promise<T>): Promise<T | undefined> {
     try {
       return await work()

@@ -18,7 +18,7 @@ import {
 import { isLineEnd } from './lines.ts'
 import type { ListedFile } from './listed-file.ts'
 
-/** A copy is finished at most this long after a write that it lacks. */
+/** A copy is assumed to finish within this time after a write that it missed. */
 const COPY_END_MS = 5000
 const SCANNED_BYTES_MAX = 32 << 20
 
@@ -27,25 +27,25 @@ export interface ScanState {
   readonly isWatched: boolean
   /** The log has no history, so its rotated files are older than the connector. */
   readonly isFirstScan: boolean
-  /** The position of an offset that identifies no file, or 0. */
+  /** The position from an offset that has no file fingerprints, or 0. */
   readonly barePosition: number
   /** The first bytes of the files that this process has seen. */
   headBytes(cursor: Cursor): Buffer | undefined
-  /** True when the source has the cursor's file open, and that is the live one. */
+  /** True if the source has the cursor's file open, and that file is the live file. */
   holdsLive(cursor: Cursor): boolean
 }
 
 export class Matching {
-  /** The file of each cursor that has one. */
+  /** The matching file of each cursor, if any. */
   readonly found = new Map<Cursor, ListedFile>()
-  /** For a cursor whose file was copied before it had all that the source has seen: a cursor in that copy. */
+  /** Maps a cursor to a cursor in a copy of its file, if the copy is missing bytes that the source has already seen. */
   readonly shortCopies = new Map<Cursor, Cursor>()
   /** Cursors for the files that had none, oldest first. */
   readonly added: Cursor[] = []
-  /** Files with the name of a rotated one that have appeared without a rotation. */
+  /** Files that are named like rotated files, but appeared without a rotation. */
   readonly unexpected: ListedFile[] = []
   readonly unreadable: ListedFile[] = []
-  /** Whether the position of an offset that identifies no file is inside a line. */
+  /** Whether `barePosition` falls inside a line. */
   isInsideLine = false
   readonly #cursors: readonly Cursor[]
   readonly #free: Set<ListedFile>
@@ -68,7 +68,7 @@ export class Matching {
     return matching
   }
 
-  /** True when the live file is the one of the last scan, even if it was truncated. */
+  /** True if the live file is the same file as at the last scan, even if it was truncated. */
   get hasSameLive(): boolean {
     const [cursor, live] = [this.#liveCursor, this.#live]
     if (cursor === undefined || live === undefined) return false
@@ -107,7 +107,7 @@ export class Matching {
     return this.#free.values().find(({ isLive, stat }) => !isLive && isUnchanged(state, stat))
   }
 
-  /** An archive is still being written while the file that it is made of exists. */
+  /** An archive is still being written as long as its uncompressed original exists. */
   #dropUnfinishedArchives(): void {
     const paths = new Set([...this.found.values(), ...this.#freeRotated].map(({ path }) => path))
     for (const file of this.#freeRotated) {
@@ -180,15 +180,15 @@ export class Matching {
   }
 
   /**
-   * Whether a live file that has changed since its copy may have been truncated, and have got the same text again. A
-   * long copy takes time, so its truncation may still be to come.
+   * Whether the live file may have been truncated since it was copied, and then refilled with the same content. A large
+   * copy takes time, so its truncation may still be pending.
    */
   async #mayHideTruncation(copy: ListedFile, live: ListedFile): Promise<boolean> {
     const head = await copy.head()
     const isShort = head.length < SAMPLE_BYTES
     if (await this.#wasTruncatedBefore(live)) return isShort || live.stat.mtimeMs > copy.stat.mtimeMs + COPY_END_MS
 
-    // Many programs begin each file with the same line.
+    // Many programs start each file with the same line.
     return isShort && head.subarray(head.findIndex(isLineEnd)).every(isLineEnd)
   }
 
@@ -231,7 +231,10 @@ export class Matching {
     if (live !== undefined && this.#free.has(live)) this.#add(createCursor('live', live.stat, await live.head()), live)
   }
 
-  /** A program may yet write to an empty file that was renamed. An empty copy is younger than the live file. */
+  /**
+   * A program may still write to an empty file that was renamed. In contrast, an empty copy is newer than the live
+   * file.
+   */
   #isEmptyPredecessor({ stat, isCompressed }: ListedFile): boolean {
     const isOlder = (stat.birthtimeMs ?? 0) <= (this.#live?.stat.birthtimeMs ?? Infinity)
     return isOlder && !isCompressed && !this.hasSameLive && !this.#scan.isFirstScan
@@ -260,8 +263,9 @@ export class Matching {
   }
 
   /**
-   * A bare position is in the live file, unless only a rotated file has the end of a line there. The files after that
-   * one are new. Java's connector counts characters, so beyond ASCII its positions may be inside a line.
+   * Finds the file for a position without fingerprints. That is the live file, unless only a rotated file has a line
+   * ending there. All later files are unread. Java's connector counts characters, so with non-ASCII text its position
+   * may fall inside a line.
    */
   async #placeBarePosition(position: number): Promise<void> {
     const files = [...this.#free]

@@ -7,8 +7,8 @@ import type { DiskFile, World } from '@odradek/world'
 import type { StandardStreams } from './source.ts'
 
 /**
- * Values of these converters get Java's text, `Struct{id=1}`. Those of the others stay JSON, on which readers of the
- * files rely.
+ * Values from these converters are written in Java's format, `Struct{id=1}`. Values from other converters stay JSON,
+ * which readers of existing files rely on.
  */
 const REGISTRY_CONVERTER = /^io\.(?:confluent|apicurio)\./
 
@@ -21,7 +21,7 @@ const sinkSettings = definePluginSettings({
 })
 
 export function fileSink(world: World, version: string, streams?: StandardStreams): SinkConnector {
-  /** Appends run one after the other, because two connectors may have the same file. */
+  /** Appends run serially, because two connectors may write to the same file. */
   const appends = new SerialQueue()
   return {
     type: 'sink',
@@ -52,7 +52,7 @@ export function fileSink(world: World, version: string, streams?: StandardStream
   }
 }
 
-/** The end is looked up each time, because other programs may append to the file or empty it. */
+/** Looks up the file size each time, because other programs may append to the file or truncate it. */
 async function append(file: DiskFile, bytes: Buffer): Promise<void> {
   const { size } = await file.stat()
   try {

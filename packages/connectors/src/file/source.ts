@@ -1,4 +1,4 @@
-// Reads the lines of files into a topic, and follows them as they grow and are rotated. It takes the settings and
+// Reads the lines of files into a topic, and follows the files as they grow and are rotated. Accepts the settings and
 // offsets of Java's FileStreamSourceConnector.
 
 import type { SourceConnector, SourceContext, SourceRecord } from '@odradek/connect'
@@ -14,7 +14,7 @@ const IDLE_MS = 1000
 const BUSY_MS = 50
 const TEXT: Schema = { type: 'STRING' }
 
-/** The input and output of the worker's process, for the file connectors without a file. */
+/** The worker's standard input and output, used by file connectors that have no `file` setting. */
 export interface StandardStreams {
   /** The bytes that arrive until the signal is aborted. */
   read(signal: AbortSignal): AsyncIterable<Buffer>

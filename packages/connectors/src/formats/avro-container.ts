@@ -1,5 +1,5 @@
-// Writes Avro's object container files, for the S3 sink and for the manifests of Iceberg: a header, then compressed
-// blocks of records, with a marker after each. The callers encode the records.
+// Writes Avro object container files, for the S3 sink and for Iceberg manifests: a header, then compressed blocks of
+// records, each followed by a sync marker. The caller encodes the records.
 
 import { hash } from 'node:crypto'
 import { promisify } from 'node:util'
@@ -26,9 +26,8 @@ export interface AvroBlock {
 }
 
 /**
- * `header` has `avro.schema` and `avro.codec`. The same input gives the same bytes.
- * With `pause`, deflate runs on this thread between pauses, as a simulation needs it. Without, it runs in Node's thread
- * pool.
+ * `header` must include `avro.schema` and `avro.codec`. The output is deterministic. With `pause`, deflate runs on this
+ * thread between pauses, as simulations require. Otherwise it runs in Node's thread pool.
  */
 export async function writeAvroContainer(
   header: Settings,
@@ -48,8 +47,8 @@ export async function writeAvroContainer(
     await pause?.()
   }
 
-  // Readers that split a file search for the marker. It depends on the data, since a record may contain another file of
-  // this schema.
+  // Readers search for the sync marker to split a file. The marker is derived from the data, because a record may
+  // contain another file with this schema.
   const marker = hash('md5', Buffer.concat([head, stored[0]?.bytes ?? Buffer.of()]), 'buffer')
   const body = stored.flatMap(({ recordCount, bytes }) => [
     encodeLong(recordCount),
@@ -61,8 +60,8 @@ export async function writeAvroContainer(
 }
 
 /**
- * Avro wants one raw block and a checksum. Kafka's framing has several blocks, which refer to no bytes of each other
- * and so can be joined.
+ * Avro needs one raw Snappy block and a checksum. Kafka's framing has several blocks, but they do not reference each
+ * other's bytes, so they can be concatenated.
  */
 function snappyBlock(block: Buffer): Buffer {
   const length: number[] = []

@@ -1,4 +1,4 @@
-// Avro container files, with the bytes of the AvroConverter, and with its schemas or plain ones.
+// Avro container files. Records are encoded as by the AvroConverter, with either its schemas or plain schemas.
 
 import type { ConnectValue, Schema, Settings } from '@odradek/connect'
 import { AvroModel } from '@odradek/schema-registry/avro-model'
@@ -13,7 +13,7 @@ import { DEFAULT_PRECISION, type Dialect, encodersBySchema, plainValue } from '.
 
 const BLOCK_BYTES = 64 * 1024
 
-/** The values stay those of Connect. */
+/** Keeps the values in their Connect representation. */
 const dialect: Dialect = {
   keepsDates: true,
   struct: (values, fields) => Object.fromEntries(fields.map(({ name }, i) => [name, values[i]])),
@@ -46,7 +46,7 @@ export function avroFormat(settings: Settings): Format {
     const text = JSON.stringify(
       isPlain ? plainAvroSchema(schema, { hasTimeTypes }) : new AvroSchemaBuilder(options).type(schema)
     )
-    // The writer would want Dates for the logical types of times, whose numbers have the same bytes.
+    // With time logical types the writer would expect Dates, so write with the plain schema. The bytes are the same.
     const written = isPlain ? JSON.stringify(plainAvroSchema(schema)) : text
     const { root } = new AvroModel({ schema: written, imports: [] })
     return {
@@ -65,7 +65,7 @@ export function avroFormat(settings: Settings): Format {
   return { extension: '.avro', encoderFor: encodersBySchema(create) }
 }
 
-/** A row has its bytes as Latin-1 text. */
+/** Each row is a Latin-1 string of its bytes. */
 function* splitIntoBlocks(rows: readonly string[]): Generator<AvroBlock> {
   for (let at = 0; at < rows.length; ) {
     const first = at

@@ -1,4 +1,4 @@
-// The interface of file formats, and the formats with one line for each record.
+// The file format interface, and the formats that write one line per record.
 
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
@@ -8,29 +8,27 @@ import { s3Settings } from '../s3/settings.ts'
 
 export interface Row<Data = unknown> {
   readonly data: Data
-  /** The memory that the data needs. */
+  /** The memory that the data occupies. */
   readonly bytes: number
 }
 
 export interface Encoder<Data = unknown> {
-  /** Throws for a value that the format cannot store, so that one bad record never spoils a file. */
+  /** Throws if the format cannot store the value, so that one bad record never corrupts a file. */
   row(value: ConnectValue, schema: Schema | null, record: SinkRecord): Row<Data>
   file(rows: readonly Data[]): Buffer | Promise<Buffer>
-  /** Other files of the same rows, each named after the first. */
+  /** Additional files built from the same rows, named after the main file. */
   readonly companions?: readonly (Pick<Encoder<Data>, 'file'> & { objectKey(first: string): string })[]
 }
 
 export interface Format {
   readonly extension: string
-  /** Whether a record without a value has a row. */
+  /** Whether a tombstone is written as a row. */
   readonly storesNulls?: boolean
   /** Records can share a file if they have the same encoder. */
   encoderFor(schema: Schema | null, record: SinkRecord): Encoder
 }
 
-/**
- * Bytes wait as Latin-1 text: a small Buffer would keep the whole pool or fetch response alive that it is a part of.
- */
+/** Buffers the bytes as a Latin-1 string, because a small Buffer would keep its whole pool or fetch response alive. */
 export function rowOfBytes({ buffer, byteOffset, length }: Uint8Array): Row<string> {
   return { data: Buffer.from(buffer, byteOffset, length).toString('latin1'), bytes: length }
 }

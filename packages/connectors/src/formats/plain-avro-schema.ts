@@ -1,4 +1,4 @@
-// An Avro schema with only the types of Connect: it has no enums, defaults or metadata, and a union is a record.
+// Builds a plain Avro schema that has only Connect's types: no enums, defaults or metadata, and unions become records.
 
 import { isDeepStrictEqual } from 'node:util'
 import { DECIMAL, hasRecursion, type Schema } from '@odradek/connect'
@@ -39,7 +39,7 @@ function requiredType(schema: Schema, context: Context): unknown {
 function recordType(schema: Schema, context: Context): unknown {
   const { defined } = context
   const { name: given = 'ConnectDefault', fields = [], doc } = schema
-  // A name without a namespace would inherit that of the record around it.
+  // A name without a namespace would inherit the enclosing record's namespace.
   const wanted = (given.includes('.') ? given : `connect.${given}`).replace(/[^\w.]|(?<=^|\.)(?=\d)/g, '_')
   if (isDeepStrictEqual(defined.get(wanted), fields)) return wanted
   for (const [name, others] of defined) {

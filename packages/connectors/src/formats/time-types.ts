@@ -1,5 +1,5 @@
-// The dates and times that Connect has only as numbers. A file without their logical type does not tell days from
-// milliseconds or microseconds, and the unit of a field changes with the precision of its column.
+// Logical types for the dates and times that Connect represents as plain numbers. Without a logical type, a file does
+// not distinguish days from milliseconds or microseconds, and a field's unit changes with its column's precision.
 
 import type { Schema } from '@odradek/connect'
 import {
@@ -31,7 +31,7 @@ const DATE_MARKERS = new Set([...INFINITE_DATES.values(), ...DEBEZIUM_INFINITE_D
 const TIMESTAMP_MARKERS = new Set([...INFINITE_TIMESTAMPS.values(), ...INFINITE_MICROSECONDS.values()])
 
 /**
- * For Debezium's marker of an infinity, the greatest value of the type or its negative, which DuckDB reads as infinite.
+ * Maps Debezium's sentinels for infinity to the type's maximum value or its negation, which DuckDB reads as infinite.
  */
 export function findInfinity({ name }: Schema, count: number | bigint): number | bigint | undefined {
   const type = DEBEZIUM_TIMES.get(name)
@@ -40,7 +40,7 @@ export function findInfinity({ name }: Schema, count: number | bigint): number |
   return count > 0 ? 2n ** 63n - 1n : 1n - 2n ** 63n
 }
 
-/** The name of the first field with such a number. */
+/** Returns the name of the first field that holds a date or time as a plain number. */
 export function findTimeField(root: Schema): string | undefined {
   const seen = new Set<Schema['fields']>()
   const find = (name: string, schema: Schema | null | undefined): string | undefined => {

@@ -1,5 +1,5 @@
-// The common part of the formats with a schema: Connect's values are checked, and become the plain values that their
-// writers take.
+// Code shared by the file formats that have a schema. Validates Connect values, and converts them to the plain values
+// that the writers expect.
 
 import { isDeepStrictEqual } from 'node:util'
 import {
@@ -24,10 +24,10 @@ const SCHEMAS_MAX = 16
 /** The most digits that Spark, Trino and Athena read. */
 export const DEFAULT_PRECISION = 38
 
-/** The values that the writers want in different forms. */
+/** The value representations that differ between writers. */
 export interface Dialect {
   readonly keepsDates?: boolean
-  /** Whether Debezium's counts have the types of dates and times. */
+  /** Whether Debezium's numeric dates and times are written with logical types. */
   readonly hasTimeTypes?: boolean
   struct(values: unknown[], fields: readonly Field[]): unknown
   decimal(value: Decimal): unknown
@@ -117,7 +117,7 @@ function memberValue(struct: ConnectObject, { name, schema }: Field): ConnectVal
   )
 }
 
-/** Neither format has maps with null as a key. */
+/** Neither format allows null map keys. */
 export function mapKeySchema(schema: Schema): Schema {
   return { ...known(schema.keys), optional: false }
 }
@@ -136,7 +136,7 @@ function wholeValue(schema: Schema, value: ConnectValue): number | bigint {
   return type === 'INT64' ? whole : Number(whole)
 }
 
-/** The decimal with the scale of its schema. Digits are never dropped. */
+/** Rescales the decimal to its schema's scale. Throws instead of dropping digits. */
 function fitted(schema: Schema, value: ConnectValue): Decimal {
   if (!(value instanceof Decimal)) throw new DataError(`Invalid type for Decimal: ${describeKind(value)}`)
   const { precision, scale } = decimalDigits(schema)

@@ -1,4 +1,4 @@
-// The settings of the HTTP sink under the class of Confluent's connector.
+// The settings of the HTTP sink for Confluent's connector class.
 
 import { definePluginSettings, required, type Settings, setting } from '@odradek/connect'
 import { basicAuthorization, checkHeaderValue, checkHttpUrl, readProxy } from '../http-client.ts'
@@ -78,7 +78,7 @@ export const confluentClass: SinkClass = {
     'csfle.enabled': 'false'
   },
   families: /^(https?|oauth2|batch|behavior|connection|header|regex|reporter|request|retry|auth)\./,
-  // The names that begin with `confluent.` serve Confluent's licence.
+  // Settings that start with `confluent.` configure Confluent's licensing.
   servedFamilies: /^(https\.ssl|reporter\.(admin|producer)|confluent\.(topic|license))\b/
 }
 
@@ -137,7 +137,7 @@ function readHeaders(settings: Settings): Record<string, string> {
   )
 }
 
-/** By the names that `requestToken` reads. */
+/** Translates the OAuth settings to the names that `requestToken` reads. */
 function readOauth(settings: Settings): Settings {
   const url = required(settings, 'oauth2.token.url')
   checkHttpUrl(url, { setting: 'oauth2.token.url' })

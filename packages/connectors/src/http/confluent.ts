@@ -1,4 +1,5 @@
-// The requests of the HTTP sink under Confluent's class: each record chooses its URL and adds its headers.
+// Builds the HTTP sink's requests for Confluent's connector class, where each record can affect the URL and add
+// headers.
 
 import type { ConnectValue, SinkContext, SinkRecord } from '@odradek/connect'
 import { DataError, formatValue, isObject, JsonConverter, javaText, ownField } from '@odradek/connect'
@@ -11,7 +12,7 @@ import { HEADER_NAME } from './settings.ts'
 
 const VARIABLE = /\$\{([^}]*)\}/g
 const KEY = `\${key}`
-/** A producer of records must not choose the server, or where a request ends. */
+/** Record headers that are dropped, because a producer must not control the target server or the request's framing. */
 const OF_CONNECTION =
   /^(?:host|content-length|transfer-encoding|connection|keep-alive|upgrade|expect|te|trailer|proxy-.*)$/
 
@@ -24,7 +25,7 @@ export async function confluentDialect(
   const { url, method, headers, onNull, onError, retriedStatuses, reportTopics } = options
   const json = new JsonConverter({ 'schemas.enable': 'false', 'decimal.format': settings['json.decimal.format'] })
   const reports = reportTopics.length === 0 ? undefined : await Reports.open(world, settings, reportTopics)
-  // A DELETE of the URL itself would concern all keys.
+  // Append the key, because a DELETE of the base URL would affect all keys.
   const deleteUrl = url.includes(KEY) ? url : url.replace(/\/?(?=[?#]|$)/, () => `/${KEY}`)
   const toBody = ({ valueSchema, value }: SinkRecord): string | Buffer => {
     if (options.isJson) return json.fromConnect(valueSchema, value) ?? ''
@@ -67,7 +68,7 @@ function fillUrl(template: string, record: SinkRecord): string {
   return template.replace(VARIABLE, (variable, name: string) => {
     const value = name === 'topic' || name === 'key' ? record[name] : name.split('.').reduce(nestedField, record.value)
     const text = value === null ? '' : javaText(name === 'key' ? record.keySchema : null, value)
-    // The request would go to the folder, or to the one above.
+    // An empty, `.` or `..` segment would send the request to the collection or its parent.
     if (/^\.{0,2}$/.test(text))
       throw new DataError(`the record has nothing for ${variable} that can be a part of a URL`)
     return encodeURIComponent(text.toWellFormed())

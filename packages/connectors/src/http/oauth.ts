@@ -1,4 +1,4 @@
-// Asks an OAuth 2 server for the token of the HTTP sink.
+// Requests an OAuth 2 access token for the HTTP sink.
 
 import type { Settings } from '@odradek/connect'
 import { RetriableError } from '@odradek/connect'
@@ -6,7 +6,7 @@ import { encodeTokenRequest, parseTokenResponse } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { exchange, type Request } from '../http-client.ts'
 
-/** Returns the value of the header Authorization. */
+/** Returns the value of the Authorization header. */
 export async function requestToken(
   world: World,
   settings: Settings,
@@ -28,7 +28,7 @@ export async function requestToken(
     url: settings['oauth2.access.token.url'],
     ...encodeTokenRequest({ form, basicCredentials: isInForm ? undefined : `${id}:${secret ?? ''}` })
   }).catch((error: RetriableError) => {
-    // The status is dropped, because a 500 of this server is never the fault of a record.
+    // Drop the status, because a 500 from the token endpoint is never a record's fault.
     throw new RetriableError(`no token: ${error.message}`, { cause: error, retryAfterMs: error.retryAfterMs })
   })
   if (response.status >= 300) throw new Error(`the server of tokens refuses the client (HTTP ${response.status})`)

@@ -1,4 +1,4 @@
-// Writes the response to each record into a topic for results or one for errors, as Confluent's HTTP sink does.
+// Writes the response for each record to a result topic or an error topic, like Confluent's HTTP sink.
 
 import { Kafka, type Producer } from '@odradek/client'
 import { definePluginSettings, required, type Settings, setting, withPrefix } from '@odradek/connect'
@@ -11,7 +11,7 @@ const SERVERS = 'reporter.bootstrap.servers'
 const SUFFIXES = { result: 'success', error: 'error' } as const
 const FORMATS = ['json', 'string']
 const REPLICAS = 3
-/** Up to three texts and their escapes must fit into one record of the default size. */
+/** Up to three escaped strings must fit in one record of the default maximum size. */
 const TEXT_BYTES_MAX = 100_000
 
 const reportSettings = definePluginSettings({
@@ -25,7 +25,7 @@ const reportSettings = definePluginSettings({
   }
 })
 
-/** Their names follow `reporter.result.topic.` or `reporter.error.topic.`. */
+/** These settings have the prefix `reporter.result.topic.` or `reporter.error.topic.`. */
 const topicSettings = (suffix: string) =>
   definePluginSettings({
     name: { ...setting.string(), doc: `The topic; empty for none. Default: \${connector}-${suffix}.` },
@@ -100,7 +100,7 @@ export class Reports {
     this.#describesErrors = reportSettings.get(settings, 'report.errors.as') === 'error_string'
   }
 
-  /** Resolves when the producer has the report. */
+  /** Resolves once the report is in the producer's buffer. */
   async send({ record, target, body }: Item, response: HttpResponse): Promise<void> {
     const isError = response.status >= 300
     const topic = this.#topics.find(({ isForErrors }) => isForErrors === isError)
@@ -123,7 +123,7 @@ export class Reports {
     })
   }
 
-  /** Rejects, also at later calls, when a report is lost, so that its record is not committed. */
+  /** If any report was lost, this and all later calls reject, so that its record's offset is not committed. */
   async flush(): Promise<void> {
     await this.#producer.flush()
     if (this.#failure !== undefined) throw this.#failure
@@ -145,7 +145,7 @@ async function createTopics(kafka: Kafka, settings: Settings, topics: readonly R
   }
 }
 
-/** The author of a connector must not read the worker's files through further providers. */
+/** Drops `config.providers`, with which a connector's author could read the worker's files. */
 function clientSettings(settings: Settings, client: 'admin' | 'producer'): Settings {
   const own = Object.entries(withPrefix(settings, `reporter.${client}.`))
   return Object.fromEntries(own.filter(([name]) => !name.startsWith('config.providers')))

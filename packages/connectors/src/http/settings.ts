@@ -1,4 +1,4 @@
-// The settings of the HTTP sink, which have the names of Aiven's connector.
+// The settings of the HTTP sink, which use the names of Aiven's connector.
 
 import { definePluginSettings, required, type Settings, setting } from '@odradek/connect'
 import { checkHeaderValue, checkHttpUrl, readProxy } from '../http-client.ts'
@@ -104,7 +104,7 @@ export function readOptions(settings: Settings) {
     headers: readHeaders(settings),
     proxy: readProxy(settings, { address: 'http.proxy.host' }, () => httpSettings.get(settings, 'http.proxy.port')),
     timeoutMs: 1000 * httpSettings.get(settings, 'http.timeout'),
-    /** The settings for tokens. */
+    /** The settings for `requestToken`. */
     oauth: authorization === 'oauth2' ? settings : undefined,
     expiredStatuses: httpSettings.get(settings, 'oauth2.token.renew.on.status.codes').map(Number),
     framing,

@@ -1,6 +1,6 @@
-// Posts the values of topics to a server: one in each request, or batches of them. A record is rejected only when the
-// status blames its content, or when it alone keeps getting 500. Every other lasting error ends the task, with the
-// record still in its topic.
+// Posts record values to an HTTP server, individually or in batches. A record is rejected only if the status blames its
+// content, or if it keeps getting 500 while other records do not. Any other permanent error fails the task, without
+// skipping the record.
 
 import { isDeepStrictEqual } from 'node:util'
 import { tryParseJson } from '@odradek/base'
@@ -20,9 +20,9 @@ import { aivenClass, httpSettings, JSON_LIST, type Options, ownClass, readOption
 const RECORD_STATUSES = [400, 409, 413, 422]
 const NOT_FOUND = 404
 const SERVER_ERROR = 500
-/** The retries after a 500 when errors are tolerated and no setting limits them. */
+/** The number of retries after a 500, if errors are tolerated and no setting limits the retries. */
 const SERVER_ERROR_RETRIES = 5
-/** When this many records in a row get 500, the server is at fault. */
+/** If this many consecutive records get 500, the server is at fault. */
 const SERVER_ERRORS_MAX = 10
 
 export function httpSinks(world: World, version: string): SinkConnector[] {
@@ -69,13 +69,13 @@ class HttpSink implements Sink {
   readonly #options: SinkOptions
   readonly #dialect: Dialect
   readonly #retries: Retries
-  /** A retry of the worker brings all records again, also those that were delivered or rejected. */
+  /** Records that were already delivered or rejected, because a retry by the worker redelivers all records. */
   readonly #finished = new WeakSet<SinkRecord>()
-  /** The records of a refused batch, which are sent one by one to find the invalid ones. */
+  /** The records of a rejected batch, which are resent individually to find the invalid ones. */
   readonly #isolated = new WeakSet<SinkRecord>()
   /**
-   * Records that kept getting 500. Their rejection waits for the next records, which may show that the server fails for
-   * all.
+   * Records that kept getting 500. Their rejection is deferred, because the next records may show that the server is
+   * failing for all records.
    */
   readonly #suspects = new Map<SinkRecord, Error>()
   #serverErrors = 0
@@ -110,7 +110,7 @@ class HttpSink implements Sink {
     await this.#dialect.close?.()
   }
 
-  /** The next owner of a partition gets its suspects again. */
+  /** The suspect records are redelivered to the partition's next owner. */
   release(): void {
     this.#suspects.clear()
   }
@@ -160,7 +160,7 @@ class HttpSink implements Sink {
     return status === SERVER_ERROR || RECORD_STATUSES.includes(status)
   }
 
-  /** Returns the response that stands, and throws a RetriableError while the request is worth repeating. */
+  /** Returns the final response, or throws a RetriableError if the request should be retried. */
   async #attempt(items: readonly Item[]): Promise<HttpResponse> {
     const { target } = items[0]
     try {
@@ -219,7 +219,7 @@ class HttpSink implements Sink {
   }
 }
 
-/** Text that is no JSON is quoted, because it could break the list or become several items. */
+/** Quotes a string that is not valid JSON, because it could break the list or become several items. */
 function toListItem(text: string): string {
   return tryParseJson(text) === undefined ? JSON.stringify(text) : text
 }

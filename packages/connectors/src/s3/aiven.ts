@@ -1,5 +1,5 @@
-// The S3 sink under the name of Aiven's connector: its settings, its names of objects, and its formats with chosen
-// fields of a record.
+// The S3 sink for Aiven's connector class: its settings, its object names, and its formats, which write selected fields
+// of each record.
 
 import { promisify } from 'node:util'
 import { gzip, zstdCompress } from 'node:zlib'
@@ -21,13 +21,13 @@ const COMPRESSIONS = {
   snappy: { extension: '.snappy', apply: (bytes: Buffer) => compress('snappy', bytes) },
   zstd: { extension: '.zst', apply: promisify(zstdCompress) }
 }
-/** The places of a unit in a time of ISO 8601. */
+/** The character range of each unit in an ISO 8601 timestamp. */
 const TIME_UNITS = { yyyy: [0, 4], YYYY: [0, 4], MM: [5, 7], dd: [8, 10], HH: [11, 13] }
-/** No topic contains these, which stand for the first offset until a file has one. */
+/** Placeholders for a file's first offset until it is known. No topic name can contain these characters. */
 const OFFSET = '\0'
 const PADDED_OFFSET = '\x01'
 
-/** The names that earlier versions of the connector had. */
+/** The setting names of earlier versions of Aiven's connector. */
 const OLD_NAMES: Settings = {
   'aws.access.key.id': 'aws_access_key_id',
   'aws.secret.access.key': 'aws_secret_access_key',
@@ -41,7 +41,7 @@ const OLD_NAMES: Settings = {
   'file.name.timestamp.source': 'timestamp.source'
 }
 
-/** The settings of settings.ts, with Aiven's name of each. */
+/** Maps each setting in settings.ts to Aiven's name for it. */
 const TRANSLATED: Settings = {
   's3.bucket.name': 'aws.s3.bucket.name',
   's3.region': 'aws.s3.region',
@@ -114,7 +114,7 @@ export const aivenClass: SinkClass = {
   families: /^(aws|file|format|output)[._]/
 }
 
-/** The settings with their current names, and with those of settings.ts for the store and the limits. */
+/** Translates old setting names to current ones, and adds the settings.ts equivalents for the store and the limits. */
 export function translateAiven(given: Settings): Settings {
   const renamed = (names: Settings, from: Settings): Settings =>
     Object.fromEntries(Object.entries(names).flatMap(([name, other]) => (other in from ? [[name, from[other]]] : [])))

@@ -1,4 +1,4 @@
-// The two requests that the sink sends to S3. Redirections are not followed, so that records reach no other host.
+// The sink's two S3 requests, HEAD and PUT. Redirects are not followed, so that records are never sent to another host.
 
 import { Bucket, BucketRefusal, type S3Bucket, s3ErrorKind } from '@odradek/aws'
 import { RetriableError, type Settings, type SinkContext } from '@odradek/connect'
@@ -10,9 +10,9 @@ import { readBucketProxy, readTags, s3Settings } from './settings.ts'
 const LAST_OFFSET = 'x-amz-meta-last-offset'
 const FIRST_TIMESTAMP = 'x-amz-meta-first-timestamp'
 const TOPIC = 'x-amz-meta-topic'
-/** An invalid tag, or no permission for tags. Only a request without them tells that from other causes. */
+/** These may mean an invalid tag or no tagging permission. Only a retry without tags rules out other causes. */
 const TAG_REFUSALS = [400, 403]
-/** Another write of the same key is under way, or has created the object. */
+/** A concurrent write to the same key is in progress, or has already created the object. */
 const LOST_RACE = [409, 412]
 const HEADER_SETTINGS = {
   's3.ssea.name': 'x-amz-server-side-encryption',
@@ -29,7 +29,7 @@ export interface Extent {
 }
 
 export interface SinkBucket {
-  /** Undefined when the object does not exist; NaN for the metadata of an object that another program wrote. */
+  /** Resolves to undefined if the object does not exist. The numbers are NaN if another program wrote the object. */
   findExtent(key: string): Promise<Extent | undefined>
   /** Never replaces an object: throws a RetriableError when another task has created it meanwhile. */
   create(key: string, body: Buffer, extent: Extent, tags?: Readonly<Record<string, number>>): Promise<void>
@@ -57,7 +57,7 @@ function connect(world: World, { settings, signal }: Pick<SinkContext, 'settings
     {
       wording: { regionSetting: 's3.region', bucketSetting: 's3.bucket.name', permissions },
       malformedError: (problem) => new RetriableError(`the bucket ${name} ${problem}`),
-      // Each request is sent once, because the task repeats what fails with a RetriableError.
+      // Each request is attempted once, because the task retries after a RetriableError.
       perform: async (request, attempt) => {
         signal.throwIfAborted()
         return await attempt({ ...request, proxy }).catch((error: unknown) => {
@@ -139,7 +139,7 @@ export function formatTags(tags: Readonly<Record<string, string | number>>): str
     .join('&')
 }
 
-/** A status from 500 on may have a code that no retry cures. */
+/** A 5xx response may have an S3 error code that is not retriable. */
 export function unlessTemporary(error: unknown): HttpResponse {
   if (error instanceof StatusError && s3ErrorKind(error.response) !== 'temporary') return error.response
   throw error

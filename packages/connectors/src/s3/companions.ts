@@ -1,5 +1,5 @@
-// The files of keys and of headers (`store.kafka.keys`, `store.kafka.headers`). Row n of each belongs to row n of the
-// file of values.
+// The companion files for keys and headers (`store.kafka.keys`, `store.kafka.headers`). Row n of each companion belongs
+// to row n of the value file.
 
 import { type ConnectValue, DataError, formatValue, type Schema, type SinkRecord } from '@odradek/connect'
 import type { Encoder, Format } from '../formats/format.ts'
@@ -36,7 +36,7 @@ function readContent({ kind, isWrapped }: Companion, { key, keySchema, headers }
   }
 }
 
-/** A row of the result has the rows of all files, and records share a file only if they can share each of them. */
+/** Each combined row holds one row per file. Records share a value file only if they can also share every companion. */
 export function withCompanions(values: Format, companions: readonly Companion[]): Format {
   if (companions.length === 0) return values
   let recent: { parts: Encoder[]; encoder: Encoder<unknown[]> }[] = []

@@ -1,6 +1,6 @@
-// `schema.compatibility`: a record of another version of the open file's schema is converted to that schema, or starts
-// a new file. As in Confluent's sink, a conversion leaves out the fields that the file's schema has not got. A renamed
-// field is not among them.
+// Implements `schema.compatibility`. A record whose schema version differs from the open file's is either converted to
+// the file's schema or starts a new file. As in Confluent's sink, a conversion drops the fields that are not in the
+// file's schema, but a renamed field is kept.
 
 import { isDeepStrictEqual } from 'node:util'
 import { type ConnectValue, DataError, type Field, findField, isObject, ownField, type Schema } from '@odradek/connect'
@@ -11,14 +11,11 @@ type Convert = (value: ConnectValue) => ConnectValue
 
 export interface Conversion {
   readonly convert: Convert
-  /** The paths of the fields whose values are left out. */
+  /** The paths of the fields that the conversion drops. */
   readonly leftOut: readonly string[]
 }
 
-/**
- * The types that hold each value of another. Confluent's sink also converts large integers to floats, and so rounds
- * them.
- */
+/** Lossless type promotions. Confluent's sink also converts large integers to floats, which rounds them. */
 const WIDER: Readonly<Record<string, readonly string[]>> = {
   INT8: ['INT16', 'INT32', 'INT64', 'FLOAT32', 'FLOAT64'],
   INT16: ['INT32', 'INT64', 'FLOAT32', 'FLOAT64'],
@@ -46,10 +43,10 @@ export function findConversion(compatibility: string, { from, to }: { from: Part
 
 class Compiler {
   readonly leftOut: string[] = []
-  /** The fields of the structs above. */
+  /** The field lists of the enclosing structs, to detect recursion. */
   readonly #ancestors = new Set<Schema['fields']>()
 
-  /** Undefined unless every value of `from` has one in `to`. */
+  /** Returns undefined unless every value of `from` can be represented in `to`. */
   compile(from: Part, to: Part, path: string): Convert | undefined {
     if (!from || !to) return !from && !to ? (value) => value : undefined
     if (from.type !== to.type && !WIDER[from.type]?.includes(to.type)) return undefined
@@ -108,8 +105,8 @@ function canBeMissing(schema: Schema): boolean {
 }
 
 /**
- * For each field of `to`, that of `from` with its name or an alias. Undefined if one could be meant for two, or if a
- * number of Protobuf has two names: it may have been given to a new field.
+ * For each field of `to`, finds the field of `from` with the same name or an alias. Returns undefined if a match is
+ * ambiguous, or if a Protobuf field number has two names, because it may have been reused for a new field.
  */
 function findSources(from: Schema, to: Schema): (Field | undefined)[] | undefined {
   const { fields: given = [] } = from

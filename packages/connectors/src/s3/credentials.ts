@@ -1,5 +1,5 @@
-// The credentials of the sinks for S3 and Iceberg: the keys in their settings, or those that AWS's chain of providers
-// finds; and a role that they assume.
+// Credentials for the S3 and Iceberg sinks: the keys in their settings or AWS's default provider chain, and optionally
+// an assumed role.
 
 import { type AwsCredentials, type AwsCredentialsOptions, AwsCredentialsSource } from '@odradek/aws'
 import { RetriableError, required, type Settings } from '@odradek/connect'
@@ -9,7 +9,7 @@ import { refuse } from '../sink-class.ts'
 const PROVIDER = 's3.credentials.provider.class'
 const STS = 's3.credentials.provider.sts'
 const ROLE_PROVIDER = 'io.confluent.connect.s3.auth.AwsAssumeRoleCredentialsProvider'
-/** The providers of both Java SDKs that are links of the default chain. */
+/** The providers of both Java SDKs that are part of the default chain. */
 const CHAIN_PROVIDERS =
   /^(com\.amazonaws|software\.amazon\.awssdk)\.auth\.(\w+\.)?(Default(AWS)?|EnvironmentVariable|Profile|WebIdentityToken(File)?|(EC2)?Container|InstanceProfile)CredentialsProvider(Chain|Wrapper)?$/
 
@@ -51,7 +51,7 @@ export class Credentials {
   }
 
   /**
-   * A task that never had credentials is misconfigured, and fails. One that cannot renew them waits for their service.
+   * A task that never had credentials is misconfigured, and fails. A task that cannot renew its credentials retries.
    */
   async #await(search: Promise<AwsCredentials>): Promise<AwsCredentials> {
     try {

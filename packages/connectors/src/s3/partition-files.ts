@@ -1,17 +1,17 @@
-// The unfinished files of one partition, and the rules that store each record once.
+// The open files of one partition, and the rules that store each record exactly once.
 //
-// The files of a partition in one folder form a chain: a file is named after its first offset, its metadata has its
-// last offset, and the next file starts with the folder's next record. Objects are never replaced, so the first task
-// that writes a name decides where that file ends. Any other task (after a crash, a rebalance or a rewind) arrives at
-// the same name, and skips the records that the file contains. This only works from an offset that lies inside no file,
-// and `heldFrom` lets the worker commit no other.
+// A partition's files in one folder form a chain: each file is named after its first offset, its metadata has its last
+// offset, and the next file starts with the folder's next record. Objects are never overwritten, so the first task to
+// write a name decides where that file ends. Any other task (after a crash, rebalance or rewind) computes the same
+// name, and skips the records that the file contains. This only works when starting from an offset that is not inside a
+// file, and `heldFrom` ensures that the worker commits only such offsets.
 
 import { assert } from '@odradek/base'
 import type { Schema } from '@odradek/connect'
 import type { Encoder, Row } from '../formats/format.ts'
 import type { Extent, SinkBucket } from './bucket.ts'
 
-/** The memory of an entry and of a file beside their data, roughly. */
+/** The approximate memory overhead of an entry and of a file. */
 const ENTRY_BYTES = 128
 const FILE_BYTES = 2048
 
@@ -36,7 +36,7 @@ export class PartitionFiles {
   readonly objectKey: (folder: string, offset: number) => string
   /** By folder. */
   readonly #files = new Map<string, File>()
-  /** The last offsets of stored files that reach beyond the records so far, by folder. */
+  /** By folder: the last offset of a stored file that extends beyond the records consumed so far. */
   readonly #stored = new Map<string, number>()
   #storedMax = -1
   /** The offset after the last record that was handled. */
@@ -44,7 +44,7 @@ export class PartitionFiles {
   heldFrom: number | undefined
   records = 0
   bytes = 0
-  /** The time of the first collected record, and the monotonic time at which its files are stored at the latest. */
+  /** The timestamp of the first buffered record, and the monotonic deadline for uploading the files. */
   opened: { readonly timeMs: number; readonly dueMs: number } | undefined
 
   constructor(topic: string, objectKey: (folder: string, offset: number) => string) {
@@ -69,13 +69,13 @@ export class PartitionFiles {
     this.bytes += entry.row.bytes + ENTRY_BYTES + (file === undefined ? FILE_BYTES : 0)
   }
 
-  /** The record at this offset was added, skipped or rejected. */
+  /** Advances past a record that was added, skipped or rejected. */
   pass(offset: number): void {
     this.nextOffset = offset + 1
     this.#settle()
   }
 
-  /** Stores all files. After an error the next call continues. */
+  /** Uploads all files. After an error, the next call resumes where this one failed. */
   async upload(bucket: SinkBucket): Promise<void> {
     for (const [folder, file] of this.#files) {
       while (file.entries.length > 0) {
@@ -99,7 +99,7 @@ export class PartitionFiles {
     this.#settle()
   }
 
-  /** After an upload: the offsets start again, so the files that were stored say nothing about the next records. */
+  /** Call after an upload when offsets have restarted, so the stored files no longer describe the next records. */
   restart(): void {
     assert(this.#files.size === 0, 'the records of the earlier offsets are stored first')
     this.#stored.clear()
@@ -113,7 +113,7 @@ export class PartitionFiles {
   }
 }
 
-/** Returns the last offset in the object, which may have existed before. */
+/** Uploads the file unless its object already exists. Returns the last offset in the object. */
 async function store(
   bucket: SinkBucket,
   { key, topic }: { key: string; topic: string },
@@ -125,7 +125,7 @@ async function store(
     const lastOffset = entries[entries.length - 1].offset
     const extent = { lastOffset, firstTimestamp: first.timestamp, topic }
     const rows = entries.map(({ row }) => row.data)
-    // The file of values comes last, so a companion without it is the rest of a crash, and is replaced.
+    // The value file is written last, so a companion without it is left over from a crash, and is overwritten.
     for (const { objectKey, file } of encoder.companions ?? [])
       await bucket.replace(objectKey(key), await file(rows), extent)
     await bucket.create(key, await encoder.file(rows), extent, {
@@ -145,7 +145,10 @@ async function store(
   )
 }
 
-/** A task that has lost the race for a file may have replaced its companions with longer or shorter ones. */
+/**
+ * Repairs the companions, which a task that lost the race for the value file may have overwritten with longer or
+ * shorter ones.
+ */
 async function alignCompanions(
   bucket: SinkBucket,
   { key, extent }: { key: string; extent: Extent },

@@ -1,5 +1,5 @@
-// The names of objects as Confluent's connector has them: a folder for the topic, and below it folders by partition,
-// fields or time.
+// Object names in the layout of Confluent's connector: a folder per topic, with subfolders by partition, field values
+// or time.
 
 import type { SinkPartition, SinkRecord } from '@odradek/connect'
 import {
@@ -27,16 +27,19 @@ export interface Layout extends Partitioner {
 }
 
 interface Partitioner {
-  /** The folder depends on the time of processing, so that a repeated record may get another one. */
+  /** The folder depends on the processing time, so a redelivered record may go to a different folder. */
   readonly usesClock: boolean
   recordTime(record: SinkRecord): number
   encodePartition(record: SinkRecord, timeMs: number): string
 }
 
-/** URLs resolve these folders, which would lead out of the bucket. */
+/** URL resolution collapses these segments, which could escape the bucket. */
 export const RELATIVE_FOLDER = /(^|\/)\.\.?\//
 
-/** Names have the original topic, because transforms can route several topics with the same offsets to one folder. */
+/**
+ * File names use the original topic, because transforms can route several topics with overlapping offsets to one
+ * folder.
+ */
 export function partitionerLayout(settings: Settings, clock: Clock, extension: string): Layout {
   const partitioner = createPartitioner(settings, clock)
   const digits = s3Settings.get(settings, 'filename.offset.zero.pad.width')
@@ -116,7 +119,7 @@ function fieldAt(value: ConnectValue, path: string): ConnectValue {
     .reduce((outer, name) => (isObject(outer) && Object.hasOwn(outer, name) ? outer[name] : null), value)
 }
 
-/** Special characters are escaped in the way that Hive reads, so that a value stays one folder. */
+/** Escapes special characters as Hive expects, so that a value remains a single folder name. */
 function fieldFolder(value: ConnectValue, name: string): string {
   const field = fieldAt(value, name)
   if (!isObject(value))
@@ -128,7 +131,9 @@ function fieldFolder(value: ConnectValue, name: string): string {
     .replace(/[\p{Cc}%/\\=]/gu, encodeURIComponent)}`
 }
 
-/** `path.format` is a pattern of Joda-Time, whose Y is the calendar year. Java's own Y is the year of the week. */
+/**
+ * `path.format` is a Joda-Time pattern, where Y is the calendar year. In SimpleDateFormat, Y is the week-based year.
+ */
 function fromJoda(pattern: string): string {
   return pattern.replace(/'[^']*'|[A-Za-z]/g, (token) => {
     if (token.length > 1 || 'yYMdDHms'.includes(token)) return token === 'Y' ? 'y' : token

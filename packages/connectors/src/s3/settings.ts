@@ -8,7 +8,7 @@ import { changeDefaults, type Definitions, readPairs, refuse, type SinkClass } f
 
 const BUFFER_BYTES = 64 * 1024 * 1024
 
-/** Also the sink under Aiven's name has these, after its own settings are translated. */
+/** Aiven's connector class uses these too, after its settings are translated. */
 export const s3Settings = definePluginSettings({
   's3.bucket.name': { ...setting.required(setting.string()), importance: 'HIGH', doc: 'An existing bucket.' },
   's3.region': { ...setting.string('us-west-2'), importance: 'HIGH', doc: 'The region of the bucket.' },
@@ -236,16 +236,16 @@ export function readLimits(settings: Settings) {
   }
 }
 
-/** `names` has the names that the user has written, where they differ. */
+/** `names` maps settings to the names that the user wrote, for error messages. */
 export function checkStore(settings: Settings, names: Settings = {}): void {
   const named = (name: string): string => names[name] ?? name
-  // Both become a part of the address, where other characters could name another host.
+  // Both become part of the URL, where other characters could redirect to another host.
   if (!/^\w[\w.-]*$/.test(s3Settings.get(settings, 's3.bucket.name')))
     refuse(named('s3.bucket.name'), 'give the name alone, without s3:// or folders')
   if (!/^[\w-]+$/.test(settings['s3.region'])) refuse(named('s3.region'), 'give a name such as eu-central-1')
   if ('aws.access.key.id' in settings !== 'aws.secret.access.key' in settings)
     refuse('aws.access.key.id', 'set it together with aws.secret.access.key')
-  // The error of an invalid header would show its value.
+  // Validate now, because the error for an invalid header would reveal its value.
   for (const setting of ['aws.session.token', 'aws.access.key.id'])
     checkHeaderValue(settings[setting] ?? '', { setting })
   if (settings['store.url'] !== undefined) checkHttpUrl(settings['store.url'], { setting: named('store.url') })
@@ -254,7 +254,7 @@ export function checkStore(settings: Settings, names: Settings = {}): void {
   readTags(settings)
 }
 
-/** The tags that all files have; undefined when files get none. */
+/** Returns the tags common to all files, or undefined if tagging is disabled. */
 export function readTags(settings: Settings): Record<string, string> | undefined {
   if (!s3Settings.get(settings, 's3.object.tagging')) return undefined
   return Object.fromEntries(readPairs(settings, 's3.object.tagging.key.value.pairs'))

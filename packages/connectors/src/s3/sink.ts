@@ -1,6 +1,6 @@
-// Writes records to files in S3. A task collects the records of each partition in memory, up to `s3.buffer.bytes` for
-// all partitions, and decides when their files end. Files may end anywhere: partition-files.ts explains why each record
-// is still stored once.
+// Writes records to files in S3. A task buffers each partition's records in memory, up to `s3.buffer.bytes` in total,
+// and decides when to rotate the files. A file may end at any record: partition-files.ts explains why each record is
+// still stored exactly once.
 
 import { isDeepStrictEqual } from 'node:util'
 import { needsProviders } from '@odradek/aws'
@@ -104,19 +104,22 @@ class S3Sink implements Sink {
   readonly #limits: ReturnType<typeof readLimits>
   readonly #retries: Retries
   readonly #compatibility: string
-  /** Confluent's schedule follows the clock of `timezone`, and starts again at midnight. */
+  /** Confluent's rotation schedule is aligned to the clock in `timezone`, and restarts at midnight. */
   readonly #toScheduleTime: ((timeMs: number) => number) | undefined
   readonly #partitions = new Map<string, PartitionFiles>()
   /**
-   * The records that were handled before a write failed, which its retry brings again. Offsets cannot tell, because
-   * they may go back.
+   * The records that were handled before a write failed, which the retry redelivers. Offsets cannot identify them,
+   * because offsets may restart.
    */
   #handled = new Set<SinkRecord>()
-  /** At least the bytes of all partitions. The exact sum is only computed when this number reaches the limit. */
+  /**
+   * An upper bound on the buffered bytes of all partitions. The exact sum is only computed when the bound reaches the
+   * limit.
+   */
   #bytesBound = 0
-  /** Whether the format drops the units of times, until that is reported. */
+  /** True if the format drops the units of time fields and no warning has been logged yet. */
   #hasBareTimes: boolean
-  /** The paths of the fields that conversions have left out, which are reported once. */
+  /** The paths of the fields that conversions have dropped, so that each is logged only once. */
   readonly #leftOut = new Set<string>()
 
   constructor(options: Options) {
@@ -134,8 +137,8 @@ class S3Sink implements Sink {
 
   write(records: readonly SinkRecord[]): Promise<void> {
     return this.#retries.attempt(async () => {
-      // The files are looked up first: a partition that is released during an upload must not start again in the middle
-      // of these records.
+      // Look up the files first: a partition that is released during an upload must not be reopened partway through
+      // these records.
       const targets = records.map((record) => this.#filesFor(record))
       let handled = 0
       try {
@@ -162,14 +165,14 @@ class S3Sink implements Sink {
     })
   }
 
-  /** Aiven's connector ends its files at each commit of offsets. */
+  /** Aiven's connector rotates its files at each offset commit. */
   async flush(): Promise<void> {
     if (this.#options.sinkClass !== aivenClass) return
     try {
       for (const files of this.#partitions.values()) await this.#upload(files)
     } catch (error) {
-      // The writes between two flushes succeed and reset the retries. The worker limits those of an error without a
-      // wait of its own.
+      // Successful writes between flushes reset this sink's retry count. Drop `retryAfterMs`, so that the worker limits
+      // the retries.
       throw error instanceof RetriableError ? new RetriableError(error.message, { cause: error }) : error
     }
   }
@@ -183,7 +186,7 @@ class S3Sink implements Sink {
   }
 
   async #take(record: SinkRecord, files: PartitionFiles): Promise<void> {
-    // The topic was created again or truncated. Its new records fail if a file of the old ones has their name.
+    // The topic was recreated or truncated. Its new records fail if their file name is taken by a file of old records.
     if (record.offset < files.nextOffset) {
       await this.#upload(files)
       files.restart()
@@ -214,7 +217,7 @@ class S3Sink implements Sink {
     return files
   }
 
-  /** Undefined for a record that is ignored; throws for one that cannot be stored. */
+  /** Returns undefined for an ignored record. Throws for a record that cannot be stored. */
   #prepare(record: SinkRecord, files: PartitionFiles): Prepared | undefined {
     const { format, layout } = this.#options
     if (record.value === null && !format.storesNulls) {
@@ -269,8 +272,8 @@ class S3Sink implements Sink {
     if (files.opened === undefined) return false
     if (timeMs - files.opened.timeMs >= this.#limits.spanMs) return true
     const open = files.openFile(folder)
-    // Files that are partitioned by the clock must have no offset gaps: a repeated record from a gap could fall into
-    // the file's folder and be skipped.
+    // Files that are partitioned by wall-clock time must have no offset gaps, or a redelivered record from a gap could
+    // fall into the file's folder and be skipped.
     if (open === undefined) return this.#options.layout.usesClock
     return open.encoder !== encoder || (this.#compatibility !== 'NONE' && !isDeepStrictEqual(open.schema, schema))
   }

@@ -1,4 +1,4 @@
-// One column of one row group of an open file.
+// A column chunk: one column of one row group in an open file.
 
 import { Dictionary, type EncodedPage } from './dictionary.ts'
 import { encodeDictionaryPage, type Page, type PageBuilder, type PageOptions } from './pages.ts'
@@ -6,11 +6,11 @@ import type { Bytes, Primitive } from './plain.ts'
 
 export interface ChunkOptions extends PageOptions {
   readonly dictionaryBytes: number
-  /** Whether values of a fixed length may have a dictionary. Java's writer gives them none in pages of version 1. */
+  /** Whether fixed-length values may be dictionary-encoded. Java's writer does not do so in version 1 pages. */
   readonly indexesFixed?: boolean
 }
 
-/** An estimate of the objects around the bytes. */
+/** An estimate of the object overhead per page. */
 export const PAGE_OVERHEAD_BYTES = 600
 /** Indexes have at most 24 bits. */
 const DICTIONARY_BYTES_MAX = 32 << 20
@@ -23,7 +23,7 @@ const boundBytes = (bound: Primitive | undefined): number => (typeof bound === '
 export class Chunk {
   readonly column: PageBuilder
   pages: Page[] = []
-  /** Set by `finish`, if the pages have indexes. */
+  /** Set by `finish`, if the pages are dictionary-encoded. */
   dictionaryPage: EncodedPage | undefined
   readonly #options: PageOptions
   #dictionary: Dictionary | undefined
@@ -48,7 +48,7 @@ export class Chunk {
     return this.dictionaryPage ? [this.dictionaryPage, ...this.pages] : this.pages
   }
 
-  /** Takes the values that the column has collected. */
+  /** Turns the values that the column has collected into a page. */
   addPage(scratch: Bytes, { isLast }: { isLast: boolean }): Page {
     const options = this.#options
     const isOnlyPage = isLast && this.pages.length === 0
@@ -62,7 +62,7 @@ export class Chunk {
     return page
   }
 
-  /** Keeps the smaller of the two forms. */
+  /** Keeps the plain or the dictionary encoding, whichever is smaller. */
   finish(scratch: Bytes): void {
     const dictionary = this.#dictionary
     this.#dictionary = undefined

@@ -1,11 +1,11 @@
-// The distinct values of one column of a row group, and its pages as indexes into them.
+// Dictionary encoding for one column chunk: its distinct values, and its pages as indexes into them.
 //
-// A column is written both with plain values and with indexes until its row group ends, and the smaller form is stored.
-// A dictionary gives up earlier when it grows too large, or finds hardly any repeats.
+// A column is encoded both as plain values and as indexes until its row group is complete, and the smaller encoding is
+// stored. The dictionary is abandoned earlier if it grows too large or finds almost no repeats.
 
 import { Bytes } from './plain.ts'
 
-/** With its header. */
+/** Includes the page header. */
 export interface EncodedPage {
   readonly bytes: Buffer
   readonly uncompressedBytes: number
@@ -13,12 +13,12 @@ export interface EncodedPage {
 
 /** After this many values, at least this share of them must be repeats. */
 const TRIAL = { values: 2000, repeats: 0.01 }
-/** A dictionary's own page costs about this much. */
+/** The approximate overhead of a dictionary page. */
 const HEADER_BYTES = 50
 const FIRST_SLOTS = 16
 const OBJECT_BYTES = 600
 const FNV_PRIME = 0x01000193
-/** Values that were chosen to share a hash would make the search quadratic. */
+/** Limits probing, because values crafted to collide would make the lookups quadratic. */
 const PROBES_MAX = 200
 
 export class Dictionary {
@@ -36,7 +36,7 @@ export class Dictionary {
   #seen = 0
   #pageBytes = 0
 
-  /** Without a width, values begin with their length. */
+  /** If `width` is undefined, values are length-prefixed. */
   constructor({ width, bytesMax }: { width: number | undefined; bytesMax: number }) {
     this.#width = width
     this.#bytesMax = bytesMax
@@ -46,7 +46,7 @@ export class Dictionary {
     return OBJECT_BYTES + this.values.buffer.length + 2 * this.#slots.byteLength + this.#pageBytes
   }
 
-  /** The indexes of `count` PLAIN values, or undefined when the dictionary gives up. */
+  /** Returns the indexes of `count` PLAIN values, or undefined if the dictionary should be abandoned. */
   index(from: Bytes, count: number, { isOnlyPage }: { isOnlyPage: boolean }): Int32Array | undefined {
     const indexes = new Int32Array(count)
     for (let i = 0, at = 0; i < count; i++) {
@@ -67,7 +67,7 @@ export class Dictionary {
     this.#pageBytes += OBJECT_BYTES / 2 + page.bytes.length
   }
 
-  /** Adds a value that is new. Returns -1 when there is no room for it. */
+  /** Returns the value's index, adding the value if it is new. Returns -1 if it cannot be added. */
   #find(from: Buffer, at: number, width: number): number {
     let hash = 0
     for (let i = at; i < at + width; i++) hash = Math.imul(hash ^ from[i], FNV_PRIME)

@@ -1,8 +1,8 @@
-// A Parquet file in memory that takes rows, for the S3 sink and for Iceberg's tables.
+// Builds a Parquet file in memory, row by row, for the S3 sink and for Iceberg tables.
 //
-// It compresses one block of rows at a time, so that no call takes long, and takes only the footer from
-// hyparquet-writer. That library needs a whole row group as JavaScript values, and encodes it in one call: for 200,000
-// rows of text 1.3 to 2.2 s, where the longest call here takes 0.05 to 0.2 s.
+// Rows are compressed one block at a time, so that no call blocks for long, and hyparquet-writer is used only for the
+// footer. That library needs a whole row group as JavaScript values and encodes it in one call, which takes 1.3 to 2.2
+// s for 200,000 rows of text. The longest call here takes 0.05 to 0.2 s.
 
 import { Chunk, type ChunkOptions, compressedBytes, PAGE_OVERHEAD_BYTES } from './chunk.ts'
 import type { EncodedPage } from './dictionary.ts'
@@ -12,11 +12,11 @@ import { type PageBuilder, type Statistics, sumStatistics } from './pages.ts'
 import { Bytes } from './plain.ts'
 
 export interface FileOptions extends ChunkOptions {
-  /** Parquet's name of what `compress` does. */
+  /** Parquet's name for the codec that `compress` implements. */
   readonly codec: string
   readonly pageRows: number
   readonly rowGroupBytes: number
-  /** A row group ends with the page that reaches this. */
+  /** A row group is closed after the page that reaches this row count. */
   readonly rowGroupRows?: number
 }
 
@@ -31,17 +31,17 @@ export interface ClosedFile {
 
 interface RowGroup {
   readonly chunks: readonly Chunk[]
-  /** The rows of each page, which are the same in all columns. */
+  /** The row count of each page, which is the same in all columns. */
   readonly pageRows: number[]
-  /** With plain values. */
+  /** Measured with plain encoding. */
   uncompressedBytes: number
 }
 
 /** A little less than a power of two, because the block's buffer doubles. */
 const BLOCK_BYTES = 2_000_000
-/** An estimate of the objects around the bytes. */
+/** An estimate of the object overhead per file. */
 const FILE_OVERHEAD_BYTES = 1500
-/** Java ignores the bounds of strings unless the writer's name has this form. */
+/** Java readers ignore the min/max statistics of strings unless `created_by` has this format. */
 const CREATED_BY = 'odradek version 1.0.0 (build 0)'
 
 export class ParquetFile {
@@ -68,7 +68,7 @@ export class ParquetFile {
     return this.#block.buffer.length
   }
 
-  /** The compressed pages so far, with plain values. */
+  /** The size of the compressed pages so far, with plain encoding. */
   get pageBytes(): number {
     return this.#pageBytes
   }
@@ -184,7 +184,10 @@ export class ParquetFile {
   }
 }
 
-/** Readers would skip the NaN of a row group with bounds. Parquet wants a bound of zero to cover both zeros. */
+/**
+ * Omits the bounds if there is a NaN, which readers would otherwise skip. Parquet requires a zero bound to cover both
+ * -0 and +0.
+ */
 function footerBounds({ isFloat }: PageBuilder, { nans, least, greatest }: Statistics): object {
   if (nans > 0) return {}
   return { min_value: isFloat && least === 0 ? -0 : least, max_value: greatest === 0 ? 0 : greatest }

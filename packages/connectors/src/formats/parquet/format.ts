@@ -22,14 +22,14 @@ import { Layout, type ParquetField, type Row } from './layout.ts'
 import { findCompress, loadWriterLibrary } from './library.ts'
 import { annotated, BOOLEAN, BYTE_ARRAY, DOUBLE, decimalWidth, FLOAT, fixedDecimal, INT32, INT64 } from './plain.ts'
 
-/** The sink holds all rows of a file anyway, so pages and dictionaries may be as large as is best for its size. */
+/** The sink buffers all rows of a file anyway, so pages and dictionaries are sized for the smallest file. */
 const SIZES = {
   pageRows: 100_000,
   rowGroupRows: 100_000,
   rowGroupBytes: Number.POSITIVE_INFINITY,
   dictionaryBytes: Number.POSITIVE_INFINITY,
   indexesFixed: true,
-  // Snappy, the default codec, removes few repeats of packed bits.
+  // Snappy, the default codec, compresses repeated bit-packed values poorly.
   runBitsMin: 32
 }
 const VALUE_BYTES = 24
@@ -82,7 +82,7 @@ export async function parquetFormat(settings: Settings): Promise<Format> {
         return { data, bytes: estimateBytes(data) }
       },
       file(rows) {
-        // A layout keeps its buffers, so each file has its own.
+        // A Layout retains its buffers, so each file gets a new one.
         const file = new ParquetFile(new Layout('root', fields), options)
         for (const row of rows) file.add(row)
         return file.close(library).bytes
@@ -111,7 +111,7 @@ function parquetType(schema: Schema, hasTimeTypes: boolean): ParquetField['type'
     const digits = decimalDigits(schema)
     return annotated(fixedDecimal(decimalWidth(digits.precision)), { converted_type: 'DECIMAL', ...digits })
   }
-  // Parquet has no empty groups. A struct without fields only says that it is there, as in a oneof.
+  // Parquet has no empty groups, so an empty struct becomes a boolean that records its presence, as in a oneof.
   if (schema.type === 'STRUCT') return schema.fields?.length ? group('struct', ...schema.fields) : BOOLEAN
   if (schema.type === 'ARRAY') return group('list', { name: 'element', schema: known(schema.values) })
   if (schema.type === 'MAP')

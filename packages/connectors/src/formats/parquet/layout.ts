@@ -15,13 +15,13 @@ export interface ParquetField {
   readonly name: string
   /** Parquet's `field_id`. */
   readonly id?: number
-  /** In the array of the parent's value. */
+  /** The index in the parent's value array. */
   readonly position: number
   readonly isOptional: boolean
   readonly type: Plain | Group
 }
 
-/** A list has the one field of its elements, and a map those of its keys and values. */
+/** A list has one field, for its elements. A map has two, for its keys and values. */
 interface Group {
   readonly kind: 'struct' | 'list' | 'map'
   readonly fields: readonly ParquetField[]
@@ -34,7 +34,7 @@ const REPEATED = {
 
 interface Node {
   readonly kind: 'primitive' | 'struct' | 'list' | 'map'
-  /** In the array of the parent's value. */
+  /** The index in the parent's value array. */
   readonly position: number
   readonly isOptional: boolean
   readonly nesting: Nesting
@@ -46,7 +46,7 @@ export class Layout {
   /** Parquet's schema, depth first. */
   readonly elements: object[] = []
   readonly columns: PageBuilder[] = []
-  /** For the making of pages. */
+  /** A scratch buffer for encoding pages. */
   readonly scratch = new Bytes()
   readonly #nodes: readonly Node[]
 

@@ -34,7 +34,7 @@ const compressors: Readonly<Record<string, Compress>> = {
 
 export const loadWriterLibrary = (): Promise<WriterLibrary> => importOptional<WriterLibrary>(PARQUET_WRITER)
 
-/** By Parquet's name of a codec, such as ZSTD. */
+/** `codec` is a Parquet codec name, such as ZSTD. */
 export function findCompress({ ByteWriter, ParquetWriter }: WriterLibrary, codec: string): Compress | undefined {
   return new ParquetWriter({ writer: new ByteWriter(), compressors }).compressors[codec]
 }

@@ -1,7 +1,7 @@
-// One column of a Parquet file, which collects values and turns them into a page.
+// Collects the values of one Parquet column and encodes them as pages.
 //
-// Pages have version 1 and PLAIN values or indexes into a dictionary, which every reader takes.
-// Spark refuses booleans in RLE, for example.
+// Pages are version 1, with PLAIN or dictionary encoding, which every reader supports. Spark, for example, rejects RLE
+// booleans.
 
 import type { Dictionary, EncodedPage } from './dictionary.ts'
 import { Bytes, compare, ownCopy, type Plain, type Primitive } from './plain.ts'
@@ -10,12 +10,15 @@ export type Compress = (bytes: Uint8Array) => Uint8Array
 
 export interface PageOptions {
   readonly compress: Compress
-  /** Equal levels or indexes become a run if they would take so many bits, or if no bits are left to pack. */
+  /**
+   * Equal levels or indexes are run-length encoded if they would take at least this many bits, or if no other values
+   * remain to be packed.
+   */
   readonly runBitsMin: number
 }
 
 export interface Statistics {
-  /** With nulls and NaN. */
+  /** Includes nulls and NaN. */
   readonly values: number
   readonly nulls: number
   readonly nans: number
@@ -25,14 +28,14 @@ export interface Statistics {
 
 export type Page = Statistics & EncodedPage
 
-/** Where a field is in Parquet's tree, with the levels of a value that is not null. */
+/** A field's path in the Parquet schema, and the definition and repetition levels of a non-null value. */
 export interface Nesting {
   readonly path: readonly string[]
   readonly definition: number
   readonly repetition: number
 }
 
-/** The heads of fields in Thrift's compact protocol: the distance from the last field's id, and the type. */
+/** Field headers in Thrift's compact protocol: the delta from the previous field id, and the type. */
 const THRIFT = { NEXT_INT: 0x15, SECOND_NEXT_STRUCT: 0x2c, FOURTH_NEXT_STRUCT: 0x4c, STOP: 0 }
 const PAGE_TYPE = { DATA: 0, DICTIONARY: 2 }
 const ENCODING = { PLAIN: 0, PLAIN_DICTIONARY: 2, RLE: 3 }
@@ -44,7 +47,7 @@ export class PageBuilder {
   readonly #repetitions = new Bytes()
   readonly #definitions = new Bytes()
   readonly #values = new Bytes()
-  /** Without nulls. */
+  /** Excludes nulls. */
   #valueCount = 0
 
   constructor(plain: Plain, nesting: Nesting) {
@@ -67,7 +70,10 @@ export class PageBuilder {
     return at + width
   }
 
-  /** The page with indexes in place of the values, which stay. Undefined when the dictionary gives up. */
+  /**
+   * Encodes the collected values as a dictionary-encoded page, without consuming them. Returns undefined if the
+   * dictionary should be abandoned.
+   */
   encodeIndexes(
     dictionary: Dictionary,
     { compress, runBitsMin }: PageOptions,
@@ -146,7 +152,7 @@ export function encodeDictionaryPage({ values, size }: Dictionary, compress: Com
   return encodePage(PAGE_TYPE.DICTIONARY, [size, ENCODING.PLAIN_DICTIONARY], compress, scratch)
 }
 
-/** Takes the content from `scratch`. `details` are the fields of the header for this type of page. */
+/** Consumes the page content in `scratch`. `details` are the header fields that are specific to the page type. */
 function encodePage(type: number, details: readonly number[], compress: Compress, scratch: Bytes): EncodedPage {
   const contentBytes = scratch.length
   const body = compress(scratch.take())
@@ -174,7 +180,9 @@ function writeLevels(to: Bytes, levels: Bytes, packing: Packing): void {
   to.view.setInt32(start, to.length - start - 4, true)
 }
 
-/** Parquet's hybrid of runs and packed bits. Bits come in groups of eight, so a run begins at the end of a group. */
+/**
+ * Parquet's RLE/bit-packing hybrid. Values are packed in groups of eight, so a run can only start at a group boundary.
+ */
 function writeRuns(to: Bytes, values: Uint8Array | Int32Array, { width, runBitsMin }: Packing): void {
   let written = 0
   const packUpTo = (end: number): void => {

@@ -8,7 +8,7 @@ export type Primitive = boolean | number | bigint | string | Buffer
 const SHORT_BYTES = 48
 const WORD = 2 ** 32
 
-/** Bytes that grow at their end. */
+/** A growable byte buffer. */
 export class Bytes {
   buffer: Buffer = Buffer.alloc(64)
   view: DataView = new DataView(this.buffer.buffer)
@@ -53,7 +53,7 @@ export class Bytes {
     }
   }
 
-  /** Empties the bytes. The result is valid until the next write. */
+  /** Returns the content and empties the buffer. The result is valid until the next write. */
   take(): Buffer {
     const bytes = this.buffer.subarray(0, this.length)
     this.length = 0
@@ -62,9 +62,9 @@ export class Bytes {
 }
 
 export interface Plain {
-  /** The parts of the column's element in Parquet's schema. */
+  /** The type attributes of the column's Parquet schema element. */
   readonly element: { readonly type: string; readonly [name: string]: unknown }
-  /** Undefined for values that begin with their length. */
+  /** Undefined for length-prefixed values. */
   readonly width: number | undefined
   write(to: Bytes, value: Primitive): void
   /** Strings are returned as bytes. */
@@ -157,7 +157,7 @@ export function compare(a: Primitive, b: Primitive): number {
   return a < b ? -1 : a > b ? 1 : Number(Object.is(b, -0)) - Number(Object.is(a, -0))
 }
 
-/** A small Buffer of Node keeps a whole pool alive; this one does not. */
+/** Copies to an unpooled Buffer, because a small pooled Buffer keeps its whole pool alive. */
 export function ownCopy(bytes: Uint8Array): Buffer {
   const copy = Buffer.alloc(bytes.length)
   copy.set(bytes)
@@ -174,7 +174,7 @@ export function fixed(width: number): Plain {
   }
 }
 
-/** The bytes that an unscaled value with so many digits needs. */
+/** The number of bytes needed for an unscaled value with `precision` digits. */
 export const decimalWidth = (precision: number): number => Math.ceil((precision * Math.log2(10) + 1) / 8)
 
 export function fixedDecimal(width: number): Plain {
