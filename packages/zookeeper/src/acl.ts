@@ -1,5 +1,4 @@
-// Access to znodes: lists of permissions for identities, with the schemes world, ip, digest and auth. The list of a
-// znode does not apply to its children.
+// Znode ACLs, with the schemes world, ip, digest and auth. A znode's ACL is not inherited by its children.
 import { createHash } from 'node:crypto'
 import { ZkError, type ZkErrorCode } from './codes.ts'
 import type { JuteReader, JuteWriter } from './jute.ts'
@@ -15,7 +14,7 @@ export interface AclEntry extends Identity {
   readonly permissions: number
 }
 
-/** All permissions for everyone: nearly all znodes have this list, which exists once in memory. */
+/** Grants all permissions to everyone. Nearly all znodes have this ACL, and share this one object. */
 export const OPEN_ACL: readonly AclEntry[] = [{ permissions: 31, scheme: 'world', id: 'anyone' }]
 export const READ_ONLY_ACL: readonly AclEntry[] = [{ permissions: 1, scheme: 'world', id: 'anyone' }]
 
@@ -32,7 +31,7 @@ function isMeant({ scheme, id }: AclEntry, identities: readonly Identity[]): boo
   return identities.some((own) => own.scheme === scheme && (scheme === 'ip' ? isInRange(own.id, id) : own.id === id))
 }
 
-/** The list as a znode keeps it: without repetitions, and with the identities of the client in place of `auth`. */
+/** Normalizes an ACL for storage: removes duplicates, and expands `auth` to the client's digest identities. */
 export function completeAcl(
   acl: readonly AclEntry[],
   identities: readonly Identity[]
@@ -59,7 +58,7 @@ function isValidId({ scheme, id }: Identity): boolean {
   return scheme === 'ip' && parseIpRange(id) !== undefined
 }
 
-/** The identity of `user:password`, which contains a hash instead of the password. */
+/** Converts `user:password` to a digest identity, which contains a hash instead of the password. */
 export function digestIdentity(credentials: string): Identity {
   const [user] = credentials.split(':', 1)
   return { scheme: 'digest', id: `${user}:${createHash('sha1').update(credentials).digest('base64')}` }

@@ -1,6 +1,5 @@
-// One connection of a client. It splits bytes into frames, and sends the responses in order. A response is sent when
-// the log contains the transactions that it depends on. Nothing is read while too many responses wait, so that memory
-// stays limited.
+// A client connection. Splits incoming bytes into frames, and sends responses in order, each once the transactions that
+// it depends on are committed. Reading pauses while too many responses are queued, which bounds memory.
 import { DecodeError } from '@odradek/base'
 import { FrameReader } from '@odradek/transport/frame-reader'
 import type { Socket } from '@odradek/world'
@@ -10,7 +9,7 @@ import type { Client } from './request-processor.ts'
 
 /** No more requests are read while more than this number of bytes waits to be sent. */
 const UNSENT_BYTES_MAX = 1024 * 1024
-/** The memory of a waiting frame beside its bytes. */
+/** The memory overhead of a queued frame. */
 const FRAME_BYTES = 128
 /** A connection yields to the others when its requests have taken this long. */
 const BUSY_MS_MAX = 8
@@ -37,7 +36,7 @@ export interface ConnectionOwner {
   onClose(connection: ClientConnection): void
   /** Called with the size of each response and event. */
   onSend(bytes: number): void
-  /** Calls `flush` at the end of this turn. */
+  /** Calls `flush` at the end of this event loop iteration. */
   flushSoon(connection: ClientConnection): void
   /** Calls `onCommitted` after each commit until it returns false. */
   await(connection: ClientConnection): void
@@ -50,7 +49,7 @@ export class ClientConnection implements Client {
   readonly socket: Socket
   readonly address: string
   readonly connectedMs: number
-  /** For the words `cons` and `srvr`. */
+  /** Statistics for the four-letter words `cons` and `srvr`. */
   received = 0
   sent = 0
   latencySumMs = 0
@@ -59,7 +58,7 @@ export class ClientConnection implements Client {
   readonly #reader: FrameReader
   /** The first four bytes, which distinguish a four-letter word from a length. */
   #head: Buffer | undefined = Buffer.alloc(0)
-  /** Responses that wait for the log, from `#waitingHead` on. */
+  /** Responses that are waiting for a commit, starting at index `#waitingHead`. */
   #waiting: Unsent[] = []
   #waitingHead = 0
   #unsentBytes = 0
@@ -69,7 +68,7 @@ export class ClientConnection implements Client {
   /** `relayed`: another server serves this client. `finishing`: nothing more is read or queued. */
   #state: 'open' | 'relayed' | 'finishing' | 'closed' = 'open'
 
-  /** `address` is the client's own address, for a connection that another server relays. */
+  /** For a connection that another server relays, `address` is the original client's address. */
   constructor(socket: Socket, owner: ConnectionOwner, address = socket.remoteAddress) {
     this.socket = socket
     this.address = address
@@ -183,7 +182,7 @@ export class ClientConnection implements Client {
     }
     this.#unsentBytes += FRAME_BYTES + frame.length
     if (this.#unsentBytes > UNSENT_BYTES_MAX) this.#pause()
-    // Events arrive without requests, so a pause does not limit them.
+    // Watch events are sent without requests, so pausing reads does not limit them.
     if (this.unreadBytes > UNREAD_BYTES_MAX) this.#owner.onBroken(this, 'the client does not read what it is sent')
     this.#owner.onSend(FRAME_BYTES + frame.length)
   }
@@ -232,7 +231,7 @@ export class ClientConnection implements Client {
     this.#owner.onBroken(this, reason)
   }
 
-  /** Requests that wait in the reader are dropped, because their session may have ended. */
+  /** Drops the requests that are still buffered, because their session may have expired. */
   destroy(): void {
     if (!this.isClosed) this.#state = 'finishing'
     this.socket.destroy()

@@ -1,5 +1,5 @@
-// A client of any ZooKeeper service, for brokers and commands: one session on one connection. It does not reconnect
-// after a loss: its owner creates a new one.
+// A client for any ZooKeeper server, used by brokers and commands. It has one session on one connection, and does not
+// reconnect: after a connection loss, its owner creates a new client.
 import { DecodeError, errorText, OdradekError } from '@odradek/base'
 import { FrameReader } from '@odradek/transport/frame-reader'
 import type { Socket, TimerHandle, World } from '@odradek/world'
@@ -21,7 +21,7 @@ export interface Stat {
   readonly childrenVersion: number
   readonly aclVersion: number
   readonly owner: number
-  /** `owner` with all its digits: session ids of Apache ZooKeeper exceed 2^53. */
+  /** `owner` at full precision, because Apache ZooKeeper's session ids exceed 2^53. */
   readonly exactOwner: bigint
   readonly dataLength: number
   readonly childCount: number
@@ -36,17 +36,17 @@ export interface WatchEvent {
 
 export interface ClientOptions {
   readonly world: Pick<World, 'network' | 'timers'>
-  /** `host:port,host:port/path`: the first server that answers is used, and paths begin below `/path`. */
+  /** `host:port,host:port/path`. The first server that responds is used, and `/path` is the chroot. */
   readonly servers: string
   readonly timeoutMs?: number
   readonly onEvent?: (event: WatchEvent) => void
-  /** Called when a connection fails, or is lost without a close from here. */
+  /** Called when a connection attempt fails, or when the connection is lost unexpectedly. */
   readonly onLost?: () => void
-  /** An existing session to continue. */
+  /** An existing session to resume. */
   readonly session?: { readonly id: number; readonly password: Buffer }
 }
 
-/** The service has refused a request; `errorCode` is one of {@link ZkError}. */
+/** The server has rejected a request. `errorCode` is one of {@link ZkError}. */
 export class ZooKeeperError extends OdradekError {
   readonly errorCode: number
   readonly path: string
@@ -58,7 +58,7 @@ export class ZooKeeperError extends OdradekError {
   }
 }
 
-/** A part of a multi. `flags` is one of {@link CreateFlag}; without `version` any version matches. */
+/** One operation of a multi. `flags` is one of {@link CreateFlag}. Without `version`, any version matches. */
 export interface Change {
   readonly type: 'create' | 'setData' | 'delete' | 'check'
   readonly path: string
@@ -73,7 +73,7 @@ interface Pending {
   readonly reject: (error: Error) => void
 }
 
-/** The largest response, far above the size of requests, because a znode can have many children. */
+/** Far larger than the request limit, because a znode can have many children. */
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024
 const CONNECT_TIMEOUT_MS = 10_000
 /** A connection counts as lost when this many pings in a row have no response. */
@@ -91,7 +91,8 @@ export function parseServers(servers: string): { addresses: { host: string; port
   const areValid =
     addresses.length > 0 &&
     addresses.every(({ host, port }) => /^([\w.-]*|[\da-f:.]+(%\w+)?)$/i.test(host) && port <= 65_535)
-  // A path with a further address comes from a chroot behind each server, and would hide all servers but the first.
+  // Reject a path that contains another address: repeating the chroot after each server would hide all servers but the
+  // first.
   if (areValid && (root === '' || isValidPath(root)) && !/,.*:\d/.test(root)) return { addresses, root }
   throw new OdradekError(
     'CONFIG_INVALID',
@@ -227,7 +228,7 @@ export class ZooKeeperClient {
     if (!wasClosed) this.#options.onLost?.()
   }
 
-  /** The response's body. `path` is named in errors. */
+  /** Resolves to the response body. `path` is only used in errors. */
   request(opCode: number, path: string, write: (writer: JuteWriter) => void = () => undefined): Promise<JuteReader> {
     if (this.#isClosed) return Promise.reject(new ZooKeeperError(ZkError.connectionLoss, path))
     const writer = this.#writer
@@ -240,7 +241,7 @@ export class ZooKeeperClient {
     return response
   }
 
-  /** The full path on the service. */
+  /** Prefixes the path with the chroot. */
   #path(path: string): string {
     return this.#root === '' ? path : path === '/' ? this.#root : this.#root + path
   }
@@ -301,7 +302,7 @@ export class ZooKeeperClient {
     await this.request(OpCode.delete, path, (writer) => writer.text(this.#path(path)).int32(version))
   }
 
-  /** Makes all changes or none. Rejects with the error of the change that failed. */
+  /** Applies the changes atomically. Rejects with the error of the change that failed. */
   async multi(changes: readonly Change[]): Promise<void> {
     const response = await this.request(OpCode.multi, '', (writer) => {
       for (const { type, path, data = null, flags = CreateFlag.persistent, version = -1 } of changes) {
@@ -344,7 +345,7 @@ export class ZooKeeperClient {
     await this.request(OpCode.addWatch, path, (writer) => writer.text(this.#path(path)).int32(isRecursive ? 1 : 0))
   }
 
-  /** `kind`: 1 for watches of children, 2 for those of data, 3 for any. */
+  /** `kind` is 1 for child watches, 2 for data watches, or 3 for any. */
   async removeWatches(path: string, kind = 3): Promise<void> {
     await this.request(OpCode.removeWatches, path, (writer) => writer.text(this.#path(path)).int32(kind))
   }

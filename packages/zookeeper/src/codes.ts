@@ -1,4 +1,4 @@
-// The numbers of ZooKeeper's client protocol: operations, errors, permissions, and the kinds of events.
+// The constants of ZooKeeper's client protocol: operations, errors, permissions and event types.
 
 export const OpCode = {
   notification: 0,

@@ -1,5 +1,5 @@
-// The state of the service: znodes and sessions. Only `replay` changes it, which is deterministic and cannot fail.
-// Whether a change is allowed was decided before it was written (prepare-change.ts).
+// The service's state: znodes and sessions. Only `replay` changes it, and replay is deterministic and cannot fail,
+// because each change was validated before it was written (prepare-change.ts).
 import { assert } from '@odradek/base'
 import { type AclEntry, OPEN_ACL, READ_ONLY_ACL } from './acl.ts'
 import { EventType, type EventTypeCode } from './codes.ts'
@@ -17,7 +17,7 @@ export interface Znode {
   modifiedMs: number
   version: number
   aclVersion: number
-  /** The number of children that were ever created, which the name of the next sequential one contains. */
+  /** The number of children ever created, which is the suffix of the next sequential child. */
   creations: number
   readonly kind: NodeKind
   /** The session of an ephemeral znode; 0 for others. */
@@ -37,7 +37,7 @@ export interface Session {
 /** Called for each change in order, so that watch events have the same order. */
 export interface ReplayListener {
   onEvent(type: EventTypeCode, path: string, acl: readonly AclEntry[]): void
-  /** Called when a part of the transaction has taken effect; `node` is undefined after a deletion. */
+  /** Called after each change of the transaction is applied. `node` is undefined after a deletion. */
   onChanged(change: Change, node: Znode | undefined): void
 }
 
@@ -56,11 +56,11 @@ export class DataTree {
   readonly nodes = new Map<string, Znode>()
   readonly sessions = new Map<number, Session>()
   readonly #ephemerals = new Map<number, Set<string>>()
-  /** Znodes that the service may delete by itself: containers and those with a time to live. */
+  /** Znodes that the service may delete automatically: containers and TTL nodes. */
   readonly temporary = new Set<string>()
   lastZxid = 0
   lastSessionId = 0
-  /** The last transaction that deleted a znode, and the last that changed an access list: reads may depend on them. */
+  /** The zxids of the last znode deletion and of the last ACL change, on which reads may depend. */
   deletedZxid = 0
   aclZxid = 0
   /** Bytes of paths and data. */
@@ -68,7 +68,7 @@ export class DataTree {
   #aclBytes = 0
   #capture: Capture | undefined
 
-  /** `isEmpty`: creates the tree without the initial znodes, to load a snapshot. */
+  /** With `isEmpty`, omits the system znodes, for loading a snapshot. */
   constructor({ isEmpty = false } = {}) {
     if (isEmpty) return
     for (const path of SYSTEM_PATHS) {
@@ -178,7 +178,7 @@ export class DataTree {
     listener.onEvent(EventType.childrenChanged, parentPath, parent.acl)
   }
 
-  /** Returns the znode before a change, and passes its current state to a running capture. */
+  /** Returns a znode that is about to change, after passing its current state to any running capture. */
   #changing(path: string): Znode {
     const node = this.nodes.get(path)
     assert(node !== undefined, 'a change names a znode that is there')
@@ -190,7 +190,7 @@ export class DataTree {
     return node
   }
 
-  /** Begins or ends (undefined) a capture. New znodes are not part of it. */
+  /** Starts a capture, or stops it if undefined. Znodes created afterwards are not captured. */
   capture(capture: Capture | undefined): void {
     this.#capture = capture
   }
@@ -209,7 +209,7 @@ export class DataTree {
     else owned.add(path)
   }
 
-  /** Enters a znode among the children of its parent. */
+  /** Adds a znode to its parent's children. */
   link(path: string): void {
     const parent = this.nodes.get(parentZnode(path))
     assert(parent !== undefined, 'a znode has a parent')

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { Uuid } from '@odradek/base'
 
-/** The same id for the same text. */
+/** Derives a deterministic UUID from a string. */
 export function idFrom(text: string): Uuid {
   const id = createHash('sha256').update(text).digest().subarray(0, 16).toString('base64url')
   // Kafka never creates ids that look like a command option.

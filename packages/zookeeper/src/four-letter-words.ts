@@ -1,10 +1,10 @@
-// The four-letter words: plain questions about the service, for monitoring and for people with netcat. Programs read
-// the responses, so that their form is ZooKeeper's.
+// The four-letter words: plain-text commands for monitoring tools and netcat. Programs parse the responses, so their
+// format matches ZooKeeper's.
 import type { ClientConnection } from './client-connection.ts'
 import type { DataTree } from './data-tree.ts'
 import type { ZooKeeperServer } from './zookeeper-server.ts'
 
-/** The ZooKeeper release with this protocol; clients read the number from here. */
+/** The ZooKeeper version whose protocol is implemented. Clients parse the version from this string. */
 export const VERSION = '3.8.4-odradek'
 
 type Row = readonly [string, string | number]
@@ -37,7 +37,7 @@ function totals({ connections, past }: ZooKeeperServer): Totals {
 /** ZooKeeper counts the root twice, because it has two names. */
 const nodeCount = ({ nodes }: DataTree): number => nodes.size + 1
 
-/** As Java prints a double. */
+/** Formats like a Java double. */
 const decimal = (value: number): string => (Number.isInteger(value) ? value.toFixed(1) : String(value))
 
 function describe(server: ZooKeeperServer): string {
@@ -184,7 +184,7 @@ export function isWord(text: string): boolean {
   return Object.hasOwn(words, text)
 }
 
-/** Words that are answered without a leader too. */
+/** Words that are served even without a leader. */
 const always: ReadonlySet<string> = new Set(['ruok', 'envi', 'conf'])
 
 export function runFourLetterWord(word: string, server: ZooKeeperServer): string {

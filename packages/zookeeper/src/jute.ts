@@ -1,6 +1,6 @@
-// Jute, the encoding of ZooKeeper: numbers are big-endian, and strings, buffers and lists follow an int32 with their
-// length, which is -1 where they are absent. Int64s are numbers here: a value beyond 2^53 loses digits, and no id or
-// transaction of this server is that large.
+// Jute, ZooKeeper's wire encoding. Numbers are big-endian. Strings, buffers and lists are prefixed with an int32
+// length, which is -1 for null. An int64 is read as a number and loses precision beyond 2^53, but no id or zxid of this
+// server is that large.
 import { DecodeError } from '@odradek/base'
 
 const HIGH = 2 ** 32
@@ -57,7 +57,10 @@ export class JuteReader {
     return this.text() ?? ''
   }
 
-  /** An absent list is an empty one. Each item has at least four bytes, so that a false length allocates nothing. */
+  /**
+   * A null list is read as empty. Each item has at least four bytes, so a bogus length is rejected before anything is
+   * allocated.
+   */
   list<T>(read: (reader: JuteReader) => T): T[] {
     const length = this.int32()
     if (length === -1) return []
@@ -78,8 +81,8 @@ export class JuteReader {
 }
 
 /**
- * Writes one message after the other into a slab of memory; `take` and `frame` return them. Returned bytes are never
- * changed: a full slab is replaced.
+ * Writes consecutive messages into a slab, from which `take` and `frame` return them. Returned bytes are never
+ * modified, because a full slab is replaced instead of reused.
  */
 export class JuteWriter {
   #slab: Buffer = Buffer.allocUnsafeSlow(SLAB_BYTES)
@@ -133,7 +136,7 @@ export class JuteWriter {
     return this
   }
 
-  /** Begins a message with a length, which `frame` fills in. */
+  /** Starts a message with a length prefix, which `frame` fills in. */
   beginFrame(): this {
     return this.int32(0)
   }
@@ -149,7 +152,7 @@ export class JuteWriter {
     return bytes
   }
 
-  /** Drops the message that was begun. */
+  /** Discards the current partial message. */
   drop(): void {
     this.#end = this.#start
   }

@@ -1,5 +1,5 @@
-// Limits that Apache ZooKeeper does not have, far above the needs of Kafka and Curator. docs/reference/limits.md lists
-// their refusals.
+// Limits that Apache ZooKeeper does not have, set far above what Kafka and Curator need. docs/reference/limits.md lists
+// what happens when each is exceeded.
 import { DecodeError } from '@odradek/base'
 
 export const ACL_ENTRIES_MAX = 256
@@ -7,10 +7,13 @@ export const IDENTITY_LENGTH_MAX = 1_024
 export const IDENTITIES_MAX = 32
 export const PATH_LENGTH_MAX = 4_096
 export const PATH_DEPTH_MAX = 128
-/** Java's client takes no response above jute.maxbuffer. */
+/**
+ * The limit on a multiRead response, as a multiple of jute.maxbuffer. Java's client rejects any response above
+ * jute.maxbuffer.
+ */
 export const MULTI_READ_FACTOR = 8
 export const SESSIONS_PER_ADDRESS_MAX = 10_000
-/** The responses and events that one client, and all together, have not read. */
+/** Limits on unread responses and events, per client and in total. */
 export const UNREAD_BYTES_MAX = 64 * 1024 * 1024
 export const ALL_UNREAD_BYTES_MAX = 256 * 1024 * 1024
 const MULTI_STEPS_MAX = 100_000
@@ -34,7 +37,7 @@ export class MultiSteps {
 
 const EVENT_STEPS_MAX = 50_000
 const ADDRESS_EVENT_STEPS_MAX = 25_000
-/** Watchers of a few of the changed znodes, such as Kafka's brokers, are never closed. */
+/** A watcher with at most this many events in a transaction, such as a Kafka broker, is never disconnected. */
 const FEW_EVENTS = 4
 const ACL_CHECKS_PER_STEP = 8
 
@@ -44,9 +47,9 @@ interface Watcher {
 }
 
 /**
- * Counts the events of one transaction, which are its changes times their watchers. Beyond the limit the watcher is
- * closed, because a refused change would let watchers stop writers. A client that reconnects sets its watches again,
- * and is told what it has missed as after any loss of its connection.
+ * Bounds the watch events of one transaction, which can reach its changes times their watchers. Beyond the limit the
+ * watcher is disconnected, because rejecting the change would let watchers block writers. The client then reconnects,
+ * resets its watches, and is notified of what it missed, as after any connection loss.
  */
 export class EventSteps {
   readonly #byAddress = new Map<string, number>()

@@ -1,4 +1,4 @@
-// Opens the folder of the log, and restores the tree from the newest snapshot and the log after it.
+// Opens the log directory, and restores the tree from the latest snapshot and the log after it.
 import { DecodeError, OdradekError, randomUuid } from '@odradek/base'
 import { detectLostLog, readRequiredOffset } from '@odradek/metadata/voter-files'
 import { decodeRecords, iterateBatches, type RecordBatch } from '@odradek/protocol'
@@ -21,7 +21,7 @@ import { decodeTransaction } from './transactions.ts'
 import { restoreTree } from './tree-snapshot.ts'
 
 const LOGGER = 'org.apache.zookeeper.server.persistence.FileTxnSnapLog'
-/** Marks a folder as one of this service, so that no broker uses it. */
+/** Marks a directory as belonging to this service, so that no broker uses it. */
 export const CLUSTER_ID = 'odradek-zookeeper'
 const READ_BYTES = 1024 * 1024
 
@@ -35,14 +35,14 @@ export interface DirectoryOptions {
 export async function openDirectory({ world, directory, nodeId }: DirectoryOptions): Promise<LogManager> {
   const { disk } = world
   await disk.mkdir(directory)
-  // The log has the passwords of sessions and the data of znodes with ACLs.
+  // The log contains session passwords and the data of ACL-protected znodes.
   await disk.makePrivate?.(directory)
   if ((await readMetaProperties(disk, directory)) === undefined) {
     const directoryId = randomUuid((size) => world.random.bytes(size))
     await writeMetaProperties(disk, directory, { clusterId: CLUSTER_ID, nodeId, directoryId })
   }
-  // The parent folders are synced, even if an earlier process created them: a power loss would remove a folder whose
-  // name is not durable. Folders above that this process may not open are the responsibility of their owner.
+  // Sync the parent directories even if an earlier process created them, because a power loss could remove a directory
+  // whose entry is not durable. Ancestors that this process cannot open are their owner's responsibility.
   for (let above = directory; above !== ''; ) {
     above = above.slice(0, above.lastIndexOf('/'))
     await disk.syncDir(above || '/').catch(() => undefined)
@@ -68,7 +68,7 @@ export async function openDirectory({ world, directory, nodeId }: DirectoryOptio
   }
 }
 
-/** The transactions without which a server must not start. */
+/** Returns the range of transactions that must be in the log for the server to start. */
 export async function readRequiredRecords(
   { world: { disk }, directory }: DirectoryOptions,
   isOnlyCopy: boolean
@@ -90,7 +90,7 @@ export async function hasLostLog(log: PartitionLog): Promise<boolean> {
   return true
 }
 
-/** Keeps only warnings and errors of the quorum and the storage, whose other log lines speak of brokers. */
+/** Keeps only the warnings and errors of Raft and storage, whose other log messages refer to brokers. */
 export function withoutNews(world: World): World {
   const { logger } = world
   const isReported = (level: string): boolean => level !== 'INFO' && level !== 'DEBUG' && level !== 'TRACE'

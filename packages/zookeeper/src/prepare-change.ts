@@ -1,5 +1,5 @@
-// Checks whether a request may change the tree, and computes the changes without applying them. The parts of a multi
-// see the earlier ones in a draft over the tree.
+// Validates a write request and computes its changes without applying them. Each operation of a multi sees the earlier
+// operations through a draft overlay on the tree.
 import { type AclEntry, completeAcl, type Identity, isAllowed } from './acl.ts'
 import { CreateFlag, OpCode, Permission, ZkError, type ZkErrorCode } from './codes.ts'
 import { aclBytes, type DataTree } from './data-tree.ts'
@@ -25,11 +25,11 @@ export interface Requester {
   readonly identities: readonly Identity[]
   /** Znodes with a time to live are allowed (`extendedTypesEnabled`). */
   readonly hasExtendedTypes: boolean
-  /** The tree or the requester's share of it is full: only changes that need no more are allowed. */
+  /** The tree, or the requester's quota of it, is full. Only changes that need no additional memory are allowed. */
   readonly isTreeFull?: boolean
 }
 
-/** The limit of 40 bits in ms. */
+/** A TTL in milliseconds is limited to 40 bits. */
 const TTL_MAX_MS = 2 ** 40 - 1
 const ANY_VERSION = -1
 const ACL_BYTES_PER_STEP = 256
@@ -133,7 +133,7 @@ export function prepareMulti(
         )
       }
     }
-    // An entry `auth` of a few bytes becomes the identities of the client.
+    // An `auth` entry of a few bytes expands to all of the client's identities.
     if ('acl' in change) steps.add(Math.floor(aclBytes(change.acl) / ACL_BYTES_PER_STEP))
     enter(change, draft, find)
     changes.push(change)
@@ -141,7 +141,7 @@ export function prepareMulti(
   return changes
 }
 
-/** Enters a change into the draft. */
+/** Applies a change to the draft. */
 function enter(change: Change, draft: Map<string, NodeFacts | undefined>, find: FindNode): void {
   if (change.type === 'createSession' || change.type === 'closeSession' || change.type === 'check') return
   const { path } = change

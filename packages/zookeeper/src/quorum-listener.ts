@@ -1,5 +1,4 @@
-// Answers the requests of the other servers' quorum members. They are those of Kafka's metadata quorum, in Kafka's
-// frames.
+// Handles Raft requests from the other servers. The requests and their framing are those of Kafka's metadata quorum.
 import { DecodeError, SerialQueue } from '@odradek/base'
 import {
   ApiKey,
@@ -24,7 +23,7 @@ import { FrameReader } from '@odradek/transport/frame-reader'
 import type { Listener, Socket, World } from '@odradek/world'
 import type { TransactionLog } from './transaction-log.ts'
 
-/** Requests of the quorum are small; only answers contain records. */
+/** Quorum requests are small. Only responses contain records. */
 const REQUEST_BYTES_MAX = 1024 * 1024
 
 const codecs = new Map<number, readonly [unknown, unknown]>([
@@ -47,7 +46,7 @@ export function listenForQuorum(
       onData(chunk) {
         try {
           reader.push(chunk)
-          // one after the other, as Kafka handles the requests of a connection
+          // Handle a connection's requests serially, as Kafka does.
           for (let frame = reader.next(); frame !== undefined; frame = reader.next()) {
             const request = frame
             void requests.run(() => respond(socket, log, request).catch(() => socket.destroy()))

@@ -1,4 +1,4 @@
-// Requests that read the tree, and those about watches. Each is answered from memory in the turn in which it comes.
+// Handles read requests and watch requests, synchronously from memory.
 import type { Identity } from './acl.ts'
 import { isAllowed, writeAcl } from './acl.ts'
 import { EventType, type EventTypeCode, OpCode, Permission, ZkError, type ZkErrorCode } from './codes.ts'
@@ -19,7 +19,7 @@ export interface Reading<C extends Reader> {
   readonly watches: WatchTable<C>
   readonly client: C
   readonly request: JuteReader
-  /** Exists for the parts of a multi. */
+  /** Only set for the operations of a multi. */
   readonly steps?: MultiSteps
   /** Sends an event that the client missed while it was disconnected. */
   readonly notify: (type: EventTypeCode, path: string) => void
@@ -35,13 +35,13 @@ export function handleRead<C extends Reader>(opCode: number, reading: Reading<C>
 /** Clients may use an empty path for the root. */
 const nodeAt = (tree: DataTree, path: string): Znode | undefined => tree.nodes.get(path === '' ? '/' : path)
 
-/** The last transaction that the read data of `node` depends on. */
+/** The last transaction on which a read of `node` depends. */
 function lastChange(tree: DataTree, node: Znode | undefined): number {
   if (node === undefined) return tree.deletedZxid
   return Math.max(node.createdZxid, node.modifiedZxid, node.childrenZxid, tree.aclZxid)
 }
 
-/** Returns the znode, or throws the refusal. */
+/** Returns the znode, or an error outcome if it is missing or access is denied. */
 function findReadable<C extends Reader>(
   { tree, client, steps }: Reading<C>,
   path: string,
@@ -100,7 +100,7 @@ const readChildren =
     }
   }
 
-/** Only clients that may change the list see the password hashes. */
+/** Only clients that may change the ACL see the password hashes. */
 const readAcl: Read = (reading) => {
   const { tree, client, request } = reading
   const found = findReadable(reading, request.path(), Permission.read | Permission.admin)
@@ -177,7 +177,7 @@ const addWatch: Read = ({ watches, client, request }) => {
   return { error: ZkError.ok, afterZxid: 0, body: (writer) => writer.int32(0) }
 }
 
-/** By the number of a kind in a request: 1 children, 2 data, 3 any; clients of ZooKeeper 3.9 also send 4 and 5. */
+/** By the watcher type in the request: 1 children, 2 data, 3 any. ZooKeeper 3.9 clients also send 4 and 5. */
 const requestedKinds: Readonly<Record<number, readonly WatchKind[]>> = {
   1: ['children'],
   2: ['data'],
@@ -198,7 +198,7 @@ const endWatch =
     return { error: found.length > 0 ? ZkError.ok : ZkError.noWatcher, afterZxid: 0 }
   }
 
-/** A reconnected client sets its watches again: those with an event in the meantime fire immediately. */
+/** A reconnected client re-registers its watches. Watches that missed an event fire immediately. */
 const resetWatches =
   (hasPersistent: boolean): Read =>
   ({ tree, watches, client, request, notify }) => {

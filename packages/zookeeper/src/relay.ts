@@ -1,5 +1,5 @@
-// Clients may connect to any server of an ensemble, and the one that leads serves them all. The others relay the bytes
-// in both directions. They send the client's address first, because access lists may name it.
+// Clients may connect to any server of an ensemble, but the leader serves them all. The other servers proxy the bytes
+// in both directions. They send the client's address first, because ACLs may depend on it.
 import type { Listener, Socket, World } from '@odradek/world'
 import { JuteReader, JuteWriter } from './jute.ts'
 
@@ -7,8 +7,8 @@ const ADDRESS_BYTES_MAX = 200
 const CONNECT_TIMEOUT_MS = 2_000
 
 /**
- * Takes over the socket of a client; `first` are the bytes that were received from it. `onClosed` is called when the
- * client is gone.
+ * Takes over a client's socket. `first` holds the bytes already received. `onClosed` is called when the client
+ * disconnects.
  */
 export function relayToLeader(
   world: World,
@@ -53,7 +53,7 @@ export function relayToLeader(
   world.network.connect({ ...leader, timeoutMs: CONNECT_TIMEOUT_MS }).then(connected, () => client.destroy())
 }
 
-/** Accepts clients that other servers pass on. */
+/** Accepts client connections that other servers relay. */
 export function listenForRelays(
   world: World,
   address: { host: string; port: number },

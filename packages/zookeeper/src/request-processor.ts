@@ -1,6 +1,6 @@
-// Answers the requests of clients: reads directly from the tree, writes with a transaction that is replayed and
-// appended to the log. Responses and events wait until the log contains everything that they depend on (`send`), so
-// that no client sees a change that a crash could undo.
+// Handles client requests. Reads are served directly from the tree. A write becomes a transaction, which is replayed
+// and appended to the log. Responses and events are held until everything that they depend on is committed (`send`), so
+// no client sees a change that a crash could undo.
 import { DecodeError } from '@odradek/base'
 import { digestIdentity, type Identity, isAllowed, SUPER_USER } from './acl.ts'
 import {
@@ -129,7 +129,7 @@ export class RequestProcessor {
       return
     }
     let changed: Znode | undefined
-    // a comparison changes nothing
+    // A check changes nothing, so it needs no transaction.
     if (change.type !== 'check') {
       this.#commit(client, [change], (_, node) => {
         changed = node
@@ -150,7 +150,7 @@ export class RequestProcessor {
     const parts = readParts(body, (opCode) => (opCode === OpCode.setAcl ? undefined : readWriteRequest(opCode, body)))
     const prepared = prepareMulti(this.#tree, parts, this.#requester(client))
     const writer = this.#responses
-    // the header has the number of the transaction that is about to be written
+    // The header carries the zxid of the transaction that is about to be written.
     const zxid = this.#tree.lastZxid + (Array.isArray(prepared) && parts.length > 0 ? 1 : 0)
     writer.beginFrame().int32(request.xid).int64(zxid).int32(ZkError.ok)
     if (!Array.isArray(prepared)) {
@@ -242,7 +242,7 @@ export class RequestProcessor {
     body.int32()
     const scheme = body.path()
     const credentials = body.buffer()?.toString() ?? ''
-    // every client already has the identity of its address
+    // Every client already has the `ip` identity of its address.
     let isAccepted = scheme === 'digest' || scheme === 'ip'
     if (scheme === 'digest') {
       const identity = digestIdentity(credentials)
@@ -258,8 +258,8 @@ export class RequestProcessor {
   }
 
   /**
-   * Returns the id of the new session. Ids grow with the time, so that a client of a deleted tree never gets a session
-   * of its successor.
+   * Returns the id of the new session. Ids increase with the clock, so that a client from before the data was wiped
+   * cannot attach to a new session.
    */
   createSession(timeoutMs: number, password: Buffer): number {
     const sessionId = Math.max(this.#tree.lastSessionId + 1, this.#options.now() * 1024)
@@ -267,12 +267,12 @@ export class RequestProcessor {
     return sessionId
   }
 
-  /** Ends a session and deletes its ephemeral znodes; does nothing if it has already ended. */
+  /** Closes a session and deletes its ephemeral znodes. Does nothing if it is already closed. */
   closeSession(sessionId: number): void {
     if (this.#tree.sessions.has(sessionId)) this.#commit({ sessionId }, [{ type: 'closeSession' }])
   }
 
-  /** Deletes containers whose last child was deleted, and znodes whose time to live is over. */
+  /** Deletes containers whose last child was deleted, and znodes whose TTL has expired. */
   deleteAbandoned(): void {
     const now = this.#options.now()
     for (const path of this.#tree.temporary) {

@@ -8,19 +8,19 @@ import type { JuteWriter } from './jute.ts'
 export interface Outcome {
   readonly error: ZkErrorCode
   /**
-   * The last transaction that the response depends on: it is sent when that is committed. Unchanged znodes can
-   * therefore be read while changes of others wait for the disk.
+   * The last transaction that the response depends on. The response is sent once that transaction is committed, so
+   * unchanged znodes can be read while changes to other znodes wait for the disk.
    */
   readonly afterZxid: number
   readonly body?: (writer: JuteWriter) => void
 }
 
-/** The znode's stat in the format for clients. */
+/** Writes the znode's stat in the wire format. */
 export function writeStat(writer: JuteWriter, node: Znode): void {
   const childCount = node.children?.size ?? 0
   writer.int64(node.createdZxid).int64(node.modifiedZxid).int64(node.createdMs).int64(node.modifiedMs)
   writer.int32(node.version)
-  // the number of changes of the children: all creations, and one deletion for each missing child
+  // cversion: one change for each child ever created, plus one for each child that was deleted.
   writer.int32(node.creations * 2 - childCount)
   writer.int32(node.aclVersion).int64(node.owner)
   writer

@@ -1,4 +1,4 @@
-// The expiry of sessions. Each request of a client extends its session; this is not part of the log, and after a start
+// Tracks session expiry. Each client request extends its session. Deadlines are not stored in the log, so after startup
 // every session has its full timeout again.
 
 export interface SessionClockOptions {

@@ -1,5 +1,5 @@
-// The settings of a service, from an unchanged zookeeper.properties. Names are those of ZooKeeper; settings from system
-// properties (`zookeeper.…`) may be in the file without that prefix, as in ZooKeeper.
+// Reads the service's settings from an unmodified zookeeper.properties. As in ZooKeeper, system property settings
+// (`zookeeper.…`) may appear in the file without that prefix.
 
 import { closest, editDistance, OdradekError } from '@odradek/base'
 import { defineSettings, type Setting, setting } from '@odradek/config/define'
@@ -15,7 +15,7 @@ export interface Member {
   readonly host: string
   /** The first port, for the quorum. */
   readonly quorumPort: number
-  /** The second port: clients that other servers pass on. */
+  /** The second port, for client connections that other servers relay. */
   readonly relayPort: number
   /** The address after the semicolon. Default: clientPortAddress and clientPort. */
   readonly client: Address
@@ -34,7 +34,7 @@ export interface ServiceSettings {
   readonly sessionTimeoutMaxMs: number
   /** The largest number of connections from one address; 0 means unlimited. */
   readonly connectionsPerIpMax: number
-  /** jute.maxbuffer: the greatest request, in bytes. */
+  /** jute.maxbuffer: the maximum request size, in bytes. */
   readonly requestBytesMax: number
   /** snapCount */
   readonly transactionsBetweenSnapshots: number
@@ -56,7 +56,7 @@ const INT_MAX = 0x7fffffff
 const PORT_MAX = 65_535
 const NO_SECURITY = 'this service has no TLS and no SASL'
 
-/** Switches that keep strangers out: a service that ignored them would be open against the operator's will. */
+/** Settings that enforce authentication. Ignoring them would leave the service open against the operator's intent. */
 const securityDemands = [
   'sessionRequireClientSASLAuth',
   'enforce.auth.enabled',
@@ -66,7 +66,7 @@ const securityDemands = [
 ]
 const SECURITY_SETTING =
   /^(authProvider\.|ssl\.|kerberos\.|quorum\.auth\.|requireClientAuthScheme$|superUser$)|portUnification$/
-/** Settings that ask for the behaviour that this service always has. */
+/** Settings whose value matches what this service always does. */
 const FULFILLED =
   /^((admin\.enableServer|reconfigEnabled|audit\.enable)=false|standaloneEnabled=true|(forceSync|leaderServes)=yes|skipACL=no)$/
 const SERVER = /^server\.\d+$/
@@ -74,7 +74,7 @@ const SERVER = /^server\.\d+$/
 const isTrue = (text: string | undefined): boolean => text?.toLowerCase() === 'true'
 
 const int = (byDefault: number, { min = -1, max = INT_MAX } = {}) => setting.wholeNumber(byDefault, { min, max })
-/** As in ZooKeeper, any other text means false. */
+/** As in ZooKeeper, any value other than `true` means false. */
 const flag: Setting<boolean> = { ...setting.boolean(false), parse: isTrue }
 
 export const serviceSettings = defineSettings(
@@ -120,7 +120,7 @@ export function serviceSettingsFrom(properties: ReadonlyMap<string, string>): Se
     .filter(([name]) => SERVER.test(name))
     .map(([name, value]) => parseMember(Number(name.slice(7)), value, client))
   return {
-    // one server is a standalone service, as in ZooKeeper
+    // As in ZooKeeper, a single server line means a standalone service.
     members: servers.length < 2 ? [] : servers.sort((a, b) => a.id - b.id),
     dataDir,
     dataLogDir: given.dataLogDir || dataDir,
@@ -158,7 +158,7 @@ function refuseMisspelledDemand(written: string): void {
     throw invalid(`${written} looks like ${meant}, which is not supported: ${NO_SECURITY}. Remove the setting`)
 }
 
-/** Values are left out, because some are passwords. */
+/** The warnings omit values, because some are passwords. */
 function listWarnings(properties: ReadonlyMap<string, string>, known: ReadonlySet<string>): string[] {
   return [...properties].flatMap(([written, text]) => {
     const name = written.replace(/^zookeeper\./, '')

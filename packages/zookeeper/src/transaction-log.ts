@@ -1,9 +1,9 @@
-// The log of the service: transactions as records of a quorum's log (packages/raft) in Kafka's files, and snapshots of
-// the tree, which replace the log before them. Transactions of one turn of the event loop are one batch. A transaction
-// is committed when a majority has it on disk; for a standalone service, when its own disk has it.
+// The transaction log: transactions are records in a Raft log (packages/raft) in Kafka's file format, and snapshots of
+// the tree replace the log before them. The transactions of one event loop iteration form one batch. A transaction is
+// committed once a majority has it on disk, or for a standalone service, once it is on the local disk.
 //
-// The tree is always the replay of the whole log. A server that leads replays a transaction before it appends it. If it
-// loses the lead before the append, or the new leader truncates the log, the tree is loaded again.
+// The tree always reflects the whole log, including the uncommitted tail. The leader replays a transaction before
+// appending it. If it loses leadership before the append, or a new leader truncates the log, the tree is reloaded.
 import { assert, METADATA_TOPIC_ID, type Uuid, ZERO_UUID } from '@odradek/base'
 import { PartitionRaftLog } from '@odradek/metadata/raft-log'
 import { CommittedOffsetWriter, onLogCopied } from '@odradek/metadata/voter-files'
@@ -40,18 +40,18 @@ import { TreeCapture } from './tree-snapshot.ts'
 const LOGGER = 'org.apache.zookeeper.server.persistence.FileTxnSnapLog'
 /** Raft's fetch timeout, after which a follower starts an election. */
 const LEADER_CONTACT_MS = 2_000
-/** Further transactions of one turn are written without waiting for its end. */
+/** At this size, a batch is written without waiting for the end of the event loop iteration. */
 const BATCH_BYTES = 4 * 1024 * 1024
 const SEGMENT_BYTES = 64 * 1024 * 1024
 const SNAPSHOT_SLICE = 1000
 const SNAPSHOTS_KEPT = 2
 const QUORUM = 'QUORUM'
 const RETRY_MS = 20
-/** The committed offset is stored this late, so that a transaction does not cost a second write. */
+/** Storing the committed offset is delayed by this long, so that a transaction does not cost a second write. */
 const COMMITTED_OFFSET_MS = 500
 
 export interface LogListener {
-  /** True when this server leads and its tree has every committed transaction: it may append. */
+  /** Called once this server is the leader and its tree has every committed transaction. It may then append. */
   onActive(): void
   /** This server no longer leads. Uncommitted transactions may be lost. */
   onInactive(): void
@@ -69,7 +69,7 @@ export interface TransactionLogOptions extends DirectoryOptions {
   readonly connect?: ConnectToPeer
 }
 
-/** The open files of a log, with the tree and the vote that were read from them. */
+/** A log's open files, with the tree and the Raft state that were read from them. */
 export interface LoadedLog {
   readonly options: TransactionLogOptions
   readonly member: LoadedRaftNode
@@ -97,7 +97,7 @@ export class TransactionLog {
   /** Uncommitted batches: the offset after each, and its last transaction. */
   #uncommitted: { readonly endOffset: number; readonly zxid: number }[] = []
   #highWatermark = -1
-  /** While this server leads: the offset where its epoch begins. */
+  /** The start offset of this server's epoch, while it is the leader. */
   #epochStartOffset: number | undefined
   #isActive = false
   #committedZxid = -1
@@ -105,7 +105,7 @@ export class TransactionLog {
   #captures = 0
   #writing: Promise<void> | undefined
   #reloading: Promise<void> | undefined
-  /** Counts the events that require a new load of the tree. */
+  /** Counts the events that require reloading the tree. */
   #truncations = 0
   #isClosed = false
 
@@ -188,7 +188,7 @@ export class TransactionLog {
     this.#raft.start()
   }
 
-  /** Answers a request of another server's quorum member. */
+  /** Handles a Raft request from another server. */
   handleQuorumRequest(apiKey: number, request: unknown, context: QuorumRequestContext): Promise<object> {
     return this.#raft.handle(apiKey, request, context)
   }
@@ -209,7 +209,7 @@ export class TransactionLog {
     }
   }
 
-  /** Completes the log. */
+  /** Flushes and closes the log. */
   async close(): Promise<void> {
     this.#flush()
     this.#isClosed = true
@@ -286,7 +286,7 @@ export class TransactionLog {
     this.#count(count)
   }
 
-  /** The tree contains transactions that the log has lost. */
+  /** Reloads the tree, because it contains transactions that are no longer in the log. */
   async #reload(): Promise<void> {
     this.#truncations++
     if (this.#isClosed) return
@@ -304,7 +304,7 @@ export class TransactionLog {
       try {
         loaded = await loadTree(world, this.#store, this.#log)
       } catch (error) {
-        // the log may have been truncated during the read
+        // The log may have been truncated during the read.
         if (truncations === this.#truncations && ++failures === 10) throw error
         await new Promise<void>((resolve) => world.timers.schedule(RETRY_MS, resolve))
       }
@@ -312,7 +312,7 @@ export class TransactionLog {
         continue
       this.#tree = loaded.tree
       this.#transactionsSince = loaded.transactionsSince
-      // The reload ends in the same turn, so that no batch arrives in between.
+      // Finish the reload synchronously, so that no batch can arrive in between.
       this.#reloading = undefined
       this.#activate()
       return
@@ -382,7 +382,8 @@ function quorumOptions({
   connect
 }: TransactionLogOptions): Pick<RaftNodeOptions, 'world' | 'memberships' | 'clusterId' | 'connect' | 'listenerName'> {
   const alone = [{ id: nodeId, endpoints: [] }]
-  // A server whose own line has a wildcard announces no address, so that the others use the one in their files.
+  // If this server's own host is a wildcard, advertise no address, so that the others use the address in their config
+  // files.
   const quorumEndpoints = ({ id, host, quorumPort: port }: Member) =>
     id === nodeId && /^[0.:]+$/.test(host) ? [] : [{ name: QUORUM, host, port }]
   const voters =

@@ -1,6 +1,6 @@
-// The records of the log. A transaction contains only changes, so that a replay of the same records restores the same
-// tree, including sessions. On disk a transaction is the value of one record: a byte for the version of this encoding,
-// then Jute.
+// The records of the transaction log. A transaction contains only resolved changes, so replaying the same records
+// restores the same tree and sessions. On disk, a transaction is the value of one record: an int32 encoding version,
+// followed by the Jute-encoded fields.
 import { DecodeError } from '@odradek/base'
 import { type AclEntry, OPEN_ACL, readAcl, writeAcl } from './acl.ts'
 import { JuteReader, type JuteWriter } from './jute.ts'
@@ -13,7 +13,9 @@ export interface CreateNode {
   readonly data: Buffer | null
   readonly acl: readonly AclEntry[]
   readonly kind: NodeKind
-  /** ms without a change or child after which a znode of type `ttl` is deleted; 0 for others. */
+  /**
+   * A `ttl` znode is deleted after this many milliseconds without a change, if it has no children. 0 for other kinds.
+   */
   readonly ttlMs: number
 }
 
@@ -22,7 +24,7 @@ export type Change =
   | { readonly type: 'delete'; readonly path: string }
   | { readonly type: 'setData'; readonly path: string; readonly data: Buffer | null; readonly version: number }
   | { readonly type: 'setAcl'; readonly path: string; readonly acl: readonly AclEntry[]; readonly version: number }
-  /** Changes nothing: the part of a multi that only compares. */
+  /** The version check operation of a multi. Changes nothing. */
   | { readonly type: 'check'; readonly path: string }
   | { readonly type: 'createSession'; readonly timeoutMs: number; readonly password: Buffer }
   /** Deletes the ephemeral znodes of the session too. */
@@ -33,7 +35,7 @@ export interface Transaction {
   readonly zxid: number
   readonly timeMs: number
   readonly sessionId: number
-  /** All take effect, or none; a multi has several. */
+  /** Applied atomically. A multi has several changes. */
   readonly changes: readonly Change[]
 }
 
@@ -46,7 +48,7 @@ export function encodeTransaction(writer: JuteWriter, { zxid, timeMs, sessionId,
   return writer.list(changes, writeChange).take()
 }
 
-/** The transaction owns its data: nothing refers to `bytes` afterwards. */
+/** The result copies its data, and keeps no reference to `bytes`. */
 export function decodeTransaction(bytes: Buffer): Transaction {
   const reader = new JuteReader(bytes)
   const encoding = reader.int32()
@@ -128,7 +130,7 @@ function readChange(reader: JuteReader): Change {
   }
 }
 
-/** All znodes with the open list share one object. */
+/** All znodes with the open ACL share one object. */
 export function readSharedAcl(reader: JuteReader): readonly AclEntry[] {
   const acl = readAcl(reader)
   const [first] = acl

@@ -1,6 +1,6 @@
-// The shares of addresses in the memory of the tree. An address is charged with what it has added under this leader,
-// and may add at most three times the room that is left. That is three quarters of an empty tree, and it leaves room
-// for others after a restart too, when the stored znodes belong to nobody.
+// Per-address quotas on the tree's memory. An address is charged for what it has added under this leader, and may add
+// up to three times the remaining free space. That is three quarters of an empty tree. It also leaves room for other
+// addresses after a restart, when the stored znodes are not charged to anyone.
 const BYTES_PER_FREE_BYTE_MAX = 3
 
 interface Charge {
@@ -16,7 +16,7 @@ export class TreeShares {
     return (this.#byAddress.get(address) ?? 0) < BYTES_PER_FREE_BYTE_MAX * freeBytes
   }
 
-  /** The last address that has enlarged a znode is charged with it. */
+  /** A znode is charged to the last address that enlarged it. */
   onResized(path: string, address: string, changeBytes: number): void {
     if (changeBytes === 0) return
     const before = this.#byPath.get(path) ?? { address, bytes: 0 }

@@ -1,6 +1,6 @@
-// Converts the tree to records and back. A capture reads the tree in slices while the service continues: a znode that
-// changes before it is reached is stored in its old state, so that the records contain the state at the start of the
-// capture.
+// Converts the tree to and from snapshot records. A capture reads the tree in slices while the service keeps running. A
+// znode that changes before it is reached is stored in its old state (copy-on-write), so the records reflect the state
+// at the start of the capture.
 import { assert, DecodeError } from '@odradek/base'
 import { writeAcl } from './acl.ts'
 import { type Capture, DataTree, type Znode } from './data-tree.ts'
@@ -9,7 +9,7 @@ import { ownBytes, readNodeKind, readSharedAcl, writeNodeKind } from './transact
 
 const RecordType = { header: 1, session: 2, node: 3 } as const
 
-/** A slice becomes one batch in memory, and a znode can have a megabyte. */
+/** Limits a slice, because it becomes one batch in memory and a znode can hold a megabyte. */
 const SLICE_BYTES = 4 * 1024 * 1024
 
 export class TreeCapture implements Capture {
@@ -20,7 +20,7 @@ export class TreeCapture implements Capture {
   /** Records that wait to be fetched by `next`. */
   #ready: Buffer[] = []
 
-  /** `id` differs from that of the previous capture, and is not 0. */
+  /** `id` must be nonzero and differ from the previous capture's id. */
   constructor(tree: DataTree, id: number) {
     this.id = id
     this.#tree = tree
@@ -37,7 +37,7 @@ export class TreeCapture implements Capture {
 
   /** The next records, of about `count` znodes; undefined at the end. */
   next(count: number): Buffer[] | undefined {
-    // znodes that were already stored by a change do not count, because an empty response would mean the end
+    // Skip znodes that a change has already captured without counting them, because an empty result means the end.
     for (let bytes = 0; this.#ready.length < count && bytes < SLICE_BYTES; ) {
       const step = this.#walk.next()
       if (step.done === true) break
@@ -73,7 +73,7 @@ function encodeNode(writer: JuteWriter, path: string, node: Znode): Buffer {
   return writer.take()
 }
 
-/** The records of a capture come in any order of the paths. */
+/** A capture's records may list the paths in any order. */
 export function restoreTree(records: readonly Buffer[]): DataTree {
   const tree = new DataTree({ isEmpty: true })
   for (const record of records) {

@@ -1,13 +1,13 @@
-// The watches of the clients of this server. They are not part of the log: a client that reconnects sets them again. A
-// watcher gets each event once, even if several of its watches match.
+// The watches of this server's clients. Watches are not stored in the log: a reconnecting client registers them again.
+// A watcher receives each event once, even if several of its watches match.
 import { EventType, type EventTypeCode } from './codes.ts'
 import { parentZnode } from './znode-path.ts'
 
-/** `data` and `children` end with their first event; the others stay until they are removed. */
+/** `data` and `children` watches fire once. The others persist until they are removed. */
 export type WatchKind = 'data' | 'children' | 'persistent' | 'recursive'
 export const WATCH_KINDS: readonly WatchKind[] = ['data', 'children', 'persistent', 'recursive']
 
-/** The approximate memory of a watch beside its path. */
+/** The approximate memory overhead of a watch, excluding its path. */
 const WATCH_BYTES = 200
 
 const kindsFor: Readonly<Record<EventTypeCode, readonly WatchKind[]>> = {
@@ -50,7 +50,7 @@ export class WatchTable<W> {
     return this.#tables[kind].get(path)?.has(watcher) === true
   }
 
-  /** False when there was none. */
+  /** Returns false if there was no such watch. */
   remove(kind: WatchKind, path: string, watcher: W): boolean {
     const watchers = this.#tables[kind].get(path)
     if (watchers?.delete(watcher) !== true) return false

@@ -57,7 +57,7 @@ export function readWriteRequest(opCode: number, reader: JuteReader): WriteReque
   }
 }
 
-/** The parts of a multi: each has a header with its operation, and a last header marks the end. */
+/** Reads the operations of a multi. Each has a header with its opcode, and a final header marks the end. */
 export function readParts<T>(reader: JuteReader, read: (opCode: number) => T | undefined): T[] {
   const parts: T[] = []
   for (;;) {

@@ -1,8 +1,8 @@
-// Reads and writes znodes where a missing or an existing one is no error.
+// Znode helpers that tolerate a missing or already existing znode.
 import { parseJsonFields } from '@odradek/base'
 import { ZkError, type ZooKeeperClient, ZooKeeperError } from './client.ts'
 
-/** The largest number of parallel requests, which limits the memory for responses of a large cluster. */
+/** The maximum number of concurrent requests, which bounds the memory for responses from a large cluster. */
 const WINDOW = 200
 
 /** Undefined when the service responds with `errorCode`. */
@@ -25,7 +25,7 @@ export async function readText(client: ZooKeeperClient, path: string): Promise<s
   return znode === undefined ? undefined : (znode.data?.toString() ?? '')
 }
 
-/** The fields of a JSON object. Any client can write a znode, so other text has no fields. */
+/** Parses a JSON object. Any client can write a znode, so invalid content yields an empty object. */
 export function parseJsonObject(text: string | undefined): Readonly<Record<string, unknown>> {
   return parseJsonFields(text ?? '')
 }

@@ -1,5 +1,5 @@
-// A ZooKeeper service in this process: the listener with its connections, the sessions, and the state machine behind
-// them. In an ensemble the server that leads serves all clients, and the others pass theirs on to it.
+// An in-process ZooKeeper server: the listener and its connections, the sessions, and the state machine behind them. In
+// an ensemble, the leader serves all clients, and the other servers relay their connections to it.
 import { timingSafeEqual } from 'node:crypto'
 import { fileText, OdradekError } from '@odradek/base'
 import { RateLimitedLog } from '@odradek/transport/rate-limited-log'
@@ -19,15 +19,15 @@ import { WatchTable } from './watch-table.ts'
 const LOGGER = 'org.apache.zookeeper.server.ZooKeeperServer'
 /** The folder of this service in `dataDir`. */
 const FOLDER = 'odradek'
-/** The file in `dataDir` that names the `dataLogDir` of the last start. */
+/** The file in `dataDir` that records the `dataLogDir` of the last startup. */
 const LAST_DATA_LOG_DIR = 'odradek.dataLogDir'
-/** The file that marks a transaction log which a server wrote alone. */
+/** The file that marks a transaction log written by a standalone server. */
 const STANDALONE = `${FOLDER}/standalone`
 /** A connection without a session is closed after this time. */
 const HANDSHAKE_MS = 10_000
-/** Memory of all watches together. */
+/** The memory limit for all watches together. */
 const WATCH_BYTES_MAX = 512 * 1024 * 1024
-/** Parts of the heap. */
+/** Fractions of the heap limit. */
 const WATCH_SHARE = 1 / 8
 const TREE_SHARE = 1 / 3
 /** The unread bytes of all connections are summed after this many bytes were sent. */
@@ -38,7 +38,7 @@ const FAREWELL_MS = 5_000
 export interface ZooKeeperServerOptions {
   readonly world: World
   readonly settings: ServiceSettings
-  /** The lines for the word `envi`. */
+  /** The lines for the four-letter word `envi`. */
   readonly environment?: () => readonly (readonly [string, string])[]
   readonly watchBytesMax?: number
 }
@@ -49,14 +49,14 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
   readonly connections = new Set<ClientConnection>()
   readonly startedMs: number
   readonly environment: () => readonly (readonly [string, string])[]
-  /** The counts of connections that are closed. */
+  /** The accumulated statistics of closed connections. */
   readonly past = { received: 0, sent: 0, latencySumMs: 0, latencyMaxMs: 0 }
   readonly #world: World
   readonly #news: RateLimitedLog
   /** Both exist only while this server leads. */
   #processor: RequestProcessor | undefined
   #sessions: SessionClock | undefined
-  /** This server's id in the ensemble; undefined for a standalone service. */
+  /** This server's entry in the ensemble. Undefined for a standalone service. */
   readonly #own: Member | undefined
   /** The current connection of each session. */
   readonly #connectionBySession = new Map<number, ClientConnection>()
@@ -201,8 +201,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
   }
 
   /**
-   * Stops serving clients and completes the log. Sessions are kept, because their clients may return after the next
-   * start.
+   * Stops serving clients and closes the log. Sessions are kept, because their clients may reconnect after a restart.
    */
   async stop(): Promise<void> {
     if (this.#isStopping) return
@@ -224,7 +223,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
 
   // ---- connections
 
-  /** Another server passes on a client. */
+  /** Accepts a client connection that another server relays. */
   #onRelayed(socket: Socket, address: string, first: Buffer): void {
     if (this.#processor === undefined) socket.destroy()
     else this.#onAccept(socket, address)?.receive(first)
@@ -360,7 +359,9 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     if (processor.watches.sizeInBytes > this.#watchBytesMax) this.#dropLargestWatcher(processor.watches)
   }
 
-  /** The request that crosses the limit may come from a broker with few watches, which must keep its connection. */
+  /**
+   * Drops the largest watcher, not the requester, which may be a broker with few watches that must keep its connection.
+   */
   #dropLargestWatcher(watches: WatchTable<Client>): void {
     const largest = [...this.connections].reduce((one, other) =>
       watches.watcherBytes(other) > watches.watcherBytes(one) ? other : one
@@ -415,7 +416,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
       this.#welcome(connection, session.password, isOldClient)
       return
     }
-    // Session 0 means that the session has expired, and the client begins a new one.
+    // Session id 0 tells the client that its session has expired, and that it must create a new one.
     this.#welcome(connection, Buffer.alloc(16), isOldClient)
     connection.finish()
   }
@@ -445,7 +446,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     this.#sessionAddresses.delete(sessionId)
     if (count > 1) this.#sessionCounts.set(address, count - 1)
     else this.#sessionCounts.delete(address)
-    // its client has closed the session
+    // The client has already closed the session.
     if (!this.log.tree.sessions.has(sessionId)) return
     this.#world.logger.log('INFO', LOGGER, `Expiring session 0x${sessionId.toString(16)}`)
     processor.closeSession(sessionId)
@@ -461,7 +462,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
 }
 
 async function loadLog(world: World, settings: ServiceSettings, own: Member | undefined): Promise<LoadedLog> {
-  // the client side of Kafka's protocol is loaded only in an ensemble
+  // The Kafka protocol client is only loaded for an ensemble.
   const { PeerConnection } = own === undefined ? { PeerConnection: undefined } : await import('@odradek/transport')
   return await TransactionLog.load({
     world,
@@ -477,8 +478,7 @@ async function loadLog(world: World, settings: ServiceSettings, own: Member | un
 }
 
 /**
- * Refuses an empty service beside the data of another one, because clients would see a cluster that has lost
- * everything.
+ * Refuses to start empty next to Apache ZooKeeper's data, because clients would see a cluster that has lost everything.
  */
 async function refuseForeignData({ disk }: World, { dataDir, dataLogDir }: ServiceSettings): Promise<void> {
   if (await disk.exists(`${dataLogDir}/${FOLDER}`)) return
@@ -489,7 +489,7 @@ async function refuseForeignData({ disk }: World, { dataDir, dataLogDir }: Servi
   }
 }
 
-/** Refuses an empty start after a change of `dataLogDir`, as long as the earlier folder has the data. */
+/** Refuses to start empty after `dataLogDir` has changed, as long as the previous directory still has the data. */
 async function trackDataLogDir({ disk }: World, { dataDir, dataLogDir }: ServiceSettings): Promise<void> {
   const path = `${dataDir}/${LAST_DATA_LOG_DIR}`
   const last = (await disk.exists(path)) ? (await disk.readFile(path)).toString() : dataDir
@@ -503,7 +503,7 @@ async function trackDataLogDir({ disk }: World, { dataDir, dataLogDir }: Service
   await disk.writeFileAtomic(path, Buffer.from(dataLogDir), { sync: true })
 }
 
-/** Two empty servers are a majority, and their leader would erase the znodes of a server that ran alone. */
+/** Two empty servers form a majority, and their leader would erase the znodes of a formerly standalone server. */
 async function refuseUnsharedData({ disk }: World, { dataLogDir, members }: ServiceSettings): Promise<void> {
   if (members.length === 0 || !(await disk.exists(`${dataLogDir}/${STANDALONE}`))) return
   throw new OdradekError(
@@ -513,7 +513,7 @@ async function refuseUnsharedData({ disk }: World, { dataLogDir, members }: Serv
   )
 }
 
-/** This server among those of the ensemble, by the number in the file `myid`. */
+/** Finds this server's ensemble entry by the id in the `myid` file. */
 async function ownMember({ disk }: World, { dataDir, members }: ServiceSettings): Promise<Member | undefined> {
   if (members.length === 0) return undefined
   const path = `${dataDir}/myid`

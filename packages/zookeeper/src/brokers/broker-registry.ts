@@ -1,6 +1,6 @@
-// One session of a broker in ZooKeeper, and the znodes through which brokers find each other: the id of the cluster,
-// and an ephemeral claim for each broker.id. A lost connection ends the use of a session; the next session replaces its
-// ephemeral znodes.
+// A broker's ZooKeeper session, and the znodes through which brokers discover each other: the cluster id, and an
+// ephemeral claim for each broker.id. A session is abandoned when its connection is lost, and the next session replaces
+// its ephemeral znodes.
 import { formatAddress, OdradekError } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { type Change, CreateFlag, parseServers, ZkError, ZooKeeperClient } from '../client.ts'
@@ -16,8 +16,7 @@ const CLUSTER_ID = '/cluster/id'
 const CLAIMS = '/cluster/members'
 const SEQUENCE = '/brokers/seqid'
 /**
- * Apache Kafka ends when its cluster has an unknown feature. It would otherwise elect a controller of its own on these
- * znodes.
+ * An unknown feature makes Apache Kafka exit. Without it, Apache Kafka would elect its own controller on these znodes.
  */
 const FEATURES = {
   version: 1,
@@ -29,9 +28,7 @@ export interface Claim {
   readonly nodeId: number
   /** The address of the quorum listener. */
   readonly address: string
-  /**
-   * The machine, the path and the token of the metadata directory. A copy of the directory has another machine or path.
-   */
+  /** The host name, path and token of the metadata directory. A copy of the directory has a different host or path. */
   readonly owner: string
 }
 
@@ -40,8 +37,8 @@ export class BrokerRegistry {
   readonly #world: World
   readonly #connect: string
   /**
-   * The ephemeral znodes of this session. Session ids of Apache ZooKeeper exceed 2^53, so the owner in a stat cannot be
-   * compared.
+   * The ephemeral znodes that this session has created. They are tracked here because Apache ZooKeeper's session ids
+   * exceed 2^53, so the owner in a stat cannot be compared.
    */
   readonly #held = new Set<string>()
 
@@ -60,12 +57,12 @@ export class BrokerRegistry {
   }
 
   /**
-   * Undefined where no cluster meets yet. Rejects for the znodes of Apache Kafka, and for a cluster other than
-   * `expected`.
+   * Resolves to undefined if no cluster is registered yet. Rejects if the znodes belong to Apache Kafka, or to a
+   * cluster other than `expected`.
    */
   async clusterId(expected?: string): Promise<string | undefined> {
     const { client } = this
-    // These are read before the id, because a founder writes them after it.
+    // Read these before the cluster id, because the bootstrapping broker writes them after the id.
     const folders = await Promise.all(['/brokers/ids', '/brokers/topics'].map((path) => client.exists(path)))
     const text = await readText(client, CLUSTER_ID)
     if (text === undefined && !folders.some((stat) => stat?.childCount)) return undefined
@@ -104,13 +101,13 @@ export class BrokerRegistry {
     await makePath(client, parseServers(this.#connect).root).finally(() => client.close())
   }
 
-  /** A number from 1 on that no other broker gets. */
+  /** Returns a unique sequence number, starting at 1. */
   async nextSequence(): Promise<number> {
     await makePath(this.client, SEQUENCE)
     return (await this.client.setData(SEQUENCE, null)).version
   }
 
-  /** The quorum listeners of the other brokers that run. */
+  /** Returns the quorum addresses of the other running brokers. */
   async listPeers(nodeId: number | undefined): Promise<string[]> {
     const ids = (await listChildren(this.client, CLAIMS)).filter((id) => id !== String(nodeId))
     const addresses = await inWindows(
@@ -120,14 +117,14 @@ export class BrokerRegistry {
     return addresses.filter((address) => typeof address === 'string')
   }
 
-  /** Rejects when another broker has the id. */
+  /** Rejects if another broker has claimed the id. */
   async checkClaim(claim: Omit<Claim, 'address'>): Promise<void> {
     this.#checkOwner(claim, await readText(this.client, `${CLAIMS}/${claim.nodeId}`))
   }
 
   /**
-   * The caller holds the lock of its directory, so an existing claim of the same owner is left from a dead process or
-   * session.
+   * The caller holds its directory's lock, so an existing claim with the same owner must be left over from a dead
+   * process or session.
    */
   async claim(claim: Claim): Promise<void> {
     await this.hold(`${CLAIMS}/${claim.nodeId}`, JSON.stringify(claim), (found) => this.#checkOwner(claim, found))
@@ -141,7 +138,10 @@ export class BrokerRegistry {
     )
   }
 
-  /** Makes `path` an ephemeral znode of this session. `check` sees the text that would be replaced. */
+  /**
+   * Makes `path` an ephemeral znode of this session. `check` receives the content that would be replaced, and may
+   * throw.
+   */
   async hold(path: string, text: string, check?: (found: string | undefined) => void): Promise<void> {
     const { client } = this
     const found = await readText(client, path)
@@ -155,8 +155,8 @@ export class BrokerRegistry {
 }
 
 /**
- * One address for each running broker, of Odradek or of Apache Kafka: its listener without security, or else its first
- * one.
+ * Returns one address for each running Odradek or Apache Kafka broker: its PLAINTEXT listener, or otherwise its first
+ * listener.
  */
 export async function registeredBrokers(world: World, servers: string): Promise<string[]> {
   const client = await ZooKeeperClient.connect({ world, servers })

@@ -1,6 +1,6 @@
-// The znodes that the active controller writes, for one epoch and one session. Each write checks the version of
-// /controller_epoch, so a deposed controller cannot overwrite the view of its successor. After any failure the owner
-// begins a new view, which reads the znodes again.
+// The view of the metadata that the active controller writes to ZooKeeper, for one epoch and one session. Each write
+// checks the version of /controller_epoch, so a deposed controller cannot overwrite its successor's view. After any
+// failure, the owner creates a new view, which rereads the znodes.
 import { OdradekError } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import { type Change, CreateFlag, ZkError, type ZooKeeperClient } from '../client.ts'
@@ -10,8 +10,8 @@ import { buildBranches, controllerText, EMPTY_FOLDERS, SHOWN_FOLDERS, type Znode
 const CONTROLLER = '/controller'
 const EPOCH = '/controller_epoch'
 /**
- * ZooKeeper closes the connection at a request of 1 MiB. A batch ends at its limit, and its last znode may have the
- * largest size.
+ * ZooKeeper closes the connection on a request of 1 MiB. A batch is sent once it reaches BATCH_BYTES, and its last
+ * znode may add up to ZNODE_BYTES_MAX.
  */
 const BATCH_BYTES = 64 * 1024
 const ZNODE_BYTES_MAX = 900 * 1024
@@ -62,7 +62,7 @@ export class ControllerView {
     this.#fence = fence
   }
 
-  /** False when an operator has deleted /controller, which has the view written again. */
+  /** False if an operator has deleted /controller, which triggers a rewrite of the view. */
   async isInPlace(): Promise<boolean> {
     return (await this.#client.exists(CONTROLLER)) !== undefined
   }
@@ -84,7 +84,7 @@ export class ControllerView {
     this.#image = image
   }
 
-  /** Deletes /controller, unless a successor has it. */
+  /** Deletes /controller, unless a successor already owns it. */
   async end(): Promise<void> {
     await unless(ZkError.badVersion, this.#client.multi([this.#fence, { type: 'delete', path: CONTROLLER }]))
   }

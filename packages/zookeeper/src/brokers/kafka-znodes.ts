@@ -1,4 +1,4 @@
-// The metadata as the znodes of Kafka 3 show it. Any client of ZooKeeper can read them, so they contain no secrets.
+// Renders the metadata as Kafka 3 znodes. Any ZooKeeper client can read them, so they contain no secrets.
 
 import { formatAddress } from '@odradek/base'
 import { baseName, brokerConfigDefinitions } from '@odradek/config'
@@ -11,7 +11,7 @@ import {
 } from '@odradek/metadata'
 import { SecurityProtocol } from '@odradek/protocol'
 
-/** The children of these znodes follow the metadata. */
+/** The children of these znodes mirror the metadata. */
 export const SHOWN_FOLDERS: readonly string[] = ['/config/topics', '/config/brokers', '/brokers/topics']
 /** Old tools expect these znodes to exist. */
 export const EMPTY_FOLDERS: readonly string[] = [
@@ -26,12 +26,12 @@ export const EMPTY_FOLDERS: readonly string[] = [
   '/log_dir_event_notification'
 ]
 
-/** Texts by path, parents before their children. */
+/** Znode contents by path, parents before their children. */
 export type Znodes = ReadonlyMap<string, string>
 
-/** A child of one of the shown folders, with all znodes below it. */
+/** A child of one of the mirrored znodes, with its whole subtree. */
 export interface Branch {
-  /** The immutable part of the image that the znodes follow from. */
+  /** The immutable part of the image from which the znodes are derived. */
   readonly source: object
   readonly znodes: () => Znodes
 }
@@ -57,7 +57,7 @@ export function buildBranches(image: MetadataImage, controllerEpoch: number): Ma
   return branches
 }
 
-/** A setting without a definition may be the secret of a plugin. */
+/** A setting without a definition may be a plug-in's secret. */
 function isPublic(name: string): boolean {
   const definition = brokerConfigDefinitions.get(baseName(name))
   return definition !== undefined && !definition.sensitive

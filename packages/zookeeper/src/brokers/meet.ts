@@ -1,7 +1,7 @@
-// The steps of a broker before its node starts: it finds its cluster in ZooKeeper or founds one, claims its broker.id,
-// and formats new log directories. Only the broker whose proposal became /cluster/id formats itself as a voter, and
-// only once, so one meeting place never gives two quorums. Every step can be repeated after a crash or a lost
-// connection. docs/internals/brokers-on-zookeeper.md has the reasons.
+// Cluster discovery, before a broker's node starts: finds the cluster in ZooKeeper or bootstraps a new one, claims the
+// broker.id, and formats new log directories. Only the broker whose proposal became /cluster/id formats itself as a
+// voter, and only once, so one ZooKeeper path never yields two quorums. Every step can be repeated after a crash or a
+// lost connection. docs/internals/brokers-on-zookeeper.md explains the design.
 import { OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { ConfigTexts, HostPort } from '@odradek/config'
 import { formatStorage, storageDirectories } from '@odradek/metadata'
@@ -13,17 +13,20 @@ import { BrokerRegistry, type Claim, LOGGER, refused } from './broker-registry.t
 import type { OldSettings } from './old-settings.ts'
 import { type Member, readOwnDirectories, writeMember } from './own-directories.ts'
 
-/** The pause between two attempts to reach ZooKeeper. */
+/** The delay between attempts to reach ZooKeeper. */
 export const RETRY_MS = 250
 /**
- * Running brokers get this time to write their cluster id into a ZooKeeper that came back empty, before a new broker
- * founds a cluster.
+ * How long a new broker waits before it bootstraps a cluster, so that running brokers can write their cluster id back
+ * to a ZooKeeper that restarted empty.
  */
 const FOUNDING_DELAY_MS = 4 * RETRY_MS
-/** A wait of this length is explained in the log. */
+/** After waiting this long, the broker logs what it is waiting for. */
 export const EXPLAIN_AFTER_MS = 5_000
 const ATTEMPTS_MAX = 10
-/** Brokers on one machine have neighbouring ports, so their quorum ports are neighbours at this distance. */
+/**
+ * The offset of the quorum port from the broker port. Brokers on one machine have adjacent ports, so a small offset
+ * would collide.
+ */
 const PORT_DISTANCE = 1000
 const PORT_MAX = 65_535
 
@@ -32,7 +35,7 @@ export interface Meeting {
   readonly clusterId: string
   readonly directoryId: Uuid
   readonly claim: Claim
-  /** The settings that the node needs beside the given ones. */
+  /** The settings that the node needs in addition to the user's settings. */
   readonly added: ConfigTexts
 }
 
@@ -42,9 +45,9 @@ interface Attempt {
   readonly registry: BrokerRegistry
 }
 
-/** Resolves when the node can start. The caller owns the session of the result. */
+/** Resolves when the node can start. The caller must close the result's ZooKeeper session. */
 export async function meet(world: World, settings: OldSettings): Promise<Meeting> {
-  // Wrong directories are reported without a wait for ZooKeeper.
+  // Report invalid directories without waiting for ZooKeeper.
   await readOwnDirectories(world.disk, settings.config)
   for (let attempt = 1; ; attempt++) {
     const registry = await reach(world, settings)
@@ -52,7 +55,7 @@ export async function meet(world: World, settings: OldSettings): Promise<Meeting
       return await enter({ world, settings, registry })
     } catch (error) {
       await registry.client.close()
-      // A znode can come or go between a read and a write; the next attempt sees the result.
+      // A znode can be created or deleted between a read and a write. The next attempt sees the result.
       const passing: readonly number[] = [
         ZkError.connectionLoss,
         ZkError.sessionExpired,
@@ -81,7 +84,7 @@ async function reach(world: World, settings: OldSettings): Promise<BrokerRegistr
   }
 }
 
-/** Makes all checks that need no write, so that a refused broker leaves no trace. */
+/** Runs all read-only checks first, so that a rejected broker leaves no trace. */
 async function enter(attempt: Attempt): Promise<Meeting> {
   const { world, settings, registry } = attempt
   const { metadataLogDir } = settings.config
@@ -134,10 +137,10 @@ async function join(
 ): Promise<Meeting> {
   const { world, settings, registry } = attempt
   const { clusterId, nodeId, owner } = ids
-  // The proposal follows from the directory, so a founder that crashed before it formatted knows its role, and an
-  // emptied directory has none.
+  // The proposed id is derived from the directory. A bootstrapping broker that crashed before formatting therefore
+  // recognizes its role, whereas an emptied directory does not.
   const isFounder = !member.hasJoined && clusterId === idFrom(owner)
-  // The claim comes after the wait, so that a broker with a doubled id cannot take it from the founder.
+  // Claim only after the wait, so that a broker with a duplicate id cannot take the id from the bootstrapping broker.
   if (!member.hasJoined && !isFounder) await untilControlled(attempt, clusterId)
   const running = await registry.listPeers(nodeId)
   const peers = running.length > 0 ? running : member.peers
@@ -162,8 +165,8 @@ async function join(
 }
 
 /**
- * New directories are bound only to a cluster that runs, because the znodes may have outlived all copies of the
- * metadata log.
+ * Waits for a controller. New directories may only join a running cluster, because the znodes may have outlived all
+ * copies of the metadata log.
  */
 async function untilControlled({ world, settings, registry }: Attempt, clusterId: string): Promise<void> {
   const advice =

@@ -1,13 +1,13 @@
-// Turns the settings of a Kafka 3 broker on ZooKeeper into those of a node that is broker and controller. The node gets
-// one more listener, for the metadata quorum, with the host and the security of the listener between brokers.
+// Converts the settings of a Kafka 3 broker on ZooKeeper to those of a combined broker and controller. The node gets an
+// additional listener for the metadata quorum, with the host and security settings of the inter-broker listener.
 import { formatAddress, isLoopback, OdradekError } from '@odradek/base'
 import type { BrokerConfig, ConfigTexts, Endpoint } from '@odradek/config'
 import { parseServers } from '../client.ts'
 
-/** Files of Kafka 3 often use the name CONTROLLER for control.plane.listener.name. */
+/** Not CONTROLLER, because Kafka 3 configs often use that name for control.plane.listener.name. */
 const LISTENER = 'QUORUM'
 const SESSION_TIMEOUT_MS = 18_000
-/** Brokers that are started by hand, one after the other, wait this long for a majority. */
+/** How long a broker waits for a majority. Generous, because operators may start the brokers by hand, one at a time. */
 const MAJORITY_TIMEOUT_MS = 900_000
 const INT_MAX = 0x7fffffff
 const oldAuthorizers = ['kafka.security.authorizer.AclAuthorizer', 'kafka.security.auth.SimpleAclAuthorizer']
@@ -17,17 +17,17 @@ const oldAddressSettings = ['host.name', 'port', 'advertised.host.name', 'advert
 export interface OldSettingsOptions {
   /** The settings of the file, the environment and the command line. */
   readonly given: ConfigTexts
-  /** Checks the given settings together with further ones. */
+  /** Loads and validates the given settings together with `added`. */
   readonly load: (added: ConfigTexts) => BrokerConfig
   /** The name of this machine. */
   readonly hostName: string
 }
 
-/** The facts about a node that a file of Kafka 3 may not contain. */
+/** Information about a node that a Kafka 3 config may not contain. */
 export interface Placement {
   readonly nodeId: number
   readonly quorumPort: number
-  /** The quorum listeners of other brokers. */
+  /** The quorum addresses of the other brokers. */
   readonly peers: readonly string[]
 }
 
@@ -38,7 +38,7 @@ const invalid = (message: string): OdradekError => new OdradekError('CONFIG_INVA
 export class OldSettings {
   readonly #options: OldSettingsOptions
   readonly #hasOwnListener: boolean
-  /** The given settings, without a place in a quorum. */
+  /** The given settings, without the quorum settings. */
   readonly config: BrokerConfig
   readonly connect: string
   readonly hostName: string
@@ -71,7 +71,7 @@ export class OldSettings {
     this.#check()
   }
 
-  /** True for settings that take effect here, and that the node itself does not know. */
+  /** True for ZooKeeper-mode settings that are handled here and unknown to the node itself. */
   isHandled(name: string): boolean {
     if (oldAddressSettings.includes(name)) return !this.#options.given.has('listeners')
     return name.startsWith('zookeeper.') || name === 'broker.id.generation.enable' || name === 'reserved.broker.max.id'
@@ -82,7 +82,7 @@ export class OldSettings {
     return this.#interBrokerEndpoint(this.config.listeners)
   }
 
-  /** The settings to add to the given ones, the result, and the address of the quorum listener for other brokers. */
+  /** Returns the settings to add, the resulting config, and the quorum address for other brokers. */
   place({ nodeId, quorumPort, peers }: Placement): { added: ConfigTexts; config: BrokerConfig; address: string } {
     const { config } = this
     const advertised = this.#hasOwnListener
@@ -128,10 +128,7 @@ export class OldSettings {
     }
   }
 
-  /**
-   * A listener without a host is advertised under the name of the machine, unless the cluster meets on the loopback
-   * interface.
-   */
+  /** A listener without a host advertises the machine's host name, unless ZooKeeper is on the loopback interface. */
   #named(endpoint: Endpoint): Endpoint {
     const isLocal = parseServers(this.connect).addresses.every(({ host }) => isLoopback(host))
     return endpoint.host !== '' || isLocal ? endpoint : { ...endpoint, host: this.hostName }

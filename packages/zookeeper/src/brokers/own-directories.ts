@@ -1,5 +1,5 @@
-// The log directories of a broker that meets others in ZooKeeper. They are those of any node, with one more file beside
-// the metadata log.
+// The log directories of a broker that uses ZooKeeper for discovery. They are ordinary node directories, with an
+// additional membership file next to the metadata log.
 import { isUuid, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { metadataIsMissing, storageDirectories } from '@odradek/metadata'
@@ -16,15 +16,15 @@ import { parseJsonObject } from '../znodes.ts'
 import { MIGRATION_ADVICE, refused } from './broker-registry.ts'
 
 export interface Member {
-  /** A random id that tells this directory from an earlier one at the same path. */
+  /** A random id that distinguishes this directory from an earlier one at the same path. */
   readonly token: Uuid
-  /** The port stays the same, because the voters find each other by the addresses in the metadata log. */
+  /** Persisted, because voters find each other by the addresses in the metadata log. */
   readonly quorumPort: number
-  /** The addresses to ask for the leader while the metadata log is empty. */
+  /** The quorum bootstrap servers, used while the metadata log is empty. */
   readonly peers: readonly string[]
   /** True once the directories are formatted. */
   readonly hasJoined: boolean
-  /** The directories of the last start. One of them that is empty is a disk that is not mounted, and not a new one. */
+  /** The directories at the last startup. If one of them is empty, it is an unmounted disk, not a new directory. */
   readonly directories?: readonly string[]
 }
 
@@ -34,7 +34,7 @@ export interface OwnDirectories {
   readonly member: Member | undefined
 }
 
-/** Rejects for directories that belong to another kind of node, or are incomplete. Changes nothing. */
+/** Rejects if the directories belong to another kind of node, or are incomplete. Writes nothing. */
 export async function readOwnDirectories(disk: Disk, config: BrokerConfig): Promise<OwnDirectories> {
   const { metadataLogDir } = config
   const member = await readMember(disk, metadataLogDir)
@@ -70,7 +70,7 @@ export async function writeMember(disk: Disk, { metadataLogDir }: BrokerConfig, 
   await disk.writeFileAtomic(`${metadataLogDir}/${ZOOKEEPER_MEMBER_FILE}`, Buffer.from(`${JSON.stringify(member)}\n`))
 }
 
-/** An interrupted formatting leaves the folder of the metadata log behind. */
+/** Ignores the metadata log's directory if `isBegun`, because an interrupted format leaves it behind. */
 async function hasLogs(disk: Disk, directory: string, isBegun: boolean): Promise<boolean> {
   const names = (await disk.exists(directory)) ? await disk.readdir(directory) : []
   return names.some((name) =>

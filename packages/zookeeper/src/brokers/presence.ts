@@ -1,6 +1,6 @@
-// Keeps a running broker in ZooKeeper: its claim, its znode under /brokers/ids, and the view while it is the active
-// controller. The node never waits for any of this, and serves its clients without ZooKeeper. Rounds look at the newest
-// image, so no changes queue up.
+// Maintains a running broker's znodes: its claim, its entry under /brokers/ids, and the metadata view while it is the
+// active controller. The node never waits for any of this, and serves clients even without ZooKeeper. Each iteration
+// reads the latest image, so changes never queue up.
 import type { MetadataNode } from '@odradek/metadata'
 import { sleep, type TimerHandle, type World } from '@odradek/world'
 import { BrokerRegistry, LOGGER } from './broker-registry.ts'
@@ -11,11 +11,11 @@ import type { OldSettings } from './old-settings.ts'
 import { settleVote } from './voters.ts'
 
 const ROUND_MS = 100
-/** The time between two checks that the own znodes still exist. */
+/** The interval between checks that this broker's znodes still exist. */
 const CHECK_MS = 2_000
-/** The longest wait of a start for the znodes and the voters. */
+/** How long startup waits for the znodes and the voter set. */
 const SETTLE_MS = 10_000
-/** The longest wait of a stop for the end of the session. */
+/** How long shutdown waits for the session to close. */
 const CLOSE_MS = 2_000
 
 export class Presence {
@@ -44,8 +44,8 @@ export class Presence {
   }
 
   /**
-   * Resolves when ZooKeeper shows the started node and the quorum has its voters, or after a limit. False when it was
-   * closed meanwhile.
+   * Resolves when the node's znodes are written and the voter set is complete, or after SETTLE_MS. Resolves to false if
+   * `close` was called in the meantime.
    */
   async attach(node: MetadataNode): Promise<boolean> {
     const { claim, clusterId, directoryId } = this.#meeting
@@ -59,7 +59,7 @@ export class Presence {
     return !this.#isClosed
   }
 
-  /** Ends the session, which deletes the ephemeral znodes of this broker. */
+  /** Closes the session, which deletes this broker's ephemeral znodes. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#explanation.cancel()
@@ -74,7 +74,7 @@ export class Presence {
     return Promise.race([work, late.promise]).finally(() => timer.cancel())
   }
 
-  /** Runs rounds until the close. A failure that repeats is logged once. */
+  /** Calls `round` in a loop until `close`. A repeated failure is logged only once. */
   async #repeat(subject: string, round: () => Promise<void>): Promise<void> {
     const { logger } = this.#world
     let failure: string | undefined
@@ -101,7 +101,8 @@ export class Presence {
       if (this.#isClosed) return await this.#registry.client.close()
     }
     try {
-      // A new view deletes topics that the image lacks, so the cluster id is checked right before it.
+      // A new view deletes the topics that are not in the image, so verify the cluster id immediately before creating
+      // one.
       if (this.#world.clock.monotonicMs() >= this.#checkAtMs || (node?.isLeader && this.#view === undefined))
         await this.#register(node)
       if (node === undefined) return

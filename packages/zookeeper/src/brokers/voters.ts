@@ -1,5 +1,5 @@
-// Chooses the brokers that vote in the metadata quorum: one, three or five. controller.quorum.auto.join.enable would
-// make every broker a voter, and a cluster of two would then stop with either of them.
+// Chooses the voters of the metadata quorum: one, three or five brokers. controller.quorum.auto.join.enable would make
+// every broker a voter, and a two-broker cluster would then lose its quorum if either broker failed.
 import type { Uuid } from '@odradek/base'
 import { isActive, type MetadataNode } from '@odradek/metadata'
 import {
@@ -13,7 +13,8 @@ const VOTERS_MAX = 5
 const CHANGE_TIMEOUT_MS = 5_000
 
 /**
- * The broker that becomes a voter next. Voters are added only when the active brokers suffice for the next odd number.
+ * Returns the broker that should become a voter next. Voters are added only if there are enough active brokers to reach
+ * the next odd number.
  */
 export function nextVoter({
   voters,
@@ -28,8 +29,8 @@ export function nextVoter({
 }
 
 /**
- * Asks the leader for the change that this node needs, if any. True when the quorum needs no change; a refused one is
- * asked for again.
+ * Asks the leader for the voter change that this node needs, if any. Resolves to true if the quorum needs no change. A
+ * rejected change is requested again on the next call.
  */
 export async function settleVote(
   node: Pick<MetadataNode, 'image' | 'membership' | 'askQuorumLeader'>,
@@ -40,7 +41,7 @@ export async function settleVote(
   const context = { apiVersion: 0 }
   const own = membership.voters.find(({ id }) => id === voterId)
   if (own !== undefined && own.directoryId !== directoryId) {
-    // The vote belongs to a disk that this broker has lost.
+    // The voter entry belongs to a disk that this broker has lost.
     const request = RemoveRaftVoterRequest.create({ clusterId, voterId, voterDirectoryId: own.directoryId })
     await node.askQuorumLeader({ request: RemoveRaftVoterRequest, response: RemoveRaftVoterResponse }, request, context)
     return false

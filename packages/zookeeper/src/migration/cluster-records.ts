@@ -1,5 +1,4 @@
-// Converts the metadata of an old cluster to records for the metadata log of a new one. Data that cannot be converted
-// is reported.
+// Converts a ZooKeeper cluster's metadata to KRaft metadata records, and reports anything that cannot be converted.
 
 import { OdradekError, type Uuid } from '@odradek/base'
 import {
@@ -29,14 +28,16 @@ import type { OldAcl, OldCluster, OldSettings, OldTopic } from './read-cluster.t
 
 /** Kafka 3 allowed segments from 14 bytes on. */
 const SEGMENT_BYTES_MIN = 1024 * 1024
-/** The listeners of the old broker lack the one of the controller, and would replace those of the new file. */
+/**
+ * The old broker's listeners do not include the controller listener, and would override those in the new config file.
+ */
 const listenerSettings = ['listeners', 'advertised.listeners', 'listener.security.protocol.map']
 
 export interface ClusterRecords {
   readonly records: readonly MetadataRecord[]
   /** Ids of all topics, by name. */
   readonly topicIds: ReadonlyMap<string, Uuid>
-  /** Lines about data that is not converted. */
+  /** Report lines for the data that is not migrated. */
   readonly leftOut: string[]
 }
 
@@ -61,13 +62,16 @@ export function clusterRecords(cluster: OldCluster, metadataVersion: MetadataVer
   return { records, topicIds, leftOut }
 }
 
-/** Topics from before Kafka 2.8 have no id. Every node of the cluster computes the same one. */
+/**
+ * Topics from before Kafka 2.8 have no id. The id is derived from the name, so that every node computes the same one.
+ */
 function migratedTopicId(clusterId: string, { name, topicId }: OldTopic): Uuid {
   return topicId ?? idFrom(`${clusterId} topic ${name}`)
 }
 
 /**
- * Partitions begin without a leader: the first in-sync broker that registers leads, in an epoch above those in its log.
+ * Partitions start without a leader. The first in-sync broker to register is elected, with an epoch above all epochs in
+ * its log.
  */
 function topicRecords({ name, partitions }: OldTopic, topicId: Uuid, version: MetadataVersionLevel): MetadataRecord[] {
   return [
@@ -111,7 +115,10 @@ function settingsRecords(
   })
 }
 
-/** Apache Kafka 4 cannot open a log with an invalid setting, and a default in its place could delete records. */
+/**
+ * Throws for an invalid value: Apache Kafka 4 cannot open such a log, and substituting the default could delete
+ * records.
+ */
 function topicSetting(topic: string, [name, given]: [string, string], leftOut: string[]): MetadataRecord[] {
   if (!topicConfigDefinitions.has(name)) {
     leftOut.push(`topic ${topic}: ${name}: Kafka 4 has no such setting`)
@@ -167,7 +174,7 @@ function scramRecord(name: string, mechanism: string, text: string, leftOut: str
   ]
 }
 
-/** `IdempotentWrite` as `IDEMPOTENT_WRITE`. */
+/** Converts `IdempotentWrite` to `IDEMPOTENT_WRITE`. */
 const constantName = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase()
 
 function lookUpCode(table: Readonly<Record<string, number>>, name: string): number | undefined {

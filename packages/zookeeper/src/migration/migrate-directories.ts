@@ -1,6 +1,6 @@
-// Converts the log directories of a stopped broker of Kafka 2 or 3 into those of a KRaft node. The logs stay unchanged.
-// meta.properties is replaced, and its old version is kept beside it; bootstrap.checkpoint is added. All of it can be
-// undone until the new cluster has run.
+// Converts the log directories of a stopped Kafka 2 or 3 broker to those of a KRaft node. The logs are not modified.
+// meta.properties is replaced, with the old version kept as a backup, and bootstrap.checkpoint is added. All of this
+// can be undone until the new cluster has run.
 import { OdradekError, type Uuid } from '@odradek/base'
 import { type BrokerConfig, loadBrokerConfig } from '@odradek/config'
 import { formatStorage, type MetadataRecord, releaseMetadataVersion, storageDirectories } from '@odradek/metadata'
@@ -24,8 +24,8 @@ import { clusterRecords } from './cluster-records.ts'
 import type { OldCluster } from './read-cluster.ts'
 
 /**
- * With eligible leader replicas, a broker that is new to the quorum counts as one that lost its records, and leads
- * nothing. The feature can be turned on when all brokers have registered, as in an upgraded cluster.
+ * With eligible leader replicas, a broker that is new to the quorum is assumed to have lost its records, and cannot
+ * lead. The feature can be enabled once all brokers have registered, as in an upgraded cluster.
  */
 const WITHOUT_ELR: ReadonlyMap<string, number> = new Map([['eligible.leader.replicas.version', 0]])
 const METADATA_LOG = partitionName(METADATA_TOPIC, 0)
@@ -43,14 +43,14 @@ export interface MigrationOptions {
 export interface MigrationPlan {
   readonly records: readonly MetadataRecord[]
   readonly directories: readonly string[]
-  /** Folders of logs without a topic id. */
+  /** Partition directories that have no topic id yet. */
   readonly withoutId: readonly { readonly path: string; readonly topicId: Uuid }[]
-  /** Lines about the metadata that is carried over. */
+  /** Report lines for the metadata that is migrated. */
   readonly summary: readonly string[]
   readonly leftOut: readonly string[]
 }
 
-/** The folders of the logs by their names, with the topic id in each. */
+/** The partition directories by partition name, with the topic id stored in each. */
 type Logs = Map<string, { readonly path: string; readonly topic: string; readonly topicId: Uuid | undefined }>
 
 const refused = (message: string): OdradekError => new OdradekError('MIGRATION_REFUSED', message)
@@ -81,8 +81,7 @@ export async function planMigration({
   for (const { path, topic, topicId: found } of own.values()) {
     const topicId = topicIds.get(topic) as Uuid
     if (found === undefined) withoutId.push({ path, topicId })
-    // The tools with --zookeeper of older releases erase the id in ZooKeeper, and the controller then assigns another
-    // one.
+    // The --zookeeper tools of older releases erase the id in ZooKeeper, and the controller then assigns a new one.
     else if (found !== topicId)
       throw refused(
         `${path} has the topic id ${found}, which topic ${topic} does not have in ZooKeeper, so the new broker would set this log aside. ` +
@@ -97,8 +96,8 @@ export async function planMigration({
 }
 
 /**
- * The settings of a node of which only the old log directories are known. They get formatted for any role in a quorum
- * of fixed voters.
+ * Builds a config for a node of which only the old log directories are known. The directories are formatted so that
+ * they suit any role in a static quorum.
  */
 export async function configOfDirectories(world: World, logDirs: string): Promise<BrokerConfig> {
   const nodeConfig = (nodeId: number): BrokerConfig => {
@@ -147,8 +146,8 @@ async function readLogs({ disk }: World, directories: readonly string[]): Promis
 }
 
 /**
- * The logs that ZooKeeper assigns to this node. An in-sync replica without its log could lead, and the others would
- * truncate theirs to match.
+ * Returns the logs that ZooKeeper assigns to this node. Throws if an in-sync replica's log is missing, because that
+ * replica could become the leader, and the others would truncate their logs to match.
  */
 function ownLogs(logs: Logs, { nodeId, isBroker }: BrokerConfig, { topics }: OldCluster, leftOut: string[]): Logs {
   const own: Logs = new Map()
@@ -182,7 +181,7 @@ function ownLogs(logs: Logs, { nodeId, isBroker }: BrokerConfig, { topics }: Old
 
 const listSome = (names: readonly string[]): string => `${names.slice(0, 5).join(', ')}${names.length > 5 ? ', …' : ''}`
 
-/** Accepts directories of the old broker, new ones, and those of a migration that was interrupted. */
+/** Accepts the old broker's directories, new directories, and directories left by an interrupted migration. */
 async function checkDirectories(world: World, config: BrokerConfig, { clusterId }: OldCluster): Promise<void> {
   const { disk } = world
   const directories = storageDirectories(config)
@@ -218,7 +217,7 @@ async function readKept({ disk }: World, directory: string): Promise<MetaPropert
   return bytes?.length ? parseMetaProperties(bytes, path) : undefined
 }
 
-/** The directory that shows a start of the new node, if any. */
+/** Returns a directory that shows that the new node has been started, if any. */
 async function whereItRan({ disk }: World, directories: readonly string[]): Promise<string | undefined> {
   for (const directory of directories) {
     if (await disk.exists(`${directory}/${METADATA_LOG}/quorum-state`)) return directory
@@ -291,7 +290,10 @@ async function readGivenIds({ disk }: World, directory: string): Promise<string[
   return (await disk.exists(path)) ? (await disk.readFile(path)).toString().split('\n') : []
 }
 
-/** Restores the directories for the old cluster, whose metadata is still in ZooKeeper. Returns the changed ones. */
+/**
+ * Restores the directories for the old cluster, whose metadata is still in ZooKeeper. Returns the directories that
+ * changed.
+ */
 export async function undoMigration(world: World, config: BrokerConfig): Promise<string[]> {
   const { disk } = world
   const directories = storageDirectories(config)
@@ -328,8 +330,8 @@ export async function undoMigration(world: World, config: BrokerConfig): Promise
 }
 
 /**
- * meta.properties goes first: with it and without bootstrap.checkpoint, a node would start a cluster that has no
- * topics.
+ * Deletes meta.properties first: with that file but without bootstrap.checkpoint, a node would start a cluster that has
+ * no topics.
  */
 async function unformat({ disk }: World, directory: string): Promise<void> {
   for (const name of [META_PROPERTIES, METADATA_LOG, 'bootstrap.checkpoint']) {

@@ -31,7 +31,7 @@ export interface OldAcl {
   readonly permissionType: string
 }
 
-/** Settings of `/config`: `entity` has the kinds and names, null for the default. */
+/** The settings under `/config`. `entity` maps each entity type to a name, or to null for the default entity. */
 export interface OldSettings {
   readonly entity: Readonly<Record<string, string | null>>
   readonly values: Readonly<Record<string, string>>
@@ -39,7 +39,7 @@ export interface OldSettings {
 
 export interface OldCluster {
   readonly clusterId: string
-  /** Brokers that are registered now: the cluster runs. */
+  /** The brokers that are currently registered. If there are any, the cluster is running. */
   readonly liveBrokers: readonly number[]
   readonly topics: readonly OldTopic[]
   /** Topics that were deleted while a replica was offline. */
@@ -48,9 +48,9 @@ export interface OldCluster {
   readonly acls: readonly OldAcl[]
   readonly nextProducerId: number
   readonly delegationTokens: number
-  /** Groups of the consumer of Kafka 0.8, whose offsets are znodes. */
+  /** Groups of the Kafka 0.8 consumer, which stores its offsets in znodes. */
   readonly groupsInZooKeeper?: readonly string[]
-  /** /admin/reassign_partitions asks for moves, which a controller before Kafka 2.4 notes nowhere else. */
+  /** /admin/reassign_partitions has pending reassignments, which controllers before Kafka 2.4 record nowhere else. */
   readonly hasRequestedMoves?: boolean
 }
 
@@ -152,7 +152,9 @@ async function readTopic(client: ZooKeeperClient, name: string): Promise<OldTopi
   return { name, topicId: topic?.topic_id, partitions }
 }
 
-/** `/config/topics/orders`, `/config/users/alice/clients/shop`, and so on: a level of kinds, then one of names. */
+/**
+ * Reads `/config/topics/orders`, `/config/users/alice/clients/shop` and so on, where entity types and names alternate.
+ */
 async function readSettings(
   client: ZooKeeperClient,
   path: string,
