@@ -37,7 +37,7 @@ const EXCEPTIONS: Readonly<Record<string, readonly [count: number, why: string]>
   'server/src/rest/node-rest.ts': [1, 'adds a prefix to setting names'],
   'server/src/run-server.ts': [1, 'parses /proc'],
   'streams/src/assignment/group-member.ts': [1, "matches a broker's message"],
-  'zookeeper/src/brokers/meet.ts': [1, 'removes a final period']
+  'zookeeper/src/brokers/discovery.ts': [1, 'removes a final period']
 }
 
 /** A "Foreign text:" comment covers the next three lines. */

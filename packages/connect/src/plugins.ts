@@ -75,12 +75,12 @@ export class Plugins {
 
   #addConnector(connector: Connector): void {
     const { name, type, aliases = [] } = connector
-    const isWhole =
+    const isValid =
       typeof name === 'string' &&
       (type === 'source'
         ? typeof connector.read === 'function'
         : type === 'sink' && typeof connector.open === 'function')
-    if (!isWhole) throw new Error('a connector needs a name, a type (source or sink), and the function read or open')
+    if (!isValid) throw new Error('a connector needs a name, a type (source or sink), and the function read or open')
     const names = [name, ...aliases]
     for (const known of names) {
       if (this.#connectors.has(known)) throw new Error(`there are two connectors named ${known}`)

@@ -652,7 +652,7 @@ test('a conversion follows an alias, and starts a new file where a name or a num
 
   assert.equal(backward(version(1, name), version(3, login, name)), undefined)
   assert.equal(backward(version(1, numbered('email')), version(3, numbered('phone'))), undefined)
-  assert.deepEqual(backward(version(1, name), version(2))?.leftOut, ['name'])
+  assert.deepEqual(backward(version(1, name), version(2))?.droppedFields, ['name'])
 })
 
 test('a file without its last offset does not count as stored, and a busy store is given the time that it asks for', async () => {

@@ -6,7 +6,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { after, before } from 'node:test'
 import { portsFor } from '@odradek/config'
-import { freePort, freePortNow } from '@odradek/server/free-port'
+import { freePort, freePortSync } from '@odradek/server/free-port'
 import { type BegunKafka, beginKafka, type EmbeddedKafka, type StartKafkaOptions } from './start-kafka.ts'
 
 /**
@@ -32,7 +32,7 @@ export function useKafka(options: StartKafkaOptions = {}): () => EmbeddedKafka {
         'The broker of useKafka() is only available within tests and hooks: move this call into a test or a hook'
       )
     if (begun === undefined) {
-      begun = beginKafka(options, port ?? freePortNow(host, count))
+      begun = beginKafka(options, port ?? freePortSync(host, count))
       begun.started.catch(() => {}) // the hook reports the error
     }
     return begun.kafka

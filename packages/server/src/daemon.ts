@@ -8,7 +8,7 @@ import { logFolder } from './server-log.ts'
 
 /** If recovery takes longer than this, the command exits and the node continues to start in the background. */
 const WAIT_MS = 15_000
-const LINES_TOLD = 10
+const LINES_SHOWN = 10
 const STARTED = 'started'
 
 /** Reruns the current command with `args`, detached from the terminal. Returns the exit code for this process. */
@@ -31,8 +31,8 @@ export async function startDaemon(args: readonly string[], output = 'kafkaServer
     setTimeout(done, WAIT_MS, 'starting').unref()
   })
   if (outcome === 'ended') {
-    const said = readFileSync(path, 'utf8').trimEnd().split('\n')
-    console.error(`The node did not start. The end of ${path}:\n${said.slice(-LINES_TOLD).join('\n')}`)
+    const outputLines = readFileSync(path, 'utf8').trimEnd().split('\n')
+    console.error(`The node did not start. The end of ${path}:\n${outputLines.slice(-LINES_SHOWN).join('\n')}`)
     return 1
   }
   if (outcome === 'starting') console.error(`The node is still starting: its output is in ${path}`)

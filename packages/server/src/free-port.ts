@@ -52,7 +52,7 @@ server.on('listening', () => server.close(() => (++bound === count ? tell() : se
 server.listen(ports[0], host)`
 
 /** Finds a free port synchronously. This needs a thread and about 50 ms. */
-export function freePortNow(host: string, count = 1): number {
+export function freePortSync(host: string, count = 1): number {
   const found = new Int32Array(new SharedArrayBuffer(4))
   const worker = new Worker(search, {
     eval: true,

@@ -38,7 +38,7 @@ import { copyInheritedUntil, readJoined } from './join/joined-files.ts'
 import { type NodeServices, serveNodeServices, stopAfterServices } from './node-services.ts'
 import { type Audit, writeAudit } from './registry/audit.ts'
 import { createBatchChecker } from './registry/batch-checker.ts'
-import { announceServer } from './running-servers.ts'
+import { registerServer } from './running-servers.ts'
 import { createServerWorld } from './server-world.ts'
 
 export interface RunServerOptions {
@@ -127,7 +127,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   await options.prepare?.(world, config)
 
   const stopped = nextSignal()
-  announceServer()
+  registerServer()
   void stopped.then((signal) => {
     logger.log('INFO', LOGGER, `Terminating process due to signal ${signal}`)
     atNextSignal(() => process.exit(1))
@@ -148,7 +148,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   if (server === undefined) return 0
 
   let services: NodeServices | undefined
-  const endWatch = options.onServing !== undefined && config.isBroker ? watchSaturation(logger) : undefined
+  const stopSaturationWatch = options.onServing !== undefined && config.isBroker ? watchSaturation(logger) : undefined
   try {
     if (options.console !== false) {
       services = await openServices([planConsole(server)], options, logger, (event) => writeAudit(server, event))
@@ -160,7 +160,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     if (isReady) options.onServing?.({ address, config, cores: 1, services })
     await stopped
   } finally {
-    endWatch?.()
+    stopSaturationWatch?.()
     await Promise.all([
       declared?.close(),
       stopAfterServices(services, () => server.shutdown({ patienceMs: options.patienceMs }))

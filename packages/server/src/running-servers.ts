@@ -5,7 +5,7 @@ import { homedir, hostname } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import { parseProperties, settingsFromEnvironment } from '@odradek/config'
 import { signalStop } from '@odradek/world/node'
-import { keepNote, readNotes, requestStop } from './server-notes.ts'
+import { readPidFiles, requestStop, writePidFile } from './pid-files.ts'
 
 export interface Process {
   readonly pid: number
@@ -31,27 +31,27 @@ const hasProc = (): boolean => process.platform === 'linux' && existsSync('/proc
  * The path includes the host name, because machines may share a home directory. On macOS it does not, because the host
  * name changes with the network.
  */
-const notesFolder = (): string =>
+const pidFolder = (): string =>
   join(homedir(), '.cache/odradek/servers', process.platform === 'darwin' ? '' : hostname())
 
 export function runningServers(kind: RunningServer['kind']): RunningServer[] {
   const servers = hasProc()
     ? processes().flatMap((each) => toServer(each) ?? [])
-    : readNotes<RunningServer>(notesFolder())
+    : readPidFiles<RunningServer>(pidFolder())
   return servers.filter((server) => server.kind === kind)
 }
 
 /** Requests a graceful shutdown without waiting for it. */
 export function stopServer({ pid }: RunningServer): void {
   if (hasProc()) process.kill(pid, 'SIGTERM')
-  else requestStop(notesFolder(), pid)
+  else requestStop(pidFolder(), pid)
 }
 
 /** Makes this process discoverable by the stop commands, if its command line starts a server. */
-export function announceServer(): void {
+export function registerServer(): void {
   const server = hasProc() ? undefined : toServer({ pid: process.pid, words: process.argv, env: process.env })
   try {
-    if (server !== undefined) keepNote(notesFolder(), server, signalStop)
+    if (server !== undefined) writePidFile(pidFolder(), server, signalStop)
   } catch (error) {
     console.error(`The stop command will not find this server: ${(error as Error).message}`)
   }

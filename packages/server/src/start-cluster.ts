@@ -22,7 +22,7 @@ import { type ConsoleAddress, type ConsolePlan, clientAddressOf } from './consol
 import { type Declared, readDeclared } from './declared/read-declared.ts'
 import { freePort } from './free-port.ts'
 import { type NodeServices, serveNodeServices, stopAfterServices } from './node-services.ts'
-import { announceServer } from './running-servers.ts'
+import { registerServer } from './running-servers.ts'
 import type { Child } from './services/supervisor.ts'
 import type { Started } from './start-options.ts'
 
@@ -41,9 +41,9 @@ export interface ClusterOptions {
 }
 
 /** A broker that exits sooner than this after startup is not restarted. */
-const LIFE_MIN_MS = 10_000
+const RESTART_UPTIME_MIN_MS = 10_000
 /** Per-node settings. They are passed as overrides, so that they take precedence over environment variables. */
-const OF_THE_NODE = ['process.roles', 'node.id', 'listeners', 'controller.quorum.voters', 'log.dirs']
+const PER_NODE_SETTINGS = ['process.roles', 'node.id', 'listeners', 'controller.quorum.voters', 'log.dirs']
 const METRICS = 'odradek.metrics.listener'
 
 /** Resolves to the exit code when all brokers have stopped. */
@@ -62,20 +62,20 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
     return {
       clusterId,
       properties,
-      overrides: [...OF_THE_NODE.map((name) => [name, properties[name]] as const), ...own],
+      overrides: [...PER_NODE_SETTINGS.map((name) => [name, properties[name]] as const), ...own],
       logLevel,
       isEphemeral,
       brokers
     }
   })
 
-  const declared = await readDeclaredOf(tasks[0])
+  const declared = await readClusterDeclarations(tasks[0])
   const declaredTopics = declared?.forBrokers
   const nodes = tasks.map((task, index) => new NodeProcess(index + 1, { ...task, declaredTopics }))
 
   // Wait until all brokers serve, one has failed, or a signal arrives.
   const stopped = nextSignal()
-  announceServer()
+  registerServer()
   const plans = await Promise.race([
     Promise.all(nodes.map((node) => node.start())),
     stopped.then(() => false as const),
@@ -112,7 +112,7 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
 }
 
 /** Without declarations, the settings are not loaded here, and each broker reports invalid settings itself. */
-async function readDeclaredOf({ properties, overrides, brokers }: NodeTask): Promise<Declared | undefined> {
+async function readClusterDeclarations({ properties, overrides, brokers }: NodeTask): Promise<Declared | undefined> {
   const given = new Map([...settingsFromEnvironment(process.env), ...overrides])
   if (!given.has('odradek.apply.files') && !given.has('odradek.apply.topics')) return undefined
 
@@ -194,7 +194,7 @@ class NodeProcess {
       this.#failure.resolve(false)
     } else if (this.#task.isEphemeral)
       this.#log(`has ended (${how}), and its in-memory data is lost: the others continue without it`)
-    else if (performance.now() - this.#startedMs < LIFE_MIN_MS)
+    else if (performance.now() - this.#startedMs < RESTART_UPTIME_MIN_MS)
       this.#log(`has ended (${how}) right after its start and stays down: the others continue without it`)
     else {
       this.#log(`has ended (${how}) and is restarted; the others continue`)

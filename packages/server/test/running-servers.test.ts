@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import fs from 'node:fs'
 import { join, resolve } from 'node:path'
 import { test } from 'node:test'
+import { readPidFiles, requestStop, writePidFile } from '../src/pid-files.ts'
 import { runningServers } from '../src/running-servers.ts'
-import { keepNote, readNotes, requestStop } from '../src/server-notes.ts'
 import { fakeProcessEvents, shareMocks, temporaryFolder } from './fakes.ts'
 
 test('only servers themselves are found, with the id that is in force, whichever files cannot be read', (t) => {
@@ -44,14 +44,14 @@ test('a server ignores the request for an earlier process with its id, stops onc
   t.mock.timers.enable({ apis: ['setInterval'] })
   let stops = 0
   requestStop(folder, process.pid)
-  keepNote(folder, 'note', () => stops++)
+  writePidFile(folder, 'note', () => stops++)
   for (const expected of [0, 1, 1]) {
     t.mock.timers.tick(250)
     assert.equal(stops, expected)
     requestStop(folder, process.pid)
   }
   fs.writeFileSync(join(folder, `${process.pid}.json`), '')
-  assert.deepEqual(readNotes(folder), [])
+  assert.deepEqual(readPidFiles(folder), [])
   assert.equal(fs.readdirSync(folder).length, 2)
   events.emit('exit')
   assert.deepEqual(fs.readdirSync(folder), [])

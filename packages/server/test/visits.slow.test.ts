@@ -16,8 +16,8 @@ import { schemaClients } from '../src/console/schemas.ts'
 import { createConsoleHandler } from '../src/console/server.ts'
 import { severalClusters } from '../src/console/several-clusters.ts'
 import { Visits } from '../src/console/visits.ts'
+import { RequestAuthenticator } from '../src/registry/authenticator.ts'
 import { Guard } from '../src/registry/guard.ts'
-import { Visitors } from '../src/registry/visitors.ts'
 import { temporaryFolder, until } from './fakes.ts'
 import { basic, startSecuredCluster } from './secured-cluster.ts'
 
@@ -217,7 +217,9 @@ const encode = (text: string): string => Buffer.from(text).toString('base64url')
 const tokenWith = (claims: string): string => `${encode('{"alg":"none"}')}.${encode(claims)}.`
 
 function identifyTokens(t: TestContext, ...subjectClaims: string[]) {
-  const visitors = new Visitors({ tokens: subjectClaims.map((subjectClaim) => ({ ...listener, subjectClaim })) })
+  const visitors = new RequestAuthenticator({
+    tokens: subjectClaims.map((subjectClaim) => ({ ...listener, subjectClaim }))
+  })
   t.after(() => visitors.close())
   return async (token: string) =>
     (await visitors.identify({ headers: { authorization: `Bearer ${token}` }, address: 'here' }))?.name
@@ -242,7 +244,7 @@ test('a token is named by the claim of the listener that accepts it', async (t) 
 
 test('a wrong password is refused also beside a good certificate, and so is a visit without an address', async (t) => {
   const certificate = new X509Certificate(readFileSync(new CertificateFolder(temporaryFolder(t)).issue('carl'))).raw
-  const visitors = new Visitors({ login: listener, certificateRules: 'RULE:^CN=(.*),.*$/$1/' })
+  const visitors = new RequestAuthenticator({ login: listener, certificateRules: 'RULE:^CN=(.*),.*$/$1/' })
   t.after(() => visitors.close())
   const rows: [object, string?][] = [
     [{}, 'User:carl'],

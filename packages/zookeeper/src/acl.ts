@@ -23,16 +23,16 @@ export const SUPER_USER: Identity = { scheme: 'super', id: '' }
 export function isAllowed(acl: readonly AclEntry[], permission: number, identities: readonly Identity[]): boolean {
   if (acl === OPEN_ACL || acl.length === 0) return true
   if (identities.some(({ scheme }) => scheme === SUPER_USER.scheme)) return true
-  return acl.some((entry) => (entry.permissions & permission) !== 0 && isMeant(entry, identities))
+  return acl.some((entry) => (entry.permissions & permission) !== 0 && matchesIdentity(entry, identities))
 }
 
-function isMeant({ scheme, id }: AclEntry, identities: readonly Identity[]): boolean {
+function matchesIdentity({ scheme, id }: AclEntry, identities: readonly Identity[]): boolean {
   if (scheme === 'world') return id === 'anyone'
   return identities.some((own) => own.scheme === scheme && (scheme === 'ip' ? isInRange(own.id, id) : own.id === id))
 }
 
 /** Normalizes an ACL for storage: removes duplicates, and expands `auth` to the client's digest identities. */
-export function completeAcl(
+export function normalizeAcl(
   acl: readonly AclEntry[],
   identities: readonly Identity[]
 ): readonly AclEntry[] | ZkErrorCode {

@@ -25,7 +25,7 @@ export interface ConnectionOwner {
   readonly requestBytesMax: number
   monotonicMs(): number
   /** Reads the first four bytes; true when they are a four-letter word and not a length. */
-  onWord(connection: ClientConnection, word: string): boolean
+  onFourLetterWord(connection: ClientConnection, word: string): boolean
   /**
    * Called with a client's first bytes. Returns true when the connection is relayed to another server, which takes over
    * the socket.
@@ -62,7 +62,7 @@ export class ClientConnection implements Client {
   #waiting: Unsent[] = []
   #waitingHead = 0
   #unsentBytes = 0
-  #leaving: Buffer[] = []
+  #readyFrames: Buffer[] = []
   #isPaused = false
   #isHandling = false
   /** `relayed`: another server serves this client. `finishing`: nothing more is read or queued. */
@@ -121,7 +121,7 @@ export class ClientConnection implements Client {
       if (this.#head.length < 4) return
       rest = this.#head
       this.#head = undefined
-      if (this.#owner.onWord(this, rest.toString('latin1', 0, 4))) return
+      if (this.#owner.onFourLetterWord(this, rest.toString('latin1', 0, 4))) return
       if (this.#owner.relay(this, rest)) {
         if (!this.#isEnding) this.#state = 'relayed'
         return
@@ -174,8 +174,8 @@ export class ClientConnection implements Client {
     if (this.#isEnding) return
     this.sent++
     if (this.outstanding === 0 && afterZxid <= this.#owner.committedZxid) {
-      if (this.#leaving.length === 0) this.#owner.flushSoon(this)
-      this.#leaving.push(frame)
+      if (this.#readyFrames.length === 0) this.#owner.flushSoon(this)
+      this.#readyFrames.push(frame)
     } else {
       if (this.outstanding === 0) this.#owner.await(this)
       this.#waiting.push({ frame, afterZxid, sinceMs: this.#owner.monotonicMs() })
@@ -192,8 +192,8 @@ export class ClientConnection implements Client {
     const nowMs = this.#owner.monotonicMs()
     while (this.#waitingHead < this.#waiting.length && this.#waiting[this.#waitingHead].afterZxid <= zxid) {
       const { frame, sinceMs } = this.#waiting[this.#waitingHead++]
-      if (this.#leaving.length === 0) this.#owner.flushSoon(this)
-      this.#leaving.push(frame)
+      if (this.#readyFrames.length === 0) this.#owner.flushSoon(this)
+      this.#readyFrames.push(frame)
       this.latencySumMs += nowMs - sinceMs
       this.latencyMaxMs = Math.max(this.latencyMaxMs, nowMs - sinceMs)
     }
@@ -205,8 +205,8 @@ export class ClientConnection implements Client {
 
   flush(): void {
     if (this.isClosed) return
-    const frames = this.#leaving
-    this.#leaving = []
+    const frames = this.#readyFrames
+    this.#readyFrames = []
     for (const { length } of frames) this.#unsentBytes -= FRAME_BYTES + length
     const hasRoom = frames.length === 0 || this.socket.write(frames)
     if (this.#state === 'finishing' && this.outstanding === 0) this.socket.end()

@@ -110,7 +110,7 @@ export class ZooKeeperClient {
   #pinging: TimerHandle | undefined
   #xid = 0
   #silentPings = 0
-  #onWelcome: { resolve: () => void; reject: (error: Error) => void } | undefined
+  #onConnectResponse: { resolve: () => void; reject: (error: Error) => void } | undefined
   #isClosed = false
   session: { readonly id: number; readonly password: Buffer } = { id: 0, password: Buffer.alloc(16) }
   timeoutMs = 0
@@ -127,7 +127,7 @@ export class ZooKeeperClient {
         return client
       } catch (error) {
         if (client === undefined) options.onLost?.()
-        else client.#lose()
+        else client.#onConnectionLost()
         failure = error
       }
     }
@@ -151,13 +151,13 @@ export class ZooKeeperClient {
   async #beginSession(): Promise<void> {
     const { world, timeoutMs = 30_000, session } = this.#options
     const welcome = new Promise<void>((resolve, reject) => {
-      this.#onWelcome = { resolve, reject }
+      this.#onConnectResponse = { resolve, reject }
     })
     this.#socket.setHandlers({
       onData: (chunk) => this.#onData(chunk),
       onDrain: () => undefined,
       onEnd: () => undefined,
-      onClose: () => this.#lose()
+      onClose: () => this.#onConnectionLost()
     })
     const request = this.#writer.beginFrame().int32(0).int64(0).int32(timeoutMs)
     request
@@ -178,20 +178,20 @@ export class ZooKeeperClient {
         this.#onFrame(new JuteReader(frame))
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
-      this.#onWelcome?.reject(new OdradekError('ZOOKEEPER_REFUSED', 'The server speaks another protocol.'))
+      this.#onConnectResponse?.reject(new OdradekError('ZOOKEEPER_REFUSED', 'The server speaks another protocol.'))
       this.#socket.destroy()
     }
   }
 
   #onFrame(frame: JuteReader): void {
-    if (this.#onWelcome !== undefined) {
+    if (this.#onConnectResponse !== undefined) {
       frame.int32()
       this.timeoutMs = frame.int32()
       this.session = { id: frame.int64(), password: frame.buffer() ?? Buffer.alloc(0) }
       if (this.session.id === 0)
-        this.#onWelcome.reject(new OdradekError('ZOOKEEPER_REFUSED', 'The session has expired.'))
-      else this.#onWelcome.resolve()
-      this.#onWelcome = undefined
+        this.#onConnectResponse.reject(new OdradekError('ZOOKEEPER_REFUSED', 'The session has expired.'))
+      else this.#onConnectResponse.resolve()
+      this.#onConnectResponse = undefined
       return
     }
     const xid = frame.int32()
@@ -201,7 +201,7 @@ export class ZooKeeperClient {
     if (xid === Xid.notification) {
       const type = frame.int32()
       frame.int32()
-      this.#options.onEvent?.({ type, path: this.#shown(frame.path()) })
+      this.#options.onEvent?.({ type, path: this.#stripChroot(frame.path()) })
       return
     }
     const pending = this.#pending.shift()
@@ -217,13 +217,13 @@ export class ZooKeeperClient {
     })
   }
 
-  #lose(): void {
+  #onConnectionLost(): void {
     const wasClosed = this.#isClosed
     this.#isClosed = true
     this.#pinging?.cancel()
     const lost = (path: string): Error => new ZooKeeperError(ZkError.connectionLoss, path)
-    this.#onWelcome?.reject(lost(''))
-    this.#onWelcome = undefined
+    this.#onConnectResponse?.reject(lost(''))
+    this.#onConnectResponse = undefined
     for (const { path, reject } of this.#pending.splice(0)) reject(lost(path))
     if (!wasClosed) this.#options.onLost?.()
   }
@@ -246,7 +246,7 @@ export class ZooKeeperClient {
     return this.#root === '' ? path : path === '/' ? this.#root : this.#root + path
   }
 
-  #shown(path: string): string {
+  #stripChroot(path: string): string {
     return this.#root !== '' && path.startsWith(this.#root) ? path.slice(this.#root.length) || '/' : path
   }
 
@@ -289,7 +289,7 @@ export class ZooKeeperClient {
       writer.int32(flags)
       if (ttlMs >= 0) writer.int64(ttlMs)
     })
-    return this.#shown(response.path())
+    return this.#stripChroot(response.path())
   }
 
   async setData(path: string, data: Buffer | null, version = -1): Promise<Stat> {
@@ -356,7 +356,7 @@ export class ZooKeeperClient {
 
   async getEphemerals(prefix = '/'): Promise<string[]> {
     const response = await this.request(OpCode.getEphemerals, prefix, (writer) => writer.text(this.#path(prefix)))
-    return response.list(() => this.#shown(response.path()))
+    return response.list(() => this.#stripChroot(response.path()))
   }
 
   async whoAmI(): Promise<Identity[]> {

@@ -50,7 +50,7 @@ export interface Capture {
 const NODE_BYTES = 500
 const ACL_ENTRY_BYTES = 100
 
-const nobody: ReplayListener = { onEvent: () => undefined, onChanged: () => undefined }
+const noListener: ReplayListener = { onEvent: () => undefined, onChanged: () => undefined }
 
 export class DataTree {
   readonly nodes = new Map<string, Znode>()
@@ -97,7 +97,7 @@ export class DataTree {
     return this.#ephemerals
   }
 
-  replay(transaction: Transaction, listener: ReplayListener = nobody): void {
+  replay(transaction: Transaction, listener: ReplayListener = noListener): void {
     const { zxid, changes } = transaction
     assert(zxid > this.lastZxid, 'transactions are replayed in their order, each once')
     for (const change of changes) listener.onChanged(change, this.#apply(change, transaction, listener))
@@ -113,7 +113,7 @@ export class DataTree {
         this.#delete(change.path, zxid, listener)
         return undefined
       case 'setData': {
-        const node = this.#changing(change.path)
+        const node = this.#beforeChange(change.path)
         this.sizeInBytes += dataLength(change.data) - dataLength(node.data)
         node.data = change.data
         node.version = change.version
@@ -123,7 +123,7 @@ export class DataTree {
         return node
       }
       case 'setAcl': {
-        const node = this.#changing(change.path)
+        const node = this.#beforeChange(change.path)
         this.#aclBytes += aclBytes(change.acl) - aclBytes(node.acl)
         node.acl = change.acl
         node.aclVersion = change.version
@@ -146,7 +146,7 @@ export class DataTree {
   #create(change: CreateNode, { zxid, timeMs, sessionId }: Transaction, listener: ReplayListener): Znode {
     const { path } = change
     const parentPath = parentZnode(path)
-    const parent = this.#changing(parentPath)
+    const parent = this.#beforeChange(parentPath)
     assert(!this.nodes.has(path), 'a znode is created once')
     const node = newNode(change, zxid, timeMs, change.kind === 'ephemeral' ? sessionId : 0)
     this.add(path, node)
@@ -160,8 +160,8 @@ export class DataTree {
 
   #delete(path: string, zxid: number, listener: ReplayListener): void {
     const parentPath = parentZnode(path)
-    const parent = this.#changing(parentPath)
-    const node = this.#changing(path)
+    const parent = this.#beforeChange(parentPath)
+    const node = this.#beforeChange(path)
     this.nodes.delete(path)
     this.temporary.delete(path)
     parent.children?.delete(baseName(path))
@@ -179,7 +179,7 @@ export class DataTree {
   }
 
   /** Returns a znode that is about to change, after passing its current state to any running capture. */
-  #changing(path: string): Znode {
+  #beforeChange(path: string): Znode {
     const node = this.nodes.get(path)
     assert(node !== undefined, 'a change names a znode that is there')
     const capture = this.#capture

@@ -180,7 +180,7 @@ const words: Readonly<Record<string, (server: ZooKeeperServer) => string>> = {
   }
 }
 
-export function isWord(text: string): boolean {
+export function isFourLetterWord(text: string): boolean {
   return Object.hasOwn(words, text)
 }
 

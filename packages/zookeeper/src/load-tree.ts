@@ -47,7 +47,7 @@ export async function openDirectory({ world, directory, nodeId }: DirectoryOptio
     above = above.slice(0, above.lastIndexOf('/'))
     await disk.syncDir(above || '/').catch(() => undefined)
   }
-  const quiet = withoutNews(world)
+  const quiet = withWarningsOnly(world)
   try {
     return await LogManager.open({
       world: quiet,
@@ -91,7 +91,7 @@ export async function hasLostLog(log: PartitionLog): Promise<boolean> {
 }
 
 /** Keeps only the warnings and errors of Raft and storage, whose other log messages refer to brokers. */
-export function withoutNews(world: World): World {
+export function withWarningsOnly(world: World): World {
   const { logger } = world
   const isReported = (level: string): boolean => level !== 'INFO' && level !== 'DEBUG' && level !== 'TRACE'
   return {

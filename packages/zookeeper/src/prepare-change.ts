@@ -1,10 +1,10 @@
 // Validates a write request and computes its changes without applying them. Each operation of a multi sees the earlier
 // operations through a draft overlay on the tree.
-import { type AclEntry, completeAcl, type Identity, isAllowed } from './acl.ts'
+import { type AclEntry, type Identity, isAllowed, normalizeAcl } from './acl.ts'
 import { CreateFlag, OpCode, Permission, ZkError, type ZkErrorCode } from './codes.ts'
 import { aclBytes, type DataTree } from './data-tree.ts'
 import { MultiSteps, PATH_DEPTH_MAX, PATH_LENGTH_MAX } from './limits.ts'
-import { type Change, type CreateNode, type NodeKind, ownBytes } from './transactions.ts'
+import { type Change, type CreateNode, copyBytes, type NodeKind } from './transactions.ts'
 import type { CreateRequest, WriteRequest } from './write-requests.ts'
 import { isValidPath, parentZnode, SYSTEM_PATHS } from './znode-path.ts'
 
@@ -40,7 +40,7 @@ export function prepareChange(find: FindNode, request: WriteRequest, requester: 
   const { path } = request
   if (!isValidPath(path)) return ZkError.badArguments
   const { identities } = requester
-  const acl = request.type === 'setAcl' ? completeAcl(request.acl, identities) : []
+  const acl = request.type === 'setAcl' ? normalizeAcl(request.acl, identities) : []
   if (typeof acl === 'number') return acl
   const node = find(path)
   if (node === undefined) return ZkError.noNode
@@ -56,7 +56,7 @@ export function prepareChange(find: FindNode, request: WriteRequest, requester: 
   if (grows && requester.isTreeFull) return ZkError.quotaExceeded
   const next = (version + 1) | 0
   if (request.type === 'setAcl') return { type: 'setAcl', path, acl, version: next }
-  return { type: 'setData', path, data: ownBytes(request.data), version: next }
+  return { type: 'setData', path, data: copyBytes(request.data), version: next }
 }
 
 function prepareCreate(
@@ -72,7 +72,7 @@ function prepareCreate(
   if (!request.path.startsWith('/')) return ZkError.badArguments
   if (request.path.length > PATH_LENGTH_MAX || request.path.split('/').length > PATH_DEPTH_MAX + 1)
     return ZkError.badArguments
-  const acl = completeAcl(request.acl, identities)
+  const acl = normalizeAcl(request.acl, identities)
   if (typeof acl === 'number') return acl
   const parent = find(parentZnode(request.path))
   if (parent === undefined) return ZkError.noNode
@@ -89,7 +89,7 @@ function prepareCreate(
   const isEphemeral = flags === CreateFlag.ephemeral || flags === CreateFlag.ephemeralSequential
   const kind =
     opCode === OpCode.createContainer ? 'container' : isTtl ? 'ttl' : isEphemeral ? 'ephemeral' : 'persistent'
-  return { type: 'create', path, data: ownBytes(request.data), acl, kind, ttlMs: isTtl ? ttlMs : 0 }
+  return { type: 'create', path, data: copyBytes(request.data), acl, kind, ttlMs: isTtl ? ttlMs : 0 }
 }
 
 function prepareDelete(
@@ -135,14 +135,14 @@ export function prepareMulti(
     }
     // An `auth` entry of a few bytes expands to all of the client's identities.
     if ('acl' in change) steps.add(Math.floor(aclBytes(change.acl) / ACL_BYTES_PER_STEP))
-    enter(change, draft, find)
+    applyToDraft(change, draft, find)
     changes.push(change)
   }
   return changes
 }
 
 /** Applies a change to the draft. */
-function enter(change: Change, draft: Map<string, NodeFacts | undefined>, find: FindNode): void {
+function applyToDraft(change: Change, draft: Map<string, NodeFacts | undefined>, find: FindNode): void {
   if (change.type === 'createSession' || change.type === 'closeSession' || change.type === 'check') return
   const { path } = change
   if (change.type === 'create' || change.type === 'delete') {

@@ -20,7 +20,7 @@ import { prepareChange, prepareMulti, type Requester } from './prepare-change.ts
 import { handleRead, type Reading } from './read-requests.ts'
 import { type Outcome, writeStat } from './responses.ts'
 import type { Change, Transaction } from './transactions.ts'
-import { TreeShares } from './tree-shares.ts'
+import { TreeQuotas } from './tree-quotas.ts'
 import { WatchTable } from './watch-table.ts'
 import { readParts, readWriteRequest, type WriteRequest } from './write-requests.ts'
 
@@ -61,7 +61,7 @@ export class RequestProcessor {
   readonly watches = new WatchTable<Client>()
   readonly #options: ProcessorOptions
   readonly #tree: DataTree
-  readonly #shares = new TreeShares()
+  readonly #quotas = new TreeQuotas()
   readonly #responses = new JuteWriter()
   readonly #events = new JuteWriter()
 
@@ -92,8 +92,8 @@ export class RequestProcessor {
     }
     const write = readWriteRequest(opCode, body)
     if (write !== undefined) this.#write(request, write)
-    else if (opCode === OpCode.multi) this.#writeAll(request)
-    else if (opCode === OpCode.multiRead) this.#readAll(request)
+    else if (opCode === OpCode.multi) this.#handleMulti(request)
+    else if (opCode === OpCode.multiRead) this.#handleMultiRead(request)
     else if (opCode === OpCode.auth) this.#authenticate(request)
     // Apache ZooKeeper without SASL gives the same empty token, and Java's client then reports AuthFailed.
     else if (opCode === OpCode.sasl)
@@ -145,7 +145,7 @@ export class RequestProcessor {
     })
   }
 
-  #writeAll(request: Request): void {
+  #handleMulti(request: Request): void {
     const { client, body } = request
     const parts = readParts(body, (opCode) => (opCode === OpCode.setAcl ? undefined : readWriteRequest(opCode, body)))
     const prepared = prepareMulti(this.#tree, parts, this.#requester(client))
@@ -165,7 +165,7 @@ export class RequestProcessor {
 
   #requester({ identities, address }: Client): Requester {
     const { hasExtendedTypes, treeBytesMax = Number.POSITIVE_INFINITY } = this.#options
-    const isTreeFull = !this.#shares.hasRoom(address, treeBytesMax - this.#tree.memoryBytes)
+    const isTreeFull = !this.#quotas.hasRoom(address, treeBytesMax - this.#tree.memoryBytes)
     return { identities, hasExtendedTypes, isTreeFull }
   }
 
@@ -180,12 +180,12 @@ export class RequestProcessor {
     this.#tree.replay(transaction, {
       onChanged: (change, node) => {
         if ('path' in change && node !== undefined)
-          this.#shares.onResized(change.path, address, this.#tree.memoryBytes - memoryBytes)
+          this.#quotas.onResized(change.path, address, this.#tree.memoryBytes - memoryBytes)
         memoryBytes = this.#tree.memoryBytes
         onChanged(change, node)
       },
       onEvent: (type, path, acl) => {
-        if (type === EventType.deleted) this.#shares.onDeleted(path)
+        if (type === EventType.deleted) this.#quotas.onDeleted(path)
         let event: Buffer | undefined
         for (const watcher of this.watches.take(type, path)) {
           steps ??= new EventSteps()
@@ -210,7 +210,7 @@ export class RequestProcessor {
 
   // ---- several reads in one request
 
-  #readAll(request: Request): void {
+  #handleMultiRead(request: Request): void {
     const { multiReadBytesMax = Number.POSITIVE_INFINITY } = this.#options
     const reading = { ...this.#reading(request), steps: new MultiSteps() }
     const outcomes = readParts(request.body, (opCode) => {
@@ -273,7 +273,7 @@ export class RequestProcessor {
   }
 
   /** Deletes containers whose last child was deleted, and znodes whose TTL has expired. */
-  deleteAbandoned(): void {
+  deleteExpiredZnodes(): void {
     const now = this.#options.now()
     for (const path of this.#tree.temporary) {
       const node = this.#tree.nodes.get(path) as Znode

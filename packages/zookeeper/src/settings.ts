@@ -44,7 +44,7 @@ export interface ServiceSettings {
   readonly hasExtendedTypes: boolean
   readonly superDigest: string | undefined
   /** znode.container.checkIntervalMs */
-  readonly abandonedCheckMs: number
+  readonly containerCheckMs: number
   /** quorumListenOnAllIPs */
   readonly isQuorumOnAllAddresses: boolean
   /** A line for each setting without effect. */
@@ -57,7 +57,7 @@ const PORT_MAX = 65_535
 const NO_SECURITY = 'this service has no TLS and no SASL'
 
 /** Settings that enforce authentication. Ignoring them would leave the service open against the operator's intent. */
-const securityDemands = [
+const authenticationSettings = [
   'sessionRequireClientSASLAuth',
   'enforce.auth.enabled',
   'sslQuorum',
@@ -67,7 +67,7 @@ const securityDemands = [
 const SECURITY_SETTING =
   /^(authProvider\.|ssl\.|kerberos\.|quorum\.auth\.|requireClientAuthScheme$|superUser$)|portUnification$/
 /** Settings whose value matches what this service always does. */
-const FULFILLED =
+const ALREADY_IN_EFFECT =
   /^((admin\.enableServer|reconfigEnabled|audit\.enable)=false|standaloneEnabled=true|(forceSync|leaderServes)=yes|skipACL=no)$/
 const SERVER = /^server\.\d+$/
 
@@ -102,12 +102,12 @@ export const serviceSettings = defineSettings(
 )
 
 export function serviceSettingsFrom(properties: ReadonlyMap<string, string>): ServiceSettings {
-  const known = [...serviceSettings.names, ...securityDemands]
+  const known = [...serviceSettings.names, ...authenticationSettings]
   const texts = Object.fromEntries(
     known.map((name) => [name, (properties.get(name) ?? properties.get(`zookeeper.${name}`))?.trim()])
   )
   refuseUnsupported((name) => texts[name])
-  for (const name of properties.keys()) refuseMisspelledDemand(name)
+  for (const name of properties.keys()) rejectMisspelledSecuritySetting(name)
   if (!texts.dataDir) throw invalid('dataDir is missing: name the folder for the data')
   const given = serviceSettings.read(texts)
   const { dataDir, tickTime: tickMs } = given
@@ -134,14 +134,14 @@ export function serviceSettingsFrom(properties: ReadonlyMap<string, string>): Se
     allowedWords: new Set(['srvr', ...given['4lw.commands.whitelist']]),
     hasExtendedTypes: given.extendedTypesEnabled,
     superDigest: given['DigestAuthenticationProvider.superDigest'],
-    abandonedCheckMs: given['znode.container.checkIntervalMs'],
+    containerCheckMs: given['znode.container.checkIntervalMs'],
     isQuorumOnAllAddresses: given.quorumListenOnAllIPs,
     warnings: listWarnings(properties, new Set(known))
   }
 }
 
 function refuseUnsupported(get: (name: string) => string | undefined): void {
-  const demand = get('secureClientPort') ? 'secureClientPort' : securityDemands.find((name) => isTrue(get(name)))
+  const demand = get('secureClientPort') ? 'secureClientPort' : authenticationSettings.find((name) => isTrue(get(name)))
   if (demand !== undefined) throw invalid(`${demand} is not supported: ${NO_SECURITY}. Remove the setting`)
   if (get('dynamicConfigFile'))
     throw invalid('dynamicConfigFile is not supported: replace it with the server.N lines of that file')
@@ -149,9 +149,9 @@ function refuseUnsupported(get: (name: string) => string | undefined): void {
     throw invalid('peerType=observer is not supported: every server votes')
 }
 
-function refuseMisspelledDemand(written: string): void {
+function rejectMisspelledSecuritySetting(written: string): void {
   const name = written.replace(/^zookeeper\./, '')
-  const demands = ['secureClientPort', ...securityDemands]
+  const demands = ['secureClientPort', ...authenticationSettings]
   if (demands.includes(name)) return
   const meant = demands.find((demand) => editDistance(name.toLowerCase(), demand.toLowerCase()) <= 2)
   if (meant !== undefined)
@@ -162,7 +162,7 @@ function refuseMisspelledDemand(written: string): void {
 function listWarnings(properties: ReadonlyMap<string, string>, known: ReadonlySet<string>): string[] {
   return [...properties].flatMap(([written, text]) => {
     const name = written.replace(/^zookeeper\./, '')
-    if (known.has(name) || SERVER.test(written) || FULFILLED.test(`${name}=${text.trim()}`)) return []
+    if (known.has(name) || SERVER.test(written) || ALREADY_IN_EFFECT.test(`${name}=${text.trim()}`)) return []
     if (SECURITY_SETTING.test(name)) return `${written} has no effect: ${NO_SECURITY}, and accepts every client`
     const meant = closest(name, [...known])
     return `${written} has no effect in this service${meant === undefined ? '' : `; did you mean ${meant}?`}`

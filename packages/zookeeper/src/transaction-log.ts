@@ -31,7 +31,7 @@ import {
   openDirectory,
   readRequiredRecords,
   replayBatch,
-  withoutNews
+  withWarningsOnly
 } from './load-tree.ts'
 import type { Member } from './settings.ts'
 import { encodeTransaction, type Transaction } from './transactions.ts'
@@ -391,5 +391,5 @@ function quorumOptions({
   const versions = { directoryId: ZERO_UUID, minSupportedVersion: 0, maxSupportedVersion: 0 }
   const membership = { kraftVersion: 0, voters: voters.map((voter) => ({ ...voter, ...versions })) }
   const memberships = new MembershipHistory({ offset: -1, membership })
-  return { world: withoutNews(world), memberships, clusterId: CLUSTER_ID, connect, listenerName: QUORUM }
+  return { world: withWarningsOnly(world), memberships, clusterId: CLUSTER_ID, connect, listenerName: QUORUM }
 }

@@ -58,7 +58,7 @@ export function decodeTransaction(bytes: Buffer): Transaction {
 }
 
 /** Copies the bytes, so that they do not keep a whole frame or batch in memory. */
-export function ownBytes(data: Buffer | null): Buffer | null {
+export function copyBytes(data: Buffer | null): Buffer | null {
   if (data === null) return null
   const own = Buffer.allocUnsafeSlow(data.length)
   data.copy(own)
@@ -110,7 +110,7 @@ function readChange(reader: JuteReader): Change {
       return {
         type,
         path: reader.path(),
-        data: ownBytes(reader.buffer()),
+        data: copyBytes(reader.buffer()),
         acl: readSharedAcl(reader),
         ...readNodeKind(reader)
       }
@@ -118,11 +118,11 @@ function readChange(reader: JuteReader): Change {
     case 'check':
       return { type, path: reader.path() }
     case 'setData':
-      return { type, path: reader.path(), data: ownBytes(reader.buffer()), version: reader.int32() }
+      return { type, path: reader.path(), data: copyBytes(reader.buffer()), version: reader.int32() }
     case 'setAcl':
       return { type, path: reader.path(), acl: readSharedAcl(reader), version: reader.int32() }
     case 'createSession':
-      return { type, timeoutMs: reader.int32(), password: ownBytes(reader.buffer()) ?? Buffer.alloc(0) }
+      return { type, timeoutMs: reader.int32(), password: copyBytes(reader.buffer()) ?? Buffer.alloc(0) }
     case 'closeSession':
       return { type }
     default:

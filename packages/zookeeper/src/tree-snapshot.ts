@@ -5,7 +5,7 @@ import { assert, DecodeError } from '@odradek/base'
 import { writeAcl } from './acl.ts'
 import { type Capture, DataTree, type Znode } from './data-tree.ts'
 import { JuteReader, JuteWriter } from './jute.ts'
-import { ownBytes, readNodeKind, readSharedAcl, writeNodeKind } from './transactions.ts'
+import { copyBytes, readNodeKind, readSharedAcl, writeNodeKind } from './transactions.ts'
 
 const RecordType = { header: 1, session: 2, node: 3 } as const
 
@@ -84,7 +84,7 @@ export function restoreTree(records: readonly Buffer[]): DataTree {
       const sessionId = reader.int64()
       tree.sessions.set(sessionId, {
         timeoutMs: reader.int32(),
-        password: ownBytes(reader.buffer()) ?? Buffer.alloc(0)
+        password: copyBytes(reader.buffer()) ?? Buffer.alloc(0)
       })
     } else if (type === RecordType.header) {
       tree.lastZxid = reader.int64()
@@ -99,7 +99,7 @@ export function restoreTree(records: readonly Buffer[]): DataTree {
 }
 
 function decodeNode(reader: JuteReader): Znode {
-  const data = ownBytes(reader.buffer())
+  const data = copyBytes(reader.buffer())
   const acl = readSharedAcl(reader)
   const [createdZxid, modifiedZxid, childrenZxid, createdMs, modifiedMs] = Array.from({ length: 5 }, () =>
     reader.int64()

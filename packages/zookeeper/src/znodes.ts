@@ -37,7 +37,7 @@ export async function makePath(client: ZooKeeperClient, path: string): Promise<v
   await unless(ZkError.nodeExists, client.create(path, null))
 }
 
-export async function inWindows<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
+export async function mapInBatches<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = []
   for (let at = 0; at < items.length; at += WINDOW)
     results.push(...(await Promise.all(items.slice(at, at + WINDOW).map(work))))

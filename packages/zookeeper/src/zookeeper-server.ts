@@ -5,13 +5,13 @@ import { fileText, OdradekError } from '@odradek/base'
 import { RateLimitedLog } from '@odradek/transport/rate-limited-log'
 import type { Listener, Socket, TimerHandle, World } from '@odradek/world'
 import { ClientConnection, type ConnectionOwner } from './client-connection.ts'
-import { isWord, runFourLetterWord } from './four-letter-words.ts'
+import { isFourLetterWord, runFourLetterWord } from './four-letter-words.ts'
 import { JuteReader, JuteWriter } from './jute.ts'
 import { ALL_UNREAD_BYTES_MAX, heapBytes, MULTI_READ_FACTOR, SESSIONS_PER_ADDRESS_MAX } from './limits.ts'
 import { listenForQuorum } from './quorum-listener.ts'
 import { listenForRelays, relayToLeader } from './relay.ts'
 import { type Client, RequestProcessor } from './request-processor.ts'
-import { SessionClock } from './session-clock.ts'
+import { SessionTracker } from './session-tracker.ts'
 import type { Member, ServiceSettings } from './settings.ts'
 import { type LoadedLog, type LogListener, TransactionLog } from './transaction-log.ts'
 import { WatchTable } from './watch-table.ts'
@@ -33,7 +33,7 @@ const TREE_SHARE = 1 / 3
 /** The unread bytes of all connections are summed after this many bytes were sent. */
 const UNREAD_CHECK_BYTES = 8 * 1024 * 1024
 /** How long the last transactions may take to reach the disk when the service stops. */
-const FAREWELL_MS = 5_000
+const SHUTDOWN_FLUSH_MS = 5_000
 
 export interface ZooKeeperServerOptions {
   readonly world: World
@@ -52,10 +52,10 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
   /** The accumulated statistics of closed connections. */
   readonly past = { received: 0, sent: 0, latencySumMs: 0, latencyMaxMs: 0 }
   readonly #world: World
-  readonly #news: RateLimitedLog
+  readonly #rateLimitedLog: RateLimitedLog
   /** Both exist only while this server leads. */
   #processor: RequestProcessor | undefined
-  #sessions: SessionClock | undefined
+  #sessions: SessionTracker | undefined
   /** This server's entry in the ensemble. Undefined for a standalone service. */
   readonly #own: Member | undefined
   /** The current connection of each session. */
@@ -70,10 +70,10 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
   readonly #dirty: ClientConnection[] = []
   readonly #waiting = new Set<ClientConnection>()
   #listener: Listener | undefined
-  readonly #innerListeners: Listener[] = []
+  readonly #ensembleListeners: Listener[] = []
   #onFirstActive: (() => void) | undefined
   #sweep: TimerHandle | undefined
-  #abandonedCheck: TimerHandle | undefined
+  #containerCheck: TimerHandle | undefined
   #isStopping = false
 
   /** Resolves when clients are served; in an ensemble, when they can connect and wait for a leader. */
@@ -82,7 +82,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     for (const warning of settings.warnings) world.logger.log('WARN', LOGGER, warning)
     await refuseForeignData(world, settings)
     await trackDataLogDir(world, settings)
-    await refuseUnsharedData(world, settings)
+    await rejectStandaloneData(world, settings)
     const own = await ownMember(world, settings)
     const server = new ZooKeeperServer(options, own, await loadLog(world, settings, own))
     await server.#listen()
@@ -105,7 +105,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     this.#own = own
     this.#watchBytesMax = watchBytesMax
     this.startedMs = world.clock.monotonicMs()
-    this.#news = new RateLimitedLog(world, LOGGER)
+    this.#rateLimitedLog = new RateLimitedLog(world, LOGGER)
     this.log = new TransactionLog(loaded, this)
   }
 
@@ -118,8 +118,8 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     try {
       if (this.#own !== undefined) {
         const host = settings.isQuorumOnAllAddresses ? '' : this.#own.host
-        this.#innerListeners.push(await listenForQuorum(world, { host, port: this.#own.quorumPort }, this.log))
-        this.#innerListeners.push(
+        this.#ensembleListeners.push(await listenForQuorum(world, { host, port: this.#own.quorumPort }, this.log))
+        this.#ensembleListeners.push(
           await listenForRelays(world, { host, port: this.#own.relayPort }, (...client) => this.#onRelayed(...client))
         )
       } else await world.disk.writeFileAtomic(`${settings.dataLogDir}/${STANDALONE}`, Buffer.alloc(0), { sync: true })
@@ -154,7 +154,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     this.#sessionAddresses.clear()
     this.#sessionCounts.clear()
     this.#processor = processor
-    this.#sessions = new SessionClock({
+    this.#sessions = new SessionTracker({
       monotonicMs: () => world.clock.monotonicMs(),
       schedule: (delayMs, callback) => world.timers.schedule(delayMs, callback),
       onExpired: (sessionId) => this.#expire(sessionId, processor),
@@ -162,7 +162,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     })
     // Under a new leader, every client gets its full session timeout to reconnect.
     for (const [sessionId, { timeoutMs }] of tree.sessions) this.#sessions.begin(sessionId, timeoutMs)
-    this.#scheduleAbandonedCheck(processor)
+    this.#scheduleContainerCheck(processor)
     if (this.#own !== undefined) world.logger.log('INFO', LOGGER, `Server ${this.#own.id} leads the ensemble`)
     this.#onFirstActive?.()
   }
@@ -170,7 +170,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
   onInactive(): void {
     this.#processor = undefined
     this.#sessions?.close()
-    this.#abandonedCheck?.cancel()
+    this.#containerCheck?.cancel()
     for (const connection of [...this.connections]) connection.destroy()
     this.#world.logger.log('INFO', LOGGER, `Server ${this.#own?.id} no longer leads the ensemble`)
   }
@@ -207,11 +207,11 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     if (this.#isStopping) return
     this.#isStopping = true
     this.#sweep?.cancel()
-    this.#abandonedCheck?.cancel()
+    this.#containerCheck?.cancel()
     this.#sessions?.close()
-    const closed = Promise.all([this.#listener, ...this.#innerListeners].map((listener) => listener?.close()))
+    const closed = Promise.all([this.#listener, ...this.#ensembleListeners].map((listener) => listener?.close()))
     const { clock, timers } = this.#world
-    const deadlineMs = clock.monotonicMs() + FAREWELL_MS
+    const deadlineMs = clock.monotonicMs() + SHUTDOWN_FLUSH_MS
     while (this.#waiting.size > 0 && clock.monotonicMs() < deadlineMs)
       await new Promise<void>((resolve) => timers.schedule(5, resolve))
     for (const connection of this.connections) connection.finish()
@@ -233,7 +233,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     const count = this.#perAddress.get(remoteAddress) ?? 0
     const { connectionsPerIpMax } = this.settings
     if (this.#isStopping || (connectionsPerIpMax > 0 && count >= connectionsPerIpMax)) {
-      this.#news.log(
+      this.#rateLimitedLog.log(
         'WARN',
         'too many',
         `Too many connections from ${remoteAddress}: maxClientCnxns is ${connectionsPerIpMax}`
@@ -253,13 +253,13 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     this.#sweep ??= this.#world.timers.schedule(HANDSHAKE_MS, () => {
       this.#sweep = undefined
       const nowMs = this.monotonicMs()
-      let hasStrangers = false
+      let hasPendingHandshakes = false
       for (const connection of this.connections) {
         if (connection.sessionId !== 0 || connection.isRelayed) continue
         if (nowMs - connection.connectedMs >= HANDSHAKE_MS) connection.destroy()
-        else hasStrangers = true
+        else hasPendingHandshakes = true
       }
-      if (hasStrangers && !this.#isStopping) this.#scheduleSweep()
+      if (hasPendingHandshakes && !this.#isStopping) this.#scheduleSweep()
     })
   }
 
@@ -280,12 +280,12 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
 
   onBroken(connection: ClientConnection, reason: string): void {
     if (!connection.isClosed)
-      this.#news.log('WARN', 'broken', `Closing the connection from ${connection.address}: ${reason}`)
+      this.#rateLimitedLog.log('WARN', 'broken', `Closing the connection from ${connection.address}: ${reason}`)
     connection.destroy()
   }
 
-  onWord(connection: ClientConnection, word: string): boolean {
-    if (!isWord(word)) return false
+  onFourLetterWord(connection: ClientConnection, word: string): boolean {
+    if (!isFourLetterWord(word)) return false
     connection.received++
     const { allowedWords } = this.settings
     const isAllowed = allowedWords.has('*') || allowedWords.has(word)
@@ -402,7 +402,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
       this.#attach(connection, processor.createSession(timeoutMs, own), timeoutMs)
       this.#sessionCounts.set(address, count + 1)
       this.#sessionAddresses.set(connection.sessionId, address)
-      this.#welcome(connection, own, isOldClient)
+      this.#sendConnectResponse(connection, own, isOldClient)
       return
     }
     const session = tree.sessions.get(sessionId)
@@ -413,11 +413,11 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     ) {
       this.#connectionBySession.get(sessionId)?.destroy()
       this.#attach(connection, sessionId, timeoutMs)
-      this.#welcome(connection, session.password, isOldClient)
+      this.#sendConnectResponse(connection, session.password, isOldClient)
       return
     }
     // Session id 0 tells the client that its session has expired, and that it must create a new one.
-    this.#welcome(connection, Buffer.alloc(16), isOldClient)
+    this.#sendConnectResponse(connection, Buffer.alloc(16), isOldClient)
     connection.finish()
   }
 
@@ -428,7 +428,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     this.#sessions?.begin(sessionId, timeoutMs)
   }
 
-  #welcome(connection: ClientConnection, password: Buffer, isOldClient: boolean): void {
+  #sendConnectResponse(connection: ClientConnection, password: Buffer, isOldClient: boolean): void {
     const writer = this.#writer
       .beginFrame()
       .int32(0)
@@ -453,10 +453,10 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     this.#connectionBySession.get(sessionId)?.destroy()
   }
 
-  #scheduleAbandonedCheck(processor: RequestProcessor): void {
-    this.#abandonedCheck = this.#world.timers.schedule(this.settings.abandonedCheckMs, () => {
-      processor.deleteAbandoned()
-      this.#scheduleAbandonedCheck(processor)
+  #scheduleContainerCheck(processor: RequestProcessor): void {
+    this.#containerCheck = this.#world.timers.schedule(this.settings.containerCheckMs, () => {
+      processor.deleteExpiredZnodes()
+      this.#scheduleContainerCheck(processor)
     })
   }
 }
@@ -504,7 +504,7 @@ async function trackDataLogDir({ disk }: World, { dataDir, dataLogDir }: Service
 }
 
 /** Two empty servers form a majority, and their leader would erase the znodes of a formerly standalone server. */
-async function refuseUnsharedData({ disk }: World, { dataLogDir, members }: ServiceSettings): Promise<void> {
+async function rejectStandaloneData({ disk }: World, { dataLogDir, members }: ServiceSettings): Promise<void> {
   if (members.length === 0 || !(await disk.exists(`${dataLogDir}/${STANDALONE}`))) return
   throw new OdradekError(
     'CONFIG_INVALID',

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { MetadataImage, metadataRecord } from '@odradek/metadata'
 import { ControllerView } from '../src/brokers/controller-view.ts'
-import { meet, Presence } from '../src/brokers/index.ts'
+import { discoverCluster, Presence } from '../src/brokers/index.ts'
 import { JuteWriter, ZooKeeperClient } from '../src/client.ts'
 import { readOldCluster } from '../src/migration/index.ts'
 import { listChildren, makePath, parseJsonObject, readText } from '../src/znodes.ts'
@@ -23,7 +23,7 @@ async function prepare(t: TestContext) {
       ...texts
     })
   const start = async (id: number, texts?: Texts) => {
-    const meeting = await meet(service.world, settings(id, texts))
+    const meeting = await discoverCluster(service.world, settings(id, texts))
     t.after(() => meeting.registry.client.abandon())
     return meeting
   }

@@ -10,7 +10,7 @@ import { ClientConnection, type ConnectionOwner } from '../src/client-connection
 import { UNREAD_BYTES_MAX } from '../src/limits.ts'
 import { listenForQuorum } from '../src/quorum-listener.ts'
 import { listenForRelays, relayToLeader } from '../src/relay.ts'
-import { SessionClock } from '../src/session-clock.ts'
+import { SessionTracker } from '../src/session-tracker.ts'
 import type { TransactionLog } from '../src/transaction-log.ts'
 import { makePath, readText } from '../src/znodes.ts'
 
@@ -52,7 +52,7 @@ function serve(onFrame = (_: ClientConnection): unknown => undefined) {
     committedZxid: 1,
     requestBytesMax: 100,
     monotonicMs: () => seen.nowMs,
-    onWord: (_, word) => word === 'ruok',
+    onFourLetterWord: (_, word) => word === 'ruok',
     relay: () => false,
     onFrame: (connection) => ++seen.frames && onFrame(connection),
     onBroken: () => seen.broken++,
@@ -313,7 +313,7 @@ test('sessions expire once at their own times, and not for the time in which the
   const expired: string[] = []
   let suspendedMs = 0
   const monotonicMs = () => world.clock.monotonicMs() + suspendedMs
-  const sessions = new SessionClock({
+  const sessions = new SessionTracker({
     monotonicMs,
     schedule: world.timers.schedule,
     tickMs: 100,

@@ -3,11 +3,11 @@ import { test } from 'node:test'
 import { DecodeError } from '@odradek/base'
 import { JuteReader, JuteWriter } from '../src/jute.ts'
 import { EventSteps } from '../src/limits.ts'
-import { TreeShares } from '../src/tree-shares.ts'
+import { TreeQuotas } from '../src/tree-quotas.ts'
 import { WatchTable } from '../src/watch-table.ts'
 
 test('an address is charged once for a znode, until another enlarges it or it is deleted', () => {
-  const shares = new TreeShares()
+  const shares = new TreeQuotas()
   const full = () => [...'ab'].filter((address) => !shares.hasRoom(address, 10)).join()
   const resize = (address: string, bytes: number) => {
     shares.onResized('/n', address, bytes)

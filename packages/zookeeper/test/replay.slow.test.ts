@@ -85,7 +85,7 @@ function begin(random: Prng): Run {
       OpCode.multi
     ])
     if (random.below(40) === 0) writer.int32(OpCode.closeSession)
-    else if (random.below(60) === 0) processor.deleteAbandoned()
+    else if (random.below(60) === 0) processor.deleteExpiredZnodes()
     else if (opCode === OpCode.multi) {
       writer.int32(opCode)
       for (let parts = random.below(5); parts > 0; parts--) {

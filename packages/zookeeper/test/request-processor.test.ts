@@ -5,13 +5,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
-import { type AclEntry, completeAcl, digestIdentity, isAllowed, OPEN_ACL, writeAcl } from '../src/acl.ts'
+import { type AclEntry, digestIdentity, isAllowed, normalizeAcl, OPEN_ACL, writeAcl } from '../src/acl.ts'
 import { ClientConnection } from '../src/client-connection.ts'
 import { CreateFlag, EventType, OpCode, Permission, ZkError } from '../src/codes.ts'
 import { DataTree } from '../src/data-tree.ts'
 import { JuteReader, JuteWriter } from '../src/jute.ts'
 import { type Client, type ProcessorOptions, RequestProcessor } from '../src/request-processor.ts'
-import { SessionClock } from '../src/session-clock.ts'
+import { SessionTracker } from '../src/session-tracker.ts'
 import { WATCH_KINDS } from '../src/watch-table.ts'
 
 type Request = readonly [opCode: number, write: (writer: JuteWriter) => unknown]
@@ -200,9 +200,9 @@ test('a multi is refused before it builds a large response or checks too many en
 test('ACLs, identities, paths and the tree have limits', () => {
   const users = Array.from({ length: 30 }, (_, index) => digestIdentity(`user${index}:x`))
   const auth = (length: number) => Array.from({ length }, (_, permissions) => ({ permissions, scheme: 'auth', id: '' }))
-  assert.equal((completeAcl(auth(8), users) as AclEntry[]).length, 240)
-  assert.deepEqual(completeAcl(auth(9), users), ZkError.invalidAcl)
-  assert.deepEqual(completeAcl([...everyone(1), ...everyone(1)], []), everyone(1))
+  assert.equal((normalizeAcl(auth(8), users) as AclEntry[]).length, 240)
+  assert.deepEqual(normalizeAcl(auth(9), users), ZkError.invalidAcl)
+  assert.deepEqual(normalizeAcl([...everyone(1), ...everyone(1)], []), everyone(1))
   const { errors, tree } = setUp({ treeBytesMax: 10_000 })
   assert.equal(
     errors(...Array.from({ length: 40 }, (_, index) => addAuth(`user${index}:x`))).indexOf(ZkError.authFailed),
@@ -365,7 +365,7 @@ test('invalid ACLs, flags and paths change nothing', () => {
 test('a suspended server extends the sessions by its pause, because their requests are still unread', () => {
   let [nowMs, check] = [0, (): void => {}]
   const expired: number[] = []
-  const clock = new SessionClock({
+  const clock = new SessionTracker({
     monotonicMs: () => nowMs,
     schedule(_, callback) {
       check = callback
@@ -480,7 +480,7 @@ test('a time to live counts from the last change, and ends with its znode', () =
   nowMs = 50
   errors(setData('/a'), remove('/b'), create('/b'))
   nowMs = 101
-  processor.deleteAbandoned()
+  processor.deleteExpiredZnodes()
   assert.deepEqual(
     [...'abc'].filter((name) => tree.nodes.has(`/${name}`)),
     ['a', 'b']

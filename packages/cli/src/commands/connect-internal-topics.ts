@@ -48,10 +48,10 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
 
 async function create(path: string, io: ToolIo): Promise<void> {
   const { ConfigError, defineInternalTopic } = await import('@odradek/connect')
-  const { clientSettings: ofClients, settingsIn } = await import('@odradek/server/connect/worker-command')
+  const { clientSettings: ofClients, parseSettingsFile } = await import('@odradek/server/connect/worker-command')
   let given: Settings
   try {
-    given = settingsIn(Buffer.from(readBytes(path, io)))
+    given = parseSettingsFile(Buffer.from(readBytes(path, io)))
   } catch (cause) {
     throw new ConfigError(`Unable to read worker config at ${path}`, { cause })
   }

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseProperties } from '@odradek/config'
 import { ConfigError } from '@odradek/connect'
-import { connectorsIn } from '@odradek/server/connect/import-plugins'
+import { importPlugins } from '@odradek/server/connect/import-plugins'
 import { findPluginEntries } from '@odradek/server/connect/load-plugins'
 import { type Arguments, parseCommandLine, programUsageError, UsageError } from '../tool/command-line.ts'
 import type { CommandLine, Option } from '../tool/command-line-definition.ts'
@@ -127,7 +127,7 @@ async function list(items: readonly string[], io: ToolIo): Promise<void> {
     warnAboutJars(item, io)
     for (const entry of findPluginEntries(item)) {
       try {
-        for (const { name, aliases = [], version, type } of await connectorsIn(entry)) {
+        for (const { name, aliases = [], version, type } of await importPlugins(entry)) {
           print([name, aliases[0] ?? NONE, aliases[1] ?? NONE, version, type, true, true, entry])
           loadable++
           total++

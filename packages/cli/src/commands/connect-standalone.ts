@@ -14,9 +14,9 @@ import {
 import {
   aborted,
   clientSettings,
+  parseSettingsFile,
   readSettings,
   readWith,
-  settingsIn,
   untilStopped
 } from '@odradek/server/connect/worker-command'
 import { setUpWorker } from '@odradek/server/connect/worker-setup'
@@ -68,7 +68,7 @@ async function runWorker(given: Settings, connectors: readonly ConnectorFile[], 
 /** Properties, or the JSON that the REST interface takes: the settings alone, or with name and config. */
 function connectorIn(bytes: Buffer, file: string): ConnectorFile {
   const text = fileText(bytes) ?? bytes.toString('latin1')
-  if (!file.endsWith('.json') && !text.trimStart().startsWith('{')) return { settings: settingsIn(bytes) }
+  if (!file.endsWith('.json') && !text.trimStart().startsWith('{')) return { settings: parseSettingsFile(bytes) }
   const {
     name,
     config,

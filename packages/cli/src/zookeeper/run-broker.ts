@@ -7,7 +7,7 @@ import { notifyStarted } from '@odradek/server/daemon'
 import { loadConfig, runServer } from '@odradek/server/run-server'
 import { createServerWorld } from '@odradek/server/server-world'
 import { createNodeLogger } from '@odradek/world/node'
-import { meet, OldSettings, Presence } from '@odradek/zookeeper/brokers'
+import { discoverCluster, Presence, ZooKeeperBrokerSettings } from '@odradek/zookeeper/brokers'
 
 interface Sources {
   readonly properties: ConfigTexts
@@ -21,8 +21,8 @@ export async function runBrokerOnZooKeeper({ properties, overrides, given, write
   const { root = 'INFO', levels } = logLevelsFrom(process.env)
   const world = createServerWorld({ logger: createNodeLogger({ level: root, levels, copy: writeLog }) })
   const load = (added: ConfigTexts) => loadConfig({ properties, overrides: new Map([...overrides, ...added]) }).config
-  const settings = new OldSettings({ given, load, hostName: hostname() })
-  const meeting = await meet(world, settings)
+  const settings = new ZooKeeperBrokerSettings({ given, load, hostName: hostname() })
+  const meeting = await discoverCluster(world, settings)
   const presence = new Presence(world, settings, meeting)
   // The node would warn that it ignores the settings for ZooKeeper.
   const forNode = (texts: ConfigTexts) => [...texts].filter(([name]) => !settings.isHandled(name))

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { logLevelsFrom, systemProperties } from '@odradek/config'
 import { notifyStarted, startDaemon } from '@odradek/server/daemon'
 import { readProperties } from '@odradek/server/properties-file'
-import { announceServer } from '@odradek/server/running-servers'
+import { registerServer } from '@odradek/server/running-servers'
 import { atNextSignal, createNodeLogger, createNodeWorld, nextSignal } from '@odradek/world/node'
 import { serviceSettingsFrom, ZooKeeperServer } from '@odradek/zookeeper'
 
@@ -27,7 +27,7 @@ export async function main(argv: readonly string[]): Promise<number> {
     if (folder) properties.set(name, resolve(folder))
   }
   const stopped = nextSignal()
-  announceServer()
+  registerServer()
   const world = createNodeWorld({ logger })
   const server = await ZooKeeperServer.start({ world, settings: serviceSettingsFrom(properties), environment })
   logger.log('INFO', LOGGER, `Serving clients on port ${server.port}, with data in ${server.settings.dataLogDir}`)

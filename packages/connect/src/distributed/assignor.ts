@@ -23,7 +23,7 @@ export interface AssignmentResult {
 }
 
 /** The base of the exponential backoff between consecutive rebalances that revoke work to balance the load. */
-const PAUSE_MS = 40
+const BACKOFF_BASE_MS = 40
 
 export class CooperativeAssignor {
   readonly #maxDelayMs: number
@@ -32,12 +32,12 @@ export class CooperativeAssignor {
   #members: ReadonlySet<string> = new Set()
   #generationId = -1
   /** The deadline for a departed worker to return. */
-  #waitEndMs: number | undefined
+  #reservedUntilMs: number | undefined
   /** The number of members before a worker left. */
   #fullSize = 0
   #hasBalanced = false
   /** The number of consecutive backoff delays. */
-  #pauses = 0
+  #backoffs = 0
 
   constructor(maxDelayMs: number) {
     this.#maxDelayMs = maxDelayMs
@@ -55,10 +55,10 @@ export class CooperativeAssignor {
     const kept = new Map([...members].map(([member, running]) => [member, without(running, mustStop)]))
     const missing = without(wanted, runners)
     const lost = new Map([...missing].filter(([key]) => this.#expected.has(key)))
-    let delayMs = this.#waitFor(lost, round)
+    let delayMs = this.#reservationDelayMs(lost, round)
     const free = delayMs > 0 ? without(missing, lost) : missing
     if (delayMs === 0) delayMs = this.#balance(kept, wanted)
-    const assigned = give(free, kept)
+    const assigned = assignToLeastLoaded(free, kept)
     const revoked = new Map(
       [...members].map(([member, running]) => [member, without(running, kept.get(member) ?? new Map())])
     )
@@ -71,19 +71,19 @@ export class CooperativeAssignor {
   }
 
   /** Returns how much longer lost work stays reserved for a departed worker. */
-  #waitFor(lost: Work, { members, nowMs }: Round): number {
+  #reservationDelayMs(lost: Work, { members, nowMs }: Round): number {
     const hasLeft = [...this.#members].some((member) => !members.has(member))
-    if (lost.size === 0 || (this.#waitEndMs === undefined && !hasLeft)) {
-      this.#waitEndMs = undefined
+    if (lost.size === 0 || (this.#reservedUntilMs === undefined && !hasLeft)) {
+      this.#reservedUntilMs = undefined
       return 0
     }
-    if (this.#waitEndMs === undefined) {
-      this.#waitEndMs = nowMs + this.#maxDelayMs
+    if (this.#reservedUntilMs === undefined) {
+      this.#reservedUntilMs = nowMs + this.#maxDelayMs
       this.#fullSize = this.#members.size
     }
-    const leftMs = Math.min(this.#waitEndMs - nowMs, this.#maxDelayMs)
+    const leftMs = Math.min(this.#reservedUntilMs - nowMs, this.#maxDelayMs)
     if (leftMs > 0 && members.size < this.#fullSize) return leftMs
-    this.#waitEndMs = undefined
+    this.#reservedUntilMs = undefined
     return 0
   }
 
@@ -95,13 +95,13 @@ export class CooperativeAssignor {
     const surplus = [...findSurplus(kept, wanted, true), ...findSurplus(kept, wanted, false)]
     if (surplus.length === 0) {
       this.#hasBalanced = false
-      this.#pauses = 0
+      this.#backoffs = 0
       return 0
     }
     if (this.#hasBalanced && this.#maxDelayMs > 0) {
       this.#hasBalanced = false
-      this.#pauses++
-      return Math.min(this.#maxDelayMs, PAUSE_MS ** Math.min(this.#pauses, 4))
+      this.#backoffs++
+      return Math.min(this.#maxDelayMs, BACKOFF_BASE_MS ** Math.min(this.#backoffs, 4))
     }
     for (const { work, key } of surplus) work.delete(key)
     this.#hasBalanced = true
@@ -109,20 +109,20 @@ export class CooperativeAssignor {
   }
 }
 
-const isOfKind = (unit: Unit, isOfConnectors: boolean): boolean => isConnector(unit) === isOfConnectors
+const isOfKind = (unit: Unit, forConnectors: boolean): boolean => isConnector(unit) === forConnectors
 
 /** Finds the connectors, or the tasks, that members hold above an even share. */
 function findSurplus(
   kept: ReadonlyMap<string, Map<string, Unit>>,
   wanted: Work,
-  isOfConnectors: boolean
+  forConnectors: boolean
 ): { work: Map<string, Unit>; key: string }[] {
-  const total = [...wanted.values()].filter((unit) => isOfKind(unit, isOfConnectors)).length
+  const total = [...wanted.values()].filter((unit) => isOfKind(unit, forConnectors)).length
   const share = Math.floor(total / kept.size)
   let larger = total % kept.size
   const loads = [...kept.values()].map((work) => ({
     work,
-    keys: [...work].flatMap(([key, unit]) => (isOfKind(unit, isOfConnectors) ? [key] : []))
+    keys: [...work].flatMap(([key, unit]) => (isOfKind(unit, forConnectors) ? [key] : []))
   }))
   loads.sort((a, b) => b.keys.length - a.keys.length)
   return loads.flatMap(({ work, keys }) => {
@@ -132,15 +132,14 @@ function findSurplus(
 }
 
 /** Assigns each connector or task to the member that has the fewest of that kind. */
-function give(free: Work, kept: ReadonlyMap<string, Work>): Map<string, Map<string, Unit>> {
+function assignToLeastLoaded(free: Work, kept: ReadonlyMap<string, Work>): Map<string, Map<string, Unit>> {
   const given = new Map([...kept.keys()].map((member) => [member, new Map<string, Unit>()]))
-  for (const isOfConnectors of [true, false]) {
-    const countUnits = (work: Work): number =>
-      [...work.values()].filter((unit) => isOfKind(unit, isOfConnectors)).length
+  for (const forConnectors of [true, false]) {
+    const countUnits = (work: Work): number => [...work.values()].filter((unit) => isOfKind(unit, forConnectors)).length
     const loads = [...kept].map(([member, work]) => ({ member, load: countUnits(work) }))
     loads.sort((a, b) => (a.member < b.member ? -1 : 1))
     for (const [key, unit] of free) {
-      if (!isOfKind(unit, isOfConnectors)) continue
+      if (!isOfKind(unit, forConnectors)) continue
       const least = loads.reduce((best, next) => (next.load < best.load ? next : best))
       least.load++
       given.get(least.member)?.set(key, unit)

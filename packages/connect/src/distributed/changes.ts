@@ -11,7 +11,7 @@ export interface PendingChanges {
   readonly tasks: ReadonlySet<string>
   readonly restarts: readonly RestartRequest[]
   /** The group has to rebalance. */
-  readonly needsRound: boolean
+  readonly needsRebalance: boolean
 }
 
 export class Changes {
@@ -59,7 +59,7 @@ export class Changes {
       targets: this.#targets,
       tasks: this.#tasks,
       restarts: [...this.#restarts.values()],
-      needsRound: this.#needsRound
+      needsRebalance: this.#needsRound
     }
     this.#connectors = new Set()
     this.#targets = new Set()

@@ -31,7 +31,7 @@ interface Committed {
   /** The connector settings from which these task configs were generated, if known. */
   readonly source: Settings | undefined
   /** False when compaction has removed some of the task configs, so that another commit has to follow. */
-  readonly isWhole: boolean
+  readonly isComplete: boolean
   readonly generation: number
 }
 
@@ -173,13 +173,13 @@ export class ConfigState {
     const count = Number(content?.tasks)
     if (!Number.isInteger(count)) throw new Error('a commit needs a number of tasks')
     const settings = Array.from({ length: count }, (_, task) => deferred.get(task))
-    const isWhole = settings.every((each) => each !== undefined)
-    const generation = (this.#committed.get(connector)?.generation ?? -1) + (isWhole ? 1 : 0)
+    const isComplete = settings.every((each) => each !== undefined)
+    const generation = (this.#committed.get(connector)?.generation ?? -1) + (isComplete ? 1 : 0)
     this.#committed.set(connector, {
       count,
-      settings: isWhole ? (settings as Settings[]) : [],
+      settings: isComplete ? (settings as Settings[]) : [],
       source,
-      isWhole,
+      isComplete,
       generation
     })
     this.#unfenced.add(connector)

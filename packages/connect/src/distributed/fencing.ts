@@ -2,9 +2,9 @@
 // are fenced, because an isolated worker may still be running them. The leader does this once per generation of task
 // configs.
 
-import { ElsewhereError } from '../herder/herder.ts'
+import { ForwardRequestError } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'
-import { ask } from '../rest/forward.ts'
+import { sendToWorker } from '../rest/forward.ts'
 import type { Settings } from '../settings.ts'
 import type { ExactlyOnce } from '../worker/exactly-once-task.ts'
 import { sleep } from '../worker/waiting.ts'
@@ -22,7 +22,7 @@ export interface FencingOptions extends ClusterAccess {
    * True if the workers cannot send requests to each other. The leader then fences on its own initiative, and the other
    * workers wait for its task count record.
    */
-  readonly isByLeader: boolean
+  readonly isLeaderDriven: boolean
   /** Aborted when the worker stops. */
   readonly signal: AbortSignal
 }
@@ -42,7 +42,7 @@ export class Fencing {
     this.#options = options
   }
 
-  exactlyOnceDuties(unit: Unit, connector: Settings): ExactlyOnce | undefined {
+  createExactlyOnce(unit: Unit, connector: Settings): ExactlyOnce | undefined {
     const { configs, group, requests, offsets, groupId, isEnabled } = this.#options
     if (!isEnabled) return undefined
 
@@ -56,7 +56,7 @@ export class Fencing {
       copy: (entries) => {
         if (store !== offsets.shared) void offsets.copy(name, entries)
       },
-      fence: () => this.#askFor(name),
+      fence: () => this.#requestFencing(name),
       verify: async () => {
         // Create and check the connector's own topic. The task's producer could let the broker create it, without
         // compaction.
@@ -82,7 +82,7 @@ export class Fencing {
     const { group, requests, configs, isEnabled } = this.#options
     if (!isEnabled) return
     const found = await requests.run(async () => {
-      if (!group.isLeader) throw new ElsewhereError('Only the leader may perform zombie fencing.', group.leaderUrl)
+      if (!group.isLeader) throw new ForwardRequestError('Only the leader may perform zombie fencing.', group.leaderUrl)
       if (!configs.view.connectors.has(name)) throw new RestError(404, `Connector ${name} not found`)
       const running = this.#running.get(name)
       // Not awaited here, because it needs the request queue itself.
@@ -99,11 +99,11 @@ export class Fencing {
 
   /** Called after each rebalance, when all members have stopped the tasks of earlier configs. */
   fenceAsLeader(seen: ConfigSnapshot): void {
-    const { options, group, isEnabled, isByLeader } = this.#options
-    if (!isEnabled || !isByLeader || !group.isLeader) return
+    const { options, group, isEnabled, isLeaderDriven } = this.#options
+    if (!isEnabled || !isLeaderDriven || !group.isLeader) return
     for (const name of seen.connectors.keys()) {
       if (seen.needsFencing(name)) {
-        this.#askFor(name).catch((error) =>
+        this.#requestFencing(name).catch((error) =>
           options.world.logger.log('ERROR', LOGGER, `${name}: its earlier tasks could not be fenced`, error)
         )
       }
@@ -139,13 +139,13 @@ export class Fencing {
   /**
    * Asks the leader, which may be this worker, to fence. Retries temporary errors, such as those during a rebalance.
    */
-  async #askFor(name: string): Promise<void> {
+  async #requestFencing(name: string): Promise<void> {
     const { signal } = this.#options
     const { world } = this.#options.options
     const endMs = world.clock.monotonicMs() + WAIT_MS
     for (;;) {
       try {
-        return await this.#askOnce(name)
+        return await this.#requestFencingOnce(name)
       } catch (error) {
         const isFinal = error instanceof RestError && error.status < 500 && error.status !== 409 && error.status !== 403
         if (isFinal || signal.aborted || world.clock.monotonicMs() > endMs)
@@ -155,10 +155,10 @@ export class Fencing {
     }
   }
 
-  async #askOnce(name: string): Promise<void> {
-    const { options, group, keys, configs, isByLeader } = this.#options
+  async #requestFencingOnce(name: string): Promise<void> {
+    const { options, group, keys, configs, isLeaderDriven } = this.#options
     if (group.isLeader) return this.fence(name)
-    if (isByLeader) {
+    if (isLeaderDriven) {
       await this.#refresh()
       if (configs.view.needsFencing(name)) throw new RestError(409, 'the leader has not fenced the earlier tasks yet')
       return
@@ -168,7 +168,7 @@ export class Fencing {
     const key = configs.sessionKey
     const url = `${leaderUrl.replace(/\/$/, '')}/connectors/${encodeURIComponent(name)}/fence`
     const headers = key === undefined ? {} : keys.sign(key, '')
-    const { status, body } = await ask(options, { method: 'PUT', url, headers, body: '' })
+    const { status, body } = await sendToWorker(options, { method: 'PUT', url, headers, body: '' })
     if (status >= 400) throw new RestError(status, String((body as { message?: string })?.message))
   }
 

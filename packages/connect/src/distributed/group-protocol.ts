@@ -72,13 +72,13 @@ function readWork(reader: FieldReader): Map<string, Unit> {
   return toWork(reader.isAtEnd ? [] : reader.list(() => readUnits(reader.text())).flat())
 }
 
-const NOBODY = { error: 0, leader: '', leaderUrl: '', delayMs: 0, revoked: new Map<string, Unit>() }
+const EMPTY_ASSIGNMENT = { error: 0, leader: '', leaderUrl: '', delayMs: 0, revoked: new Map<string, Unit>() }
 
 export function encodeWorkerState({ version }: GroupProtocol, { url, configOffset, running }: WorkerState): Buffer {
   const writer = new FieldWriter().int16(version).text(url).int64(configOffset)
   if (version === 0) return writer.end()
   const allocation =
-    running.size === 0 ? null : encodeAssignment({ version }, { ...NOBODY, configOffset, assigned: running })
+    running.size === 0 ? null : encodeAssignment({ version }, { ...EMPTY_ASSIGNMENT, configOffset, assigned: running })
   return writer.bytes(allocation).end()
 }
 

@@ -9,10 +9,10 @@ import { SettingsChecks } from '../herder/checks.ts'
 import type { TargetState } from '../herder/connector-state.ts'
 import { exactlyOnceSupport } from '../herder/exactly-once-checks.ts'
 import {
-  type ClusterDuties,
+  type ClusterOperations,
   type ConnectorInfo,
   type ConnectorStatus,
-  ElsewhereError,
+  ForwardRequestError,
   type Herder,
   type RestartOptions,
   type WorkerOptions
@@ -63,7 +63,7 @@ export class DistributedHerder implements Herder {
   readonly options: DistributedOptions
   readonly checks: SettingsChecks
   readonly loggers: Loggers
-  readonly cluster: ClusterDuties
+  readonly cluster: ClusterOperations
   readonly #configs: ConfigStore
   readonly #statuses: StatusStore
   readonly #offsets: OffsetTopics
@@ -77,7 +77,7 @@ export class DistributedHerder implements Herder {
   readonly #stopping = new AbortController()
   readonly #isReady = Promise.withResolvers<void>()
   /** The config snapshot of the last tick. */
-  #seen: ConfigSnapshot
+  #snapshot: ConfigSnapshot
   /** The latest assignment, until it has been applied. */
   #assignment: Assignment | undefined
   /** When to trigger the scheduled rebalance, such as for work that is reserved for a departed worker. */
@@ -141,7 +141,7 @@ export class DistributedHerder implements Herder {
       ...shared,
       groupId,
       isEnabled: support === 'enabled',
-      isByLeader: url === undefined,
+      isLeaderDriven: url === undefined,
       signal
     })
     this.#work = new LocalWork({
@@ -149,17 +149,17 @@ export class DistributedHerder implements Herder {
       checks: this.checks,
       statuses: this.#statuses,
       offsets: this.#offsets,
-      exactlyOnce: (unit, settings) => this.#fencing.exactlyOnceDuties(unit, settings)
+      exactlyOnce: (unit, settings) => this.#fencing.createExactlyOnce(unit, settings)
     })
     this.#taskConfigs = new TaskConfigs({
       ...shared,
       checks: this.checks,
       work: this.#work,
       signal,
-      isByLeader: url === undefined
+      isLeaderDriven: url === undefined
     })
 
-    this.#seen = this.#configs.snapshot()
+    this.#snapshot = this.#configs.snapshot()
     this.cluster = {
       setLevel: (logger, level) => this.#configs.report(configRecords.logger(logger, level)),
       verify: (request) => {
@@ -230,7 +230,7 @@ export class DistributedHerder implements Herder {
     this.#isReady.resolve()
     if (this.#group.isLeader && !this.#wasLeader) {
       // The former leader may have left before it wrote the task configs.
-      this.#taskConfigs.generateAsLeader(this.#seen)
+      this.#taskConfigs.generateAsLeader(this.#snapshot)
       this.options.onLead?.()
     }
     this.#wasLeader = this.#group.isLeader
@@ -259,7 +259,7 @@ export class DistributedHerder implements Herder {
 
   #onChange(change: ConfigChange): void {
     if (change.kind === 'logger') this.loggers.set(change.logger, change.level as LoggerLevel['level'])
-    this.#changes.add(change, this.#seen)
+    this.#changes.add(change, this.#snapshot)
     this.#sleeping.abort()
   }
 
@@ -268,14 +268,14 @@ export class DistributedHerder implements Herder {
    * snapshot.
    */
   #takeSnapshot(): ConfigSnapshot {
-    this.#seen = this.#configs.snapshot()
-    return this.#seen
+    this.#snapshot = this.#configs.snapshot()
+    return this.#snapshot
   }
 
   /** Stops reconfigured tasks before the rebalance, so that old and new tasks never run at the same time. */
   async #applyChanges(): Promise<void> {
     if (this.#changes.isEmpty) return
-    const { connectors, targets, tasks, restarts, needsRound } = this.#changes.take()
+    const { connectors, targets, tasks, restarts, needsRebalance } = this.#changes.take()
     this.#takeSnapshot()
     const running = this.#work.units
     await this.#work.stop(
@@ -285,12 +285,12 @@ export class DistributedHerder implements Herder {
       if (running.has(unitKey({ connector, task: CONNECTOR }))) this.#startConnector(connector)
     }
     for (const connector of targets) {
-      this.#work.setTarget(connector, this.#seen.targetState(connector))
-      this.#taskConfigs.generate(connector, this.#seen)
+      this.#work.setTarget(connector, this.#snapshot.targetState(connector))
+      this.#taskConfigs.generate(connector, this.#snapshot)
     }
-    this.#taskConfigs.generateAsLeader(this.#seen)
-    for (const request of restarts) await this.#restartHere(request.connector, request)
-    if (needsRound) this.#group.requestJoin('connectors or tasks have changed')
+    this.#taskConfigs.generateAsLeader(this.#snapshot)
+    for (const request of restarts) await this.#restartLocally(request.connector, request)
+    if (needsRebalance) this.#group.requestJoin('connectors or tasks have changed')
   }
 
   async #join(): Promise<void> {
@@ -318,14 +318,14 @@ export class DistributedHerder implements Herder {
     await this.#work.stop(assignment.revoked.values())
 
     if (!this.#group.isLeader) return this.#configs.resign()
-    this.#forgetDeleted()
+    this.#deleteStaleStatuses()
     await this.#configs.claim()
   }
 
   async #applyAssignment({ error, configOffset, revoked }: Assignment): Promise<void> {
     const { worker, world } = this.options
     // Read the config topic at least as far as the leader had when it made the assignment.
-    if (error !== 0 || this.#seen.offset < configOffset) {
+    if (error !== 0 || this.#snapshot.offset < configOffset) {
       const syncMs = workerNumber(worker, 'worker.sync.timeout.ms')
       while (!(await this.#configs.refresh(syncMs))) {
         this.#stopping.signal.throwIfAborted()
@@ -339,7 +339,7 @@ export class DistributedHerder implements Herder {
     }
 
     this.#assignment = undefined
-    if (error !== 0 || this.#seen.offset !== configOffset) {
+    if (error !== 0 || this.#snapshot.offset !== configOffset) {
       this.#group.requestJoin('this worker has read other configs than the leader')
       return
     }
@@ -350,7 +350,7 @@ export class DistributedHerder implements Herder {
       else this.#startTask(unit)
     }
 
-    this.#fencing.fenceAsLeader(this.#seen)
+    this.#fencing.fenceAsLeader(this.#snapshot)
     if (revoked.size > 0) this.#group.requestJoin('connectors or tasks were revoked for other workers')
   }
 
@@ -360,7 +360,7 @@ export class DistributedHerder implements Herder {
     await this.#configs.write([configRecords.sessionKey(this.#keys.make(nowMs))])
   }
 
-  #forgetDeleted(): void {
+  #deleteStaleStatuses(): void {
     const wanted = this.#configs.view.work()
     for (const unit of this.#statuses.state.units()) {
       if (!wanted.has(unitKey(unit))) this.#statuses.forget(unit)
@@ -368,20 +368,20 @@ export class DistributedHerder implements Herder {
   }
 
   #startConnector(name: string): void {
-    const settings = this.#seen.connectors.get(name)
+    const settings = this.#snapshot.connectors.get(name)
     if (settings === undefined) return
-    this.#work.startConnector(name, settings, this.#seen.targetState(name))
-    this.#taskConfigs.generate(name, this.#seen)
+    this.#work.startConnector(name, settings, this.#snapshot.targetState(name))
+    this.#taskConfigs.generate(name, this.#snapshot)
   }
 
   #startTask(unit: Unit): void {
-    const settings = this.#seen.taskConfigs(unit.connector)[unit.task]
-    const connector = this.#seen.connectors.get(unit.connector)
+    const settings = this.#snapshot.taskConfigs(unit.connector)[unit.task]
+    const connector = this.#snapshot.connectors.get(unit.connector)
     if (settings !== undefined && connector !== undefined)
-      this.#work.startTask(unit, settings, connector, this.#seen.targetState(unit.connector))
+      this.#work.startTask(unit, settings, connector, this.#snapshot.targetState(unit.connector))
   }
 
-  async #restartHere(name: string, options: RestartOptions): Promise<void> {
+  async #restartLocally(name: string, options: RestartOptions): Promise<void> {
     const { restarted } = restartPlan(this.#statuses.state, name, options)
     const here = restarted.filter((unit) => this.#group.running.has(unitKey(unit)))
     await this.#work.stop(here)
@@ -429,7 +429,7 @@ export class DistributedHerder implements Herder {
   }
 
   create(settings: Settings, target: TargetState): Promise<ConnectorInfo> {
-    return this.#lead('Only the leader can set connector configs.', async () => {
+    return this.#runAsLeader('Only the leader can set connector configs.', async () => {
       const { name } = settings
       if (this.#configs.view.connectors.has(name)) throw new RestError(409, `Connector ${name} already exists`)
       this.checks.validated(settings)
@@ -440,11 +440,11 @@ export class DistributedHerder implements Herder {
   }
 
   configure(settings: Settings): Promise<{ info: ConnectorInfo; isNew: boolean }> {
-    return this.#lead('Only the leader can set connector configs.', () => this.#configure(settings))
+    return this.#runAsLeader('Only the leader can set connector configs.', () => this.#configure(settings))
   }
 
   patch(name: string, changes: Readonly<Record<string, string | null>>): Promise<ConnectorInfo> {
-    return this.#lead(
+    return this.#runAsLeader(
       'Only the leader can set connector configs.',
       async () => (await this.#configure(patched(this.connectorInfo(name).config, changes))).info
     )
@@ -459,7 +459,7 @@ export class DistributedHerder implements Herder {
   }
 
   delete(name: string): Promise<void> {
-    return this.#lead('Only the leader can delete connector configs.', async () => {
+    return this.#runAsLeader('Only the leader can delete connector configs.', async () => {
       this.connectorInfo(name)
       await this.#configs.write([configRecords.connector(name, null), configRecords.target(name, null)])
     })
@@ -471,7 +471,7 @@ export class DistributedHerder implements Herder {
     }
     check()
     if (target !== 'STOPPED') return this.#configs.report(configRecords.target(name, target))
-    await this.#lead('Only the leader can transition connectors to the STOPPED state.', async () => {
+    await this.#runAsLeader('Only the leader can transition connectors to the STOPPED state.', async () => {
       check()
       await this.#configs.write([configRecords.commit(name, 0), configRecords.target(name, target)])
     })
@@ -483,7 +483,7 @@ export class DistributedHerder implements Herder {
       await this.#restartOne({ connector: name, task: CONNECTOR })
       return undefined
     }
-    return this.#lead('Only the leader can process restart requests.', async () => {
+    return this.#runAsLeader('Only the leader can process restart requests.', async () => {
       if (!this.#configs.view.connectors.has(name)) throw new RestError(404, `Unknown connector: ${name}`)
       const { status } = restartPlan(this.#statuses.state, name, options)
       if (status === undefined) throw new RestError(404, `Status for connector ${name} not found`)
@@ -505,7 +505,7 @@ export class DistributedHerder implements Herder {
         throw new RestError(404, `Unknown task: ${connector}-${task}`)
       if (!this.#group.running.has(unitKey(unit))) {
         const url = this.#group.isLeader ? this.#group.findOwner(unit) : this.#group.leaderUrl
-        throw new ElsewhereError('Cannot restart what is not assigned to this member', url)
+        throw new ForwardRequestError('Cannot restart what is not assigned to this member', url)
       }
       await this.#work.stop([unit])
       if (task === CONNECTOR) this.#startConnector(connector)
@@ -536,9 +536,9 @@ export class DistributedHerder implements Herder {
       return info
     }
     const message = 'Only the leader can process external offsets modification requests'
-    const { type } = await this.#lead(message, check)
+    const { type } = await this.#runAsLeader(message, check)
     if (type === 'source') await this.#fencing.fence(name)
-    await this.#lead(message, async () => {
+    await this.#runAsLeader(message, async () => {
       const { config } = check()
       const changes = given ?? (await this.connectorOffsets(name)).map(({ partition }) => ({ partition, offset: null }))
       const connector = this.options.plugins.get(config['connector.class'])
@@ -567,9 +567,9 @@ export class DistributedHerder implements Herder {
     return this.#requests.run(() => undefined)
   }
 
-  #lead<T>(message: string, work: () => T | Promise<T>): Promise<T> {
+  #runAsLeader<T>(message: string, work: () => T | Promise<T>): Promise<T> {
     return this.#requests.run(() => {
-      if (!this.#group.isLeader) throw new ElsewhereError(message, this.#group.leaderUrl)
+      if (!this.#group.isLeader) throw new ForwardRequestError(message, this.#group.leaderUrl)
       return work()
     })
   }

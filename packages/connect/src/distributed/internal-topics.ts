@@ -4,7 +4,7 @@
 import type { Admin, NewTopic } from '@odradek/client'
 import type { Settings } from '../settings.ts'
 import { ConfigError, required } from '../settings.ts'
-import { createTopic } from '../worker/topic-maker.ts'
+import { createTopic } from '../worker/topic-creation.ts'
 import { workerFlag } from '../worker-settings.ts'
 
 export type Purpose = 'config' | 'offset' | 'status'

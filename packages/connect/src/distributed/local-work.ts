@@ -8,7 +8,7 @@ import type { Settings } from '../settings.ts'
 import { createTask } from '../worker/create-task.ts'
 import type { ExactlyOnce } from '../worker/exactly-once-task.ts'
 import { stackTrace } from '../worker/failures.ts'
-import { endTask, type RunningTask, type TaskHost } from '../worker/task.ts'
+import { type RunningTask, stopTaskGracefully, type TaskHost } from '../worker/task.ts'
 import { workerFlag } from '../worker-settings.ts'
 import type { OffsetTopics } from './source-offsets.ts'
 import type { StatusStore } from './status-store.ts'
@@ -101,7 +101,7 @@ export class LocalWork {
       this.#started.delete(unitKey(unit))
       const { running, connector } = started
       started.running = undefined
-      if (running !== undefined) await endTask(this.#options, unit, running)
+      if (running !== undefined) await stopTaskGracefully(this.#options, unit, running)
       else if (unit.task !== CONNECTOR) return
       statuses.reportIfCurrent(unit, { state: 'UNASSIGNED', version: connector?.version })
     })
@@ -126,7 +126,7 @@ export class LocalWork {
     const { checks, statuses, plugins } = this.#options
     const what = unit.task === CONNECTOR ? 'the connector' : `task ${unit.task}`
     checks
-      .concealing(settings)
+      .redactingContext(settings)
       .world.logger.log(
         'ERROR',
         LOGGER,
@@ -146,7 +146,7 @@ export class LocalWork {
     const connector = plugins.get(connectorSettings['connector.class'] ?? '')
     const host: TaskHost = {
       ...this.#options,
-      ...checks.concealing(connectorSettings),
+      ...checks.redactingContext(connectorSettings),
       offsets: offsets.of(connectorSettings),
       resolve: (given) => checks.resolved(given),
       onTopic: !workerFlag(worker, 'topic.tracking.enable')

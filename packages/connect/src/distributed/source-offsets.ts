@@ -64,7 +64,7 @@ export class OffsetTopics {
   of(connector: Settings): SourceOffsets {
     const topic = this.offsetsTopic(connector)
     if (topic === internalTopicName(this.#options.worker, 'offset')) return this.shared
-    return new OwnOffsets(
+    return new ConnectorTopicOffsets(
       this.shared,
       () => this.#open(topic),
       (...args) => this.copy(...args)
@@ -86,14 +86,14 @@ export class OffsetTopics {
   #open(topic: string): Promise<OffsetStore> {
     let opening = this.#own.get(topic)
     if (opening === undefined) {
-      opening = this.#openOwn(topic)
+      opening = this.#openConnectorTopic(topic)
       this.#own.set(topic, opening)
       opening.catch(() => this.#own.delete(topic))
     }
     return opening.then(({ store }) => store)
   }
 
-  async #openOwn(topic: string): Promise<Opened> {
+  async #openConnectorTopic(topic: string): Promise<Opened> {
     const { kafka, worker } = this.#options
     const admin = kafka.admin()
     try {
@@ -116,7 +116,7 @@ export class OffsetTopics {
   }
 }
 
-class OwnOffsets implements SourceOffsets {
+class ConnectorTopicOffsets implements SourceOffsets {
   readonly #shared: OffsetStore
   readonly #open: () => Promise<OffsetStore>
   readonly #copy: SourceOffsets['put']

@@ -28,7 +28,7 @@ export class StatusStore {
   /** Pending writes. */
   #writing: Promise<unknown> = Promise.resolve()
   /** Keys of the topic records that were written but not yet read back. Once read back, any worker may reset them. */
-  readonly #toldTopics = new Set<string>()
+  readonly #pendingTopicKeys = new Set<string>()
 
   constructor({ world, kafka, worker, clientId, workerId }: StatusStoreOptions) {
     this.#world = world
@@ -41,7 +41,7 @@ export class StatusStore {
       clientId: `${clientId}statuses`,
       isReadCommitted: false,
       onRecord: ({ key, value, partition, offset }) => {
-        this.#toldTopics.delete(key)
+        this.#pendingTopicKeys.delete(key)
         try {
           this.state.apply(key, value)
         } catch (error) {
@@ -98,8 +98,8 @@ export class StatusStore {
     // This check comes first, because the method runs for each record.
     if (this.state.hasTopic(unit.connector, topic)) return
     const record = statusRecords.topic(topic, unit, this.#world.clock.now())
-    if (this.#toldTopics.has(record.key)) return
-    this.#toldTopics.add(record.key)
+    if (this.#pendingTopicKeys.has(record.key)) return
+    this.#pendingTopicKeys.add(record.key)
     this.#write(record)
   }
 
@@ -111,7 +111,7 @@ export class StatusStore {
 
   #write(record: StatusRecord): void {
     const written = this.#log.write([record]).catch((error) => {
-      this.#toldTopics.delete(record.key)
+      this.#pendingTopicKeys.delete(record.key)
       this.#world.logger.log('ERROR', LOGGER, `${this.#topic}: ${record.key} could not be written`, error)
     })
     this.#writing = this.#writing.then(() => written)

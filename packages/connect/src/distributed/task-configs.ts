@@ -4,9 +4,9 @@
 import { exactBackoffMs } from '@odradek/world'
 import type { Connector } from '../connector.ts'
 import type { SettingsChecks } from '../herder/checks.ts'
-import { ElsewhereError, type WorkerOptions } from '../herder/herder.ts'
+import { ForwardRequestError, type WorkerOptions } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'
-import { ask } from '../rest/forward.ts'
+import { sendToWorker } from '../rest/forward.ts'
 import type { Settings } from '../settings.ts'
 import { TooManyTasksError, taskConfigs } from '../worker/task-configs.ts'
 import { sleep } from '../worker/waiting.ts'
@@ -35,7 +35,7 @@ export interface TaskConfigsOptions extends ClusterAccess {
    * True when the workers cannot send requests to each other, so that the leader creates the task configs of all
    * connectors.
    */
-  readonly isByLeader: boolean
+  readonly isLeaderDriven: boolean
 }
 
 const RETRY_MS = 250
@@ -60,16 +60,16 @@ export class TaskConfigs {
   }
 
   generateAsLeader(seen: ConfigSnapshot): void {
-    const { isByLeader, group } = this.#options
-    if (isByLeader && group.isLeader) {
+    const { isLeaderDriven, group } = this.#options
+    if (isLeaderDriven && group.isLeader) {
       for (const name of seen.connectors.keys()) this.generate(name, seen)
     }
   }
 
   /** Undefined when another worker is responsible, or when the settings have changed. */
   #createConnector(name: string, settings: Settings): Connector | undefined {
-    const { isByLeader, group, configs, options, work } = this.#options
-    if (!isByLeader) return work.findConnector(name, settings)
+    const { isLeaderDriven, group, configs, options, work } = this.#options
+    if (!isLeaderDriven) return work.findConnector(name, settings)
     const isCurrent = group.isLeader && configs.view.connectors.get(name) === settings
     return isCurrent ? options.plugins.find(settings['connector.class'] ?? '') : undefined
   }
@@ -89,7 +89,7 @@ export class TaskConfigs {
         if (signal.aborted) return
         if (error instanceof TooManyTasksError) return work.fail({ connector: name, task: CONNECTOR }, settings, error)
         const delayMs = exactBackoffMs({ initialMs: RETRY_MS, maxMs: RETRY_MAX_MS }, attempt)
-        const { logger } = checks.concealing(settings).world
+        const { logger } = checks.redactingContext(settings).world
         logger.log(
           'WARN',
           LOGGER,
@@ -104,7 +104,8 @@ export class TaskConfigs {
   /** Called on the leader, from the request queue. */
   async write(name: string, tasks: readonly Settings[]): Promise<void> {
     const { configs, group } = this.#options
-    if (!group.isLeader) throw new ElsewhereError('Only the leader may write task configurations.', group.leaderUrl)
+    if (!group.isLeader)
+      throw new ForwardRequestError('Only the leader may write task configurations.', group.leaderUrl)
     if (!configs.view.connectors.has(name)) throw new RestError(404, `Connector ${name} not found`)
     if (tasks.length > 0 && configs.view.targetState(name) === 'STOPPED')
       throw new RestError(400, `Cannot submit non-empty set of task configs for stopped connector ${name}`)
@@ -116,7 +117,7 @@ export class TaskConfigs {
 
   #isNew(name: string, settings: Settings, tasks: readonly Settings[]): boolean {
     const known = this.#options.configs.view.committedTasks(name)
-    if (known === undefined || !known.isWhole || known.settings.length !== tasks.length) return true
+    if (known === undefined || !known.isComplete || known.settings.length !== tasks.length) return true
     // After a restart the settings of the running tasks are unknown, so the task configs are compared.
     return !tasks.every((task, id) => isSame(task, known.settings[id])) || !isSame(known.source ?? settings, settings)
   }
@@ -135,7 +136,7 @@ export class TaskConfigs {
     const key = configs.sessionKey
     const url = `${leaderUrl.replace(/\/$/, '')}/connectors/${encodeURIComponent(name)}/tasks`
     const headers = key === undefined ? {} : keys.sign(key, body)
-    const { status, body: response } = await ask(options, { method: 'POST', url, headers, body })
+    const { status, body: response } = await sendToWorker(options, { method: 'POST', url, headers, body })
     if (status >= 400)
       throw new Error(`the leader refused the tasks (HTTP ${status}): ${(response as { message?: string })?.message}`)
   }

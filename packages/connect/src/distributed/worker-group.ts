@@ -36,7 +36,7 @@ export interface WorkerGroupOptions {
   wake(): void
 }
 
-const NEXT_ROUND_MS = 200
+const NEXT_REBALANCE_MS = 200
 const LOGGER = 'org.apache.kafka.connect.runtime.distributed.WorkerCoordinator'
 
 export class WorkerGroup {
@@ -79,7 +79,7 @@ export class WorkerGroup {
         sessionTimeoutMs: workerNumber(worker, 'session.timeout.ms'),
         rebalanceTimeoutMs: workerNumber(worker, 'rebalance.timeout.ms'),
         heartbeatIntervalMs: workerNumber(worker, 'heartbeat.interval.ms'),
-        protocols: () => this.#introduce(),
+        protocols: () => this.#encodeSubscriptions(),
         assign: (round, members) => this.#assign(round, members),
         wake: options.wake
       }
@@ -150,7 +150,7 @@ export class WorkerGroup {
     this.#member.close()
   }
 
-  #introduce(): { name: string; metadata: Buffer }[] {
+  #encodeSubscriptions(): { name: string; metadata: Buffer }[] {
     const state: WorkerState = {
       url: this.#options.url,
       configOffset: this.#options.snapshot().offset,
@@ -159,7 +159,7 @@ export class WorkerGroup {
     return this.#protocols.map((protocol) => ({ name: protocol.name, metadata: encodeWorkerState(protocol, state) }))
   }
 
-  #warnOfAddresses(workers: readonly WorkerState[]): void {
+  #warnIfUnreachable(workers: readonly WorkerState[]): void {
     // The workers of MirrorMaker have no REST interface.
     const addresses = workers
       .filter(({ url }) => url.includes('://'))
@@ -177,7 +177,7 @@ export class WorkerGroup {
     const { world, snapshot } = this.#options
     const protocol = protocolNamed(round.protocol)
     const members = new Map([...metadata].map(([member, bytes]) => [member, decodeWorkerState(bytes)]))
-    this.#warnOfAddresses([...members.values()])
+    this.#warnIfUnreachable([...members.values()])
 
     const configs = snapshot()
     const configOffset = Math.max(configs.offset, ...[...members.values()].map((state) => state.configOffset))
@@ -211,7 +211,7 @@ export class WorkerGroup {
     // The eager protocol reassigns all work. The cooperative protocol moves only what is necessary.
     if (protocol.version === 0) {
       const assignment = assignEagerly(members.keys(), configs.work())
-      this.#noteOwners(members, assignment)
+      this.#recordOwners(members, assignment)
       return send((member) => ({ assigned: assignment.get(member) ?? nothing }))
     }
 
@@ -228,12 +228,12 @@ export class WorkerGroup {
       member,
       new Map([...without(work, revoked.get(member) ?? nothing), ...(assigned.get(member) ?? nothing)])
     ])
-    this.#noteOwners(members, new Map(whole))
+    this.#recordOwners(members, new Map(whole))
 
     // Revoked work is assigned in the next rebalance. Schedule it, or other members would only notice it at their next
     // heartbeat.
     const isMoving = [...revoked.values()].some(({ size }) => size > 0)
-    const nextMs = delayMs === 0 && isMoving ? NEXT_ROUND_MS : delayMs
+    const nextMs = delayMs === 0 && isMoving ? NEXT_REBALANCE_MS : delayMs
     return send((member) => ({
       assigned: assigned.get(member) ?? nothing,
       revoked: revoked.get(member) ?? nothing,
@@ -241,7 +241,7 @@ export class WorkerGroup {
     }))
   }
 
-  #noteOwners(members: ReadonlyMap<string, WorkerState>, assignment: ReadonlyMap<string, Work>): void {
+  #recordOwners(members: ReadonlyMap<string, WorkerState>, assignment: ReadonlyMap<string, Work>): void {
     this.#owners = new Map(
       [...assignment].flatMap(([member, work]) =>
         [...work.keys()].map((key): [string, string] => [key, members.get(member)?.url ?? ''])

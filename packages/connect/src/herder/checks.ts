@@ -26,7 +26,7 @@ export class SettingsChecks {
     this.#options = options
     this.#policy = new OverridePolicy(options.worker)
     checkWorkerValues(options.worker)
-    this.#warnOfForeign(options.worker)
+    this.#warnOfUnknownClientSettings(options.worker)
   }
 
   /** Replaces the secrets in a string with their config provider references, so that the string is safe to show. */
@@ -35,7 +35,7 @@ export class SettingsChecks {
   }
 
   /** Returns a World and a function that redact a connector's secrets from its tasks' logs and dead letters. */
-  concealing(settings: Settings): { world: World; conceal: (text: string) => string } {
+  redactingContext(settings: Settings): { world: World; conceal: (text: string) => string } {
     const { world } = this.#options
     const conceal = this.#secretMasker(settings)
     const shown = (error: unknown): unknown => {
@@ -106,7 +106,7 @@ export class SettingsChecks {
     const errors = [...new Set(checked.configs.flatMap(({ value }) => value.errors))]
     for (const warning of warnings.slice(0, WARNINGS_MAX))
       this.#options.world.logger.log('WARN', LOGGER, `${settings.name}: ${warning}`)
-    this.#warnOfForeign(settings)
+    this.#warnOfUnknownClientSettings(settings)
     if (errors.length === 0) return connector
     const where =
       'You can also find the above list of errors at the endpoint `/connector-plugins/{connectorType}/config/validate`'
@@ -116,7 +116,7 @@ export class SettingsChecks {
     )
   }
 
-  #warnOfForeign(settings: Settings): void {
+  #warnOfUnknownClientSettings(settings: Settings): void {
     const names = foreignClientSettings(settings)
     if (names.length > 0)
       this.#options.world.logger.log(

@@ -3,7 +3,7 @@
 import type { Connector } from '../connector.ts'
 import type { Settings } from '../settings.ts'
 import { createTask } from '../worker/create-task.ts'
-import { endTask, type RunningTask, type TaskHost } from '../worker/task.ts'
+import { type RunningTask, stopTaskGracefully, type TaskHost } from '../worker/task.ts'
 import { taskConfigs } from '../worker/task-configs.ts'
 import { endsWithin } from '../worker/waiting.ts'
 
@@ -17,7 +17,7 @@ interface Task {
 }
 
 /** Time limit for generating task configs, which blocks all other changes on a standalone worker. */
-const DIVIDE_MS_MAX = 30_000
+const TASK_CONFIGS_MS_MAX = 30_000
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 
 export class ConnectorState {
@@ -59,8 +59,8 @@ export class ConnectorState {
     if (this.target === 'STOPPED') return
     try {
       const configs = taskConfigs(this.connector, this.settings, (given) => this.#host.resolve(given))
-      if (!(await endsWithin(this.#host.world, configs, DIVIDE_MS_MAX)))
-        throw new Error(`the connector did not name its tasks within ${DIVIDE_MS_MAX} ms`)
+      if (!(await endsWithin(this.#host.world, configs, TASK_CONFIGS_MS_MAX)))
+        throw new Error(`the connector did not name its tasks within ${TASK_CONFIGS_MS_MAX} ms`)
       this.#tasks = (await configs).map((settings) => ({ settings, running: undefined, error: undefined }))
     } catch (error) {
       this.error = error as Error
@@ -121,7 +121,7 @@ export class ConnectorState {
   async #stopTask(id: number): Promise<void> {
     const { running } = this.#tasks[id]
     this.#tasks[id].running = undefined
-    if (running !== undefined) await endTask(this.#host, { connector: this.name, task: id }, running)
+    if (running !== undefined) await stopTaskGracefully(this.#host, { connector: this.name, task: id }, running)
   }
 
   #log(message: string, error: Error): void {

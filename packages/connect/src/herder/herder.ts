@@ -64,7 +64,7 @@ export interface Signed {
   readonly algorithm: string | undefined
 }
 
-/** Methods throw a RestError with the status of the response, or an ElsewhereError. */
+/** Methods throw a RestError with the status of the response, or a ForwardRequestError. */
 export interface Herder {
   readonly options: WorkerOptions
   readonly checks: SettingsChecks
@@ -90,10 +90,10 @@ export interface Herder {
   /** Resolves when the worker can handle requests. */
   health(): Promise<void>
   /** Only distributed workers have these methods. */
-  readonly cluster?: ClusterDuties
+  readonly cluster?: ClusterOperations
 }
 
-export interface ClusterDuties {
+export interface ClusterOperations {
   setLevel(logger: string, level: string): Promise<void>
   /** Throws for a request that does not come from a worker of the cluster. */
   verify(request: Signed): void
@@ -104,7 +104,7 @@ export interface ClusterDuties {
 }
 
 /** The request must be forwarded to another worker. */
-export class ElsewhereError extends ConnectError {
+export class ForwardRequestError extends ConnectError {
   override readonly name = 'RequestTargetException'
   /** Undefined while the group rebalances. */
   readonly url: string | undefined

@@ -123,7 +123,7 @@ export class StandaloneHerder implements Herder {
     await before?.stop()
     const host = {
       ...this.options,
-      ...this.checks.concealing(settings),
+      ...this.checks.redactingContext(settings),
       resolve: (given: Settings) => this.checks.resolved(given),
       onTopic: ({ connector: of }: { connector: string }, topic: string) => this.#addTopic(of, topic)
     }

@@ -10,7 +10,7 @@ import { ConfigError, caseless, list, type Settings, wholePattern, withPrefix } 
 import { checkPartSettings, createPredicate, createStage, parseAliases } from '../worker/chain.ts'
 import { CONVERTERS, type ConverterHost, checkConverter } from '../worker/converters.ts'
 import { CLIENTS } from '../worker/task.ts'
-import { checkTopicCreation } from '../worker/topic-maker.ts'
+import { checkTopicCreation } from '../worker/topic-creation.ts'
 import { checkExactlyOnce } from './exactly-once-checks.ts'
 import { SECRET } from './secrets.ts'
 
@@ -98,7 +98,7 @@ export class Validation {
     }
     this.#check(setting, () => parseAliases(this.#settings, setting))
     const isTransform = setting === 'transforms'
-    const ofWorker = ['type', ...(isTransform ? Object.keys(CONDITION) : [])]
+    const workerSettingNames = ['type', ...(isTransform ? Object.keys(CONDITION) : [])]
     for (const alias of aliases) {
       const prefix = `${setting}.${alias}.`
       const own = all.filter(([name]) => name.startsWith(prefix))
@@ -115,7 +115,7 @@ export class Validation {
       // Exclude the settings of other aliases that start with this alias and a dot.
       const longer = [...aliases].filter((other) => other.startsWith(`${alias}.`)).map((other) => `${other}.`)
       const names = Object.keys(withPrefix(settings, prefix)).filter(
-        (name) => !ofWorker.includes(name) && !longer.some((other) => `${alias}.${name}`.startsWith(other))
+        (name) => !workerSettingNames.includes(name) && !longer.some((other) => `${alias}.${name}`.startsWith(other))
       )
       if (part !== undefined)
         this.#check(`${prefix}type`, () =>

@@ -6,7 +6,7 @@ import { type Json, NumberText, untypedValue } from '../converters/json-text.ts'
 import { DataError } from '../data/schema.ts'
 import type { ConnectObject } from '../data/value.ts'
 import { commonFields, definitionFields } from '../definitions.ts'
-import { type ClusterDuties, ElsewhereError, type Herder, type Signed } from '../herder/herder.ts'
+import { type ClusterOperations, ForwardRequestError, type Herder, type Signed } from '../herder/herder.ts'
 import type { LoggerLevel } from '../herder/loggers.ts'
 import { hidePasswords, referencesIn } from '../herder/secrets.ts'
 import type { ConnectorOffset } from '../offsets/offset-store.ts'
@@ -295,13 +295,13 @@ const betweenWorkers = new Router([
 
 export async function handleRequest(herder: Herder, request: RestRequest): Promise<RestResponse> {
   try {
-    return await handleHere(herder, request).catch((error: unknown) => {
-      if (error instanceof ElsewhereError) return forward(herder.options, request, error)
+    return await handleLocally(herder, request).catch((error: unknown) => {
+      if (error instanceof ForwardRequestError) return forward(herder.options, request, error)
       throw error
     })
   } catch (error) {
-    const isAsked = error instanceof URIError || error instanceof DataError || error instanceof ConfigError
-    const status = error instanceof HttpError ? error.status : isAsked ? 400 : 500
+    const isClientError = error instanceof URIError || error instanceof DataError || error instanceof ConfigError
+    const status = error instanceof HttpError ? error.status : isClientError ? 400 : 500
     return { status, body: { error_code: status, message: hidePasswords({}, String((error as Error)?.message)) } }
   }
 }
@@ -321,7 +321,7 @@ export function createRestHandler(herder: Herder): (request: RestRequest) => Pro
   }
 }
 
-async function handleHere(herder: Herder, request: RestRequest): Promise<RestResponse> {
+async function handleLocally(herder: Herder, request: RestRequest): Promise<RestResponse> {
   const { steps, query } = parseTarget(request)
   const { handler } = router.require(request.method, steps).route
   return await handler({ herder, path: steps, query, body: readBody(herder, request) })
@@ -355,7 +355,7 @@ export function isForAdmin(request: Pick<RestRequest, 'url'>): boolean {
   }
 }
 
-function requireCluster({ cluster }: Herder): ClusterDuties {
+function requireCluster({ cluster }: Herder): ClusterOperations {
   if (cluster === undefined) throw new RestError(404, 'HTTP 404 Not Found')
   return cluster
 }

@@ -19,7 +19,7 @@ const [ZERO, NINE, MINUS] = Buffer.from('09-')
 /** With `isExact`, numbers keep their source text. */
 export function parseBody(body: string, isExact: boolean): unknown {
   const text = body.replace(/^\uFEFF/, '')
-  const numberStarts = measure(text)
+  const numberStarts = scanBody(text)
   try {
     const value: unknown = JSON.parse(text)
     return isExact && numberStarts.length > 0 ? parseExactly(text, numberStarts) : value
@@ -61,16 +61,16 @@ function numberEnd(json: string, start: number): number {
 }
 
 /** Enforces the size limits, and returns the start position of each number. */
-function measure(body: string): number[] {
+function scanBody(body: string): number[] {
   if (body.length > BODY_BYTES_MAX) throw new RestError(413, `A request has at most ${BODY_BYTES_MAX} bytes`)
   const numberStarts: number[] = []
   let depth = 0
   let values = 0
-  let isInText = false
+  let isInString = false
   for (let at = 0; at < body.length; at++) {
     const code = body.charCodeAt(at)
-    if (code === QUOTE) isInText = !isInText
-    else if (isInText) at += Number(code === BACKSLASH)
+    if (code === QUOTE) isInString = !isInString
+    else if (isInString) at += Number(code === BACKSLASH)
     else if ((code | CURLY) === CLOSE) depth--
     else if (code === COMMA || (code | CURLY) === OPEN) {
       if (code !== COMMA && ++depth > DEPTH_MAX)

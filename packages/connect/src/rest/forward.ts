@@ -1,7 +1,7 @@
 // Forwards requests that another worker must handle. Most changes go to the leader, and a task restart goes to the
 // worker that runs the task.
 
-import type { ElsewhereError, WorkerOptions } from '../herder/herder.ts'
+import type { ForwardRequestError, WorkerOptions } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'
 import type { RestRequest, RestResponse } from './api.ts'
 
@@ -22,7 +22,11 @@ export interface WorkerRequest {
 }
 
 /** A request is forwarded at most twice: to the leader, and from the leader to the worker of the task. */
-export async function forward(sender: Sender, request: RestRequest, { url }: ElsewhereError): Promise<RestResponse> {
+export async function forward(
+  sender: Sender,
+  request: RestRequest,
+  { url }: ForwardRequestError
+): Promise<RestResponse> {
   const { pathname, searchParams } = new URL(request.url, 'http://worker')
   const hop = searchParams.get('forward')
   if (hop === 'false')
@@ -37,7 +41,7 @@ export async function forward(sender: Sender, request: RestRequest, { url }: Els
     const value = request.headers?.[name]
     return typeof value === 'string' ? [[name, value]] : []
   })
-  return ask(sender, {
+  return sendToWorker(sender, {
     method: METHODS.find((method) => method === request.method) ?? 'GET',
     url: `${url.replace(/\/$/, '')}${pathname}?${searchParams}`,
     headers: Object.fromEntries(passed),
@@ -49,7 +53,7 @@ export async function forward(sender: Sender, request: RestRequest, { url }: Els
  * Sends a request to another worker and returns its response, even an error response. Throws a RestError if there is no
  * response.
  */
-export async function ask(
+export async function sendToWorker(
   { world, forwardingTls }: Sender,
   { method, url, headers, body }: WorkerRequest
 ): Promise<RestResponse> {

@@ -11,15 +11,15 @@ import type { ConnectValue } from '../data/value.ts'
 import { describeKind, isLong, isObject, objectFromEntries } from '../data/value.ts'
 import { ConfigError } from '../settings.ts'
 import { transformSettings } from './settings.ts'
-import type { Content, TransformMaker } from './transform.ts'
-import { markedField, onPart, remembered, requireFields, valueOrDefault } from './transform.ts'
+import type { Content, TransformFactory } from './transform.ts'
+import { markedField, memoizeSchema, onPart, requireFields, valueOrDefault } from './transform.ts'
 
 const PURPOSE = 'cast types'
 const INPUTS = ['INT8', 'INT16', 'INT32', 'INT64', 'FLOAT32', 'FLOAT64', 'BOOLEAN', 'STRING', 'BYTES']
 const OUTPUTS = ['INT8', 'INT16', 'INT32', 'INT64', 'FLOAT32', 'FLOAT64', 'BOOLEAN', 'STRING'] as const
 type Output = (typeof OUTPUTS)[number]
 
-export const cast: TransformMaker = (settings, part) => {
+export const cast: TransformFactory = (settings, part) => {
   const types = new Map<string, Output>()
   let whole: Output | undefined
   for (const item of transformSettings.Cast.get(settings, 'spec')) {
@@ -43,8 +43,8 @@ export const cast: TransformMaker = (settings, part) => {
       ...(byDefault === undefined || byDefault === null ? {} : { default: convert(schema, byDefault, type) })
     }
   }
-  const castWhole = remembered((schema) => castSchema(schema, whole!))
-  const castFields = remembered((schema) => ({
+  const castWhole = memoizeSchema((schema) => castSchema(schema, whole!))
+  const castFields = memoizeSchema((schema) => ({
     ...schema,
     fields: (schema.fields ?? []).map((field) => {
       const type = types.get(field.name)

@@ -13,19 +13,19 @@ import type { ConnectRecord } from '../record.ts'
 import { ConfigError } from '../settings.ts'
 import { fieldPath } from './field-path.ts'
 import { transformSettings } from './settings.ts'
-import type { TransformMaker } from './transform.ts'
+import type { TransformFactory } from './transform.ts'
 import {
   markedField,
+  memoizeSchema,
   onPart,
   ownField,
   recordContent,
-  remembered,
   requireFields,
   valueOrDefault,
   withContent
 } from './transform.ts'
 
-export const extractField: TransformMaker = (settings, part) => {
+export const extractField: TransformFactory = (settings, part) => {
   const name = transformSettings.ExtractField.get(settings, 'field')
   const path = fieldPath(name, transformSettings.ExtractField.get(settings, 'field.syntax.version'))
   const usesDefaults = transformSettings.ExtractField.get(settings, 'replace.null.with.default')
@@ -48,9 +48,9 @@ export class IllegalArgumentError extends ConnectError {
   override readonly name = 'IllegalArgumentException'
 }
 
-export const hoistField: TransformMaker = (settings, part) => {
+export const hoistField: TransformFactory = (settings, part) => {
   const name = transformSettings.HoistField.get(settings, 'field')
-  const wrap = remembered((schema) => ({ type: 'STRUCT', fields: [{ name, schema }] }))
+  const wrap = memoizeSchema((schema) => ({ type: 'STRUCT', fields: [{ name, schema }] }))
   return (record) => {
     const { schema, value } = recordContent(record, part)
     const given = withoutMark(schema)
@@ -63,7 +63,7 @@ interface Insertion {
   readonly dataOf: (record: ConnectRecord) => ConnectValue
 }
 
-export const insertField: TransformMaker = (settings, part) => {
+export const insertField: TransformFactory = (settings, part) => {
   const values = transformSettings.InsertField.read(settings)
   const insertion = (
     setting: keyof typeof values & `${string}.field`,
@@ -92,7 +92,7 @@ export const insertField: TransformMaker = (settings, part) => {
   if (insertions.length === 0) throw new ConfigError('No field insertion configured')
   if (values['static.field'] !== undefined && text === null)
     throw new ConfigError('Static field insertion configured without static value')
-  const extend = remembered((schema) => ({
+  const extend = memoizeSchema((schema) => ({
     ...schema,
     fields: [...(schema.fields ?? []), ...insertions.map(({ field }) => field)]
   }))
@@ -110,7 +110,7 @@ export const insertField: TransformMaker = (settings, part) => {
   })
 }
 
-export const maskField: TransformMaker = (settings, part) => {
+export const maskField: TransformFactory = (settings, part) => {
   const names = new Set(transformSettings.MaskField.get(settings, 'fields'))
   const replacement = transformSettings.MaskField.get(settings, 'replacement') || undefined
   const usesDefaults = transformSettings.MaskField.get(settings, 'replace.null.with.default')
@@ -166,7 +166,7 @@ function masked(schema: Schema | null, value: ConnectValue, replacement: string 
   throw new DataError(`Cannot mask value of type: ${describeKind(value)}`)
 }
 
-export const replaceField: TransformMaker = (settings, part) => {
+export const replaceField: TransformFactory = (settings, part) => {
   // `blacklist` and `whitelist` are the former names, which Kafka 3 accepted.
   const exclude = new Set(transformSettings.ReplaceField.get(settings, 'exclude' in settings ? 'exclude' : 'blacklist'))
   const include = new Set(transformSettings.ReplaceField.get(settings, 'include' in settings ? 'include' : 'whitelist'))
@@ -185,7 +185,7 @@ export const replaceField: TransformMaker = (settings, part) => {
   const usesDefaults = transformSettings.ReplaceField.get(settings, 'replace.null.with.default')
   const isKept = (name: string): boolean => !exclude.has(name) && (include.size === 0 || include.has(name))
   const renamed = (name: string): string => renames.get(name) ?? name
-  const change = remembered((schema) => ({
+  const change = memoizeSchema((schema) => ({
     ...schema,
     fields: (schema.fields ?? [])
       .filter(({ name }) => isKept(name))
@@ -205,14 +205,14 @@ export const replaceField: TransformMaker = (settings, part) => {
 }
 
 /** As in Apache Kafka, the key's fields are named after their full paths. */
-export const valueToKey: TransformMaker = (settings) => {
+export const valueToKey: TransformFactory = (settings) => {
   const {
     fields: names,
     'field.syntax.version': syntax,
     'replace.null.with.default': usesDefaults
   } = transformSettings.ValueToKey.read(settings)
   const paths = names.map((name) => fieldPath(name, syntax))
-  const keySchema = remembered((schema) => ({
+  const keySchema = memoizeSchema((schema) => ({
     type: 'STRUCT',
     fields: names.map((name, i) => ({
       name,

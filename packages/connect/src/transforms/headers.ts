@@ -6,10 +6,10 @@ import { parseText } from '../data/text.ts'
 import type { ConnectHeader } from '../record.ts'
 import { ConfigError } from '../settings.ts'
 import { transformSettings } from './settings.ts'
-import type { TransformMaker } from './transform.ts'
-import { ownField, recordContent, remembered, requireFields, valueOrDefault, withContent } from './transform.ts'
+import type { TransformFactory } from './transform.ts'
+import { memoizeSchema, ownField, recordContent, requireFields, valueOrDefault, withContent } from './transform.ts'
 
-export const headerFrom: TransformMaker = (settings, part) => {
+export const headerFrom: TransformFactory = (settings, part) => {
   const names = transformSettings.HeaderFrom.get(settings, 'fields')
   const headers = transformSettings.HeaderFrom.get(settings, 'headers')
   if (names.length !== headers.length)
@@ -17,7 +17,7 @@ export const headerFrom: TransformMaker = (settings, part) => {
   const operation = transformSettings.HeaderFrom.get(settings, 'operation')
   const usesDefaults = transformSettings.HeaderFrom.get(settings, 'replace.null.with.default')
   const isMoved = (name: string): boolean => operation === 'move' && names.includes(name)
-  const without = remembered((schema) => ({
+  const without = memoizeSchema((schema) => ({
     ...schema,
     fields: (schema.fields ?? []).filter(({ name }) => !isMoved(name))
   }))
@@ -44,13 +44,13 @@ export const headerFrom: TransformMaker = (settings, part) => {
   }
 }
 
-export const insertHeader: TransformMaker = (settings) => {
+export const insertHeader: TransformFactory = (settings) => {
   const name = transformSettings.InsertHeader.get(settings, 'header')
   const header: ConnectHeader = { name, ...parseText(transformSettings.InsertHeader.get(settings, 'value.literal')) }
   return (record) => ({ ...record, headers: [...record.headers, header] })
 }
 
-export const dropHeaders: TransformMaker = (settings) => {
+export const dropHeaders: TransformFactory = (settings) => {
   const names = new Set(transformSettings.DropHeaders.get(settings, 'headers'))
   return (record) => ({ ...record, headers: record.headers.filter(({ name }) => !names.has(name)) })
 }

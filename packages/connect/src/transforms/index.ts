@@ -8,11 +8,11 @@ import { dropHeaders, headerFrom, insertHeader } from './headers.ts'
 import { filter, regexRouter } from './routes.ts'
 import { flatten, setSchemaMetadata } from './shape.ts'
 import { timestampConverter, timestampRouter } from './timestamps.ts'
-import type { CreateTransform, TransformMaker } from './transform.ts'
+import type { CreateTransform, TransformFactory } from './transform.ts'
 
 const PACKAGE = 'org.apache.kafka.connect.transforms.'
 
-const ofPart: Readonly<Record<string, TransformMaker>> = {
+const keyOrValueTransforms: Readonly<Record<string, TransformFactory>> = {
   Cast: cast,
   ExtractField: extractField,
   Flatten: flatten,
@@ -24,7 +24,7 @@ const ofPart: Readonly<Record<string, TransformMaker>> = {
   SetSchemaMetadata: setSchemaMetadata,
   TimestampConverter: timestampConverter
 }
-const ofRecord: Readonly<Record<string, TransformMaker>> = {
+const recordTransforms: Readonly<Record<string, TransformFactory>> = {
   DropHeaders: dropHeaders,
   Filter: filter,
   InsertHeader: insertHeader,
@@ -34,11 +34,11 @@ const ofRecord: Readonly<Record<string, TransformMaker>> = {
 }
 
 export const transforms: ReadonlyMap<string, CreateTransform> = new Map([
-  ...Object.entries(ofPart).flatMap(([name, make]): [string, CreateTransform][] => [
+  ...Object.entries(keyOrValueTransforms).flatMap(([name, make]): [string, CreateTransform][] => [
     [`${PACKAGE}${name}$Key`, (settings, context) => make(settings, 'key', context)],
     [`${PACKAGE}${name}$Value`, (settings, context) => make(settings, 'value', context)]
   ]),
-  ...Object.entries(ofRecord).map(([name, make]): [string, CreateTransform] => [
+  ...Object.entries(recordTransforms).map(([name, make]): [string, CreateTransform] => [
     PACKAGE + name,
     (settings, context) => make(settings, 'value', context)
   ]),

@@ -3,9 +3,9 @@
 import type { Replacer } from '@odradek/java'
 import { ConfigError, patternSetting } from '../settings.ts'
 import { transformSettings } from './settings.ts'
-import type { TransformMaker } from './transform.ts'
+import type { TransformFactory } from './transform.ts'
 
-export const regexRouter: TransformMaker = (settings) => {
+export const regexRouter: TransformFactory = (settings) => {
   const pattern = patternSetting(settings, 'regex')
   const replacement = transformSettings.RegexRouter.get(settings, 'replacement')
   let replacer: Replacer
@@ -18,4 +18,4 @@ export const regexRouter: TransformMaker = (settings) => {
 }
 
 /** Drops the records that match its predicate; without a predicate, all records. */
-export const filter: TransformMaker = () => () => null
+export const filter: TransformFactory = () => () => null

@@ -8,10 +8,10 @@ import type { ConnectObject, ConnectValue } from '../data/value.ts'
 import { isObject, objectFromEntries } from '../data/value.ts'
 import { ConfigError } from '../settings.ts'
 import { transformSettings } from './settings.ts'
-import type { TransformMaker } from './transform.ts'
-import { onPart, recordContent, remembered, requireFields, valueOrDefault, withContent } from './transform.ts'
+import type { TransformFactory } from './transform.ts'
+import { memoizeSchema, onPart, recordContent, requireFields, valueOrDefault, withContent } from './transform.ts'
 
-export const flatten: TransformMaker = (settings, part) => {
+export const flatten: TransformFactory = (settings, part) => {
   const delimiter = transformSettings.Flatten.get(settings, 'delimiter')
   const flattenFields = (schema: Schema, prefix: string, isOptional: boolean, outer: readonly Field[] = []): Field[] =>
     (schema.fields ?? []).flatMap((field): Field[] => {
@@ -22,35 +22,35 @@ export const flatten: TransformMaker = (settings, part) => {
         return flattenFields(field.schema, name + delimiter, optional, [...outer, field])
       return [{ name, schema: optional ? { ...field.schema, optional } : field.schema }]
     })
-  const flattenSchema = remembered((schema) => ({
+  const flattenSchema = memoizeSchema((schema) => ({
     ...schema,
     fields: flattenFields(schema, '', schema.optional === true)
   }))
-  const ofStruct = (schema: Schema, value: ConnectObject | null, prefix: string): [string, ConnectValue][] =>
+  const flattenStruct = (schema: Schema, value: ConnectObject | null, prefix: string): [string, ConnectValue][] =>
     (schema.fields ?? []).flatMap((field): [string, ConnectValue][] => {
       const item = valueOrDefault(field.schema, value?.[field.name], true)
       const name = prefix + field.name
       return field.schema.type === 'STRUCT'
-        ? ofStruct(field.schema, item as ConnectObject | null, name + delimiter)
+        ? flattenStruct(field.schema, item as ConnectObject | null, name + delimiter)
         : [[name, item]]
     })
-  const ofMap = (value: ConnectObject, prefix: string): MarkedEntry[] =>
+  const flattenMap = (value: ConnectObject, prefix: string): MarkedEntry[] =>
     markedEntries(value).flatMap(([key, item, mark]): MarkedEntry[] =>
-      isObject(item) ? ofMap(item, prefix + key + delimiter) : [[prefix + key, item, mark]]
+      isObject(item) ? flattenMap(item, prefix + key + delimiter) : [[prefix + key, item, mark]]
     )
   return onPart(part, (content) => {
     const { schema } = content
     const fields = requireFields(content, 'flattening')
     return schema === null
-      ? { schema, value: markedObject(ofMap(fields, '')) }
-      : { schema: flattenSchema(schema), value: objectFromEntries(ofStruct(schema, fields, '')) }
+      ? { schema, value: markedObject(flattenMap(fields, '')) }
+      : { schema: flattenSchema(schema), value: objectFromEntries(flattenStruct(schema, fields, '')) }
   })
 }
 
-export const setSchemaMetadata: TransformMaker = (settings, part) => {
+export const setSchemaMetadata: TransformFactory = (settings, part) => {
   const { 'schema.name': name, 'schema.version': version } = transformSettings.SetSchemaMetadata.read(settings)
   if (name === undefined && version === undefined) throw new ConfigError('Neither schema name nor version configured')
-  const change = remembered((schema) => ({
+  const change = memoizeSchema((schema) => ({
     ...schema,
     ...(name === undefined ? {} : { name }),
     ...(version === undefined ? {} : { version })

@@ -18,14 +18,14 @@ import type { ConnectValue } from '../data/value.ts'
 import { describeKind, integer, isLong, objectFromEntries } from '../data/value.ts'
 import { ConfigError } from '../settings.ts'
 import { type TIMESTAMP_TARGETS, transformSettings } from './settings.ts'
-import type { TransformMaker } from './transform.ts'
-import { markedField, onPart, remembered, requireFields, valueOrDefault } from './transform.ts'
+import type { TransformFactory } from './transform.ts'
+import { markedField, memoizeSchema, onPart, requireFields, valueOrDefault } from './transform.ts'
 
 const DAY_MS = 86_400_000
 /** Nanoseconds of each unit of `unix.precision`. */
 const PRECISIONS = { seconds: 1_000_000_000n, milliseconds: 1_000_000n, microseconds: 1000n, nanoseconds: 1n } as const
 
-export const timestampConverter: TransformMaker = (settings, part, context) => {
+export const timestampConverter: TransformFactory = (settings, part, context) => {
   const target = transformSettings.TimestampConverter.get(settings, 'target.type')
   const pattern = transformSettings.TimestampConverter.get(settings, 'format')
   if (target === 'string' && pattern.trim() === '')
@@ -69,8 +69,8 @@ export const timestampConverter: TransformMaker = (settings, part, context) => {
   }
   const convert = (schema: Schema | null, value: ConnectValue): ConnectValue =>
     value === null ? null : fromDate(toDate(schema, value))
-  const targetSchema = remembered(({ optional }) => ({ ...SCHEMAS[target], optional }))
-  const changeField = remembered((schema) => ({
+  const targetSchema = memoizeSchema(({ optional }) => ({ ...SCHEMAS[target], optional }))
+  const changeField = memoizeSchema((schema) => ({
     ...schema,
     fields: (schema.fields ?? []).map((field) =>
       field.name === name ? { name, schema: targetSchema(field.schema) } : field
@@ -108,7 +108,7 @@ function isKnown({ name, type }: Schema): boolean {
   return name === DATE || name === TIME || name === TIMESTAMP || type === 'STRING' || type === 'INT64'
 }
 
-export const timestampRouter: TransformMaker = (settings) => {
+export const timestampRouter: TransformFactory = (settings) => {
   const topicFormat = transformSettings.TimestampRouter.get(settings, 'topic.format')
   const format = dateFormat(transformSettings.TimestampRouter.get(settings, 'timestamp.format'), 'timestamp.format')
   return (record) => {

@@ -21,7 +21,7 @@ export interface TransformContext {
 
 export type CreateTransform = (settings: Settings, context: TransformContext) => Transform
 
-export type TransformMaker = (settings: Settings, part: Part, context: TransformContext) => Transform
+export type TransformFactory = (settings: Settings, part: Part, context: TransformContext) => Transform
 
 /** A schema with its value. */
 export interface Content {
@@ -68,7 +68,7 @@ export function onPart(part: Part, change: (content: Content, record: ConnectRec
 }
 
 /** Returns the same schema object for the same input, because converters cache schemas by identity. */
-export function remembered(make: (schema: Schema) => Schema): (schema: Schema) => Schema {
+export function memoizeSchema(make: (schema: Schema) => Schema): (schema: Schema) => Schema {
   const known = new WeakMap<Schema, Schema>()
   return (schema) => {
     let made = known.get(schema)

@@ -27,7 +27,7 @@ export type ConverterHost = PartHost & { readonly worker: Settings }
 /** Limits the cost of comparing each unknown name with all known names. */
 const SETTINGS_MAX = 200
 /** Settings that configs often pass to every converter, or leave behind from a previous converter. */
-const OF_OTHER_CONVERTERS =
+const SHARED_CONVERTER_SETTINGS =
   /^(?:schemas\.enable|converter\.(?:type|encoding)|plugin\.version|(?:schema\.registry|basic\.auth|apicurio)\..*)$/s
 
 export function taskConverters(host: ConverterHost, connector: Settings, { keepsValues = false } = {}): ConverterSet {
@@ -54,11 +54,11 @@ export function checkConverter(
 ): string[] {
   const { part, own } = findConverter(host, connector, setting)
   part.create(own, { ...partContext(host), isKey: setting === 'key.converter' })
-  const isOfWorker = connector[setting] === undefined
-  const mayHaveRun = (isStored || isOfWorker) && part.name.startsWith('org.apache.kafka.')
-  const warnings = findMistakes(host, part, own, `${setting}.`)
+  const isWorkerDefault = connector[setting] === undefined
+  const mayHaveRun = (isStored || isWorkerDefault) && part.name.startsWith('org.apache.kafka.')
+  const warnings = findUnknownSettings(host, part, own, `${setting}.`)
   if (warnings.length > 0 && !mayHaveRun) throw new ConfigError(warnings[0])
-  const [ignored] = isOfWorker ? Object.keys(withPrefix(connector, `${setting}.`)) : []
+  const [ignored] = isWorkerDefault ? Object.keys(withPrefix(connector, `${setting}.`)) : []
   if (ignored === undefined) return warnings
   return [...warnings, `${setting}.${ignored} has no effect, because the connector does not set ${setting}`]
 }
@@ -67,20 +67,31 @@ export function checkConverter(
  * Finds unknown settings. A setting of a different converter is ignored as in Java, even if it is misspelled, unless it
  * resembles a setting of this converter.
  */
-function findMistakes(host: ConverterHost, part: Part<RecordConverter>, own: Settings, prefix: string): string[] {
+function findUnknownSettings(
+  host: ConverterHost,
+  part: Part<RecordConverter>,
+  own: Settings,
+  prefix: string
+): string[] {
   const inner = part.delegates?.(own) ?? []
-  const ofInner = inner.flatMap(({ type, prefix: start }) =>
-    findMistakes(host, host.plugins.part('converter', type, prefix + start), withPrefix(own, start), prefix + start)
+  const delegateProblems = inner.flatMap(({ type, prefix: start }) =>
+    findUnknownSettings(
+      host,
+      host.plugins.part('converter', type, prefix + start),
+      withPrefix(own, start),
+      prefix + start
+    )
   )
   const given = Object.keys(own).filter(
-    (name) => !OF_OTHER_CONVERTERS.test(name) && !inner.some(({ prefix: start }) => name.startsWith(start))
+    (name) => !SHARED_CONVERTER_SETTINGS.test(name) && !inner.some(({ prefix: start }) => name.startsWith(start))
   )
-  const ofAll = host.plugins.parts.converter.flatMap(({ settings = {} }) => Object.keys(settings))
+  const allConverterSettings = host.plugins.parts.converter.flatMap(({ settings = {} }) => Object.keys(settings))
   const mistakes = unknownSettings(part, prefix, given.slice(0, SETTINGS_MAX)).filter(
     ({ setting, meant }) =>
-      !ofAll.includes(setting) && (meant !== undefined || closest(setting.slice(0, 100), ofAll) === undefined)
+      !allConverterSettings.includes(setting) &&
+      (meant !== undefined || closest(setting.slice(0, 100), allConverterSettings) === undefined)
   )
-  return [...mistakes.map(({ message }) => message), ...ofInner]
+  return [...mistakes.map(({ message }) => message), ...delegateProblems]
 }
 
 function findConverter(

@@ -15,11 +15,11 @@ import { workerNumber } from '../worker-settings.ts'
 import { explainOversized, mayBeOversized } from './oversized-record.ts'
 import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
-import { committedObjects, noteOffsets, type Outgoing, type SourceOffset, SourceRecords } from './source-records.ts'
+import { committedObjects, type Outgoing, recordOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
+import { SourceTopicCreator } from './topic-creation.ts'
 import { fetchTopicIds } from './topic-ids.ts'
-import { TopicMaker } from './topic-maker.ts'
 import { sleep } from './waiting.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.ExactlyOnceWorkerSourceTask'
@@ -48,10 +48,10 @@ export class ExactlyOnceTask implements RunningTask {
   readonly #host: TaskHost
   readonly #connector: SourceConnector
   readonly #settings: Settings
-  readonly #duties: ExactlyOnce
+  readonly #exactlyOnce: ExactlyOnce
   readonly #records: SourceRecords
   readonly #producer: Producer
-  readonly #topics: TopicMaker
+  readonly #topics: SourceTopicCreator
   readonly #boundary: (typeof BOUNDARIES)[number]
   readonly #intervalMs: number
   readonly #refusals = new Refusals()
@@ -75,12 +75,12 @@ export class ExactlyOnceTask implements RunningTask {
   #requests: Promise<void> = Promise.resolve()
   readonly ended: Promise<Error | undefined>
 
-  constructor(host: TaskHost, id: TaskId, connector: SourceConnector, settings: Settings, duties: ExactlyOnce) {
+  constructor(host: TaskHost, id: TaskId, connector: SourceConnector, settings: Settings, exactlyOnce: ExactlyOnce) {
     this.#host = host
     this.#id = id
     this.#connector = connector
     this.#settings = settings
-    this.#duties = duties
+    this.#exactlyOnce = exactlyOnce
 
     this.#boundary = caseless(settings, 'transaction.boundary', BOUNDARIES, 'poll')
     this.#intervalMs = Number(
@@ -88,14 +88,14 @@ export class ExactlyOnceTask implements RunningTask {
     )
 
     this.#records = new SourceRecords(host, id, settings)
-    this.#topics = new TopicMaker(host, settings)
+    this.#topics = new SourceTopicCreator(host, settings)
     this.#producer = host.kafka.producer({
       'client.id': `connector-producer-${taskName(id)}`,
       ...SOURCE_BATCHING,
       'max.block.ms': Number.MAX_SAFE_INTEGER,
       ...clientSettings(host.worker, settings, 'producer'),
       'enable.idempotence': true,
-      'transactional.id': duties.transactionalId
+      'transactional.id': exactlyOnce.transactionalId
     })
 
     this.ended = this.#run()
@@ -122,9 +122,9 @@ export class ExactlyOnceTask implements RunningTask {
     let failure: Error | undefined
     try {
       // The wait must be interruptible, because the fencing may depend on the worker that stops this task.
-      await unlessAborted(this.#duties.fence(), signal)
+      await unlessAborted(this.#exactlyOnce.fence(), signal)
       await this.#producer.initTransactions()
-      await unlessAborted(this.#duties.verify(), signal)
+      await unlessAborted(this.#exactlyOnce.verify(), signal)
       await this.#readAll()
       await this.#settle()
     } catch (error) {
@@ -142,7 +142,7 @@ export class ExactlyOnceTask implements RunningTask {
   async #readAll(): Promise<void> {
     const { world } = this.#host
     const { signal } = this.#abort
-    const { offsets } = this.#duties
+    const { offsets } = this.#exactlyOnce
     const log: SourceContext['log'] = (message, level = 'INFO') =>
       world.logger.log(level, LOGGER, `${taskName(this.#id)}: ${message}`)
     const context: SourceContext = {
@@ -165,7 +165,7 @@ export class ExactlyOnceTask implements RunningTask {
       transaction: this.#boundary === 'connector' ? this.#transaction() : undefined
     }
 
-    if (this.#boundary === 'interval') void this.#commitRegularly()
+    if (this.#boundary === 'interval') void this.#commitPeriodically()
     await readSource({
       world,
       gate: this.#gate,
@@ -173,10 +173,10 @@ export class ExactlyOnceTask implements RunningTask {
       signal,
       read: () => this.#connector.read(context),
       take: async (records) => {
-        await this.#inTurn(() => this.#send(records))
+        await this.#serialized(() => this.#send(records))
         const storesOffsets = this.#boundary === 'interval' && records.at(-1)?.storesOffsets
         if (this.#boundary === 'poll' || storesOffsets)
-          await this.#inTurn(() => this.#commitNow().catch((error) => this.#passRefusals(error)))
+          await this.#serialized(() => this.#commitNow().catch((error) => this.#reportRejectedRecords(error)))
         if (this.#failure !== undefined) throw this.#failure
       },
       settle: async () => {
@@ -192,7 +192,7 @@ export class ExactlyOnceTask implements RunningTask {
    * With `transaction.boundary=connector`, only the connector may commit, so the open transaction is aborted instead.
    */
   #settle(): Promise<void> {
-    return this.#boundary === 'connector' ? this.#inTurn(() => this.#rollBack()) : this.#commit()
+    return this.#boundary === 'connector' ? this.#serialized(() => this.#rollBack()) : this.#commit()
   }
 
   /** The records of an aborted transaction are skipped, and their offsets are stored. */
@@ -200,7 +200,7 @@ export class ExactlyOnceTask implements RunningTask {
     return {
       commit: () => this.#commit(),
       abort: () =>
-        this.#inTurn(async () => {
+        this.#serialized(async () => {
           if (this.#failure !== undefined) throw this.#failure
           const skipped = this.#offsets
           await this.#rollBack()
@@ -211,7 +211,7 @@ export class ExactlyOnceTask implements RunningTask {
   }
 
   async #send(records: readonly SourceRecord[]): Promise<void> {
-    const { offsetsTopic } = this.#duties
+    const { offsetsTopic } = this.#exactlyOnce
     let lastTopic: string | undefined
     let last: Promise<DeliveredPlace> | undefined
 
@@ -237,12 +237,12 @@ export class ExactlyOnceTask implements RunningTask {
       if (this.#producer.isFull) await this.#producer.ready()
       const callback = mayBeOversized(outgoing) ? this.#trackOversized(record, outgoing) : reportedByCommit
       last = this.#producer.send(topic, outgoing, callback)
-      if (this.#onDelivered !== undefined || this.#passesRefusals) this.#sent.push({ record, delivery: last })
+      if (this.#onDelivered !== undefined || this.#reportsRejectedRecords) this.#sent.push({ record, delivery: last })
     }
 
-    noteOffsets(this.#offsets, records)
+    recordOffsets(this.#offsets, records)
     for (const key of this.#refusals.partitions) this.#offsets.delete(key)
-    if (this.#passesRefusals) return
+    if (this.#reportsRejectedRecords) return
 
     // Fail as soon as a send fails, instead of at the commit of a possibly long transaction. Ignore errors caused by an
     // abort.
@@ -257,7 +257,7 @@ export class ExactlyOnceTask implements RunningTask {
     }
   }
 
-  get #passesRefusals(): boolean {
+  get #reportsRejectedRecords(): boolean {
     return this.#boundary === 'poll' && this.#refusals.listener !== undefined
   }
 
@@ -265,8 +265,8 @@ export class ExactlyOnceTask implements RunningTask {
    * Aborts a transaction that contains a rejected record, and reports all its records to the source. Rethrows other
    * failures.
    */
-  async #passRefusals(failure: unknown): Promise<void> {
-    if (!this.#passesRefusals) throw failure
+  async #reportRejectedRecords(failure: unknown): Promise<void> {
+    if (!this.#reportsRejectedRecords) throw failure
     const [sent, offsets] = [this.#sent, this.#offsets]
     await this.#rollBack().catch(() => Promise.reject(failure))
 
@@ -286,7 +286,7 @@ export class ExactlyOnceTask implements RunningTask {
   }
 
   #commit(): Promise<void> {
-    return this.#inTurn(() => this.#commitNow())
+    return this.#serialized(() => this.#commitNow())
   }
 
   async #commitNow(): Promise<void> {
@@ -295,7 +295,7 @@ export class ExactlyOnceTask implements RunningTask {
 
     this.#begin()
     for (const [key, value] of offsetRecords(this.#id.connector, entries))
-      this.#producer.send(this.#duties.offsetsTopic, { key, value }, reportedByCommit)
+      this.#producer.send(this.#exactlyOnce.offsetsTopic, { key, value }, reportedByCommit)
     await this.#producer.commitTransaction()
 
     this.#isOpen = false
@@ -304,7 +304,7 @@ export class ExactlyOnceTask implements RunningTask {
     this.#sent = []
 
     for (const { record, delivery } of sent) this.#onDelivered?.(record, await delivery)
-    if (entries.length > 0) this.#duties.copy(entries.map(({ partition, offset }) => ({ partition, offset })))
+    if (entries.length > 0) this.#exactlyOnce.copy(entries.map(({ partition, offset }) => ({ partition, offset })))
     for (const entry of entries) {
       for (const listener of this.#listeners) listener(...committedObjects(entry))
     }
@@ -320,7 +320,7 @@ export class ExactlyOnceTask implements RunningTask {
     await this.#producer.abortTransaction()
   }
 
-  async #commitRegularly(): Promise<void> {
+  async #commitPeriodically(): Promise<void> {
     const { signal } = this.#abort
     while (!signal.aborted) {
       await sleep(this.#host.world, this.#intervalMs, signal)
@@ -337,7 +337,7 @@ export class ExactlyOnceTask implements RunningTask {
     this.#abort.abort()
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
+  #serialized(work: () => Promise<void>): Promise<void> {
     this.#requests = this.#requests.then(work)
     return this.#requests
   }

@@ -5,7 +5,7 @@ import { KafkaError } from '@odradek/client'
 import type { Refusal, SourceRecord } from '../connector.ts'
 import { partitionText } from '../offsets/offset-store.ts'
 
-const OF_RECORD_OR_TOPIC: ReadonlySet<string> = new Set([
+const RECORD_OR_TOPIC_ERRORS: ReadonlySet<string> = new Set([
   'INVALID_RECORD',
   'INVALID_TIMESTAMP',
   'MESSAGE_TOO_LARGE',
@@ -37,7 +37,7 @@ export class Refusals {
 
   /** Whether the source's listener handles the error, which must concern only a record or its topic. */
   handles(error: unknown): error is KafkaError {
-    return this.listener !== undefined && error instanceof KafkaError && OF_RECORD_OR_TOPIC.has(error.code)
+    return this.listener !== undefined && error instanceof KafkaError && RECORD_OR_TOPIC_ERRORS.has(error.code)
   }
 
   drops({ partition }: SourceRecord): boolean {

@@ -17,7 +17,7 @@ import { rawRecordOf, SinkConversion } from './sink-conversion.ts'
 import { createSinkNotes } from './sink-notes.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, taskName } from './task.ts'
-import { createDeadLetterQueue } from './topic-maker.ts'
+import { createDeadLetterQueue } from './topic-creation.ts'
 
 const POLL_MS = 500
 const PUT: FailedStage = { name: 'TASK_PUT', type: 'org.apache.kafka.connect.sink.SinkTask' }
@@ -128,7 +128,7 @@ export class SinkTask implements RunningTask {
 
   async #run(): Promise<Error | undefined> {
     let failure: Error | undefined
-    const noteFailure = (error: unknown): void => {
+    const recordFailure = (error: unknown): void => {
       const { aborted, reason } = this.#abort.signal
       if (!aborted || error !== reason) failure ??= error as Error
     }
@@ -140,11 +140,11 @@ export class SinkTask implements RunningTask {
       this.#nextFlushMs = this.#host.world.clock.monotonicMs() + this.#flushMs
       while (!this.#abort.signal.aborted) await this.#iterate().catch((error) => this.#recover(error))
     } catch (error) {
-      noteFailure(error)
+      recordFailure(error)
     }
 
     this.#abort.abort()
-    await this.#flush({ isFinal: true }).catch(noteFailure)
+    await this.#flush({ isFinal: true }).catch(recordFailure)
 
     // Nothing is committed from here on: leaving the group starts another flush, and a closed sink may report records
     // as flushed that it has dropped.
@@ -153,7 +153,7 @@ export class SinkTask implements RunningTask {
       try {
         await part?.close?.()
       } catch (error) {
-        noteFailure(error)
+        recordFailure(error)
       }
     }
     return failure
@@ -222,7 +222,7 @@ export class SinkTask implements RunningTask {
     else if (polled.length > 0) await this.#deliver(polled)
 
     this.#deadLetters.throwIfLost()
-    if (this.#sink?.tick !== undefined && this.#gate.isOpen) await this.#retried(() => this.#sink?.tick?.())
+    if (this.#sink?.tick !== undefined && this.#gate.isOpen) await this.#withRetries(() => this.#sink?.tick?.())
     if (this.#host.world.clock.monotonicMs() >= this.#nextFlushMs) await this.#flush()
   }
 
@@ -265,7 +265,7 @@ export class SinkTask implements RunningTask {
     assert(!this.#isRetrying, 'records are delivered only after the earlier ones')
     this.#released.clear()
 
-    const ends = this.#noteRanges(records)
+    const ends = this.#trackOffsets(records)
     const converted = await this.#convertAll(records)
     this.#keyed?.losses.checkDecoded()
 
@@ -275,7 +275,7 @@ export class SinkTask implements RunningTask {
       for (const end of ends) this.#delivered.delete(topicPartitionKey(end))
     }
 
-    const isWritten = await this.#retried(() => this.#write(converted))
+    const isWritten = await this.#withRetries(() => this.#write(converted))
     if (!isWritten) return
 
     for (const end of ends) {
@@ -285,7 +285,7 @@ export class SinkTask implements RunningTask {
   }
 
   /** Records each partition's first uncommitted offset, and returns the offsets that follow these records. */
-  #noteRanges(records: readonly ConsumerRecord[]): PartitionOffset[] {
+  #trackOffsets(records: readonly ConsumerRecord[]): PartitionOffset[] {
     const ends: PartitionOffset[] = []
     for (const record of records) {
       const { topic, topicId, partition, offset } = record
@@ -352,7 +352,7 @@ export class SinkTask implements RunningTask {
    * Retries the call until it succeeds or the retry timeout expires, while the consumer keeps taking part in
    * rebalances. Resolves to false if the task stops first.
    */
-  async #retried(call: () => void | Promise<void>): Promise<boolean> {
+  async #withRetries(call: () => void | Promise<void>): Promise<boolean> {
     const { signal } = this.#abort
     let backoff: Backoff | undefined
     while (!signal.aborted) {

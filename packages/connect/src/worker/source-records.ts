@@ -42,7 +42,7 @@ export interface SourceOffset {
  * Records the last offset of each source partition. Offsets are copied, because the source may mutate its object before
  * the record is delivered.
  */
-export function noteOffsets(offsets: Map<string, SourceOffset>, records: readonly SourceRecord[]): void {
+export function recordOffsets(offsets: Map<string, SourceOffset>, records: readonly SourceRecord[]): void {
   for (let at = 0; at < records.length; at++) {
     const { partition, offset } = records[at]
     const isLastOfRun = at === records.length - 1 || partition !== records[at + 1].partition

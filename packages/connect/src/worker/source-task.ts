@@ -15,11 +15,11 @@ import type { FailedStage } from './failures.ts'
 import { explainOversized, mayBeOversized } from './oversized-record.ts'
 import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
-import { committedObjects, noteOffsets, type Outgoing, type SourceOffset, SourceRecords } from './source-records.ts'
+import { committedObjects, type Outgoing, recordOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
+import { SourceTopicCreator } from './topic-creation.ts'
 import { fetchTopicIds } from './topic-ids.ts'
-import { TopicMaker } from './topic-maker.ts'
 import { endsWithin } from './waiting.ts'
 
 /** The limit on unacknowledged records. `buffer.memory` alone would not account for the overhead of each record. */
@@ -45,7 +45,7 @@ interface SentGroup {
  * True for an error that would affect every record. `errors.tolerance` must not apply to it, or all records would be
  * skipped.
  */
-function concernsAllRecords(error: Error): boolean {
+function affectsAllRecords(error: Error): boolean {
   return error instanceof KafkaError && (error.retriable || /AUTHORIZATION|AUTHENTICATION|CLOSED/.test(error.code))
 }
 
@@ -56,7 +56,7 @@ export class SourceTask implements RunningTask {
   readonly #settings: Settings
   readonly #records: SourceRecords
   readonly #producer: Producer
-  readonly #topics: TopicMaker
+  readonly #topics: SourceTopicCreator
   readonly #refusals = new Refusals()
   readonly #pauseGate = new Gate()
   readonly #abort = new AbortController()
@@ -79,7 +79,7 @@ export class SourceTask implements RunningTask {
     this.#connector = connector
     this.#settings = settings
     this.#records = new SourceRecords(host, id, settings)
-    this.#topics = new TopicMaker(host, settings)
+    this.#topics = new SourceTopicCreator(host, settings)
     this.#producer = host.kafka.producer({
       'client.id': `connector-producer-${taskName(id)}`,
       ...SOURCE_BATCHING,
@@ -222,7 +222,7 @@ export class SourceTask implements RunningTask {
     }
 
     // Skipped records advance the offsets too, except in partitions that are blocked by a rejected record.
-    noteOffsets(group.offsets, records)
+    recordOffsets(group.offsets, records)
     for (const key of this.#refusals.partitions) group.offsets.delete(key)
     this.#pendingGroups.push(group)
     this.#pendingSize += group.size
@@ -238,7 +238,7 @@ export class SourceTask implements RunningTask {
   /** Rejects unless the record is skipped, or its source will read it again. */
   async #onSendError(error: Error, record: SourceRecord | undefined, group: SentGroup): Promise<void> {
     const { failures } = this.#records
-    const canSkip = !concernsAllRecords(error)
+    const canSkip = !affectsAllRecords(error)
     const isTolerated = canSkip && failures.isTolerant
     const isReadAgain = record !== undefined && this.#refusals.handles(error) && !isTolerated
     if (!isReadAgain) {

@@ -53,7 +53,7 @@ export const taskName = ({ connector, task }: TaskId): string => `${connector}-$
 /**
  * Gives a task `task.shutdown.graceful.timeout.ms` to stop, so that a connector that hangs does not hold up its worker.
  */
-export async function endTask(
+export async function stopTaskGracefully(
   { world, worker }: Pick<TaskHost, 'world' | 'worker'>,
   id: TaskId,
   running: RunningTask
@@ -106,7 +106,7 @@ export function clientSettings(
     [connector, `${kind}.override.`]
   ] as const) {
     for (const [name, value] of Object.entries(source)) {
-      if (name.startsWith(prefix) && !isForeign(kind, name.slice(prefix.length))) {
+      if (name.startsWith(prefix) && !isUnknownClientSetting(kind, name.slice(prefix.length))) {
         found[name.slice(prefix.length)] = value
       }
     }
@@ -118,7 +118,7 @@ export function clientSettings(
  * True for a setting that the client does not know. Java's clients pass such settings to their plug-ins, so worker
  * configs often contain some. `admin.listeners` is a REST setting, not an admin client setting.
  */
-function isForeign(kind: keyof typeof CLIENTS, name: string): boolean {
+function isUnknownClientSetting(kind: keyof typeof CLIENTS, name: string): boolean {
   return name === 'listeners' || (name.includes('.') && !CLIENTS[kind].has(name))
 }
 
@@ -126,7 +126,7 @@ function isForeign(kind: keyof typeof CLIENTS, name: string): boolean {
 export function foreignClientSettings(settings: Settings): string[] {
   return Object.keys(settings).filter((setting) => {
     const [, kind, name] = /^(producer|consumer|admin)\.(?:override\.)?(?!listeners)(.*)$/s.exec(setting) ?? []
-    return kind !== undefined && isForeign(kind as keyof typeof CLIENTS, name)
+    return kind !== undefined && isUnknownClientSetting(kind as keyof typeof CLIENTS, name)
   })
 }
 

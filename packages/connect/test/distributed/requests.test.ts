@@ -5,7 +5,7 @@ import { simulate } from '@odradek/testkit'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import type { HttpRequest } from '@odradek/world'
 import { REBALANCING, RequestQueue } from '../../src/distributed/request-queue.ts'
-import { ElsewhereError } from '../../src/herder/herder.ts'
+import { ForwardRequestError } from '../../src/herder/herder.ts'
 import { forward } from '../../src/rest/forward.ts'
 
 test('a request that has timed out or was refused at the stop never runs', async () => {
@@ -47,7 +47,7 @@ test('a request is forwarded at most twice, with its login and no other header',
     }
     const request = { method: 'PUT', body: '', contentType: undefined, headers: { authorization: 'a', cookie: 'c' } }
     const send = (url: string, to?: string) =>
-      sim.complete(forward(sim.node('follower'), { ...request, url }, new ElsewhereError('', to)))
+      sim.complete(forward(sim.node('follower'), { ...request, url }, new ForwardRequestError('', to)))
 
     for (const url of ['/c', '/c?forward=true']) assert.equal((await send(url, leader)).status, 404)
     assert.deepEqual(

@@ -101,7 +101,7 @@ test('task configs that compaction left incomplete are ignored until they are wr
     configRecords.commit('c', 2)
   ]
   for (const [offset, { key, value }] of records.entries()) state.apply(key, value, offset)
-  assert.deepEqual([state.view.taskConfigs('c'), state.view.committedTasks('c')?.isWhole], [[], false])
+  assert.deepEqual([state.view.taskConfigs('c'), state.view.committedTasks('c')?.isComplete], [[], false])
   for (const { key, value } of [
     configRecords.task('c', 0, { n: '0' }),
     configRecords.task('c', 1, { n: '1' }),

@@ -7,7 +7,7 @@ import { OverridePolicy } from '../../src/herder/override-policy.ts'
 import { hidePasswords } from '../../src/herder/secrets.ts'
 import { ConfigError, DataError, RetriableError } from '../../src/index.ts'
 import { Refusals } from '../../src/worker/refusals.ts'
-import { createDeadLetterQueue, createTopic } from '../../src/worker/topic-maker.ts'
+import { createDeadLetterQueue, createTopic } from '../../src/worker/topic-creation.ts'
 
 test('a source that requires exactly-once is refused unless both worker and connector can give it', () => {
   const check = (support: string, isExactlyOnce?: () => boolean) => () => {

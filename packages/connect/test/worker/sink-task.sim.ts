@@ -5,7 +5,7 @@ import { RetriableError, type Sink, type SinkContext, type SinkRecord } from '..
 import { ServiceError } from '../../src/converters/converter.ts'
 import type { Settings } from '../../src/settings.ts'
 import { SinkTask } from '../../src/worker/sink-task.ts'
-import { endTask } from '../../src/worker/task.ts'
+import { stopTaskGracefully } from '../../src/worker/task.ts'
 import { type Bench, ID, scenario } from './bench.ts'
 
 const DEAD = { 'errors.tolerance': 'all', 'errors.deadletterqueue.topic.name': 'dead' }
@@ -300,7 +300,7 @@ scenario(
     const flushed = Promise.withResolvers<void>()
     const { task } = await start(bench, ['x'], { flush: () => flushed.promise }, DEAD)
     await bench.settle()
-    await endTask(bench.host, ID, task)
+    await stopTaskGracefully(bench.host, ID, task)
     assert.equal(await bench.machine.openConnections(), 0)
 
     flushed.resolve()

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Schema } from '../../src/index.ts'
-import { committedObjects, noteOffsets, type SourceOffset, SourceRecords } from '../../src/worker/source-records.ts'
+import { committedObjects, recordOffsets, type SourceOffset, SourceRecords } from '../../src/worker/source-records.ts'
 import { createIdleHost } from './host.ts'
 
 test('the StringConverter writes a struct as JSON, and as Java does for a record that asks for it', async () => {
@@ -40,7 +40,7 @@ test('a listener gets the last offset of each partition as it was sent, also whe
   const [a, b] = [{ table: 'a' }, { table: 'b' }]
   const records = [a, b, a, a].map((partition, line) => ({ partition, offset: { file: 'f', line }, value: null }))
   const offsets = new Map<string, SourceOffset>()
-  noteOffsets(offsets, records)
+  recordOffsets(offsets, records)
   records[3].offset.line++
   assert.deepEqual([...offsets.values()].map(committedObjects), [
     [a, { file: 'f', line: 3 }],

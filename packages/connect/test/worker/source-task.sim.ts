@@ -5,7 +5,7 @@ import { type Refusal, RetriableError, type SourceConnector, type SourceRecord }
 import type { ConnectObject } from '../../src/data/value.ts'
 import type { Settings } from '../../src/settings.ts'
 import { SourceTask } from '../../src/worker/source-task.ts'
-import { endTask } from '../../src/worker/task.ts'
+import { stopTaskGracefully } from '../../src/worker/task.ts'
 import { type Bench, ID, scenario } from './bench.ts'
 
 const PARTITION = { id: 2n ** 60n }
@@ -209,7 +209,7 @@ scenario('a source that ignores its stop gets its offsets stored before it is ca
     await new Promise(() => {})
   })
   await cluster.sleep(100)
-  await endTask(bench.host, ID, task)
+  await stopTaskGracefully(bench.host, ID, task)
 
   assert.deepEqual(stored(bench), { at: 1 })
   assert.equal(await bench.machine.openConnections(), 0)

@@ -14,7 +14,7 @@ import {
 } from '@odradek/connect'
 import { AvroInput, type AvroType, encodeFloat, encodeLong } from '@odradek/schema-registry/avro-model'
 import { type AvroOptions, avroName } from './avro-from-connect.ts'
-import { defaultValue, logicalSchema, soleBranch } from './avro-to-connect.ts'
+import { defaultValue, logicalSchema, soleNonNullBranch } from './avro-to-connect.ts'
 import { branchName, isMapEntries } from './avro-types.ts'
 import { DAY_MS, fieldValue, invalid, mapEntries } from './format.ts'
 
@@ -55,7 +55,7 @@ export class AvroReader extends AvroInput {
       case 'union': {
         const branch = this.choice(inner)
         const value = this.read(branch, depth + 1)
-        if (value === null || soleBranch(type) !== undefined) return value
+        if (value === null || soleNonNullBranch(type) !== undefined) return value
         const others = inner.filter((one) => one.kind !== 'null')
         return objectFromEntries(
           others.map((one) => [branchName(one, this.#options.isEnhanced), one === branch ? value : null])
@@ -157,7 +157,7 @@ export class AvroWriter {
       this.#long(type.inner.indexOf(branch))
       this.write(branch, itemSchema, item)
     }
-    const isUnion = soleBranch(type) === undefined && isObject(value)
+    const isUnion = soleNonNullBranch(type) === undefined && isObject(value)
     const [name, item] = isUnion ? (Object.entries(value).find(([, one]) => one !== null) ?? []) : [undefined, value]
     if (item === null || item === undefined)
       select(
@@ -165,7 +165,7 @@ export class AvroWriter {
         schema,
         null
       )
-    else if (name === undefined) select(soleBranch(type), schema, value)
+    else if (name === undefined) select(soleNonNullBranch(type), schema, value)
     else {
       // A union is represented as a struct with one field per branch, in branch order.
       const index = schema?.fields?.findIndex((field) => field.name === name) ?? -1

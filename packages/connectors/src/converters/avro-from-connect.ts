@@ -34,7 +34,7 @@ import {
   mapEntries,
   PRECISION,
   schemaKey,
-  scrubbed,
+  scrubName,
   unsupported
 } from './format.ts'
 
@@ -74,7 +74,7 @@ export const LOGICAL: Readonly<Record<string, string>> = {
 }
 
 export const avroName = (name: string, { scrubsNames }: AvroOptions): string =>
-  scrubsNames ? scrubbed(name, /^\d/) : name
+  scrubsNames ? scrubName(name, /^\d/) : name
 
 /** For values without a schema: a record with an optional field for each type. */
 export function anythingSchema(): AvroJson {

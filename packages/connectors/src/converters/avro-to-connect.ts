@@ -49,7 +49,7 @@ const TEMPORAL: Readonly<Record<string, Schema>> = {
 const TYPES_MAX = 100_000
 
 /** Returns a union's only non-null branch, if it has exactly one. Such a union needs no struct. */
-export function soleBranch({ inner }: AvroType): AvroType | undefined {
+export function soleNonNullBranch({ inner }: AvroType): AvroType | undefined {
   const others = inner.filter(({ kind }) => kind !== 'null')
   return others.length === 1 ? others[0] : undefined
 }
@@ -69,7 +69,7 @@ export function defaultValue(type: AvroType, given: unknown): ConnectValue {
   const json = digits === undefined ? given : isLong ? integer(BigInt(digits)) : Number(digits)
   if (json === null || json === undefined) return null
   if (type.kind === 'union')
-    return soleBranch(type) === undefined ? null : defaultValue(soleBranch(type) as AvroType, json)
+    return soleNonNullBranch(type) === undefined ? null : defaultValue(soleNonNullBranch(type) as AvroType, json)
   const logical = logicalSchema(type)
   if (type.kind === 'bytes' || type.kind === 'fixed') {
     const bytes = Buffer.from(String(json), 'latin1')

@@ -97,7 +97,7 @@ class RegistryConverter implements RecordConverter {
    * by `schemaKey`.
    */
   readonly #writers = new WeakMap<Schema, Map<string, Writer>>()
-  readonly #writersByText = new Map<string, Writer>()
+  readonly #writersByKey = new Map<string, Writer>()
   readonly #readers = new Map<string, Reader>()
 
   constructor(settings: RegistrySettings, isKey: boolean, load: () => Promise<Loaded>) {
@@ -117,7 +117,7 @@ class RegistryConverter implements RecordConverter {
     const known = this.#writers.get(schema ?? NO_SCHEMA)?.get(topic)
     return (
       known?.(value, headers) ??
-      this.#asking((loaded) => this.#writer(loaded, schema, topic)).then((write) => write(value, headers))
+      this.#withRegistry((loaded) => this.#writer(loaded, schema, topic)).then((write) => write(value, headers))
     )
   }
 
@@ -131,15 +131,15 @@ class RegistryConverter implements RecordConverter {
     const { id, payload } = unframe(this.#settings.framing, bytes, { topic, headers })
     return (
       this.#readers.get(`${id} ${topic}`)?.(payload) ??
-      this.#asking((loaded) => this.#reader(loaded, id, topic)).then((read) => read(payload))
+      this.#withRegistry((loaded) => this.#reader(loaded, id, topic)).then((read) => read(payload))
     )
   }
 
   /** Runs a registry operation and classifies its errors. Only a DataError is the record's fault. */
-  async #asking<T>(ask: (loaded: Loaded) => Promise<T>): Promise<T> {
+  async #withRegistry<T>(operation: (loaded: Loaded) => Promise<T>): Promise<T> {
     try {
       this.#loaded ??= this.#load()
-      return await ask(await this.#loaded)
+      return await operation(await this.#loaded)
     } catch (cause) {
       if (cause instanceof DataError || cause instanceof ServiceError || cause instanceof RetriableError) throw cause
       const { message, retriable } = cause as Error & { retriable?: boolean }
@@ -160,7 +160,7 @@ class RegistryConverter implements RecordConverter {
     const subject = this.#subject(topic, name)
     // Not keyed by `text`, because a .proto file omits the field defaults that the writer uses.
     const key = `${subject} ${schemaKey(schema)}`
-    let writer = this.#writersByText.get(key)
+    let writer = this.#writersByKey.get(key)
     if (writer === undefined) {
       const own = { schemaType: format.schemaType, schema: text, references: [] }
       const latest = schemaSource === 'latest' ? await registry.getLatest(subject) : undefined
@@ -176,11 +176,11 @@ class RegistryConverter implements RecordConverter {
       const write = format.writer(schema, await resolve(latest ?? own))
       const frame = framer(this.#settings.framing, id)
       writer = (value, headers) => frame(write(value), headers)
-      remember(this.#writersByText, key, writer)
+      cachePut(this.#writersByKey, key, writer)
     }
     const byTopic = this.#writers.get(schema ?? NO_SCHEMA) ?? new Map<string, Writer>()
     this.#writers.set(schema ?? NO_SCHEMA, byTopic)
-    return remember(byTopic, topic, writer)
+    return cachePut(byTopic, topic, writer)
   }
 
   async #reader({ registry, resolve, format }: Loaded, id: SchemaId, topic: string): Promise<Reader> {
@@ -201,7 +201,7 @@ class RegistryConverter implements RecordConverter {
             if (error.retriable) throw error
           })
         : undefined
-    return remember(this.#readers, `${id} ${topic}`, format.reader(await resolve(registered), found?.version))
+    return cachePut(this.#readers, `${id} ${topic}`, format.reader(await resolve(registered), found?.version))
   }
 }
 
@@ -213,7 +213,7 @@ function incompatibleSchemaError(subject: string, cause: Error): ServiceError {
   )
 }
 
-function remember<T>(cache: Map<string, T>, key: string, value: T): T {
+function cachePut<T>(cache: Map<string, T>, key: string, value: T): T {
   if (cache.size >= CACHED_MAX) cache.clear()
   cache.set(key, value)
   return value

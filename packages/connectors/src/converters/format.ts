@@ -107,7 +107,7 @@ export function enumSymbols({ parameters = {} }: Schema, prefix: string): [strin
  * Implements `scrub.invalid.names`: URL-encodes invalid characters with `_` for `%`, and prefixes an invalid start with
  * x.
  */
-export function scrubbed(name: string, invalidStart: RegExp): string {
+export function scrubName(name: string, invalidStart: RegExp): string {
   const encoded = new URLSearchParams({ n: name }).toString().slice(2)
   return (invalidStart.test(encoded) ? `x${encoded}` : encoded).replace(/\W/g, '_')
 }

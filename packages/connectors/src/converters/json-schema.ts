@@ -47,7 +47,7 @@ const ENUM = `${NAMESPACE}.Enum`
 const FREE_FORM = 'odradek.free.form'
 const NULL_SYMBOL = '<NULL>'
 /** The lowest match score, so that an untyped branch is chosen only if no other branch matches. */
-const LEAST_FIT = 0.5
+const UNTYPED_MATCH_SCORE = 0.5
 const TYPES_MAX = 100_000
 const MERGE_DEPTH_MAX = 200
 
@@ -367,15 +367,15 @@ class JsonValues {
     if (schema.parameters?.[FREE_FORM] !== undefined) return formatJson(json)
     if (schema.name === ONE_OF) {
       const [chosen] = fields
-        .filter((field) => fit(field.schema, json) > 0)
-        .sort((a, b) => fit(b.schema, json) - fit(a.schema, json))
+        .filter((field) => matchScore(field.schema, json) > 0)
+        .sort((a, b) => matchScore(b.schema, json) - matchScore(a.schema, json))
       if (chosen === undefined) throw new DataError('Did not find matching oneof field for data')
       return objectFromEntries(
         fields.map((field) => [field.name, field === chosen ? this.read(field.schema, json) : null])
       )
     }
     // Java would silently read a value of the wrong type as 0, false or null.
-    if (fit(schema, json) === 0 && !(type === 'STRUCT' && isJsonObject(json))) throw new WrongType(schema)
+    if (matchScore(schema, json) === 0 && !(type === 'STRUCT' && isJsonObject(json))) throw new WrongType(schema)
     if (Array.isArray(json))
       return type === 'ARRAY'
         ? json.map(item)
@@ -397,14 +397,16 @@ const formatJson = (json: Json): string =>
   JSON.stringify(json, (_, value) => (value instanceof NumberText ? rawJson(value.text) : value))
 
 /** Scores how well a value matches a schema: 0 for a different type, and for a struct the number of matching fields. */
-function fit(schema: Schema, json: Json): number {
+function matchScore(schema: Schema, json: Json): number {
   const { type, name, fields = [] } = schema
-  if (schema.parameters?.[FREE_FORM] !== undefined) return LEAST_FIT
+  if (schema.parameters?.[FREE_FORM] !== undefined) return UNTYPED_MATCH_SCORE
   if (type === 'STRUCT') {
     const present = isJsonObject(json) ? fields.filter((field) => Object.hasOwn(json, field.name)) : []
     return present.reduce(
       (sum, field) =>
-        sum + 1 + (field.schema.type === 'STRUCT' ? fit(field.schema, (json as Record<string, Json>)[field.name]) : 0),
+        sum +
+        1 +
+        (field.schema.type === 'STRUCT' ? matchScore(field.schema, (json as Record<string, Json>)[field.name]) : 0),
       0
     )
   }

@@ -1,7 +1,7 @@
 // Builds the .proto file that Confluent's converter registers for a Connect schema.
 
 import { DATE, DECIMAL, type Field, type Schema, TIME, TIMESTAMP } from '@odradek/connect'
-import { checkName, enumSymbols, itemSchema, PRECISION, scrubbed, unsupported } from './format.ts'
+import { checkName, enumSymbols, itemSchema, PRECISION, scrubName, unsupported } from './format.ts'
 
 export const NAMESPACE = 'io.confluent.connect.protobuf'
 export const UNION = `${NAMESPACE}.Union.`
@@ -52,7 +52,7 @@ const SCALARS: Readonly<Record<string, string>> = {
 }
 
 export const protobufName = (name: string, { scrubsNames }: ProtobufOptions): string =>
-  scrubsNames ? scrubbed(name, /^[\d_]/) : name
+  scrubsNames ? scrubName(name, /^[\d_]/) : name
 
 const capitalized = (name: string): string => name.replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())
 

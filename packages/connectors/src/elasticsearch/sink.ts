@@ -63,7 +63,7 @@ class ElasticsearchSink implements Sink {
    * Each partition's first offset since a record has been held. A restart redelivers the held record, so later records
    * with its key must be redelivered too, from whichever partition they are in.
    */
-  readonly #followers = new Map<string, number>()
+  readonly #redeliveryOffsets = new Map<string, number>()
   /** The index name for each topic. */
   readonly #indices = new Map<string, string>()
   #hasWarnedOfVersions = false
@@ -96,22 +96,24 @@ class ElasticsearchSink implements Sink {
       }
       await this.#sendAll(operations)
       if (this.#conflicts.size > 0) await this.#writeDueConflicts(records)
-      this.#holdFollowers(records)
+      this.#trackRedeliveryOffsets(records)
     })
   }
 
   heldFrom(partition: SinkPartition): number | undefined {
     const key = topicPartitionKey(partition)
-    const offsets = [this.#conflicts.get(key)?.heldFrom, this.#followers.get(key)].filter((each) => each !== undefined)
+    const offsets = [this.#conflicts.get(key)?.heldFrom, this.#redeliveryOffsets.get(key)].filter(
+      (each) => each !== undefined
+    )
     return offsets.length === 0 ? undefined : Math.min(...offsets)
   }
 
   release(partitions: readonly SinkPartition[]): void {
     for (const key of partitions.map(topicPartitionKey)) {
       this.#conflicts.delete(key)
-      this.#followers.delete(key)
+      this.#redeliveryOffsets.delete(key)
     }
-    if (this.#conflicts.size === 0) this.#followers.clear()
+    if (this.#conflicts.size === 0) this.#redeliveryOffsets.clear()
   }
 
   /**
@@ -121,8 +123,8 @@ class ElasticsearchSink implements Sink {
   async #chooseIndex(topic: string): Promise<string> {
     const mapped = this.#options.indexName(topic)
     const unmapped = this.#options.unmappedName?.(topic) ?? mapped
-    const isBegun = unmapped !== mapped && Boolean(await this.#servers.count(unmapped))
-    const index = isBegun && (await this.#servers.count(mapped)) === undefined ? unmapped : mapped
+    const hasUnmappedDocuments = unmapped !== mapped && Boolean(await this.#servers.count(unmapped))
+    const index = hasUnmappedDocuments && (await this.#servers.count(mapped)) === undefined ? unmapped : mapped
     if (index !== mapped)
       this.#context.log(
         `topic.index.map: ${topic} stays in ${index}, which has documents; to change that, create ${mapped} and restart the connector`,
@@ -133,15 +135,15 @@ class ElasticsearchSink implements Sink {
     return index
   }
 
-  #holdFollowers(records: readonly SinkRecord[]): void {
+  #trackRedeliveryOffsets(records: readonly SinkRecord[]): void {
     if (this.#conflicts.size === 0) {
-      this.#followers.clear()
+      this.#redeliveryOffsets.clear()
       return
     }
 
     for (const record of records) {
       const key = topicPartitionKey(originalPartition(record))
-      this.#followers.set(key, Math.min(record.offset, this.#followers.get(key) ?? record.offset))
+      this.#redeliveryOffsets.set(key, Math.min(record.offset, this.#redeliveryOffsets.get(key) ?? record.offset))
     }
   }
 

@@ -29,7 +29,7 @@ export const isPattern = (file: string): boolean => file.includes('*')
 export const hasInfix = (path: string): boolean => INFIX.test(splitPath(path).name.replace(COMPRESSION_SUFFIX, ''))
 
 /** Whether a file that matches the pattern may be a separate log, although it is named like a rotated file. */
-export const mayBeOwnLog = ({ path, isLive, isWanted }: FileName): boolean =>
+export const mayBeSeparateLog = ({ path, isLive, isWanted }: FileName): boolean =>
   isWanted && !isLive && !COMPRESSION_SUFFIX.test(path) && hasInfix(path)
 
 /** Parses the number or date that rotation has added to a file name. */

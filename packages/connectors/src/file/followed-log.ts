@@ -113,9 +113,9 @@ export class FollowedLog {
     const blanks = this.#cursors.filter(isBlank).flatMap((cursor) => matching.found.get(cursor) ?? [])
     for (const file of blanks) await file.head()
     const isInPlace = ({ cursor, file }: Track) => file !== undefined && matching.found.get(cursor)?.path === file.path
-    const isAsBefore =
+    const isUnmoved =
       matching.added.length === 0 && this.tracks.every(isInPlace) && blanks.every(({ stat }) => stat.size === 0)
-    if (!isAsBefore) {
+    if (!isUnmoved) {
       const laterNames = await findNames()
       const hasSameNames = JSON.stringify(laterNames) === JSON.stringify(names)
       if (!hasSameNames || (await haveMoved(files, await this.#list(laterNames)))) return false
@@ -132,9 +132,9 @@ export class FollowedLog {
 
   /** True if no file has changed since a scan compared its content, so that none needs to be read. */
   get #isIdle(): boolean {
-    const isAtRest = ({ cursor, file, held }: Track): boolean =>
+    const isSettled = ({ cursor, file, held }: Track): boolean =>
       file !== undefined && isUnchanged(cursor.state, file.stat) && file.isLive === (held !== undefined)
-    return this.#scannedAtMs - this.#listing.sinceMs > MTIME_RESOLUTION_MS && this.tracks.every(isAtRest)
+    return this.#scannedAtMs - this.#listing.sinceMs > MTIME_RESOLUTION_MS && this.tracks.every(isSettled)
   }
 
   /** Takes over the cursor of a file that was renamed from another log's name to this one's. */
@@ -234,9 +234,9 @@ export class FollowedLog {
         this.#reportVanished(cursor)
       }
     }
-    const hasFixedPlace = ({ cursor }: Track): boolean =>
+    const hasFixedOrder = ({ cursor }: Track): boolean =>
       cursor.position > 0 || (!isBlank(cursor) && !matching.found.has(cursor))
-    const lastFixed = tracks.findLastIndex(hasFixedPlace)
+    const lastFixed = tracks.findLastIndex(hasFixedOrder)
     for (const cursor of matching.added) {
       cursor.isContinued = hasSameLive && !hasLostBlank && cursor.kind === 'rotated'
       tracks.push(createTrack(cursor))

@@ -2,14 +2,14 @@
 import type { ConnectObject } from '@odradek/connect'
 import { Content, isForbidden } from './content.ts'
 import { hasSamples, isBlank, isRead, isUnchanged, SAMPLE_BYTES, takeSample } from './cursor.ts'
-import { mayBeOwnLog } from './file-names.ts'
+import { mayBeSeparateLog } from './file-names.ts'
 import { type FollowedLog, type LogEnvironment, setHead, type Track } from './followed-log.ts'
 import { type Encoding, inBatches, type Line, LineSplitter, unfinishedText } from './lines.ts'
 
 /** How long a program may take to finish its last line in a renamed file, once the next file has content. */
-const LINE_END_MS = 5000
-/** Like LINE_END_MS, for a file that may be a separate log. */
-const OWN_LINE_END_MS = 3_600_000
+const PARTIAL_LINE_WAIT_MS = 5000
+/** Like PARTIAL_LINE_WAIT_MS, for a file that may be a separate log. */
+const SEPARATE_LOG_LINE_WAIT_MS = 3_600_000
 const NOTHING: Buffer = Buffer.alloc(0)
 
 export interface ReaderSettings {
@@ -67,7 +67,10 @@ export class LogReader {
   #isQuiet({ cursor, file, held, changedAtMs }: Track): boolean {
     const { clock } = this.#environment.world
     if (file?.isWanted && this.#log.tracks.at(-1)?.cursor.kind !== 'live') return false
-    const waitMs = file !== undefined && held === undefined && mayBeOwnLog(file) ? OWN_LINE_END_MS : LINE_END_MS
+    const waitMs =
+      file !== undefined && held === undefined && mayBeSeparateLog(file)
+        ? SEPARATE_LOG_LINE_WAIT_MS
+        : PARTIAL_LINE_WAIT_MS
     const isOld = file !== undefined && clock.now() - cursor.state.mtimeMs >= waitMs
     return isOld || clock.monotonicMs() - changedAtMs >= waitMs
   }
@@ -80,8 +83,8 @@ export class LogReader {
 
     // A rotated file's last write is at about the time when its successor is created.
     const rotatedAtMs = tracks.find((track) => track.cursor.kind === 'live')?.cursor.state.birthtimeMs
-    const isInUse = held === undefined && rotatedAtMs && cursor.state.mtimeMs > rotatedAtMs + LINE_END_MS
-    if (file !== undefined && mayBeOwnLog(file) && isInUse && cursor.position > 0)
+    const isInUse = held === undefined && rotatedAtMs && cursor.state.mtimeMs > rotatedAtMs + PARTIAL_LINE_WAIT_MS
+    if (file !== undefined && mayBeSeparateLog(file) && isInUse && cursor.position > 0)
       warnOnce(`${file.path} is read as a rotated file of ${path}. If it is a separate log, set rotated.infixes=false`)
   }
 
@@ -89,7 +92,7 @@ export class LogReader {
   #mayWaitFor(track: Track): boolean {
     const nowMs = this.#environment.world.clock.monotonicMs()
     if (!this.#waitsSinceMs.has(track)) this.#waitsSinceMs.set(track, nowMs)
-    return nowMs - (this.#waitsSinceMs.get(track) ?? nowMs) <= LINE_END_MS
+    return nowMs - (this.#waitsSinceMs.get(track) ?? nowMs) <= PARTIAL_LINE_WAIT_MS
   }
 
   *#flushPartialLine(): Generator<Batch> {

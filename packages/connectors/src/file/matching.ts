@@ -85,7 +85,7 @@ export class Matching {
     // Files may have the same prefix, so match the cursor with the longest fingerprint first.
     const knownBytes = ({ head, tail }: Cursor): number => Math.max(head.end, tail.end)
     for (const cursor of unmatched().sort((a, b) => knownBytes(b) - knownBytes(a))) {
-      if (cursor.kind !== 'copy') this.#claim(cursor, await this.#findByText(cursor))
+      if (cursor.kind !== 'copy') this.#claim(cursor, await this.#findByContent(cursor))
     }
     for (const cursor of unmatched().filter(isRead)) await this.#findShortCopy(cursor)
     for (const cursor of unmatched()) {
@@ -115,7 +115,7 @@ export class Matching {
     }
   }
 
-  async #findByText(cursor: Cursor): Promise<ListedFile | undefined> {
+  async #findByContent(cursor: Cursor): Promise<ListedFile | undefined> {
     const live = this.#live !== undefined && this.#free.has(this.#live) ? this.#live : undefined
     const isOwn = ({ stat }: ListedFile): boolean => isSameFile(cursor.state, stat)
     if (isBlank(cursor)) return cursor === this.#liveCursor && this.hasSameLive ? live : this.#free.values().find(isOwn)

@@ -68,7 +68,7 @@ export function decimalDigits({ parameters }: Schema): { precision: number; scal
 export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect): unknown {
   const value = given ?? (schema.optional ? null : (schema.default ?? null))
   if (value === null && schema.optional) return null
-  if (schema.name === DECIMAL) return dialect.decimal(fitted(schema, value))
+  if (schema.name === DECIMAL) return dialect.decimal(rescaleDecimal(schema, value))
   const inner = (of: Schema | null | undefined, item: ConnectValue): unknown => plainValue(known(of), item, dialect)
   switch (schema.type) {
     case 'STRUCT': {
@@ -101,7 +101,7 @@ export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect
       if (typeof value === 'number') return value
       break
     default: {
-      const whole = wholeValue(schema, isTemporal(schema) ? toTicks(schema, value) : value)
+      const whole = integerValue(schema, isTemporal(schema) ? toTicks(schema, value) : value)
       const infinity = dialect.hasTimeTypes ? findInfinity(schema, whole) : undefined
       return infinity ?? (dialect.keepsDates ? value : whole)
     }
@@ -122,22 +122,22 @@ export function mapKeySchema(schema: Schema): Schema {
   return { ...known(schema.keys), optional: false }
 }
 
-function wholeValue(schema: Schema, value: ConnectValue): number | bigint {
+function integerValue(schema: Schema, value: ConnectValue): number | bigint {
   const { type } = schema
   if (typeof value !== 'bigint' && !Number.isInteger(value))
     throw new DataError(`Invalid type for ${type}: ${describeKind(value)}`)
   const whole = BigInt(value as number | bigint)
   if (BigInt.asIntN(Number(type.slice('INT'.length)), whole) !== whole) {
-    const wayOn = isUnsigned(schema)
+    const remedy = isUnsigned(schema)
       ? ': to store a uint64 as a decimal, set value.converter.odradek.exact.types=true'
       : ''
-    throw new DataError(`a number is too large for ${type}${wayOn}`)
+    throw new DataError(`a number is too large for ${type}${remedy}`)
   }
   return type === 'INT64' ? whole : Number(whole)
 }
 
 /** Rescales the decimal to its schema's scale. Throws instead of dropping digits. */
-function fitted(schema: Schema, value: ConnectValue): Decimal {
+function rescaleDecimal(schema: Schema, value: ConnectValue): Decimal {
   if (!(value instanceof Decimal)) throw new DataError(`Invalid type for Decimal: ${describeKind(value)}`)
   const { precision, scale } = decimalDigits(schema)
   const unscaled = value.scale === scale ? value.unscaled : new Decimal(value.unscaled, value.scale - scale).toWhole()

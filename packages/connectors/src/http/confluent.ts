@@ -13,7 +13,7 @@ import { HEADER_NAME } from './settings.ts'
 const VARIABLE = /\$\{([^}]*)\}/g
 const KEY = `\${key}`
 /** Record headers that are dropped, because a producer must not control the target server or the request's framing. */
-const OF_CONNECTION =
+const CONNECTION_HEADERS =
   /^(?:host|content-length|transfer-encoding|connection|keep-alive|upgrade|expect|te|trailer|proxy-.*)$/
 
 export async function confluentDialect(
@@ -80,7 +80,7 @@ function nestedField(value: ConnectValue, name: string): ConnectValue {
 }
 
 function recordHeaders(record: SinkRecord): Record<string, string> {
-  const headers = record.headers.filter(({ name }) => !OF_CONNECTION.test(name.toLowerCase()))
+  const headers = record.headers.filter(({ name }) => !CONNECTION_HEADERS.test(name.toLowerCase()))
   return Object.fromEntries(
     headers.map(({ name, schema, value }) => {
       const text = value === null ? '' : formatValue(schema, value)

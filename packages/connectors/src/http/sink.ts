@@ -171,9 +171,9 @@ class HttpSink implements Sink {
       if (!(error instanceof RetriableError)) throw error
       if (!(error instanceof StatusError)) throw this.#retries.afterFailure(error)
       const { response } = error
-      const isTriedEnough =
+      const hasExhaustedRetries =
         this.#dialect.isTolerant && !this.#retries.isLimited && this.#retries.failures >= SERVER_ERROR_RETRIES
-      if (!this.#dialect.isRetried(response.status) || (response.status === SERVER_ERROR && isTriedEnough))
+      if (!this.#dialect.isRetried(response.status) || (response.status === SERVER_ERROR && hasExhaustedRetries))
         return response
       const next = this.#retries.afterFailure(error)
       if (next instanceof RetriableError) throw next

@@ -11,9 +11,9 @@ const LAST_OFFSET = 'x-amz-meta-last-offset'
 const FIRST_TIMESTAMP = 'x-amz-meta-first-timestamp'
 const TOPIC = 'x-amz-meta-topic'
 /** These may mean an invalid tag or no tagging permission. Only a retry without tags rules out other causes. */
-const TAG_REFUSALS = [400, 403]
+const TAG_ERROR_STATUSES = [400, 403]
 /** A concurrent write to the same key is in progress, or has already created the object. */
-const LOST_RACE = [409, 412]
+const WRITE_CONFLICT_STATUSES = [409, 412]
 const HEADER_SETTINGS = {
   's3.ssea.name': 'x-amz-server-side-encryption',
   's3.sse.kms.key.id': 'x-amz-server-side-encryption-aws-kms-key-id',
@@ -63,19 +63,20 @@ function connect(world: World, { settings, signal }: Pick<SinkContext, 'settings
         return await attempt({ ...request, proxy }).catch((error: unknown) => {
           if (!(error instanceof BucketRefusal)) throw error
           const message = `the bucket ${name} refuses a request ${error.message}`
-          throw error.isTemporary ? new RetriableError(message) : new FinalRefusal(message, error.response)
+          throw error.isTemporary ? new RetriableError(message) : new FatalBucketError(message, error.response)
         })
       }
     }
   )
 }
 
-class FinalRefusal extends Error {
-  readonly mayBeForTags: boolean
+class FatalBucketError extends Error {
+  readonly mayBeTagError: boolean
 
   constructor(message: string, response: HttpResponse) {
     super(message)
-    this.mayBeForTags = TAG_REFUSALS.includes(response.status) && ['denied', 'final'].includes(s3ErrorKind(response))
+    this.mayBeTagError =
+      TAG_ERROR_STATUSES.includes(response.status) && ['denied', 'final'].includes(s3ErrorKind(response))
   }
 }
 
@@ -92,8 +93,8 @@ export async function openBucket(
   )
 
   const send = async (key: string, body: Buffer, headers: Settings): Promise<void> => {
-    const { status } = await bucket.put(key, body, { headers, accepts: LOST_RACE })
-    if (LOST_RACE.includes(status)) throw new RetriableError(`another task has just written ${key}`)
+    const { status } = await bucket.put(key, body, { headers, accepts: WRITE_CONFLICT_STATUSES })
+    if (WRITE_CONFLICT_STATUSES.includes(status)) throw new RetriableError(`another task has just written ${key}`)
   }
 
   const put =
@@ -112,7 +113,7 @@ export async function openBucket(
       try {
         await send(key, body, { ...headers, 'x-amz-tagging': formatTags({ ...tags, ...commonTags }) })
       } catch (error) {
-        if (needsTags || !(error instanceof FinalRefusal && error.mayBeForTags)) throw error
+        if (needsTags || !(error instanceof FatalBucketError && error.mayBeTagError)) throw error
         await send(key, body, headers)
         log(`${key} is stored without its tags, which the bucket refuses`, 'WARN')
       }

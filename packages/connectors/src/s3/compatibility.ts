@@ -12,7 +12,7 @@ type Convert = (value: ConnectValue) => ConnectValue
 export interface Conversion {
   readonly convert: Convert
   /** The paths of the fields that the conversion drops. */
-  readonly leftOut: readonly string[]
+  readonly droppedFields: readonly string[]
 }
 
 /** Lossless type promotions. Confluent's sink also converts large integers to floats, which rounds them. */
@@ -36,13 +36,13 @@ export function findConversion(compatibility: string, { from, to }: { from: Part
   if (!byTarget.has(to)) {
     const compiler = new Compiler()
     const convert = compiler.compile(from, to, '')
-    byTarget.set(to, convert && { convert, leftOut: compiler.leftOut })
+    byTarget.set(to, convert && { convert, droppedFields: compiler.droppedFields })
   }
   return byTarget.get(to)
 }
 
 class Compiler {
-  readonly leftOut: string[] = []
+  readonly droppedFields: string[] = []
   /** The field lists of the enclosing structs, to detect recursion. */
   readonly #ancestors = new Set<Schema['fields']>()
 
@@ -78,7 +78,7 @@ class Compiler {
     if (sources === undefined || this.#ancestors.has(to.fields)) return undefined
 
     const pathOf = ({ name }: Field): string => (path === '' ? name : `${path}.${name}`)
-    this.leftOut.push(...(from.fields ?? []).filter((field) => !sources.includes(field)).map(pathOf))
+    this.droppedFields.push(...(from.fields ?? []).filter((field) => !sources.includes(field)).map(pathOf))
 
     this.#ancestors.add(to.fields)
     const members: { name: string; source: Field | undefined; convert: Convert }[] = []

@@ -118,9 +118,9 @@ class S3Sink implements Sink {
    */
   #bytesBound = 0
   /** True if the format drops the units of time fields and no warning has been logged yet. */
-  #hasBareTimes: boolean
+  #hasUntypedTimes: boolean
   /** The paths of the fields that conversions have dropped, so that each is logged only once. */
-  readonly #leftOut = new Set<string>()
+  readonly #droppedFields = new Set<string>()
 
   constructor(options: Options) {
     const { settings, sinkClass, clock } = options
@@ -130,7 +130,7 @@ class S3Sink implements Sink {
     this.#compatibility = s3Settings.get(settings, 'schema.compatibility')
     const isPlainAvro =
       options.format.extension === '.avro' && s3Settings.get(settings, 'odradek.avro.schemas') === 'plain'
-    this.#hasBareTimes =
+    this.#hasUntypedTimes =
       (isPlainAvro || options.format.extension.endsWith('.parquet')) && !s3Settings.get(settings, TIME_TYPES)
     this.#toScheduleTime = sinkClass === confluentClass ? localTime(settings, 'timezone') : undefined
   }
@@ -146,7 +146,7 @@ class S3Sink implements Sink {
           if (!this.#handled.has(record)) await this.#take(record, targets[i])
           handled++
           if (targets[i].records >= this.#limits.records) await this.#upload(targets[i])
-          if (this.#bytesBound >= this.#limits.bytes) await this.#makeRoom()
+          if (this.#bytesBound >= this.#limits.bytes) await this.#uploadLargestFiles()
         }
         this.#handled = new Set()
       } catch (error) {
@@ -197,7 +197,7 @@ class S3Sink implements Sink {
     } catch (error) {
       await this.#options.reject(record, error as Error)
     }
-    if (prepared !== undefined && this.#endsFiles(prepared, files)) await this.#upload(files)
+    if (prepared !== undefined && this.#shouldRotate(prepared, files)) await this.#upload(files)
     if (prepared !== undefined && !files.isStored(prepared.folder, record.offset)) this.#add(record, prepared, files)
     files.pass(record.offset)
   }
@@ -233,15 +233,15 @@ class S3Sink implements Sink {
     const schema = conversion && to ? to : from
     const encoder = format.encoderFor(schema, record)
     const row = encoder.row(conversion ? conversion.convert(record.value) : record.value, schema, record)
-    if (conversion) this.#reportLeftOut(conversion)
-    if (schema && encoder !== open?.encoder) this.#reportBareTimes(schema)
+    if (conversion) this.#warnOfDroppedFields(conversion)
+    if (schema && encoder !== open?.encoder) this.#warnOfUntypedTimes(schema)
     return { folder, timeMs, schema, encoder, row }
   }
 
-  #reportLeftOut({ leftOut }: Conversion): void {
-    for (const path of leftOut) {
-      if (this.#leftOut.has(path)) continue
-      this.#leftOut.add(path)
+  #warnOfDroppedFields({ droppedFields }: Conversion): void {
+    for (const path of droppedFields) {
+      if (this.#droppedFields.has(path)) continue
+      this.#droppedFields.add(path)
       this.#options.log(
         `schema.compatibility=${this.#compatibility} leaves out the field ${path}, which the schema of the open file lacks; NONE keeps all fields`,
         'WARN'
@@ -249,11 +249,11 @@ class S3Sink implements Sink {
     }
   }
 
-  #reportBareTimes(schema: Schema): void {
-    const field = this.#hasBareTimes ? findTimeField(schema) : undefined
+  #warnOfUntypedTimes(schema: Schema): void {
+    const field = this.#hasUntypedTimes ? findTimeField(schema) : undefined
     if (field === undefined) return
 
-    this.#hasBareTimes = false
+    this.#hasUntypedTimes = false
     this.#options.log(
       `the files have the field ${field} as a number without its unit, which may change with the schema: set ${TIME_TYPES}=true for new folders`,
       'WARN'
@@ -268,7 +268,7 @@ class S3Sink implements Sink {
     return s3Settings.get(settings, 'behavior.on.null.values') === 'ignore' && !isReported
   }
 
-  #endsFiles({ folder, timeMs, encoder, schema }: Prepared, files: PartitionFiles): boolean {
+  #shouldRotate({ folder, timeMs, encoder, schema }: Prepared, files: PartitionFiles): boolean {
     if (files.opened === undefined) return false
     if (timeMs - files.opened.timeMs >= this.#limits.spanMs) return true
     const open = files.openFile(folder)
@@ -293,7 +293,7 @@ class S3Sink implements Sink {
     return Math.min(waitMs - (sinceMidnightMs % waitMs), DAY_MS - sinceMidnightMs)
   }
 
-  async #makeRoom(): Promise<void> {
+  async #uploadLargestFiles(): Promise<void> {
     const largestFirst = [...this.#partitions.values()].sort((a, b) => b.bytes - a.bytes)
     this.#bytesBound = largestFirst.reduce((sum, { bytes }) => sum + bytes, 0)
     for (const files of largestFirst) {

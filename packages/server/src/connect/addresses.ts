@@ -35,7 +35,7 @@ export function restWarnings(worker: Settings): string[] {
   const isUnsigned =
     list(worker['rest.extension.classes']).length > 0 &&
     (worker['connect.protocol'] ?? 'sessioned').toLowerCase() !== 'sessioned'
-  const own = ownListener(worker, listeners)
+  const own = interWorkerListener(worker, listeners)
   const { protocol } = advertisedListener(worker, own)
   const hasProxy = 'rest.advertised.host.name' in worker || 'rest.advertised.port' in worker
   return [
@@ -66,11 +66,11 @@ export function parseListeners(worker: Settings): Listener[] {
   )
   if (worker['admin.listeners'] === undefined) return main
   const admin = list(worker['admin.listeners']).map((text) => parseListener(text, 'admin.listeners'))
-  const isAmong = (one: Listener, others: readonly Listener[]): boolean =>
+  const isListedIn = (one: Listener, others: readonly Listener[]): boolean =>
     one.port !== 0 && others.map(listenerUrl).includes(listenerUrl(one))
   return [
-    ...main.map((one) => ({ ...one, hasAdmin: isAmong(one, admin) })),
-    ...admin.filter((one) => !isAmong(one, main))
+    ...main.map((one) => ({ ...one, hasAdmin: isListedIn(one, admin) })),
+    ...admin.filter((one) => !isListedIn(one, main))
   ]
 }
 
@@ -89,7 +89,7 @@ function parseListener(text: string, setting: ListenersSetting): Listener {
 /**
  * The listener that other workers connect to. Like Apache Kafka, prefers HTTP if both HTTP and HTTPS are configured.
  */
-export function ownListener(worker: Settings, listeners: readonly Listener[]): Listener {
+export function interWorkerListener(worker: Settings, listeners: readonly Listener[]): Listener {
   const wanted = advertisedProtocol(worker, 'http')
   return listeners.find(({ setting, protocol }) => setting === 'listeners' && protocol === wanted) ?? listeners[0]
 }

@@ -6,13 +6,13 @@ import { fileText } from '@odradek/base'
 import { JAAS_PROPERTY, jaasFilePath, jaasSection, systemProperties } from '@odradek/config'
 import { ConfigError, isBetweenWorkers, list, type Settings } from '@odradek/connect'
 import { parseBasicCredentials } from '@odradek/http'
-import type { Admission } from './rest-server.ts'
+import type { Authenticator } from './rest-server.ts'
 import { readSettings } from './worker-command.ts'
 
 const MODULE = /^\S+\.PropertyFileLoginModule\s+\w+\s+file\s*=\s*(?:"([^"]*)"|([^\s;]+))\s*;$/
 
 /** Returns undefined if the worker does not require authentication. */
-export function readAdmission(worker: Settings, kafkaOptions: string | undefined): Admission | undefined {
+export function createAuthenticator(worker: Settings, kafkaOptions: string | undefined): Authenticator | undefined {
   if (!list(worker['rest.extension.classes']).some((name) => name.endsWith('BasicAuthSecurityRestExtension')))
     return undefined
   const users = Object.entries(readSettings(findPasswordFile(kafkaOptions)))

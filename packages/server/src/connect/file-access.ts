@@ -7,7 +7,7 @@ import type { World } from '@odradek/world'
 
 const ALLOWED = 'odradek.file.connectors.allowed.paths'
 
-const isForFiles = ({ name }: Connector): boolean => name.startsWith('org.apache.kafka.connect.file.')
+const isFileConnector = ({ name }: Connector): boolean => name.startsWith('org.apache.kafka.connect.file.')
 
 export function restrictFileConnectors(
   world: World,
@@ -15,7 +15,7 @@ export function restrictFileConnectors(
   create: (world: World) => Connector[]
 ): Connector[] {
   const connectors = create(world)
-  const others = connectors.filter((connector) => !isForFiles(connector))
+  const others = connectors.filter((connector) => !isFileConnector(connector))
   if (!workerFlag(worker, 'odradek.file.connectors.enable')) return others
   if (worker[ALLOWED] === undefined) return connectors
   const folders = list(worker[ALLOWED]).map((folder) => {
@@ -45,7 +45,7 @@ export function restrictFileConnectors(
   })
   return [
     ...create({ ...world, disk })
-      .filter(isForFiles)
+      .filter(isFileConnector)
       .map(confine),
     ...others
   ]

@@ -113,7 +113,7 @@ export class Guard {
           return (settings: Settings, context: PartContext) => this.#create(plugin, complete(settings), context)
         return (settings: Settings, ...rest: unknown[]) =>
           this.outsideTasks(plugin.name, () =>
-            this.#limited(plugin, () => value.call(plugin, complete(settings), ...rest))
+            this.#runWithTimeout(plugin, () => value.call(plugin, complete(settings), ...rest))
           )
       }
     })
@@ -122,22 +122,22 @@ export class Guard {
   #create(part: PartPlugin, settings: Settings, context: PartContext): unknown {
     const scope = this.#loggedScope(part.name)
     if (part.type === 'converter') {
-      const converter = scope.run(() => this.#limited(part, () => part.create(settings, context)))
+      const converter = scope.run(() => this.#runWithTimeout(part, () => part.create(settings, context)))
       return {
         fromConnect: (...args) => scope.run(() => converter.fromConnect(...args)),
         toConnect: (...args) => scope.run(() => converter.toConnect(...args))
       } satisfies RecordConverter
     }
-    const apply = scope.run(() => this.#limited(part, () => part.create(settings, context)))
+    const apply = scope.run(() => this.#runWithTimeout(part, () => part.create(settings, context)))
     if (typeof apply !== 'function') throw new ConfigError(`create of ${part.name} must return a function`)
     return (record: ConnectRecord) => {
       const result = scope.run(() => apply(record))
-      return part.type === 'predicate' ? checkedVerdict(part, result) : checkedRecord(part, record, result)
+      return part.type === 'predicate' ? checkPredicateResult(part, result) : checkTransformResult(part, record, result)
     }
   }
 
   /** Interrupts a synchronous call after CHECK_MS_MAX. */
-  #limited<T>({ name }: Plugin, call: () => T): T {
+  #runWithTimeout<T>({ name }: Plugin, call: () => T): T {
     try {
       return this.#call.runInContext(Object.assign(this.#context, { call }), {
         timeout: CHECK_MS_MAX,
@@ -187,12 +187,12 @@ export class Guard {
 }
 
 /** Rejects a promise, which is truthy and would match every record. */
-function checkedVerdict({ name }: PartPlugin, result: unknown): boolean {
+function checkPredicateResult({ name }: PartPlugin, result: unknown): boolean {
   if (typeof result === 'boolean') return result
   throw new ServiceError(`The predicate ${name} must return true or false, not a promise`)
 }
 
-function checkedRecord({ name }: PartPlugin, given: ConnectRecord, result: unknown): ConnectRecord | null {
+function checkTransformResult({ name }: PartPlugin, given: ConnectRecord, result: unknown): ConnectRecord | null {
   if (result === null) return null
   const record = result as ConnectRecord | undefined
   if (typeof record?.topic !== 'string' || !Array.isArray(record.headers))

@@ -3,7 +3,7 @@ import { pathToFileURL } from 'node:url'
 import type { Plugin } from '@odradek/connect'
 
 /** Does not validate the plug-ins. */
-export async function connectorsIn(entry: string): Promise<Plugin[]> {
+export async function importPlugins(entry: string): Promise<Plugin[]> {
   const module = await import(pathToFileURL(entry).href)
   const exported: unknown = module.default?.default ?? module.default ?? module
   return Array.isArray(exported) ? exported : [exported as Plugin]

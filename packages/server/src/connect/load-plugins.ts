@@ -16,7 +16,7 @@ import { mirrorConnectors } from '@odradek/mirror'
 import type { World } from '@odradek/world'
 import { restrictFileConnectors } from './file-access.ts'
 import { type GenerateTaskConfigs, Guard } from './guard.ts'
-import { connectorsIn } from './import-plugins.ts'
+import { importPlugins } from './import-plugins.ts'
 import { requestTaskConfigs } from './tasks/launcher.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.isolation.Plugins'
@@ -75,7 +75,7 @@ async function load(
   { entry, item, generate }: { entry: string; item: string; generate: GenerateTaskConfigs | undefined }
 ): Promise<Plugin[]> {
   try {
-    const loaded = await guard.outsideTasks(item, () => connectorsIn(entry))
+    const loaded = await guard.outsideTasks(item, () => importPlugins(entry))
     for (const plugin of loaded) plugins.add(guard.around(plugin, generate))
     return loaded
   } catch (error) {

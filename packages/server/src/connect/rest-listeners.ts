@@ -1,9 +1,9 @@
 // Opens all listeners of a worker's REST API. If `admin.listeners` is set, /admin is served only on those listeners.
 import { isForAdmin, type Settings } from '@odradek/connect'
 import type { TlsOptions, World } from '@odradek/world'
-import { advertisedListener, type Listener, listenerUrl, ownListener, parseListeners } from './addresses.ts'
+import { advertisedListener, interWorkerListener, type Listener, listenerUrl, parseListeners } from './addresses.ts'
 import { responseHeaders } from './response-headers.ts'
-import { type Admission, type RequestHandler, RestBudgets, RestServer } from './rest-server.ts'
+import { type Authenticator, type RequestHandler, RestBudgets, RestServer } from './rest-server.ts'
 import { listenerTlsLoader, storesLoader } from './rest-tls.ts'
 
 const NOT_FOUND = { status: 404, body: { error_code: 404, message: 'HTTP 404 Not Found' } }
@@ -23,7 +23,7 @@ export interface Rest {
 }
 
 /** On failure, closes all ports and rejects with a ConfigError. */
-export async function openRest(world: World, worker: Settings, admits?: Admission): Promise<Rest> {
+export async function openRest(world: World, worker: Settings, admits?: Authenticator): Promise<Rest> {
   const opened: { server: RestServer; listener: Listener }[] = []
   const close = async (): Promise<void> => void (await Promise.all(opened.map(({ server }) => server.close())))
   const budgets = new RestBudgets()
@@ -37,7 +37,7 @@ export async function openRest(world: World, worker: Settings, admits?: Admissio
       opened.push({ server, listener: { ...listener, ...(await server.listen(listener, setting)) } })
     }
     const listeners = opened.map(({ listener }) => listener)
-    const own = ownListener(worker, listeners)
+    const own = interWorkerListener(worker, listeners)
     const advertised = advertisedListener(worker, own)
     return {
       urls: listeners.map(listenerUrl),

@@ -11,7 +11,7 @@ import {
 import type { Listener, ServedRequest, ServedResponse, TlsListenerOptions, World } from '@odradek/world'
 
 const LIMITS = { connectionsMax: 1000, connectionsPerAddressMax: 500, headersMs: 10_000, requestMs: 90_000 }
-const REFUSALS_LOGGED_PER_SECOND = 10
+const AUTH_FAILURES_LOGGED_PER_SECOND = 10
 const LOGGER = 'org.apache.kafka.connect.runtime.rest.RestServer'
 
 /** Tracks in-flight requests and their bytes per client address. */
@@ -25,13 +25,13 @@ class Budget {
  * cannot starve user requests.
  */
 export class RestBudgets {
-  readonly ofUsers = new Budget()
-  readonly ofWorkers = new Budget()
+  readonly userRequests = new Budget()
+  readonly workerRequests = new Budget()
 }
 
 export interface RestServerOptions {
   readonly world: Pick<World, 'network' | 'clock' | 'logger'>
-  readonly admits?: Admission | undefined
+  readonly admits?: Authenticator | undefined
   readonly budgets?: RestBudgets
   /** Added to every response. */
   readonly headers?: ReadonlyMap<string, readonly string[]>
@@ -42,7 +42,7 @@ export interface RestServerOptions {
 export type RequestHandler = (request: RestRequest) => Promise<RestResponse>
 
 /** Authenticates a request before its body is read. */
-export type Admission = (
+export type Authenticator = (
   request: Pick<RestRequest, 'method' | 'url'>,
   authorization: ServedRequest['headers'][string]
 ) => boolean
@@ -55,7 +55,7 @@ export interface Address {
 export class RestServer {
   readonly #options: RestServerOptions
   readonly #budgets: RestBudgets
-  #refusals = { second: 0, count: 0 }
+  #authFailures = { second: 0, count: 0 }
   #handler: RequestHandler | undefined
   #listener: Listener | undefined
 
@@ -89,11 +89,11 @@ export class RestServer {
   async #handle(request: ServedRequest): Promise<ServedResponse> {
     const { method, url, headers, address = '' } = request
     if (this.#options.admits?.({ method, url }, headers.authorization) === false) {
-      this.#logRefusal(request)
+      this.#logAuthFailure(request)
       const challenge = { 'www-authenticate': 'Basic realm="Kafka Connect"' }
-      return this.#encode(request, refusal(401, 'User cannot access the resource.'), challenge)
+      return this.#encode(request, errorResponse(401, 'User cannot access the resource.'), challenge)
     }
-    const budget = isBetweenWorkers({ method, url }) ? this.#budgets.ofWorkers : this.#budgets.ofUsers
+    const budget = isBetweenWorkers({ method, url }) ? this.#budgets.workerRequests : this.#budgets.userRequests
     const held = { bytes: 0 }
     budget.requests.add(address, 1)
     try {
@@ -102,7 +102,7 @@ export class RestServer {
       const starting =
         url === '/health'
           ? { status: 503, body: { status: 'starting', message: 'Worker is still starting up.' } }
-          : refusal(503, 'The worker is starting')
+          : errorResponse(503, 'The worker is starting')
       const given = { method, url, contentType: headers['content-type']?.toString(), body, headers }
       return this.#encode(request, (await this.#handler?.(given)) ?? starting)
     } finally {
@@ -119,17 +119,17 @@ export class RestServer {
     return { status, headers, body: body === undefined ? undefined : responseText(body) }
   }
 
-  #logRefusal({ address, headers }: ServedRequest): void {
+  #logAuthFailure({ address, headers }: ServedRequest): void {
     const { clock, logger } = this.#options.world
     const second = Math.floor(clock.monotonicMs() / 1000)
-    if (this.#refusals.second !== second) this.#refusals = { second, count: 0 }
-    if (++this.#refusals.count > REFUSALS_LOGGED_PER_SECOND) return
+    if (this.#authFailures.second !== second) this.#authFailures = { second, count: 0 }
+    if (++this.#authFailures.count > AUTH_FAILURES_LOGGED_PER_SECOND) return
     const reason = headers.authorization === undefined ? 'no password' : 'wrong name or password'
     logger.log('WARN', LOGGER, `Failed authentication with /${address} (${reason})`)
   }
 }
 
-const refusal = (status: number, message: string): RestResponse => ({ status, body: { error_code: status, message } })
+const errorResponse = (status: number, message: string): RestResponse => ({ status, body: { error_code: status, message } })
 
 /**
  * Resolves to the body, or to an error response. Only received bytes are counted, so that a client cannot exhaust the
@@ -140,8 +140,8 @@ async function read(
   { budget, held }: { budget: Budget; held: { bytes: number } }
 ): Promise<string | RestResponse> {
   const { address = '' } = request
-  const tooLarge = refusal(413, `The request body exceeds the limit of ${BODY_BYTES_MAX} bytes`)
-  const busy = refusal(503, 'The worker has too many requests at once; try again')
+  const tooLarge = errorResponse(413, `The request body exceeds the limit of ${BODY_BYTES_MAX} bytes`)
+  const busy = errorResponse(503, 'The worker has too many requests at once; try again')
   if (Number(request.headers['content-length']) > BODY_BYTES_MAX) return tooLarge
   if (!budget.requests.hasRoom(address, 0)) return busy
   const chunks: Buffer[] = []

@@ -33,14 +33,14 @@ export function aborted(signal: AbortSignal): Promise<void> {
 }
 
 export function readSettings(file: string): Settings {
-  return readWith(file, settingsIn)
+  return readWith(file, parseSettingsFile)
 }
 
 /**
  * Trims trailing whitespace from values, as Java does when it uses them. A value that is only whitespace is kept,
  * because it may be a separator.
  */
-export function settingsIn(bytes: Buffer): Settings {
+export function parseSettingsFile(bytes: Buffer): Settings {
   return Object.fromEntries(
     [...parseProperties(bytes)].map(([name, value]) => [name, value.replace(/(?<=\S)[ \t]+$/, '')])
   )

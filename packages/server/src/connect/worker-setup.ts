@@ -5,7 +5,7 @@ import type { World } from '@odradek/world'
 import { createNodeLogger, createNodeWorld } from '@odradek/world/node'
 import { KAFKA_VERSION } from '../kafka-version.ts'
 import { restWarnings } from './addresses.ts'
-import { readAdmission } from './basic-auth.ts'
+import { createAuthenticator } from './basic-auth.ts'
 import { loadPlugins } from './load-plugins.ts'
 import { openRest, type Rest } from './rest-listeners.ts'
 import { createLauncher } from './tasks/launcher.ts'
@@ -27,6 +27,6 @@ export async function setUpWorker(given: Settings, loggerName: string): Promise<
   const { plugins, packageFiles } = await loadPlugins(world, KAFKA_VERSION, worker)
   const providers = Object.fromEntries(Object.entries(given).filter(([name]) => isProviderSetting(name)))
   const launch = createLauncher({ worker, providers, packageFiles })
-  const rest = await openRest(world, worker, readAdmission(worker, process.env.KAFKA_OPTS))
+  const rest = await openRest(world, worker, createAuthenticator(worker, process.env.KAFKA_OPTS))
   return { world, worker, resolve, levels: logger, plugins, launch, rest, forwardingTls: rest.forwardingTls }
 }

@@ -1,10 +1,10 @@
 // The child process that serves a node's console (see served-by-child.ts).
 import { serveParent } from '../services/serve-parent.ts'
 import { createConsoleServer } from './server.ts'
-import { type VisitOptions, Visits } from './visits.ts'
+import { type ConsoleHostOptions, Visits } from './visits.ts'
 
 interface Options
-  extends Pick<VisitOptions, 'brokers' | 'settings' | 'hasLogin' | 'hostNames' | 'isReadOnly' | 'registry'> {
+  extends Pick<ConsoleHostOptions, 'brokers' | 'settings' | 'hasLogin' | 'hostNames' | 'isReadOnly' | 'registry'> {
   /** The key and the certificates for TLS. */
   readonly pem: string | undefined
   readonly keyStore: string | undefined

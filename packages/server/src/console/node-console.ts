@@ -113,7 +113,9 @@ function consoleAccess({ config, listeners, image }: ServingNode): Access | stri
   // A plaintext listener next to secured ones is often the inter-broker listener, where anonymous clients have all
   // permissions.
   const isOpen = config.brokerListeners.every(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
-  const usable = config.brokerListeners.filter((endpoint) => isOpen || takes(config, endpoint, /^(PLAIN$|SCRAM-)/))
+  const usable = config.brokerListeners.filter(
+    (endpoint) => isOpen || acceptsMechanism(config, endpoint, /^(PLAIN$|SCRAM-)/)
+  )
   // In a container, the broker's external address may be unreachable, but its inter-broker address always works.
   const isBest = ({ listenerName, securityProtocol }: Endpoint): boolean =>
     isOpen ? listenerName === config.interBrokerListenerName : securityProtocol === 'SASL_PLAINTEXT'
@@ -131,7 +133,7 @@ function tokenListeners(server: ServingNode): TokenListener[] {
   const { config, listeners } = server
   return config.brokerListeners.flatMap((endpoint) => {
     const bound = listeners.find(({ name }) => name === endpoint.listenerName)
-    if (bound === undefined || !takes(config, endpoint, /^OAUTHBEARER$/)) return []
+    if (bound === undefined || !acceptsMechanism(config, endpoint, /^OAUTHBEARER$/)) return []
     return { ...saslClient(server, endpoint, bound), subjectClaim: subjectClaim(config, bound.name) }
   })
 }
@@ -155,7 +157,11 @@ function saslClient(
   return { brokers: clientAddressOf({ host, port: bound.port }), settings }
 }
 
-function takes(config: BrokerConfig, { listenerName, securityProtocol }: Endpoint, mechanisms: RegExp): boolean {
+function acceptsMechanism(
+  config: BrokerConfig,
+  { listenerName, securityProtocol }: Endpoint,
+  mechanisms: RegExp
+): boolean {
   const needsCertificate =
     securityProtocol === 'SASL_SSL' &&
     config.textOf(`listener.name.${listenerName.toLowerCase()}.ssl.client.auth`)?.trim() === 'required'

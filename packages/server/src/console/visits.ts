@@ -11,10 +11,10 @@ import {
 import { type Clients, Samples } from '@odradek/operations'
 import { Logins } from '@odradek/operations/logins'
 import type { Logger } from '@odradek/world'
-import { clientsOf, ofAdmin, type Settings } from '../services/clients.ts'
+import { adminSettings, clientsOf, type Settings } from '../services/clients.ts'
 import { type RegistryAccess, schemaClients } from './schemas.ts'
 
-export interface VisitOptions extends Omit<ConsoleOptions, 'clients'>, Pick<Clients, 'connectUrl'> {
+export interface ConsoleHostOptions extends Omit<ConsoleOptions, 'clients'>, Pick<Clients, 'connectUrl'> {
   readonly registry?: RegistryAccess | undefined
   readonly brokers: string
   /** Client settings, using Kafka's setting names. */
@@ -34,20 +34,20 @@ interface Opened {
 
 const IDLE_MS = 10 * 60_000
 /** Short timeouts, because a user is waiting for the page. */
-const PATIENCE = { 'default.api.timeout.ms': '10000' }
+const SHORT_TIMEOUTS = { 'default.api.timeout.ms': '10000' }
 const silent: Logger = { isEnabled: () => false, log: () => {} }
 
 export class Visits {
-  readonly #options: VisitOptions
+  readonly #options: ConsoleHostOptions
   #opened: Opened | undefined
   #requests = 0
   #idleTimer: NodeJS.Timeout | undefined
   #isWatching = false
 
-  constructor(options: VisitOptions) {
+  constructor(options: ConsoleHostOptions) {
     this.#options = options
     // Start the idle timer now, because a connection may close without sending a request.
-    if (options.onIdle !== undefined) this.#closeLater()
+    if (options.onIdle !== undefined) this.#scheduleIdleClose()
   }
 
   /**
@@ -57,7 +57,7 @@ export class Visits {
     this.#isWatching = true
     this.#opened ??= open(this.#options)
     this.#opened.samples?.start()
-    this.#closeLater()
+    this.#scheduleIdleClose()
   }
 
   async answer(request: ConsoleRequest): Promise<ConsoleResponse> {
@@ -87,31 +87,31 @@ export class Visits {
   }
 
   #onEnd(): void {
-    if (--this.#requests === 0 && this.#opened !== undefined) this.#closeLater()
+    if (--this.#requests === 0 && this.#opened !== undefined) this.#scheduleIdleClose()
   }
 
-  #closeLater(): void {
+  #scheduleIdleClose(): void {
     clearTimeout(this.#idleTimer)
     this.#idleTimer = setTimeout(() => {
-      if (this.#isWatching && this.#opened?.samples?.isRunning) this.#closeLater()
+      if (this.#isWatching && this.#opened?.samples?.isRunning) this.#scheduleIdleClose()
       else void this.close().then(this.#options.onIdle, this.#options.onIdle)
     }, IDLE_MS).unref()
   }
 }
 
-function open(options: VisitOptions): Opened {
+function open(options: ConsoleHostOptions): Opened {
   const { brokers, hasLogin, registry, connectUrl, logger = silent } = options
-  const settings: Settings = { ...options.settings, ...PATIENCE }
-  const kafka = new Kafka({ ...ofAdmin(settings), brokers, logger })
+  const settings: Settings = { ...options.settings, ...SHORT_TIMEOUTS }
+  const kafka = new Kafka({ ...adminSettings(settings), brokers, logger })
   // A console that requires a login uses its own credentials only for sampling metrics.
   const own = hasLogin && settings['sasl.jaas.config'] === undefined ? undefined : clientsOf(kafka, settings)
   // Sampling uses separate connections, so that pages do not queue behind a request for the offsets of all partitions.
-  const samples = own && new Samples({ ...own, admin: kafka.admin(ofAdmin(settings)) })
+  const samples = own && new Samples({ ...own, admin: kafka.admin(adminSettings(settings)) })
   const shared = { samples, connectUrl }
   const anonymous = Object.fromEntries(Object.entries(settings).filter(([name]) => !name.startsWith('sasl.')))
   const logins = new Logins({
     brokers,
-    settings: ofAdmin(anonymous),
+    settings: adminSettings(anonymous),
     clientsOf: (visitor, credentials) => ({
       ...clientsOf(visitor, anonymous),
       ...shared,

@@ -59,10 +59,10 @@ export class CoreBroker {
   /** Resolves once the broker first serves clients. An in-memory broker uses `clusterId` to format its directories. */
   start(clusterId?: string): Promise<ConsolePlan> {
     const task = { ...this.#task, clusterId }
-    const beganMs = performance.now()
+    const startedMs = performance.now()
     this.#isStopped = false
     this.#child = startBrokerProcess({ ...this.#options, task, onMessage: (message) => void this.#onMessage(message) })
-    void this.#child.ended.then((how) => this.#onEnd(how, performance.now() - beganMs))
+    void this.#child.ended.then((how) => this.#onExit(how, performance.now() - startedMs))
     return this.#started.promise
   }
 
@@ -106,7 +106,7 @@ export class CoreBroker {
     }
   }
 
-  #onEnd(how: string, livedMs: number): void {
+  #onExit(how: string, uptimeMs: number): void {
     const { task, logger, onFailed } = this.#options
     const ended = `Broker ${this.nodeId} has ended (${how})`
     this.isUp = false
@@ -116,7 +116,7 @@ export class CoreBroker {
     if (!this.#hasServed) onFailed(`${ended} during startup`)
     else if (task.isEphemeral) onFailed(`${ended}, and its in-memory data is lost`)
     else {
-      if (livedMs > RESTART_BACKOFF.maxMs) this.#recentRestarts = 0
+      if (uptimeMs > RESTART_BACKOFF.maxMs) this.#recentRestarts = 0
       const delayMs = exactBackoffMs(RESTART_BACKOFF, this.#recentRestarts++)
       this.restartCount++
       logger.log('ERROR', CORES_LOGGER, `${ended} and is restarted in ${delayMs} ms; the others continue`)

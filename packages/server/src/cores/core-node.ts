@@ -19,7 +19,7 @@ import type { StartTopics } from '../declared/topic-creator.ts'
 import { freePort, isInUse } from '../free-port.ts'
 import { CORES_LOGGER, CoreBroker } from './core-broker.ts'
 import { checkCoreFolders, formatCoreFolders, removeCoreFolders } from './folders.ts'
-import { checkCollisions, coreListeners, coreSettings, formatListeners, portRefusal } from './settings.ts'
+import { checkCollisions, coreListeners, coreSettings, formatListeners, portConflictError } from './settings.ts'
 
 /** The heap's share of a broker's memory; the rest is for buffers. V8 uses the same ratio in a container. */
 const HEAP_SHARE = 0.5
@@ -48,7 +48,7 @@ export class CoreNode {
   readonly #options: CoreNodeOptions
   readonly #first: CoreBroker
   /** The additional brokers, by core number. */
-  readonly #further = new Map<number, CoreBroker>()
+  readonly #additional = new Map<number, CoreBroker>()
   readonly #failure = Promise.withResolvers<never>()
   /** Rejects when the node cannot continue. */
   readonly failed = this.#failure.promise
@@ -63,7 +63,7 @@ export class CoreNode {
     checkCollisions(config, further)
     for (const core of [1, ...further]) {
       for (const endpoint of coreListeners(config, core)) {
-        if (await isInUse(endpoint)) throw portRefusal(endpoint, core, 'is in use by another process')
+        if (await isInUse(endpoint)) throw portConflictError(endpoint, core, 'is in use by another process')
       }
     }
     if (!options.isEphemeral) {
@@ -76,7 +76,7 @@ export class CoreNode {
     this.config = options.config
     this.#options = options
     this.#first = this.#createBroker(1)
-    for (const core of further) this.#further.set(core, this.#createBroker(core))
+    for (const core of further) this.#additional.set(core, this.#createBroker(core))
     this.failed.catch(() => {})
   }
 
@@ -95,14 +95,14 @@ export class CoreNode {
         isEphemeral,
         brokers: count,
         isCore: true,
-        declaredTopics: declaredTopics && { ...declaredTopics, isFurtherCore: core > 1 }
+        declaredTopics: declaredTopics && { ...declaredTopics, isAdditionalCore: core > 1 }
       },
       heapBytesMax: isHeapChosen || heapBytes > getHeapStatistics().heap_size_limit ? undefined : heapBytes,
       logger: world.logger,
       writeLog,
       onRegistered:
         core === 1
-          ? (clusterId, voters) => this.#startFurther(clusterId, voters).catch(this.#failure.reject)
+          ? (clusterId, voters) => this.#startAdditional(clusterId, voters).catch(this.#failure.reject)
           : undefined,
       onFailed: (reason) => this.#failure.reject(new OdradekError('BROKER_ENDED', `${reason}, so the node stops`))
     })
@@ -126,25 +126,25 @@ export class CoreNode {
 
   async stop(): Promise<void> {
     this.#isStopping = true
-    await Promise.all(this.#further.values().map((broker) => broker.stop()))
+    await Promise.all(this.#additional.values().map((broker) => broker.stop()))
     await this.#first.stop()
     await this.#metrics?.close()
   }
 
   get #brokers(): CoreBroker[] {
-    return [this.#first, ...this.#further.values()]
+    return [this.#first, ...this.#additional.values()]
   }
 
-  async #startFurther(clusterId: string, voters: readonly string[]): Promise<void> {
+  async #startAdditional(clusterId: string, voters: readonly string[]): Promise<void> {
     // A new core has no metadata log that lists the voters, and the configured voters may all have left the quorum.
-    for (const broker of this.#further.values()) broker.addVoters(voters)
+    for (const broker of this.#additional.values()) broker.addVoters(voters)
 
     const { world, config, isEphemeral } = this.#options
     if (!isEphemeral) {
-      for (const core of this.#further.keys()) await formatCoreFolders(world, config, core)
+      for (const core of this.#additional.keys()) await formatCoreFolders(world, config, core)
     }
     if (!this.#isStopping)
-      this.#plans = await Promise.all(this.#further.values().map((broker) => broker.start(clusterId)))
+      this.#plans = await Promise.all(this.#additional.values().map((broker) => broker.start(clusterId)))
   }
 
   async #serveMetrics(): Promise<void> {
@@ -162,7 +162,7 @@ export class CoreNode {
   /** Removes the surplus brokers. They keep serving until their last partition has moved, with no time limit. */
   async #retire(): Promise<void> {
     const { world, config, leaving } = this.#options
-    const brokers = leaving.flatMap((core) => this.#further.get(core) ?? [])
+    const brokers = leaving.flatMap((core) => this.#additional.get(core) ?? [])
     const brokerIds = brokers.map(({ nodeId }) => nodeId)
     const names = `broker ${brokerIds.join(', ')}`
     const report = (obstacle: string) =>
@@ -179,7 +179,7 @@ export class CoreNode {
       await setTimeout(exactBackoffMs(backoff, failures), undefined, { ref: false })
     }
     for (const core of leaving) {
-      this.#further.delete(core)
+      this.#additional.delete(core)
       for (const path of await removeCoreFolders(world.disk, config, core))
         this.#log('WARN', `${path} is no longer used. It has stray logs or cannot be removed: remove it yourself`)
     }

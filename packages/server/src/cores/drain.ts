@@ -10,7 +10,7 @@ import { AlterPartitionReassignmentsRequest, ErrorCode, errorByCode, UnregisterB
 /** Limits concurrent reassignments, because a partition takes twice its disk space while it moves. */
 const MOVING_MAX = 8
 
-type Remainder = Promise<string | undefined>
+type RemainingWork = Promise<string | undefined>
 
 async function readPartitions(server: BrokerServer, brokerIds: readonly number[]) {
   await server.whenMetadataApplied()
@@ -27,12 +27,14 @@ async function readPartitions(server: BrokerServer, brokerIds: readonly number[]
   return { held, others, remainder }
 }
 
-function refusal(responses: readonly { errorCode: number; errorMessage: string | null }[]): string | undefined {
+function describeRejection(
+  responses: readonly { errorCode: number; errorMessage: string | null }[]
+): string | undefined {
   const failed = responses.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
   return failed && `the controller refuses with ${errorByCode(failed.errorCode).name} ${failed.errorMessage ?? ''}`
 }
 
-export async function drain(server: BrokerServer, brokerIds: readonly number[]): Remainder {
+export async function drain(server: BrokerServer, brokerIds: readonly number[]): RemainingWork {
   const { held, others, remainder } = await readPartitions(server, brokerIds)
   const waiting = held.filter(({ isMoving }) => !isMoving)
   const next = waiting.slice(0, Math.max(0, MOVING_MAX - (held.length - waiting.length)))
@@ -55,16 +57,17 @@ export async function drain(server: BrokerServer, brokerIds: readonly number[]):
   )
   const request = AlterPartitionReassignmentsRequest.create({ topics })
   const response = await server.callController('alterPartitionReassignments', request)
-  return refusal([response, ...response.responses.flatMap(({ partitions }) => partitions)]) ?? remainder
+  return describeRejection([response, ...response.responses.flatMap(({ partitions }) => partitions)]) ?? remainder
 }
 
 /** Call after the brokers have stopped. Checks again for partitions that were assigned to them since the drain. */
-export async function unregister(server: BrokerServer, brokerIds: readonly number[]): Remainder {
+export async function unregister(server: BrokerServer, brokerIds: readonly number[]): RemainingWork {
   const { remainder } = await readPartitions(server, brokerIds)
   if (remainder !== undefined) return remainder
   for (const brokerId of brokerIds) {
     const response = await server.callController('unregisterBroker', UnregisterBrokerRequest.create({ brokerId }))
-    const refused = response.errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED ? undefined : refusal([response])
+    const refused =
+      response.errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED ? undefined : describeRejection([response])
     if (refused !== undefined) return refused
   }
   await server.whenMetadataApplied()

@@ -36,13 +36,13 @@ export async function checkCoreFolders(disk: Disk, node: BrokerConfig, core: num
         `No meta.properties in ${path}, where broker ${brokerId} has kept its logs: mount or restore that folder. ` +
           `If it is lost, remove ${markerPath(directory, core)}; partitions without another replica are then lost too`
       )
-    else if (!existsSync(path)) checkRoomBeside(directory, path)
+    else if (!existsSync(path)) checkSiblingCreatable(directory, path)
     else if (!(await isHalfFormatted(disk, path))) throw foreign('holds other files: move them away')
   }
 }
 
 /** Records stored outside a container's volume would be lost with the container. */
-function checkRoomBeside(directory: string, path: string): void {
+function checkSiblingCreatable(directory: string, path: string): void {
   if (!existsSync(directory)) return
   const refused = (why: string) =>
     new OdradekError(

@@ -4,7 +4,7 @@ import { performance } from 'node:perf_hooks'
 import type { Logger } from '@odradek/world'
 
 const SAMPLE_MS = 10_000
-const SAMPLES_IN_A_ROW = 3
+const CONSECUTIVE_SAMPLES = 3
 const BUSY_SHARE = 0.9
 const IDLE_CORES_MIN = 0.75
 
@@ -31,17 +31,17 @@ function measureUsage(): Usage {
 
 export function watchSaturation(logger: Pick<Logger, 'log'>, measure = measureUsage): () => void {
   let before: Usage | undefined
-  let inARow = 0
+  let consecutive = 0
   const timer = setInterval(() => {
     const now = measure()
-    inARow = before !== undefined && isSaturated(before, now) ? inARow + 1 : 0
+    consecutive = before !== undefined && isSaturated(before, now) ? consecutive + 1 : 0
     before = now
-    if (inARow < SAMPLES_IN_A_ROW) return
+    if (consecutive < CONSECUTIVE_SAMPLES) return
     clearInterval(timer)
     logger.log(
       'WARN',
       'kafka.server.Cores',
-      `The event loop of this broker has been saturated for ${(SAMPLES_IN_A_ROW * SAMPLE_MS) / 1000} s while other cores are idle. ` +
+      `The event loop of this broker has been saturated for ${(CONSECUTIVE_SAMPLES * SAMPLE_MS) / 1000} s while other cores are idle. ` +
         'Set odradek.cores=all (odradek start --cores all) to run a broker on each core, on additional ports'
     )
   }, SAMPLE_MS).unref()

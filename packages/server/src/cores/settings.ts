@@ -58,16 +58,17 @@ export function checkCollisions(node: BrokerConfig, further: readonly number[]):
       throw invalid(`core ${core} needs the id ${brokerId}, which a controller already uses`)
     const bound = coreListeners(node, core)
     for (const endpoint of [...bound, ...shifted(node, node.advertisedListeners, core)]) {
-      if (endpoint.port > 65535) throw portRefusal(endpoint, core, 'does not exist')
+      if (endpoint.port > 65535) throw portConflictError(endpoint, core, 'does not exist')
     }
     for (const endpoint of bound) {
-      if (users.has(endpoint.port)) throw portRefusal(endpoint, core, `is already used by ${users.get(endpoint.port)}`)
+      if (users.has(endpoint.port))
+        throw portConflictError(endpoint, core, `is already used by ${users.get(endpoint.port)}`)
     }
     for (const { port, listenerName } of bound) users.set(port, `listener ${listenerName} of core ${core}`)
   }
 }
 
-export function portRefusal({ listenerName, port }: Endpoint, core: number, why: string): OdradekError {
+export function portConflictError({ listenerName, port }: Endpoint, core: number, why: string): OdradekError {
   return invalid(
     `listener ${listenerName} of core ${core} needs port ${port}, which ${why}; change the ports or odradek.cores.port.step`
   )

@@ -27,7 +27,7 @@ export interface StartTopics {
   /** The number of nodes that start together. */
   readonly nodes: number
   /** The broker is an additional core. It starts serving before the node's first broker, which creates the topics. */
-  readonly isFurtherCore?: boolean
+  readonly isAdditionalCore?: boolean
 }
 
 interface Failure {
@@ -47,7 +47,7 @@ const BATCH_RECORDS_MAX = 2_000
 const NAMES_SHOWN_MAX = 10
 
 /** Retrying does not fix these errors. */
-const REFUSALS: readonly number[] = [
+const FATAL_ERRORS: readonly number[] = [
   ErrorCode.INVALID_CONFIG,
   ErrorCode.INVALID_PARTITIONS,
   ErrorCode.INVALID_REQUEST,
@@ -79,11 +79,11 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
     if (this.#given.allowsFewerReplicas) {
       this.#replicasMax = Math.max(this.#given.nodes, countMachines([...server.image.brokers.values()]))
     }
-    const missing = absent(server, this.#given.topics)
-    if (missing.length === 0 || this.#given.isFurtherCore) return
+    const missing = missingTopics(server, this.#given.topics)
+    if (missing.length === 0 || this.#given.isAdditionalCore) return
 
     await this.#awaitPeers(server, stopped)
-    const refusal = (await this.#request(server, missing, { stopped, validateOnly: true })).find(isRefusal)
+    const refusal = (await this.#request(server, missing, { stopped, validateOnly: true })).find(isFatal)
     if (refusal !== undefined) throw new OdradekError('TOPIC_NOT_CREATED', describe(refusal))
 
     const failures = await this.#request(server, missing, { stopped, validateOnly: false })
@@ -117,7 +117,7 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
 
       await sleep(world, exactBackoffMs(RETRY_BACKOFF, attempt), stopped)
       const topics = failures.map(({ topic }) => topic)
-      failures = await this.#request(server, absent(server, topics), { stopped, validateOnly: false })
+      failures = await this.#request(server, missingTopics(server, topics), { stopped, validateOnly: false })
     }
   }
 
@@ -158,10 +158,10 @@ export function describeCreation(what: string, { origin }: { readonly origin: st
   return `Created the ${what}, which was missing and is declared in ${origin}`
 }
 
-const absent = (server: BrokerServer, topics: readonly StartTopic[]): StartTopic[] =>
+const missingTopics = (server: BrokerServer, topics: readonly StartTopic[]): StartTopic[] =>
   topics.filter(({ name }) => server.image.topic(name) === undefined)
 
-const isRefusal = ({ errorCode }: Failure): boolean => REFUSALS.includes(errorCode)
+const isFatal = ({ errorCode }: Failure): boolean => FATAL_ERRORS.includes(errorCode)
 
 const describe = ({ topic, cause }: Failure): string =>
   `${topic.origin}: topic ${topic.name} cannot be created: ${cause}`

@@ -10,7 +10,7 @@ import { usableCores } from '../cores/usable-cores.ts'
 import type { JoinCommand } from './node-settings.ts'
 
 const CONNECT_MS = 15_000
-const OWN_NAME_MS = 5000
+const HOST_CHECK_MS = 5000
 
 export const refused = (message: string): OdradekError => new OdradekError('JOIN_REFUSED', message)
 
@@ -23,10 +23,14 @@ export async function checkEmpty({ world }: JoinCommand, config: BrokerConfig): 
   }
 }
 
-export async function checkFit(command: JoinCommand, admission: Admission, config: BrokerConfig): Promise<void> {
+export async function checkCompatibility(
+  command: JoinCommand,
+  admission: Admission,
+  config: BrokerConfig
+): Promise<void> {
   checkFeatures(admission, config)
   await checkController(command, admission)
-  await checkOwnName(command, config)
+  await checkAdvertisedHost(command, config)
 }
 
 /** Each core of the replaced node was a broker with replicas, which only the same core of this node can take over. */
@@ -76,7 +80,10 @@ async function checkController({ world, join }: JoinCommand, { activeController 
  * Listens on the broker's port and connects to the --host name. Throws if a different server accepts the connection. A
  * failed connection only causes a warning, because behind NAT the name may work only from other machines.
  */
-async function checkOwnName({ world, print, hostToCheck: host }: JoinCommand, config: BrokerConfig): Promise<void> {
+async function checkAdvertisedHost(
+  { world, print, hostToCheck: host }: JoinCommand,
+  config: BrokerConfig
+): Promise<void> {
   const endpoint = config.brokerListeners.at(0)
   if (host === undefined || endpoint === undefined) return
   const { port, listenerName } = endpoint
@@ -91,8 +98,8 @@ async function checkOwnName({ world, print, hostToCheck: host }: JoinCommand, co
       throw refused(`This machine cannot listen at ${formatAddress(endpoint)}: ${errorText(error)}`)
     })
 
-  const timer = world.timers.schedule(OWN_NAME_MS, () => arrival.resolve(false))
-  const dialled = world.network.connect({ host, port, timeoutMs: OWN_NAME_MS }).catch(() => arrival.resolve(false))
+  const timer = world.timers.schedule(HOST_CHECK_MS, () => arrival.resolve(false))
+  const dialled = world.network.connect({ host, port, timeoutMs: HOST_CHECK_MS }).catch(() => arrival.resolve(false))
   const hasArrived = await arrival.promise
   timer.cancel()
   const socket = await dialled

@@ -26,24 +26,24 @@ import { readMetaProperties } from '@odradek/storage'
 import { sleep, unlessAborted } from '@odradek/world'
 import { readProperties } from '../properties-file.ts'
 import { loadConfig } from '../run-server.ts'
-import { checkCores, checkEmpty, checkFit, refused } from './checks.ts'
+import { checkCompatibility, checkCores, checkEmpty, refused } from './checks.ts'
 import { type Joined, readJoined, writeJoined } from './joined-files.ts'
 import {
   BOOTSTRAP_SERVERS,
+  explicitSetting,
   type JoinCommand,
   type NodeSettings,
   nodeSettings,
-  ownSetting,
   STATIC_VOTERS,
   wantsVote
 } from './node-settings.ts'
 
 const CALL_MS = 15_000
 /** How long a restart waits for the cluster. Kept short, because the quorum may depend on this node. */
-const RENEWAL_MS = 2000
+const REFRESH_MS = 2000
 const ATTEMPTS_MAX = 30
 const RETRY_MS = 1000
-const NAMED_MAX = 20
+const LISTED_PARTITIONS_MAX = 20
 
 const configFor = (command: JoinCommand, joined: Omit<Joined, 'hadVote'>): BrokerConfig =>
   loadConfig(nodeSettings(command, joined)).config
@@ -62,7 +62,7 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
   const stored = meta && (await readJoined(world.disk, draft.metadataLogDir))
 
   if (stored === undefined) {
-    const joined = await withCluster(command, {}, (clients) => joinFirst(command, clients, draft))
+    const joined = await withCluster(command, {}, (clients) => joinForFirstTime(command, clients, draft))
     return joined && nodeSettings(command, joined)
   }
   if (join.isDryRun) {
@@ -70,16 +70,20 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
     return undefined
   }
 
-  const renewed = await renew(command, stored, meta?.clusterId).catch(() => stored)
+  const renewed = await refreshJoined(command, stored, meta?.clusterId).catch(() => stored)
   const joined = { ...renewed, isVoter: renewed.isVoter || wantsVote(command) }
 
   // Validate the settings before storing them, so that --voter with a static quorum does not break later startups.
   const { metadataLogDir } = configFor(command, joined)
-  await remember(command, metadataLogDir, joined)
+  await saveJoined(command, metadataLogDir, joined)
   return nodeSettings(command, joined)
 }
 
-async function joinFirst(command: JoinCommand, clients: TaskClients, draft: BrokerConfig): Promise<Joined | undefined> {
+async function joinForFirstTime(
+  command: JoinCommand,
+  clients: TaskClients,
+  draft: BrokerConfig
+): Promise<Joined | undefined> {
   const { world, print } = command
   const { replaced, isDryRun } = command.join
   const meta = await readMetaProperties(world.disk, draft.metadataLogDir)
@@ -90,7 +94,7 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   else if (meta.clusterId !== clusterId)
     throw refused(`${draft.metadataLogDir} holds another cluster: choose an empty directory with --data`)
 
-  const named = ownSetting(command, 'node.id')
+  const named = explicitSetting(command, 'node.id')
   const fixedId = meta?.nodeId ?? replaced ?? (named === undefined ? undefined : Number(named))
   const request = { id: fixedId, isVoter: wantsVote(command), isReplacing: replaced !== undefined }
   const admission = await planJoin(clients, request)
@@ -99,7 +103,7 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   const takenOver = settingsOfReplaced(command, admission)
   const properties = { ...admission.properties, ...Object.fromEntries(takenOver) }
   const planned = configFor(command, { ...admission, properties })
-  await checkFit(command, admission, planned)
+  await checkCompatibility(command, admission, planned)
   if (isEmpty) checkCores(admission, planned)
 
   const id = fixedId ?? (isDryRun ? admission.id : await claimNodeId(clients, admission.id))
@@ -120,7 +124,7 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
 function warnOfLostPartitions({ print }: JoinCommand, { id, withoutReplica }: Admission): void {
   if (withoutReplica.length === 0) return
 
-  const named = samplePartitions(withoutReplica, NAMED_MAX).join(', ')
+  const named = samplePartitions(withoutReplica, LISTED_PARTITIONS_MAX).join(', ')
   const problem = `Only node ${id} had ${counted(withoutReplica.length, 'partition')}, which will have no leader: ${named}`
   print(`WARNING: ${problem}. If its disk is lost, delete those topics and restore them from a backup.`)
 }
@@ -130,21 +134,21 @@ function settingsOfReplaced(command: JoinCommand, { replaced }: Admission): [nam
   const settings = new Map<string, string>()
   if (replaced?.rack !== undefined) settings.set('broker.rack', replaced.rack)
   if (replaced !== undefined && replaced.cores > 1) settings.set('odradek.cores', String(replaced.cores))
-  return [...settings].filter(([name]) => ownSetting(command, name) === undefined)
+  return [...settings].filter(([name]) => explicitSetting(command, name) === undefined)
 }
 
-/** Refreshes the voters and inherited settings. Rejects if the cluster does not respond within RENEWAL_MS. */
-async function renew(command: JoinCommand, stored: Joined, clusterId: string | undefined): Promise<Joined> {
+/** Refreshes the voters and inherited settings. Rejects if the cluster does not respond within REFRESH_MS. */
+async function refreshJoined(command: JoinCommand, stored: Joined, clusterId: string | undefined): Promise<Joined> {
   // Try a connection first, because the client would retry a broker that is down until it times out.
   const dial = async (address: { host: string; port: number }) =>
-    (await command.world.network.connect({ ...address, timeoutMs: RENEWAL_MS })).destroy()
+    (await command.world.network.connect({ ...address, timeoutMs: REFRESH_MS })).destroy()
   await Promise.any(parseBootstrapServers('--join', command.join.address.split(',')).map(dial))
 
-  return await withCluster(command, { timeoutMs: RENEWAL_MS }, async (clients) => {
+  return await withCluster(command, { timeoutMs: REFRESH_MS }, async (clients) => {
     if ((await clients.admin.describeCluster()).clusterId !== clusterId) return stored
     const joined = await withCurrentVoters(clients, stored)
 
-    const { inheritance: read, unknown } = await readInheritance(clients, joined, { timeoutMs: RENEWAL_MS })
+    const { inheritance: read, unknown } = await readInheritance(clients, joined, { timeoutMs: REFRESH_MS })
     if (unknown.length > 0) return joined
 
     const config = configFor(command, joined)
@@ -162,7 +166,7 @@ async function withCurrentVoters(clients: TaskClients, joined: Joined): Promise<
 }
 
 /** Only prints a warning on failure, so that a node with a full disk still starts. */
-async function remember({ world, print }: JoinCommand, directory: string, joined: Joined): Promise<void> {
+async function saveJoined({ world, print }: JoinCommand, directory: string, joined: Joined): Promise<void> {
   try {
     await writeJoined(world.disk, directory, joined)
   } catch (error) {
@@ -184,7 +188,7 @@ export async function finishJoin(command: JoinCommand, config: BrokerConfig, sig
   for (let attempt = 1; !signal.aborted; attempt++) {
     try {
       return await withCluster(command, { brokers }, (clients) =>
-        unlessAborted(settle(command, clients, config), signal)
+        unlessAborted(completeMembership(command, clients, config), signal)
       )
     } catch (error) {
       if (signal.aborted || !config.isController) return
@@ -196,7 +200,7 @@ export async function finishJoin(command: JoinCommand, config: BrokerConfig, sig
   }
 }
 
-async function settle(command: JoinCommand, clients: TaskClients, config: BrokerConfig): Promise<void> {
+async function completeMembership(command: JoinCommand, clients: TaskClients, config: BrokerConfig): Promise<void> {
   const { world, print } = command
   const { nodeId: id, metadataLogDir } = config
   const joined = await readJoined(world.disk, metadataLogDir)
@@ -218,7 +222,7 @@ async function settle(command: JoinCommand, clients: TaskClients, config: Broker
   }
 
   const role = becomesBroker ? { isVoter: false, hadVote: false } : { hadVote: joined.hadVote || hasVote }
-  await remember(command, metadataLogDir, await withCurrentVoters(clients, { ...joined, ...role }))
+  await saveJoined(command, metadataLogDir, await withCurrentVoters(clients, { ...joined, ...role }))
 }
 
 async function withCluster<T>(

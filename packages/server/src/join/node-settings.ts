@@ -23,13 +23,13 @@ export const BOOTSTRAP_SERVERS = 'controller.quorum.bootstrap.servers'
 export const STATIC_VOTERS = 'controller.quorum.voters'
 
 /** Returns a setting only if the user set it explicitly, ignoring the development node's defaults. */
-export function ownSetting({ overrides, config, given }: JoinCommand, name: string): string | undefined {
+export function explicitSetting({ overrides, config, given }: JoinCommand, name: string): string | undefined {
   const inFile = config === undefined ? undefined : given.get(name)
   return overrides.get(name) ?? settingsFromEnvironment(process.env).get(name) ?? inFile
 }
 
 export const wantsVote = (command: JoinCommand): boolean =>
-  command.isVoter === true || ownSetting(command, 'process.roles')?.includes('controller') === true
+  command.isVoter === true || explicitSetting(command, 'process.roles')?.includes('controller') === true
 
 export function nodeSettings(command: JoinCommand, joined: Omit<Joined, 'hadVote'>): NodeSettings {
   const { given } = command
@@ -41,7 +41,7 @@ export function nodeSettings(command: JoinCommand, joined: Omit<Joined, 'hadVote
     .set('controller.listener.names', 'CONTROLLER')
 
   if (command.config !== undefined) {
-    const own = [...given].filter(([name, text]) => !isQuorumOfSample(name, text))
+    const own = [...given].filter(([name, text]) => !isSampleQuorum(name, text))
     return { properties: new Map([...properties, ...own]), overrides }
   }
 
@@ -55,7 +55,7 @@ export function nodeSettings(command: JoinCommand, joined: Omit<Joined, 'hadVote
 }
 
 /** Detects the single-voter localhost quorum of a file that was copied from a sample config. */
-function isQuorumOfSample(name: string, text: string): boolean {
+function isSampleQuorum(name: string, text: string): boolean {
   if (name !== BOOTSTRAP_SERVERS && name !== STATIC_VOTERS) return false
   return !text.includes(',') && isLocalAddress(text.trim().replace(/^\d+@/, ''))
 }

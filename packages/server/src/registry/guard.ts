@@ -6,14 +6,14 @@ import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odr
 import type { Registry, Rights } from '@odradek/registry-server'
 import { anonymous, CLUSTER_NAME, type Identity, StandardAuthorizer } from '@odradek/security'
 import type { Audit } from './audit.ts'
-import { type Visit, type VisitorOptions, Visitors } from './visitors.ts'
+import { type AuthenticatorOptions, type IncomingRequest, RequestAuthenticator } from './authenticator.ts'
 
-export interface GuardOptions extends VisitorOptions {
+export interface GuardOptions extends AuthenticatorOptions {
   /** If omitted, all users have all permissions. */
   readonly authorizer?: { readonly superUsers: readonly string[]; readonly allowsWithoutAcl: boolean } | undefined
 }
 
-type Request = Parameters<Registry['handle']>[0] & Visit
+type Request = Parameters<Registry['handle']>[0] & IncomingRequest
 type Response = Awaited<ReturnType<Registry['handle']>>
 
 interface Permission {
@@ -40,7 +40,7 @@ export class Guard {
   readonly #options: GuardOptions
   readonly #registry: Pick<Registry, 'handle'>
   readonly #admin: Admin
-  readonly #visitors: Visitors
+  readonly #authenticator: RequestAuthenticator
   readonly #audit: Audit | undefined
   #acls: { readonly authorizer: StandardAuthorizer; readonly atMs: number } | undefined
   readonly #reads = new SerialQueue()
@@ -50,18 +50,18 @@ export class Guard {
     this.#options = options
     this.#registry = registry
     this.#admin = registry.kafka.admin()
-    this.#visitors = new Visitors(options)
+    this.#authenticator = new RequestAuthenticator(options)
     this.#audit = audit
   }
 
   /** Never rejects. */
   async handle(request: Request): Promise<Response> {
     try {
-      const identity = await this.#visitors.identify(request)
+      const identity = await this.#authenticator.identify(request)
       if (identity === undefined) {
         // Omit the path, so that unauthenticated clients cannot flood the log with distinct entries.
         this.#log(anonymous(request.address ?? ''), 'HTTP', { operation: 'AUTHENTICATE' }, 'DENIED')
-        return failure(401, 40101, this.#visitors.advice)
+        return failure(401, 40101, this.#authenticator.advice)
       }
       const { response, denied, changed } = await this.#serve(request, identity)
       const { status } = response
@@ -75,16 +75,16 @@ export class Guard {
   }
 
   async close(): Promise<void> {
-    await this.#visitors.close()
+    await this.#authenticator.close()
   }
 
   async #serve(request: Request, identity: Identity): Promise<Served> {
     if (this.#options.authorizer === undefined) return await this.#serveWith(request, () => true)
     if (this.#acls !== undefined && performance.now() - this.#acls.atMs < ACLS_MS) {
-      const served = await this.#serveWith(request, rights(this.#acls.authorizer, identity))
+      const served = await this.#serveWith(request, permissionChecker(this.#acls.authorizer, identity))
       if (served.response.status !== 403) return served
     }
-    return await this.#serveWith(request, rights(await this.#readAcls(), identity))
+    return await this.#serveWith(request, permissionChecker(await this.#readAcls(), identity))
   }
 
   async #serveWith(request: Request, isAllowed: Rights): Promise<Served> {
@@ -138,7 +138,7 @@ export class Guard {
   }
 }
 
-const rights =
+const permissionChecker =
   (authorizer: StandardAuthorizer, identity: Identity): Rights =>
   (operation, topic) => {
     const type = topic === undefined ? ResourceType.CLUSTER : ResourceType.TOPIC

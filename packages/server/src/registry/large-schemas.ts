@@ -23,15 +23,15 @@ export class LargeSchemas {
 
   close(): Promise<void> {
     this.#isClosed = true
-    return this.#end('the registry is stopping')
+    return this.#kill('the registry is stopping')
   }
 
   #send(job: Job): Promise<Outcome> {
     if (this.#isClosed) throw new Error('the registry is stopping')
     this.#running = Promise.withResolvers()
-    this.#endAfter(JOB_MS)
+    this.#killAfter(JOB_MS)
     this.#supervisor.ensureStarted().send(job)
-    return this.#running.promise.finally(() => this.#endAfter(IDLE_MS))
+    return this.#running.promise.finally(() => this.#killAfter(IDLE_MS))
   }
 
   #start(): Child {
@@ -41,16 +41,16 @@ export class LargeSchemas {
     return child
   }
 
-  #endAfter(delayMs: number): void {
+  #killAfter(delayMs: number): void {
     clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => void this.#end(`no result within ${delayMs} ms`), delayMs).unref()
+    this.#timer = setTimeout(() => void this.#kill(`no result within ${delayMs} ms`), delayMs).unref()
   }
 
   /**
    * Fails the job only after the process has exited, because the next job could otherwise receive this job's late
    * result.
    */
-  async #end(reason: string): Promise<void> {
+  async #kill(reason: string): Promise<void> {
     const running = this.#running
     this.#running = undefined
     await this.#supervisor.release()?.kill()

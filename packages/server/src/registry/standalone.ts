@@ -32,7 +32,7 @@ export const registrySettings = defineSettings(
 )
 const OLD_LEVEL = 'avro.compatibility.level'
 /** Settings that are safe to ignore: they concern leader election, Java, or timeouts that are fixed here. */
-const WITHOUT_EFFECT =
+const IGNORED_SETTINGS =
   /^(debug|access\.control\.skip\.options|host\.(name|port)|(leader|master)\.eligibility=true|(schema\.registry\.)?inter\.instance\.(protocol|listener\.name)|kafkastore\.((init\.)?timeout\.ms|group\.id|connection\.url)|schema\.cache\.\w+(\.\w+)?|metrics\..*|authentication\.method=NONE|ssl\.client\.auth(=false|entication=NONE))(=|$)/i
 /**
  * Lines from Confluent's sample file that are safe to ignore. The placeholder secret protects nothing, and requests to
@@ -56,7 +56,7 @@ const isClientSetting = (name: string): boolean =>
 
 function isOwnSetting([name, value]: readonly [string, string]): boolean {
   const line = `${name}=${value.trim()}`
-  return registrySettings.has(name) || name === OLD_LEVEL || WITHOUT_EFFECT.test(line) || SAMPLE_LINES.includes(line)
+  return registrySettings.has(name) || name === OLD_LEVEL || IGNORED_SETTINGS.test(line) || SAMPLE_LINES.includes(line)
 }
 
 /**

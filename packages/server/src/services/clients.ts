@@ -22,7 +22,7 @@ const READING = {
 const known = (settings: Settings, definitions: ReadonlyMap<string, unknown>): Settings =>
   Object.fromEntries(Object.entries(settings).filter(([name]) => definitions.has(name)))
 
-export const ofAdmin = (settings: Settings): Settings => known(settings, adminConfigDefinitions)
+export const adminSettings = (settings: Settings): Settings => known(settings, adminConfigDefinitions)
 
 export function clientsOf(
   kafka: Kafka,
@@ -33,13 +33,13 @@ export function clientsOf(
     kafka.consumer({ ...known(settings, consumerConfigDefinitions), ...READING, ...SHORT_WAIT, ...SMALL_FETCH, ...own })
   const metadata = openConsumer()
   return {
-    admin: kafka.admin(ofAdmin(settings)),
+    admin: kafka.admin(adminSettings(settings)),
     metadata,
     catalog: new Catalog({ metadata, world }),
     lags: new LagWatch(),
     task: new TaskSlot(),
     openConsumer,
-    openAdmin: (address) => kafka.admin({ ...ofAdmin(settings), 'bootstrap.servers': address }),
+    openAdmin: (address) => kafka.admin({ ...adminSettings(settings), 'bootstrap.servers': address }),
     openQueue: (name) => kafka.queue(name),
     producer: kafka.producer({
       ...known(settings, producerConfigDefinitions),

@@ -45,13 +45,13 @@ test('requests between workers have a budget of their own, and a refused login i
     assert.equal(response.headers['cache-control'], 'no-cache, no-store')
     return response.resume().statusCode
   }
-  budgets.ofWorkers.bytes.add('127.0.0.1', 32 * 2 ** 20)
+  budgets.workerRequests.bytes.add('127.0.0.1', 32 * 2 ** 20)
   assert.deepEqual([await status('/connectors/c/tasks', '[]'), await status('/connectors', '{}')], [503, 204])
-  budgets.ofUsers.requests.add('127.0.0.1', 256)
+  budgets.userRequests.requests.add('127.0.0.1', 256)
   assert.deepEqual([await status('/connectors', '{}'), await status('/private', '{}')], [503, 401])
-  assert.equal(budgets.ofUsers.bytes.total, 0)
-  assert.equal(budgets.ofUsers.requests.total, 256)
-  assert.equal(budgets.ofWorkers.requests.total, 0)
+  assert.equal(budgets.userRequests.bytes.total, 0)
+  assert.equal(budgets.userRequests.requests.total, 256)
+  assert.equal(budgets.workerRequests.requests.total, 0)
   assert.deepEqual(lines, ['Failed authentication with /127.0.0.1 (no password)'])
 })
 

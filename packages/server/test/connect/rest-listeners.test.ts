@@ -10,7 +10,7 @@ import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import type { HttpHandler, HttpServerOptions, World } from '@odradek/world'
 import { CertificateFolder } from '../../src/certificates.ts'
 import { restWarnings } from '../../src/connect/addresses.ts'
-import { readAdmission } from '../../src/connect/basic-auth.ts'
+import { createAuthenticator } from '../../src/connect/basic-auth.ts'
 import { openRest } from '../../src/connect/rest-listeners.ts'
 import { temporaryFolder, turn } from '../fakes.ts'
 
@@ -70,8 +70,8 @@ test('a worker is unavailable until it serves, and then has /admin only on the l
 test('a worker with passwords does not start without them, and admits only their users and other workers', async (t) => {
   const folder = temporaryFolder(t).replaceAll('\\', '/')
   const worker = { listeners: 'http://a:1', 'rest.extension.classes': 'x.BasicAuthSecurityRestExtension' }
-  const admission = () => readAdmission(worker, `-Djava.security.auth.login.config=${folder}/jaas`)
-  assert.throws(() => readAdmission(worker, undefined), /passwords need KAFKA_OPTS/)
+  const admission = () => createAuthenticator(worker, `-Djava.security.auth.login.config=${folder}/jaas`)
+  assert.throws(() => createAuthenticator(worker, undefined), /passwords need KAFKA_OPTS/)
   for (const [refusal, file, text] of [
     [/jaas cannot be read/, 'jaas', ''],
     [/needs the section/, 'jaas', `KafkaConnect { x.PropertyFileLoginModule required file="${folder}/users"; };`],

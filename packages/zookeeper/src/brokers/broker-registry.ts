@@ -4,8 +4,8 @@
 import { formatAddress, OdradekError } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { type Change, CreateFlag, parseServers, ZkError, ZooKeeperClient } from '../client.ts'
-import { inWindows, listChildren, makePath, parseJsonObject, readText, unless } from '../znodes.ts'
-import type { OldSettings } from './old-settings.ts'
+import { listChildren, makePath, mapInBatches, parseJsonObject, readText, unless } from '../znodes.ts'
+import type { ZooKeeperBrokerSettings } from './broker-settings.ts'
 
 export const LOGGER = 'kafka.zk.KafkaZkClient'
 export const MIGRATION_ADVICE =
@@ -42,7 +42,7 @@ export class BrokerRegistry {
    */
   readonly #held = new Set<string>()
 
-  static async open(world: World, { connect, sessionTimeoutMs }: OldSettings): Promise<BrokerRegistry> {
+  static async open(world: World, { connect, sessionTimeoutMs }: ZooKeeperBrokerSettings): Promise<BrokerRegistry> {
     return new BrokerRegistry(
       world,
       connect,
@@ -110,7 +110,7 @@ export class BrokerRegistry {
   /** Returns the quorum addresses of the other running brokers. */
   async listPeers(nodeId: number | undefined): Promise<string[]> {
     const ids = (await listChildren(this.client, CLAIMS)).filter((id) => id !== String(nodeId))
-    const addresses = await inWindows(
+    const addresses = await mapInBatches(
       ids,
       async (id) => parseJsonObject(await readText(this.client, `${CLAIMS}/${id}`)).address
     )
@@ -161,7 +161,7 @@ export class BrokerRegistry {
 export async function registeredBrokers(world: World, servers: string): Promise<string[]> {
   const client = await ZooKeeperClient.connect({ world, servers })
   try {
-    const texts = await inWindows(await listChildren(client, '/brokers/ids'), (id) =>
+    const texts = await mapInBatches(await listChildren(client, '/brokers/ids'), (id) =>
       readText(client, `/brokers/ids/${id}`)
     )
     return texts.map(parseJsonObject).flatMap(({ host, port, endpoints }) => {

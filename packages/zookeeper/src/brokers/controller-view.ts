@@ -4,8 +4,8 @@
 import { OdradekError } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import { type Change, CreateFlag, ZkError, type ZooKeeperClient } from '../client.ts'
-import { inWindows, listChildren, makePath, unless } from '../znodes.ts'
-import { buildBranches, controllerText, EMPTY_FOLDERS, SHOWN_FOLDERS, type Znodes } from './kafka-znodes.ts'
+import { listChildren, makePath, mapInBatches, unless } from '../znodes.ts'
+import { buildBranches, controllerText, EMPTY_PATHS, MIRRORED_PATHS, type Znodes } from './kafka-znodes.ts'
 
 const CONTROLLER = '/controller'
 const EPOCH = '/controller_epoch'
@@ -23,7 +23,7 @@ export class ControllerView {
   readonly epoch: number
   readonly #client: ZooKeeperClient
   readonly #fence: Change
-  readonly #shown = new Map<string, { readonly source?: object; readonly znodes: Znodes }>()
+  readonly #written = new Map<string, { readonly source?: object; readonly znodes: Znodes }>()
   #image: MetadataImage | undefined
 
   static async begin(
@@ -31,7 +31,7 @@ export class ControllerView {
     self: { nodeId: number; epoch: number; electedMs: number }
   ): Promise<ControllerView> {
     const { epoch } = self
-    for (const path of [...SHOWN_FOLDERS, ...EMPTY_FOLDERS]) await makePath(client, path)
+    for (const path of [...MIRRORED_PATHS, ...EMPTY_PATHS]) await makePath(client, path)
     await unless(ZkError.nodeExists, client.create(EPOCH, Buffer.from('0')))
     const { data, stat } = await client.getData(EPOCH)
     if (Number(data?.toString()) > epoch)
@@ -47,10 +47,10 @@ export class ControllerView {
       { type: 'create', path: CONTROLLER, data: Buffer.from(controllerText(self)), flags: CreateFlag.ephemeral }
     ])
     const view = new ControllerView(client, epoch, { type: 'check', path: EPOCH, version: stat.version + 1 })
-    for (const folder of SHOWN_FOLDERS) {
+    for (const folder of MIRRORED_PATHS) {
       const paths = (await listChildren(client, folder)).map((name) => `${folder}/${name}`)
-      await inWindows(paths, async (path) =>
-        view.#shown.set(path, { znodes: await readBranch(client, path, new Map()) })
+      await mapInBatches(paths, async (path) =>
+        view.#written.set(path, { znodes: await readBranch(client, path, new Map()) })
       )
     }
     return view
@@ -91,16 +91,16 @@ export class ControllerView {
 
   *#changesTo(image: MetadataImage): Generator<Change> {
     const branches = buildBranches(image, this.epoch)
-    for (const [path, { znodes }] of this.#shown) {
+    for (const [path, { znodes }] of this.#written) {
       if (branches.has(path)) continue
-      this.#shown.delete(path)
+      this.#written.delete(path)
       yield* difference({ before: znodes, after: NONE })
     }
     for (const [path, { source, znodes }] of branches) {
-      const shown = this.#shown.get(path)
+      const shown = this.#written.get(path)
       if (shown?.source === source) continue
       const after = znodes()
-      this.#shown.set(path, { source, znodes: after })
+      this.#written.set(path, { source, znodes: after })
       yield* difference({ before: shown?.znodes ?? NONE, after })
     }
   }
@@ -121,6 +121,6 @@ async function readBranch(client: ZooKeeperClient, path: string, znodes: Map<str
   const { data, stat } = await client.getData(path)
   znodes.set(path, data?.toString() ?? '')
   if (stat.childCount > 0)
-    await inWindows(await listChildren(client, path), (name) => readBranch(client, `${path}/${name}`, znodes))
+    await mapInBatches(await listChildren(client, path), (name) => readBranch(client, `${path}/${name}`, znodes))
   return znodes
 }

@@ -1,4 +1,4 @@
 export { registeredBrokers } from './broker-registry.ts'
-export { type Meeting, meet } from './meet.ts'
-export { OldSettings } from './old-settings.ts'
+export { ZooKeeperBrokerSettings } from './broker-settings.ts'
+export { type DiscoveredCluster, discoverCluster } from './discovery.ts'
 export { Presence } from './presence.ts'

@@ -12,9 +12,9 @@ import {
 import { SecurityProtocol } from '@odradek/protocol'
 
 /** The children of these znodes mirror the metadata. */
-export const SHOWN_FOLDERS: readonly string[] = ['/config/topics', '/config/brokers', '/brokers/topics']
+export const MIRRORED_PATHS: readonly string[] = ['/config/topics', '/config/brokers', '/brokers/topics']
 /** Old tools expect these znodes to exist. */
-export const EMPTY_FOLDERS: readonly string[] = [
+export const EMPTY_PATHS: readonly string[] = [
   '/admin/delete_topics',
   '/brokers/seqid',
   '/config/changes',

@@ -4,13 +4,13 @@
 import type { MetadataNode } from '@odradek/metadata'
 import { sleep, type TimerHandle, type World } from '@odradek/world'
 import { BrokerRegistry, LOGGER } from './broker-registry.ts'
+import type { ZooKeeperBrokerSettings } from './broker-settings.ts'
 import { ControllerView } from './controller-view.ts'
+import { type DiscoveredCluster, EXPLAIN_AFTER_MS, RETRY_MS } from './discovery.ts'
 import { brokerText } from './kafka-znodes.ts'
-import { EXPLAIN_AFTER_MS, type Meeting, RETRY_MS } from './meet.ts'
-import type { OldSettings } from './old-settings.ts'
-import { settleVote } from './voters.ts'
+import { reconcileVoter } from './voters.ts'
 
-const ROUND_MS = 100
+const SYNC_INTERVAL_MS = 100
 /** The interval between checks that this broker's znodes still exist. */
 const CHECK_MS = 2_000
 /** How long startup waits for the znodes and the voter set. */
@@ -20,27 +20,27 @@ const CLOSE_MS = 2_000
 
 export class Presence {
   readonly #world: World
-  readonly #settings: OldSettings
-  readonly #meeting: Meeting
+  readonly #settings: ZooKeeperBrokerSettings
+  readonly #cluster: DiscoveredCluster
   readonly #startedMs: number
   readonly #explanation: TimerHandle
-  readonly #shown = Promise.withResolvers<void>()
+  readonly #firstSync = Promise.withResolvers<void>()
   #registry: BrokerRegistry
   #node: MetadataNode | undefined
   #view: ControllerView | undefined
   #checkAtMs = 0
   #isClosed = false
 
-  constructor(world: World, settings: OldSettings, meeting: Meeting) {
+  constructor(world: World, settings: ZooKeeperBrokerSettings, meeting: DiscoveredCluster) {
     this.#world = world
     this.#settings = settings
-    this.#meeting = meeting
+    this.#cluster = meeting
     this.#registry = meeting.registry
     this.#startedMs = world.clock.now()
     const advice =
       'The broker is still starting. It needs a majority of the brokers that vote (two of three): start them if they are down.'
     this.#explanation = world.timers.schedule(EXPLAIN_AFTER_MS, () => world.logger.log('INFO', LOGGER, advice))
-    void this.#repeat('The znodes', () => this.#show())
+    void this.#repeat('The znodes', () => this.#syncZnodes())
   }
 
   /**
@@ -48,14 +48,14 @@ export class Presence {
    * `close` was called in the meantime.
    */
   async attach(node: MetadataNode): Promise<boolean> {
-    const { claim, clusterId, directoryId } = this.#meeting
+    const { claim, clusterId, directoryId } = this.#cluster
     this.#explanation.cancel()
     this.#node = node
     const voted = Promise.withResolvers<void>()
     void this.#repeat('The voters', async () => {
-      if (await settleVote(node, { nodeId: claim.nodeId, clusterId, directoryId })) voted.resolve()
+      if (await reconcileVoter(node, { nodeId: claim.nodeId, clusterId, directoryId })) voted.resolve()
     }).then(voted.resolve)
-    await this.#within(SETTLE_MS, Promise.all([this.#shown.promise, voted.promise]))
+    await this.#within(SETTLE_MS, Promise.all([this.#firstSync.promise, voted.promise]))
     return !this.#isClosed
   }
 
@@ -63,7 +63,7 @@ export class Presence {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#explanation.cancel()
-    this.#shown.resolve()
+    this.#firstSync.resolve()
     await this.#within(CLOSE_MS, this.#registry.client.close())
     this.#registry.client.abandon()
   }
@@ -89,14 +89,14 @@ export class Presence {
           logger.log('WARN', LOGGER, `${subject} are out of date, and the broker goes on: ${message}`)
         failure = message
       }
-      await sleep(this.#world, failure === undefined ? ROUND_MS : RETRY_MS)
+      await sleep(this.#world, failure === undefined ? SYNC_INTERVAL_MS : RETRY_MS)
     }
   }
 
-  async #show(): Promise<void> {
+  async #syncZnodes(): Promise<void> {
     const node = this.#node
     if (this.#registry.client.isClosed) {
-      this.#startOver()
+      this.#resetView()
       this.#registry = await BrokerRegistry.open(this.#world, this.#settings)
       if (this.#isClosed) return await this.#registry.client.close()
     }
@@ -106,24 +106,24 @@ export class Presence {
       if (this.#world.clock.monotonicMs() >= this.#checkAtMs || (node?.isLeader && this.#view === undefined))
         await this.#register(node)
       if (node === undefined) return
-      await this.#showAsController(node)
-      this.#shown.resolve()
+      await this.#syncControllerView(node)
+      this.#firstSync.resolve()
     } catch (error) {
-      this.#startOver()
+      this.#resetView()
       throw error
     }
   }
 
-  #startOver(): void {
+  #resetView(): void {
     this.#view = undefined
     this.#checkAtMs = 0
   }
 
   async #register(node: MetadataNode | undefined): Promise<void> {
     const registry = this.#registry
-    const { clusterId, claim } = this.#meeting
+    const { clusterId, claim } = this.#cluster
     if ((await registry.clusterId(clusterId)) === undefined) {
-      this.#startOver()
+      this.#resetView()
       await registry.propose(clusterId)
       await registry.clusterId(clusterId)
     }
@@ -135,13 +135,13 @@ export class Presence {
     this.#checkAtMs = this.#world.clock.monotonicMs() + CHECK_MS
   }
 
-  async #showAsController(node: MetadataNode): Promise<void> {
+  async #syncControllerView(node: MetadataNode): Promise<void> {
     const { isLeader, leaderEpoch: epoch } = node
     if (this.#view !== undefined && (!isLeader || this.#view.epoch !== epoch)) {
       await this.#view.end()
       this.#view = undefined
     } else if (isLeader) {
-      const self = { nodeId: this.#meeting.claim.nodeId, epoch, electedMs: this.#world.clock.now() }
+      const self = { nodeId: this.#cluster.claim.nodeId, epoch, electedMs: this.#world.clock.now() }
       this.#view ??= await ControllerView.begin(this.#registry.client, self)
       await this.#view.show(node.image)
     }

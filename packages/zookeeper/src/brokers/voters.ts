@@ -32,7 +32,7 @@ export function nextVoter({
  * Asks the leader for the voter change that this node needs, if any. Resolves to true if the quorum needs no change. A
  * rejected change is requested again on the next call.
  */
-export async function settleVote(
+export async function reconcileVoter(
   node: Pick<MetadataNode, 'image' | 'membership' | 'askQuorumLeader'>,
   self: { nodeId: number; directoryId: Uuid; clusterId: string }
 ): Promise<boolean> {

@@ -23,8 +23,8 @@ import {
   PatternType,
   ResourceType
 } from '@odradek/protocol'
-import { idFrom } from '../derived-id.ts'
-import type { OldAcl, OldCluster, OldSettings, OldTopic } from './read-cluster.ts'
+import { deriveUuid } from '../derived-id.ts'
+import type { OldAcl, OldCluster, OldEntityConfig, OldTopic } from './read-cluster.ts'
 
 /** Kafka 3 allowed segments from 14 bytes on. */
 const SEGMENT_BYTES_MIN = 1024 * 1024
@@ -47,7 +47,7 @@ export function clusterRecords(cluster: OldCluster, metadataVersion: MetadataVer
   const records = [
     ...cluster.topics.flatMap((topic) => topicRecords(topic, topicIds.get(topic.name) as Uuid, metadataVersion)),
     ...cluster.settings.flatMap((settings) => settingsRecords(settings, topicIds, leftOut)),
-    ...cluster.acls.flatMap((acl, index) => aclRecord(acl, idFrom(`${cluster.clusterId} acl ${index}`), leftOut))
+    ...cluster.acls.flatMap((acl, index) => aclRecord(acl, deriveUuid(`${cluster.clusterId} acl ${index}`), leftOut))
   ]
   if (cluster.nextProducerId > 0)
     records.push(
@@ -66,7 +66,7 @@ export function clusterRecords(cluster: OldCluster, metadataVersion: MetadataVer
  * Topics from before Kafka 2.8 have no id. The id is derived from the name, so that every node computes the same one.
  */
 function migratedTopicId(clusterId: string, { name, topicId }: OldTopic): Uuid {
-  return topicId ?? idFrom(`${clusterId} topic ${name}`)
+  return topicId ?? deriveUuid(`${clusterId} topic ${name}`)
 }
 
 /**
@@ -94,7 +94,7 @@ function topicRecords({ name, partitions }: OldTopic, topicId: Uuid, version: Me
 }
 
 function settingsRecords(
-  { entity, values }: OldSettings,
+  { entity, values }: OldEntityConfig,
   topicIds: ReadonlyMap<string, Uuid>,
   leftOut: string[]
 ): MetadataRecord[] {

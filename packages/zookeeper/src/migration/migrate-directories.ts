@@ -76,7 +76,7 @@ export async function planMigration({
   const directories = storageDirectories(config)
   await checkDirectories(world, config, cluster)
   const logs = await readLogs(world, directories)
-  const own = ownLogs(logs, config, cluster, leftOut)
+  const own = findAssignedLogs(logs, config, cluster, leftOut)
   const withoutId: { path: string; topicId: Uuid }[] = []
   for (const { path, topic, topicId: found } of own.values()) {
     const topicId = topicIds.get(topic) as Uuid
@@ -107,7 +107,7 @@ export async function configOfDirectories(world: World, logDirs: string): Promis
     }).config
   }
   for (const directory of nodeConfig(0).logDirs) {
-    const meta = (await readMetaProperties(world.disk, directory)) ?? (await readKept(world, directory))
+    const meta = (await readMetaProperties(world.disk, directory)) ?? (await readOldMetaProperties(world, directory))
     if (meta !== undefined) return nodeConfig(meta.nodeId)
   }
   throw refused(`There is no ${META_PROPERTIES} in ${logDirs}: name the log.dirs of the old broker.`)
@@ -149,7 +149,12 @@ async function readLogs({ disk }: World, directories: readonly string[]): Promis
  * Returns the logs that ZooKeeper assigns to this node. Throws if an in-sync replica's log is missing, because that
  * replica could become the leader, and the others would truncate their logs to match.
  */
-function ownLogs(logs: Logs, { nodeId, isBroker }: BrokerConfig, { topics }: OldCluster, leftOut: string[]): Logs {
+function findAssignedLogs(
+  logs: Logs,
+  { nodeId, isBroker }: BrokerConfig,
+  { topics }: OldCluster,
+  leftOut: string[]
+): Logs {
   const own: Logs = new Map()
   const [lost, missing]: string[][] = [[], []]
   for (const { name: topic, partitions } of topics) {
@@ -195,7 +200,7 @@ async function checkDirectories(world: World, config: BrokerConfig, { clusterId 
     // A controller prefers an existing metadata log to the migrated records.
     if ((!isBegun || current?.version === 0) && (await disk.exists(`${directory}/${METADATA_LOG}`)))
       throw refused(`${directory}/${METADATA_LOG} is left from an earlier attempt to migrate: move it away.`)
-    const meta = current?.version === 0 ? current : await readKept(world, directory)
+    const meta = current?.version === 0 ? current : await readOldMetaProperties(world, directory)
     if (meta === undefined) continue
     hasOld = true
     if (meta.clusterId !== '' && meta.clusterId !== clusterId)
@@ -205,20 +210,23 @@ async function checkDirectories(world: World, config: BrokerConfig, { clusterId 
     if (meta.nodeId !== config.nodeId)
       throw refused(`${directory} belongs to broker ${meta.nodeId}: set node.id=${meta.nodeId}.`)
   }
-  if (done.length === directories.length || (done.length > 0 && (await whereItRan(world, directories)) !== undefined))
+  if (
+    done.length === directories.length ||
+    (done.length > 0 && (await findStartedDirectory(world, directories)) !== undefined)
+  )
     throw refused(`${done[0]} is migrated already.`)
   if (!hasOld && config.isBroker)
     throw refused(`None of ${directories.join(', ')} was a log directory of this cluster.`)
 }
 
-async function readKept({ disk }: World, directory: string): Promise<MetaProperties | undefined> {
+async function readOldMetaProperties({ disk }: World, directory: string): Promise<MetaProperties | undefined> {
   const path = `${directory}/${MIGRATED_META_PROPERTIES}`
   const bytes = (await disk.exists(path)) ? await disk.readFile(path) : undefined
   return bytes?.length ? parseMetaProperties(bytes, path) : undefined
 }
 
 /** Returns a directory that shows that the new node has been started, if any. */
-async function whereItRan({ disk }: World, directories: readonly string[]): Promise<string | undefined> {
+async function findStartedDirectory({ disk }: World, directories: readonly string[]): Promise<string | undefined> {
   for (const directory of directories) {
     if (await disk.exists(`${directory}/${METADATA_LOG}/quorum-state`)) return directory
   }
@@ -251,7 +259,7 @@ export async function migrateDirectories(
   try {
     // Another process may have changed the directories since the plan.
     await checkDirectories(world, config, cluster)
-    for (const directory of plan.directories) await noteGivenIds(world, directory, plan)
+    for (const directory of plan.directories) await recordAssignedIds(world, directory, plan)
     for (const { path, topicId } of plan.withoutId)
       await disk.writeFileAtomic(`${path}/${PARTITION_METADATA}`, formatPartitionMetadata(topicId))
     for (const directory of plan.directories) {
@@ -276,16 +284,16 @@ export async function migrateDirectories(
   }
 }
 
-async function noteGivenIds(world: World, directory: string, { withoutId }: MigrationPlan): Promise<void> {
+async function recordAssignedIds(world: World, directory: string, { withoutId }: MigrationPlan): Promise<void> {
   const names = withoutId
     .filter(({ path }) => path === `${directory}/${baseName(path)}`)
     .map(({ path }) => baseName(path))
   if (names.length === 0) return
-  const all = new Set([...(await readGivenIds(world, directory)), ...names])
+  const all = new Set([...(await readAssignedIds(world, directory)), ...names])
   await world.disk.writeFileAtomic(`${directory}/${MIGRATED_TOPIC_IDS}`, Buffer.from([...all].join('\n')))
 }
 
-async function readGivenIds({ disk }: World, directory: string): Promise<string[]> {
+async function readAssignedIds({ disk }: World, directory: string): Promise<string[]> {
   const path = `${directory}/${MIGRATED_TOPIC_IDS}`
   return (await disk.exists(path)) ? (await disk.readFile(path)).toString().split('\n') : []
 }
@@ -309,16 +317,16 @@ export async function undoMigration(world: World, config: BrokerConfig): Promise
   if (migrated.length === 0) throw refused('None of the log directories was migrated.')
   const locks = await lockAll(world, migrated)
   try {
-    const used = await whereItRan(world, directories)
+    const used = await findStartedDirectory(world, directories)
     if (used !== undefined)
       throw refused(`The new cluster has run: ${used} has records and epochs that the old one does not know.`)
     for (const directory of migrated) {
       // A migration that stopped after the topic ids has left the old meta.properties in place.
       if (await disk.exists(`${directory}/${MIGRATED_META_PROPERTIES}`)) await unformat(world, directory)
-      for (const name of await readGivenIds(world, directory))
+      for (const name of await readAssignedIds(world, directory))
         await disk.removeTree(`${directory}/${name}/${PARTITION_METADATA}`)
       await disk.removeTree(`${directory}/${MIGRATED_TOPIC_IDS}`)
-      if ((await readKept(world, directory)) === undefined)
+      if ((await readOldMetaProperties(world, directory)) === undefined)
         await disk.removeTree(`${directory}/${MIGRATED_META_PROPERTIES}`)
       else await disk.rename(`${directory}/${MIGRATED_META_PROPERTIES}`, `${directory}/${META_PROPERTIES}`)
       await disk.syncDir(directory)

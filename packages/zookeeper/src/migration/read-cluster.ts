@@ -1,7 +1,7 @@
 // Reads the metadata of a Kafka 2 or 3 cluster from its znodes. Writes nothing.
 import { OdradekError } from '@odradek/base'
 import { ZkError, type ZooKeeperClient, ZooKeeperError } from '../client.ts'
-import { inWindows, listChildren } from '../znodes.ts'
+import { listChildren, mapInBatches } from '../znodes.ts'
 
 export interface OldPartition {
   readonly partition: number
@@ -32,7 +32,7 @@ export interface OldAcl {
 }
 
 /** The settings under `/config`. `entity` maps each entity type to a name, or to null for the default entity. */
-export interface OldSettings {
+export interface OldEntityConfig {
   readonly entity: Readonly<Record<string, string | null>>
   readonly values: Readonly<Record<string, string>>
 }
@@ -44,7 +44,7 @@ export interface OldCluster {
   readonly topics: readonly OldTopic[]
   /** Topics that were deleted while a replica was offline. */
   readonly deletedTopics: readonly string[]
-  readonly settings: readonly OldSettings[]
+  readonly settings: readonly OldEntityConfig[]
   readonly acls: readonly OldAcl[]
   readonly nextProducerId: number
   readonly delegationTokens: number
@@ -54,7 +54,7 @@ export interface OldCluster {
   readonly hasRequestedMoves?: boolean
 }
 
-const kindsOfEntity: Readonly<Record<string, string>> = {
+const entityTypes: Readonly<Record<string, string>> = {
   topics: 'topic',
   brokers: 'broker',
   users: 'user',
@@ -92,7 +92,7 @@ async function readCluster(client: ZooKeeperClient): Promise<OldCluster> {
   return {
     clusterId: cluster.id,
     liveBrokers: (await listChildren(client, '/brokers/ids')).map(Number),
-    topics: await inWindows(names, (name) => readTopic(client, name)),
+    topics: await mapInBatches(names, (name) => readTopic(client, name)),
     deletedTopics,
     settings: await readSettings(client, '/config', {}),
     acls: [
@@ -108,7 +108,7 @@ async function readCluster(client: ZooKeeperClient): Promise<OldCluster> {
 
 async function readOldGroups(client: ZooKeeperClient): Promise<string[]> {
   const groups = await listChildren(client, '/consumers')
-  const offsets = await inWindows(groups, (group) => client.exists(`/consumers/${group}/offsets`))
+  const offsets = await mapInBatches(groups, (group) => client.exists(`/consumers/${group}/offsets`))
   return groups.filter((_, index) => offsets[index]?.childCount)
 }
 
@@ -158,14 +158,14 @@ async function readTopic(client: ZooKeeperClient, name: string): Promise<OldTopi
 async function readSettings(
   client: ZooKeeperClient,
   path: string,
-  entity: OldSettings['entity']
-): Promise<OldSettings[]> {
-  const found: OldSettings[][] = []
+  entity: OldEntityConfig['entity']
+): Promise<OldEntityConfig[]> {
+  const found: OldEntityConfig[][] = []
   for (const folder of await listChildren(client, path)) {
-    const kind = kindsOfEntity[folder]
+    const kind = entityTypes[folder]
     if (kind === undefined) continue
     const names = await listChildren(client, `${path}/${folder}`)
-    const parts = await inWindows(names, async (name) => {
+    const parts = await mapInBatches(names, async (name) => {
       const below = `${path}/${folder}/${name}`
       const inner = { ...entity, [kind]: name === '<default>' ? null : kind === 'topic' ? name : unescaped(name) }
       const { config = {} } = ((await readJson(client, below)) ?? {}) as { config?: Record<string, string> }
@@ -190,7 +190,7 @@ async function readAcls(client: ZooKeeperClient, path: string, patternType: OldA
   const found: OldAcl[][] = []
   for (const resourceType of await listChildren(client, path)) {
     const names = await listChildren(client, `${path}/${resourceType}`)
-    const lists = await inWindows(names, async (resourceName) => {
+    const lists = await mapInBatches(names, async (resourceName) => {
       const { acls = [] } = ((await readJson(client, `${path}/${resourceType}/${resourceName}`)) ?? {}) as {
         acls?: Pick<OldAcl, 'principal' | 'host' | 'operation' | 'permissionType'>[]
       }

@@ -5,9 +5,9 @@ import { partial } from '@odradek/testkit/partial'
 import { BrokerRegistry } from '../../src/brokers/broker-registry.ts'
 import { ControllerView } from '../../src/brokers/controller-view.ts'
 import { Presence } from '../../src/brokers/index.ts'
-import { nextVoter, settleVote } from '../../src/brokers/voters.ts'
+import { nextVoter, reconcileVoter } from '../../src/brokers/voters.ts'
 import { ZkError } from '../../src/client.ts'
-import { idFrom } from '../../src/derived-id.ts'
+import { deriveUuid } from '../../src/derived-id.ts'
 import { replay, type Site, scenario, topicRecords } from './support.ts'
 
 const endPoints = [{ name: 'PLAINTEXT', host: 'machine', port: 9092 }]
@@ -143,7 +143,7 @@ scenario('a start waits for the voters, and asks again after a failure', async (
   const { meeting, node, attach } = await present(site)
   const [own] = node.membership.voters
   let requests = 0
-  own.directoryId = idFrom('lost')
+  own.directoryId = deriveUuid('lost')
   const askQuorumLeader = async () => {
     if (++requests < 10) throw new Error('planned')
     own.directoryId = meeting.directoryId
@@ -219,7 +219,7 @@ scenario(
 )
 
 test('a broker asks for a vote only in its turn, and first has the vote of its lost disk removed', async () => {
-  const [own, lost] = ['own', 'lost'].map(idFrom)
+  const [own, lost] = ['own', 'lost'].map(deriveUuid)
   // Broker 9 is fenced.
   const rows: [voters: number[], brokers: number[], expected: unknown[], isRegistered?: boolean][] = [
     [[0], [0, 2, 9], [true]],
@@ -255,7 +255,7 @@ test('a broker asks for a vote only in its turn, and first has the vote of its l
         seen.push(`${request.name} ${voterDirectoryId}`)
       }
     }
-    seen.push(await settleVote(partial<MetadataNode>(node), { nodeId: 2, directoryId: own, clusterId: 'c' }))
+    seen.push(await reconcileVoter(partial<MetadataNode>(node), { nodeId: 2, directoryId: own, clusterId: 'c' }))
     assert.deepEqual(seen, expected, `${ids} of ${brokers}`)
   }
 })

@@ -5,17 +5,17 @@ import { MetadataDelta, MetadataImage, type MetadataRecord, metadataRecord } fro
 import { simulate } from '@odradek/testkit'
 import { sleep } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
-import { meet, OldSettings } from '../../src/brokers/index.ts'
+import { discoverCluster, ZooKeeperBrokerSettings } from '../../src/brokers/index.ts'
 import { ZooKeeperClient } from '../../src/client.ts'
-import { idFrom } from '../../src/derived-id.ts'
+import { deriveUuid } from '../../src/derived-id.ts'
 import { serviceSettingsFrom, ZooKeeperServer } from '../../src/index.ts'
 import { listChildren, makePath, parseJsonObject, readText } from '../../src/znodes.ts'
 
 export type Texts = Record<string, string>
 
-export function oldSettings(texts: Texts): OldSettings {
+export function oldSettings(texts: Texts): ZooKeeperBrokerSettings {
   const given = new Map(Object.entries({ 'broker.id': '0', 'zookeeper.connect': 'localhost:2181', ...texts }))
-  return new OldSettings({
+  return new ZooKeeperBrokerSettings({
     given,
     hostName: 'machine',
     load: (overrides) => loadBrokerConfig({ properties: given, overrides }).config
@@ -50,7 +50,7 @@ async function prepare(sim: Simulation, t: TestContext, warnings: string[]) {
     settings,
     remove,
     warnings,
-    start: (id: number, texts?: Texts) => meet(world, settings(id, texts)),
+    start: (id: number, texts?: Texts) => discoverCluster(world, settings(id, texts)),
     pass: (ms: number) => sleep(world, ms),
     list: (path: string) => listChildren(client, path),
     read: async (path: string) => parseJsonObject(await readText(client, path)),
@@ -86,7 +86,7 @@ export function replay(records: readonly MetadataRecord[], base = MetadataImage.
 }
 
 export function topicRecords(name: string, partitions = 1): MetadataRecord[] {
-  const topicId = idFrom(name)
+  const topicId = deriveUuid(name)
   const partition = (_: unknown, partitionId: number) =>
     metadataRecord('PartitionRecord', 0, {
       topicId,

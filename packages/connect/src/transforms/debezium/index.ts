@@ -21,11 +21,11 @@ import { timezoneConverter } from './timezone-converter.ts'
 import { logicalTableRouter } from './topic-router.ts'
 
 /** Wraps a transform to reject unsupported Debezium settings that would affect the records. */
-const refusing =
-  (unserved: RegExp, make: CreateTransform): CreateTransform =>
+const rejectingSettings =
+  (unsupported: RegExp, make: CreateTransform): CreateTransform =>
   (settings, context) => {
     for (const [name, value] of Object.entries(settings)) {
-      if (unserved.test(name) && !/^(?:false)?$/i.test(value.trim())) {
+      if (unsupported.test(name) && !/^(?:false)?$/i.test(value.trim())) {
         throw ConfigError.forSetting({ setting: name, value, problem: 'This transform does not support it' })
       }
     }
@@ -39,19 +39,19 @@ const classes: Readonly<Record<string, readonly [CreateTransform, readonly strin
   ByLogicalTableRouter: [logicalTableRouter, routerSettings.names],
   ContentBasedRouter: [contentBasedRouter, ['topic.expression', ...scriptSettings.names]],
   ExtractChangedRecordState: [extractChangedRecordState, changedStateSettings.names],
-  ExtractNewRecordState: [refusing(OLD_ADDITIONS, extractNewRecordState), newStateSettings.names],
+  ExtractNewRecordState: [rejectingSettings(OLD_ADDITIONS, extractNewRecordState), newStateSettings.names],
   Filter: [scriptFilter, ['condition', ...scriptSettings.names]],
   HeaderToValue: [headerToValue, headerSettings.names],
   TimezoneConverter: [timezoneConverter, timezoneSettings.names],
   ToLogicalTopicRouter: [logicalTableRouter, routerSettings.names],
   // The transform's name until Debezium 0.9, with that version's defaults.
   UnwrapFromEnvelope: [
-    refusing(OLD_ADDITIONS, (settings, context) =>
+    rejectingSettings(OLD_ADDITIONS, (settings, context) =>
       extractNewRecordState({ 'drop.tombstones': 'true', ...settings }, context)
     ),
     newStateSettings.names
   ],
-  'outbox.EventRouter': [refusing(/^tracing\./, eventRouter), outboxSettings.names],
+  'outbox.EventRouter': [rejectingSettings(/^tracing\./, eventRouter), outboxSettings.names],
   'partitions.PartitionRouting': [partitionRouting, partitionSettings.names]
 }
 

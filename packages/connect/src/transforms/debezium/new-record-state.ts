@@ -8,9 +8,9 @@ import type { ConnectHeader, ConnectRecord } from '../../record.ts'
 import { ConfigError, type Settings } from '../../settings.ts'
 import {
   type Content,
+  memoizeSchema,
   ownField,
   recordContent,
-  remembered,
   type Transform,
   type TransformContext,
   withContent
@@ -41,7 +41,7 @@ export function extractNewRecordState(settings: Settings, context?: TransformCon
   const dropFields = fieldDropper(settings)
   const isRewriting = onDelete === 'rewrite'
   const usesDefaults = isRewriting && newStateSettings.get(settings, 'replace.null.with.default')
-  const flatSchema = remembered((envelope) => {
+  const flatSchema = memoizeSchema((envelope) => {
     const row = findField(envelope, 'after')?.schema
     const added = fields.flatMap((addition) => {
       const schema = addedSchema(addition, envelope)

@@ -17,11 +17,11 @@ export function logicalTableRouter(settings: Settings): Transform {
   const isUnique = routerSettings.get(settings, 'key.enforce.uniqueness')
   const adjustment = routerSettings.get(settings, 'schema.name.adjustment.mode')
   const named = (schema: Schema, name: string): Schema => ({ ...schema, name: adjustName(name, adjustment, 'schema') })
-  const keySchema = rememberedByTopic((schema, topic) => {
+  const keySchema = memoizeSchemaByTopic((schema, topic) => {
     const added = isUnique ? [{ name: keyField, schema: { type: 'STRING' } as const }] : []
     return { ...named(schema, `${topic}.Key`), fields: [...(schema.fields ?? []), ...added] }
   })
-  const envelopeSchema = rememberedByTopic((schema, topic) => ({
+  const envelopeSchema = memoizeSchemaByTopic((schema, topic) => ({
     ...named(schema, `${topic}.Envelope`),
     fields: schema.fields?.map((field) =>
       field.name === 'before' || field.name === 'after'
@@ -52,7 +52,7 @@ export function logicalTableRouter(settings: Settings): Transform {
  * Memoizes the result, because converters cache schemas by identity. Only the last topic is kept, since a schema rarely
  * has several.
  */
-function rememberedByTopic(make: (schema: Schema, topic: string) => Schema): typeof make {
+function memoizeSchemaByTopic(make: (schema: Schema, topic: string) => Schema): typeof make {
   const known = new WeakMap<Schema, { topic: string; made: Schema }>()
   return (schema, topic) => {
     const last = known.get(schema)

@@ -35,15 +35,15 @@ export interface Assignment {
 }
 
 /** Pairs of source partition and offset, each encoded as JSON. */
-export type OffsetTexts = readonly (readonly [partition: string, offset: string])[]
+export type SerializedOffsets = readonly (readonly [partition: string, offset: string])[]
 
 export interface WorkerCalls {
   assignment(): Assignment
   log(level: LogLevel, logger: string, message: string, trace: string | undefined): void
   onTopics(topics: readonly string[]): void
   readOffset(partition: string): Promise<string | undefined>
-  writeOffsets(offsets: OffsetTexts): Promise<void>
-  copyOffsets(offsets: OffsetTexts): void
+  writeOffsets(offsets: SerializedOffsets): Promise<void>
+  copyOffsets(offsets: SerializedOffsets): void
   fence(): Promise<void>
   verify(): Promise<void>
   onEnd(trace: string | undefined): void
@@ -77,28 +77,28 @@ export function errorWithTrace(trace: string): Error {
   return Object.assign(new Error(trace.split('\n', 1)[0]), { stack: trace })
 }
 
-export class Channel<Own extends Calls<Own>, Other extends Calls<Other>> {
+export class Channel<Local extends Calls<Local>, Remote extends Calls<Remote>> {
   readonly #port: Port
-  readonly #own: Own
+  readonly #handlers: Local
   readonly #pending = new Map<number, PromiseWithResolvers<unknown>>()
   #nextId = 0
 
-  constructor(port: Port, own: Own) {
+  constructor(port: Port, own: Local) {
     this.#port = port
-    this.#own = own
+    this.#handlers = own
     port.on('message', (message) => this.#onMessage(message as Message | null))
   }
 
   /** The promise never settles if the other process has exited. */
-  call<Name extends keyof Other & string>(name: Name, ...args: Parameters<Other[Name]>) {
+  call<Name extends keyof Remote & string>(name: Name, ...args: Parameters<Remote[Name]>) {
     const id = this.#nextId++
     const result = Promise.withResolvers<unknown>()
     this.#pending.set(id, result)
     this.#send({ odradek: 'call', id, name, args })
-    return result.promise as Promise<Awaited<ReturnType<Other[Name]>>>
+    return result.promise as Promise<Awaited<ReturnType<Remote[Name]>>>
   }
 
-  notify<Name extends keyof Other & string>(name: Name, ...args: Parameters<Other[Name]>): void {
+  notify<Name extends keyof Remote & string>(name: Name, ...args: Parameters<Remote[Name]>): void {
     this.#send({ odradek: 'call', id: undefined, name, args })
   }
 
@@ -123,7 +123,7 @@ export class Channel<Own extends Calls<Own>, Other extends Calls<Other>> {
 
   async #serve({ id, name, args }: Extract<Message, { odradek: 'call' }>): Promise<void> {
     try {
-      const value = await this.#own[name as keyof Own](...args)
+      const value = await this.#handlers[name as keyof Local](...args)
       if (id !== undefined) this.#send({ odradek: 'result', id, value })
     } catch (thrown) {
       const error = thrown instanceof Error ? thrown : new Error(String(thrown))

@@ -21,8 +21,8 @@ import {
   type Assignment,
   Channel,
   errorWithTrace,
-  type OffsetTexts,
   REASON_FD,
+  type SerializedOffsets,
   type TaskCalls,
   type TaskConfigsRequest,
   type TaskConfigsResponse,
@@ -225,5 +225,5 @@ class TaskProcess implements RunningTask {
   }
 }
 
-const parseOffsets = (texts: OffsetTexts) =>
+const parseOffsets = (texts: SerializedOffsets) =>
   texts.map(([partition, offset]) => ({ partition: parseOffset(partition), offset: parseOffset(offset) }))

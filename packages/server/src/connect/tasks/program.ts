@@ -14,7 +14,7 @@ import { createNodeWorld } from '@odradek/world/node'
 import { KAFKA_VERSION } from '../../kafka-version.ts'
 import { loadPlugins } from '../load-plugins.ts'
 import { clientSettings, createConfigResolver } from '../worker-command.ts'
-import { type Assignment, Channel, type OffsetTexts, type TaskCalls, type WorkerCalls } from './channel.ts'
+import { type Assignment, Channel, type SerializedOffsets, type TaskCalls, type WorkerCalls } from './channel.ts'
 import { startWatchdog } from './watchdog.ts'
 
 let task: RunningTask | undefined
@@ -38,7 +38,7 @@ const channel = new Channel<TaskCalls, WorkerCalls>(process, {
   }
 })
 
-const formatOffsets = (entries: readonly ConnectorOffset[]): OffsetTexts =>
+const formatOffsets = (entries: readonly ConnectorOffset[]): SerializedOffsets =>
   entries.map(({ partition, offset }) => [formatOffset(partition), formatOffset(offset)])
 
 const offsets: TaskHost['offsets'] = {

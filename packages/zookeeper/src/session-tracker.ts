@@ -1,7 +1,7 @@
 // Tracks session expiry. Each client request extends its session. Deadlines are not stored in the log, so after startup
 // every session has its full timeout again.
 
-export interface SessionClockOptions {
+export interface SessionTrackerOptions {
   readonly monotonicMs: () => number
   readonly schedule: (delayMs: number, callback: () => void) => { cancel(): void }
   readonly onExpired: (sessionId: number) => void
@@ -14,14 +14,14 @@ interface Entry {
   endMs: number
 }
 
-export class SessionClock {
-  readonly #options: SessionClockOptions
+export class SessionTracker {
+  readonly #options: SessionTrackerOptions
   readonly #sessions = new Map<number, Entry>()
   #timer: { cancel(): void } | undefined
   #dueMs = Infinity
   #isClosed = false
 
-  constructor(options: SessionClockOptions) {
+  constructor(options: SessionTrackerOptions) {
     this.#options = options
   }
 

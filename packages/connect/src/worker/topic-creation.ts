@@ -17,7 +17,7 @@ interface Group {
 
 const DEFAULT = 'default'
 
-export class TopicMaker {
+export class SourceTopicCreator {
   readonly #host: TaskHost
   readonly #settings: Settings
   readonly #groups: readonly Group[] | undefined

@@ -5,7 +5,7 @@ import { ANONYMOUS, distinguishedName, Identity, type Proof, principalMapper } f
 import type { ServedRequest } from '@odradek/world'
 import type { NodeClient, TokenListener } from './node-client.ts'
 
-export interface VisitorOptions {
+export interface AuthenticatorOptions {
   /** The listener that checks passwords. */
   readonly login?: NodeClient | undefined
   readonly tokens?: readonly TokenListener[] | undefined
@@ -15,19 +15,20 @@ export interface VisitorOptions {
   readonly needsName?: boolean
 }
 
-export type Visit = Pick<ServedRequest, 'headers'> & Partial<Pick<ServedRequest, 'address' | 'signal' | 'certificate'>>
+export type IncomingRequest = Pick<ServedRequest, 'headers'> &
+  Partial<Pick<ServedRequest, 'address' | 'signal' | 'certificate'>>
 
 const USERS_MAX = 10_000
 const CREDENTIALS_LENGTH_MAX = 4096
 const TOKEN_LENGTH_MAX = 32 * 1024
 
-export class Visitors {
+export class RequestAuthenticator {
   readonly #needsName: boolean
   readonly #passwords: Logins<object> | undefined
   readonly #tokens: readonly { readonly logins: Logins<object>; readonly subjectClaim: string }[]
   readonly #mapper: ReturnType<typeof principalMapper> | undefined
 
-  constructor({ login, tokens = [], certificateRules, needsName = false }: VisitorOptions) {
+  constructor({ login, tokens = [], certificateRules, needsName = false }: AuthenticatorOptions) {
     const common = { clientsOf: () => ({}), visitsMax: USERS_MAX }
     this.#needsName = needsName || login !== undefined
     this.#passwords = login && new Logins({ ...login, ...common })
@@ -44,14 +45,14 @@ export class Visitors {
    * Returns undefined if authentication fails. As on a SASL listener, a password or token takes precedence over a
    * certificate.
    */
-  async identify(visit: Visit): Promise<Identity | undefined> {
-    const { headers, address: host, certificate } = visit
+  async identify(request: IncomingRequest): Promise<Identity | undefined> {
+    const { headers, address: host, certificate } = request
     if (host === undefined) return undefined
     const user = (proof: Proof, name: string | undefined) =>
       name === undefined ? undefined : new Identity({ principal: { type: 'User', name }, host, proof })
     const [, scheme = '', value = ''] = /^(\w+) +(\S+)$/.exec(String(headers.authorization ?? '')) ?? []
-    if (/^Basic$/i.test(scheme) && this.#passwords) return user('PLAIN', await this.#checkPassword(value, visit))
-    if (/^Bearer$/i.test(scheme) && this.#tokens[0]) return user('OAUTHBEARER', await this.#checkToken(value, visit))
+    if (/^Basic$/i.test(scheme) && this.#passwords) return user('PLAIN', await this.#checkPassword(value, request))
+    if (/^Bearer$/i.test(scheme) && this.#tokens[0]) return user('OAUTHBEARER', await this.#checkToken(value, request))
     if (certificate && this.#mapper) return user('TLS', this.#mapper(distinguishedName(certificate)))
     return this.#needsName ? undefined : user('none', ANONYMOUS.name)
   }
@@ -61,22 +62,22 @@ export class Visitors {
     await Promise.all(all.map((logins) => logins?.[Symbol.asyncDispose]()))
   }
 
-  async #checkPassword(encoded: string, visit: Visit): Promise<string | undefined> {
+  async #checkPassword(encoded: string, request: IncomingRequest): Promise<string | undefined> {
     const [, username, password] = /^([^:\0]+):([^\0]+)$/.exec(Buffer.from(encoded, 'base64').toString()) ?? []
     if (username === undefined || encoded.length > CREDENTIALS_LENGTH_MAX) return undefined
-    return (await this.#passwords?.clientsFor({ username, password }, visit)) && username
+    return (await this.#passwords?.clientsFor({ username, password }, request)) && username
   }
 
   /**
    * The claims are trusted only after a listener has accepted the token. That result is cached, but not past the
    * token's expiry.
    */
-  async #checkToken(token: string, visit: Visit): Promise<string | undefined> {
+  async #checkToken(token: string, request: IncomingRequest): Promise<string | undefined> {
     const claims = readClaims(token)
     if (typeof claims?.exp !== 'number' || claims.exp * 1000 <= Date.now()) return undefined
     for (const { logins, subjectClaim } of this.#tokens) {
       const username = claims[subjectClaim]
-      if (typeof username === 'string' && (await logins.clientsFor({ username, password: token }, visit)))
+      if (typeof username === 'string' && (await logins.clientsFor({ username, password: token }, request)))
         return username.trim()
     }
     return undefined

@@ -28,14 +28,14 @@ export interface Member {
   readonly directories?: readonly string[]
 }
 
-export interface OwnDirectories {
+export interface LocalDirectories {
   /** Undefined for new directories. */
   readonly meta: MetaProperties | undefined
   readonly member: Member | undefined
 }
 
 /** Rejects if the directories belong to another kind of node, or are incomplete. Writes nothing. */
-export async function readOwnDirectories(disk: Disk, config: BrokerConfig): Promise<OwnDirectories> {
+export async function readLocalDirectories(disk: Disk, config: BrokerConfig): Promise<LocalDirectories> {
   const { metadataLogDir } = config
   const member = await readMember(disk, metadataLogDir)
   const formatted = new Map<string, MetaProperties>()

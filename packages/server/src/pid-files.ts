@@ -7,7 +7,7 @@ import { makeFolder } from '@odradek/world/node'
 const POLL_MS = 250
 
 /** Writes this process's PID file, and removes it on exit. */
-export function keepNote(folder: string, note: unknown, onStop: () => void): void {
+export function writePidFile(folder: string, note: unknown, onStop: () => void): void {
   const [path, request] = ['json', 'stop'].map((suffix) => join(folder, `${process.pid}.${suffix}`))
   makeFolder(folder, 0o700)
   // Remove a stale stop request for a killed process that had the same PID.
@@ -18,11 +18,11 @@ export function keepNote(folder: string, note: unknown, onStop: () => void): voi
     clearInterval(poll)
     onStop()
   }, POLL_MS).unref()
-  process.once('exit', () => removeNote(folder, process.pid))
+  process.once('exit', () => removePidFile(folder, process.pid))
 }
 
 /** Reads the PID files of running processes, and removes those of killed processes. */
-export function readNotes<Note>(folder: string): Note[] {
+export function readPidFiles<Note>(folder: string): Note[] {
   const names = existsSync(folder) ? readdirSync(folder).filter((name) => /^[1-9]\d*\.json$/.test(name)) : []
   return names.flatMap((name) => {
     const pid = Number.parseInt(name, 10)
@@ -30,7 +30,7 @@ export function readNotes<Note>(folder: string): Note[] {
       process.kill(pid, 0)
       return [JSON.parse(readFileSync(join(folder, name), 'utf8')) as Note]
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ESRCH') removeNote(folder, pid)
+      if ((error as NodeJS.ErrnoException).code === 'ESRCH') removePidFile(folder, pid)
       return []
     }
   })
@@ -41,7 +41,7 @@ export function requestStop(folder: string, pid: number): void {
   writeFileSync(join(folder, `${pid}.stop`), '')
 }
 
-function removeNote(folder: string, pid: number): void {
+function removePidFile(folder: string, pid: number): void {
   try {
     for (const suffix of ['stop', 'json']) rmSync(join(folder, `${pid}.${suffix}`), { force: true })
   } catch {

@@ -8,10 +8,10 @@ import { formatStorage, storageDirectories } from '@odradek/metadata'
 import { readMetaProperties } from '@odradek/storage'
 import { sleep, type World } from '@odradek/world'
 import { ZkError, ZooKeeperError } from '../client.ts'
-import { idFrom } from '../derived-id.ts'
+import { deriveUuid } from '../derived-id.ts'
 import { BrokerRegistry, type Claim, LOGGER, refused } from './broker-registry.ts'
-import type { OldSettings } from './old-settings.ts'
-import { type Member, readOwnDirectories, writeMember } from './own-directories.ts'
+import type { ZooKeeperBrokerSettings } from './broker-settings.ts'
+import { type Member, readLocalDirectories, writeMember } from './local-directories.ts'
 
 /** The delay between attempts to reach ZooKeeper. */
 export const RETRY_MS = 250
@@ -19,7 +19,7 @@ export const RETRY_MS = 250
  * How long a new broker waits before it bootstraps a cluster, so that running brokers can write their cluster id back
  * to a ZooKeeper that restarted empty.
  */
-const FOUNDING_DELAY_MS = 4 * RETRY_MS
+const BOOTSTRAP_DELAY_MS = 4 * RETRY_MS
 /** After waiting this long, the broker logs what it is waiting for. */
 export const EXPLAIN_AFTER_MS = 5_000
 const ATTEMPTS_MAX = 10
@@ -27,10 +27,10 @@ const ATTEMPTS_MAX = 10
  * The offset of the quorum port from the broker port. Brokers on one machine have adjacent ports, so a small offset
  * would collide.
  */
-const PORT_DISTANCE = 1000
+const QUORUM_PORT_OFFSET = 1000
 const PORT_MAX = 65_535
 
-export interface Meeting {
+export interface DiscoveredCluster {
   readonly registry: BrokerRegistry
   readonly clusterId: string
   readonly directoryId: Uuid
@@ -41,34 +41,34 @@ export interface Meeting {
 
 interface Attempt {
   readonly world: World
-  readonly settings: OldSettings
+  readonly settings: ZooKeeperBrokerSettings
   readonly registry: BrokerRegistry
 }
 
 /** Resolves when the node can start. The caller must close the result's ZooKeeper session. */
-export async function meet(world: World, settings: OldSettings): Promise<Meeting> {
+export async function discoverCluster(world: World, settings: ZooKeeperBrokerSettings): Promise<DiscoveredCluster> {
   // Report invalid directories without waiting for ZooKeeper.
-  await readOwnDirectories(world.disk, settings.config)
+  await readLocalDirectories(world.disk, settings.config)
   for (let attempt = 1; ; attempt++) {
-    const registry = await reach(world, settings)
+    const registry = await connectWithRetry(world, settings)
     try {
-      return await enter({ world, settings, registry })
+      return await checkAndJoin({ world, settings, registry })
     } catch (error) {
       await registry.client.close()
       // A znode can be created or deleted between a read and a write. The next attempt sees the result.
-      const passing: readonly number[] = [
+      const transient: readonly number[] = [
         ZkError.connectionLoss,
         ZkError.sessionExpired,
         ZkError.nodeExists,
         ZkError.noNode
       ]
-      if (!(error instanceof ZooKeeperError && passing.includes(error.errorCode)) || attempt === ATTEMPTS_MAX)
+      if (!(error instanceof ZooKeeperError && transient.includes(error.errorCode)) || attempt === ATTEMPTS_MAX)
         throw error
     }
   }
 }
 
-async function reach(world: World, settings: OldSettings): Promise<BrokerRegistry> {
+async function connectWithRetry(world: World, settings: ZooKeeperBrokerSettings): Promise<BrokerRegistry> {
   const deadlineMs = world.clock.monotonicMs() + settings.connectionTimeoutMs
   for (let isFirst = true; ; isFirst = false) {
     try {
@@ -85,10 +85,10 @@ async function reach(world: World, settings: OldSettings): Promise<BrokerRegistr
 }
 
 /** Runs all read-only checks first, so that a rejected broker leaves no trace. */
-async function enter(attempt: Attempt): Promise<Meeting> {
+async function checkAndJoin(attempt: Attempt): Promise<DiscoveredCluster> {
   const { world, settings, registry } = attempt
   const { metadataLogDir } = settings.config
-  const own = await readOwnDirectories(world.disk, settings.config)
+  const own = await readLocalDirectories(world.disk, settings.config)
   const { meta } = own
   const nodeId = settings.brokerId ?? meta?.nodeId
   if (meta !== undefined && meta.nodeId !== nodeId)
@@ -105,7 +105,7 @@ async function enter(attempt: Attempt): Promise<Meeting> {
   const owner = `${settings.hostName}:${metadataLogDir}:${member.token}`
   const found = await registry.clusterId(meta?.clusterId)
   if (nodeId !== undefined) await registry.checkClaim({ nodeId, owner })
-  if (found === undefined && meta === undefined) await sleep(world, FOUNDING_DELAY_MS)
+  if (found === undefined && meta === undefined) await sleep(world, BOOTSTRAP_DELAY_MS)
 
   await world.disk.mkdir(metadataLogDir)
   const inUse = refused(`${metadataLogDir} is used by another process: give each broker log.dirs of its own.`)
@@ -114,10 +114,10 @@ async function enter(attempt: Attempt): Promise<Meeting> {
   })
   try {
     // Another process may have held the lock since the directories were read.
-    if (JSON.stringify(await readOwnDirectories(world.disk, settings.config)) !== JSON.stringify(own)) throw inUse
+    if (JSON.stringify(await readLocalDirectories(world.disk, settings.config)) !== JSON.stringify(own)) throw inUse
     if (own.member === undefined) await writeMember(world.disk, settings.config, member)
     if ((await registry.clusterId(meta?.clusterId)) === undefined)
-      await registry.propose(meta?.clusterId ?? idFrom(owner))
+      await registry.propose(meta?.clusterId ?? deriveUuid(owner))
     const clusterId = await registry.clusterId(meta?.clusterId)
     if (clusterId === undefined) throw new ZooKeeperError(ZkError.noNode, '/cluster/id')
     return await join(attempt, member, {
@@ -134,27 +134,27 @@ async function join(
   attempt: Attempt,
   member: Member,
   ids: { clusterId: string; nodeId: number; owner: string }
-): Promise<Meeting> {
+): Promise<DiscoveredCluster> {
   const { world, settings, registry } = attempt
   const { clusterId, nodeId, owner } = ids
   // The proposed id is derived from the directory. A bootstrapping broker that crashed before formatting therefore
   // recognizes its role, whereas an emptied directory does not.
-  const isFounder = !member.hasJoined && clusterId === idFrom(owner)
+  const isBootstrapper = !member.hasJoined && clusterId === deriveUuid(owner)
   // Claim only after the wait, so that a broker with a duplicate id cannot take the id from the bootstrapping broker.
-  if (!member.hasJoined && !isFounder) await untilControlled(attempt, clusterId)
+  if (!member.hasJoined && !isBootstrapper) await waitForController(attempt, clusterId)
   const running = await registry.listPeers(nodeId)
   const peers = running.length > 0 ? running : member.peers
   const { added, config, address } = settings.place({ ...member, nodeId, peers })
   const claim = { nodeId, address, owner }
   await registry.claim(claim)
-  const voters = isFounder
+  const voters = isBootstrapper
     ? { initialControllers: `${nodeId}@${address}:${newId(world)}` }
     : { noInitialControllers: true }
   await formatStorage(world, { config, clusterId, ignoreFormatted: true, ...voters })
   const directories = storageDirectories(config)
   if (String(member.directories) !== String(directories))
     await writeMember(world.disk, config, { ...member, peers, hasJoined: true, directories })
-  const step = isFounder ? 'founds the new' : 'joins the'
+  const step = isBootstrapper ? 'founds the new' : 'joins the'
   world.logger.log(
     'INFO',
     LOGGER,
@@ -168,7 +168,7 @@ async function join(
  * Waits for a controller. New directories may only join a running cluster, because the znodes may have outlived all
  * copies of the metadata log.
  */
-async function untilControlled({ world, settings, registry }: Attempt, clusterId: string): Promise<void> {
+async function waitForController({ world, settings, registry }: Attempt, clusterId: string): Promise<void> {
   const advice =
     `Cluster ${clusterId} at ${settings.connect} has no controller, and ${settings.config.metadataLogDir} has none of its metadata: ` +
     'start its other brokers, or correct log.dirs. If its log directories were deleted, delete its data in ZooKeeper too, or use another chroot.'
@@ -189,7 +189,9 @@ const newId = (world: World): Uuid => randomUuid((size) => world.random.bytes(si
 
 async function freePort({ network }: World, { host, port }: HostPort): Promise<number> {
   const near =
-    port === 0 ? [] : [1, 2, 3].map((step) => port + step * PORT_DISTANCE).filter((candidate) => candidate <= PORT_MAX)
+    port === 0
+      ? []
+      : [1, 2, 3].map((step) => port + step * QUORUM_PORT_OFFSET).filter((candidate) => candidate <= PORT_MAX)
   for (const candidate of [...near, 0]) {
     const listener = await network
       .listen({ host, port: candidate }, (socket) => socket.destroy())

@@ -14,7 +14,7 @@ const oldAuthorizers = ['kafka.security.authorizer.AclAuthorizer', 'kafka.securi
 /** Kafka 2 reads these settings in a file without `listeners`. */
 const oldAddressSettings = ['host.name', 'port', 'advertised.host.name', 'advertised.port']
 
-export interface OldSettingsOptions {
+export interface ZooKeeperBrokerSettingsOptions {
   /** The settings of the file, the environment and the command line. */
   readonly given: ConfigTexts
   /** Loads and validates the given settings together with `added`. */
@@ -35,8 +35,8 @@ const listed = (endpoints: readonly Endpoint[]): string =>
   endpoints.map((one) => `${one.listenerName}://${formatAddress(one)}`).join(',')
 const invalid = (message: string): OdradekError => new OdradekError('CONFIG_INVALID', message)
 
-export class OldSettings {
-  readonly #options: OldSettingsOptions
+export class ZooKeeperBrokerSettings {
+  readonly #options: ZooKeeperBrokerSettingsOptions
   readonly #hasOwnListener: boolean
   /** The given settings, without the quorum settings. */
   readonly config: BrokerConfig
@@ -49,7 +49,7 @@ export class OldSettings {
   readonly brokerId: number | undefined
 
   /** Throws CONFIG_INVALID. */
-  constructor(options: OldSettingsOptions) {
+  constructor(options: ZooKeeperBrokerSettingsOptions) {
     const { given, load } = options
     this.#options = options
     this.hostName = options.hostName

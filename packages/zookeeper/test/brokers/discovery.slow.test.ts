@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { BrokerRegistry, registeredBrokers } from '../../src/brokers/broker-registry.ts'
-import { readOwnDirectories } from '../../src/brokers/own-directories.ts'
+import { readLocalDirectories } from '../../src/brokers/local-directories.ts'
 import { ZkError, ZooKeeperError } from '../../src/client.ts'
-import { idFrom } from '../../src/derived-id.ts'
+import { deriveUuid } from '../../src/derived-id.ts'
 import { type Site, scenario } from './support.ts'
 
-const OTHER = { id: idFrom('other'), metadata: 'odradek' }
+const OTHER = { id: deriveUuid('other'), metadata: 'odradek' }
 const IMPATIENT = { 'initial.broker.registration.timeout.ms': '1000' }
 const isFounder = ({ world }: Site, id: number) => world.disk.exists(`/logs${id}/__cluster_metadata-0`)
 
@@ -66,7 +66,7 @@ scenario(
   async (site) => {
     const starting = site.start(0)
     await site.pass(700)
-    await site.write('/cluster/id', { ...OTHER, id: idFrom('earlier') })
+    await site.write('/cluster/id', { ...OTHER, id: deriveUuid('earlier') })
     await site.pass(1500)
     await site.write('/cluster/id', OTHER)
     await site.write('/controller', {})
@@ -211,7 +211,7 @@ scenario(
       await disk.removeTree('/d')
       for (const directory of config.logDirs) await disk.mkdir(directory)
       for (const [path, text] of Object.entries(files)) await disk.writeFileAtomic(`/d/${path}`, Buffer.from(text))
-      assert.match(await readOwnDirectories(disk, config).then(() => 'accepted', String), expected)
+      assert.match(await readLocalDirectories(disk, config).then(() => 'accepted', String), expected)
     }
   }
 )

@@ -8,7 +8,7 @@ interface Charge {
   readonly bytes: number
 }
 
-export class TreeShares {
+export class TreeQuotas {
   readonly #byPath = new Map<string, Charge>()
   readonly #byAddress = new Map<string, number>()
 
