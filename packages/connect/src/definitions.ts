@@ -51,7 +51,7 @@ const common: readonly Row[] = [
     1,
     'MEDIUM',
     'Connector name',
-    'The name of the connector, the only one in its cluster.'
+    'The name of the connector, which must be unique in its cluster.'
   ],
   [
     'connector.class',
@@ -92,7 +92,7 @@ const common: readonly Row[] = [
     6,
     'SHORT',
     'Key converter class',
-    'The format of keys in topics; by default that of the worker.'
+    'The converter for record keys. Defaults to the converter of the worker.'
   ],
   [
     'key.converter.plugin.version',
@@ -102,7 +102,7 @@ const common: readonly Row[] = [
     7,
     'SHORT',
     'Key converter version',
-    'The version of the converter of keys.'
+    'The version of the key converter.'
   ],
   [
     'value.converter',
@@ -112,7 +112,7 @@ const common: readonly Row[] = [
     8,
     'SHORT',
     'Value converter class',
-    'The format of values in topics; by default that of the worker.'
+    'The converter for record values. Defaults to the converter of the worker.'
   ],
   [
     'value.converter.plugin.version',
@@ -122,7 +122,7 @@ const common: readonly Row[] = [
     9,
     'SHORT',
     'Value converter version',
-    'The version of the converter of values.'
+    'The version of the value converter.'
   ],
   [
     'header.converter',
@@ -132,7 +132,7 @@ const common: readonly Row[] = [
     10,
     'SHORT',
     'Header converter class',
-    'The format of headers in topics; by default that of the worker.'
+    'The converter for record headers. Defaults to the converter of the worker.'
   ],
   [
     'header.converter.plugin.version',
@@ -142,7 +142,7 @@ const common: readonly Row[] = [
     11,
     'SHORT',
     'Header converter version',
-    'The version of the converter of headers.'
+    'The version of the header converter.'
   ]
 ]
 const chain: readonly Row[] = [
@@ -189,7 +189,7 @@ const errors: readonly Row[] = [
     2,
     'MEDIUM',
     'Maximum Delay Between Retries for Errors',
-    'Longest pause between two retries, in ms.'
+    'The maximum backoff between retries, in ms.'
   ],
   [
     'errors.tolerance',
@@ -199,7 +199,7 @@ const errors: readonly Row[] = [
     3,
     'SHORT',
     'Error Tolerance',
-    'none: a failed record ends the task; all: it is skipped.'
+    'none: a bad record fails the task; all: bad records are skipped.'
   ],
   [
     'errors.log.enable',
@@ -253,7 +253,7 @@ const exactlyOnce: readonly Row[] = [
     3,
     'SHORT',
     'Transaction Boundary',
-    'When a transaction ends: with each batch of the connector (poll), after a time (interval), or when the connector says so (connector).'
+    'When a transaction is committed: after each batch (poll), periodically (interval), or when the connector requests it (connector).'
   ],
   [
     'transaction.boundary.interval.ms',
@@ -263,7 +263,7 @@ const exactlyOnce: readonly Row[] = [
     4,
     'SHORT',
     'Transaction boundary interval',
-    'The time between two ends, for the boundary interval; by default offset.flush.interval.ms of the worker.'
+    'The time between commits with transaction.boundary=interval. Defaults to offset.flush.interval.ms of the worker.'
   ]
 ]
 const ownOffsets: readonly Row[] = [
@@ -275,7 +275,7 @@ const ownOffsets: readonly Row[] = [
     1,
     'LONG',
     'Offsets topic',
-    'A topic for the offsets of this connector alone, in place of that of the workers. A worker that stands alone does not use it.'
+    'A dedicated offsets topic for this connector, instead of the shared offsets topic. Ignored in standalone mode.'
   ]
 ]
 const sink: readonly Row[] = [
@@ -288,7 +288,7 @@ const sink: readonly Row[] = [
     4,
     'LONG',
     'Topics regex',
-    'An expression that the names of the topics match, in place of topics.'
+    'A regular expression that selects the topics to read, instead of the topics setting.'
   ],
   [
     'errors.deadletterqueue.topic.name',
@@ -308,7 +308,7 @@ const sink: readonly Row[] = [
     7,
     'MEDIUM',
     'Dead Letter Queue Topic Replication Factor',
-    'The replicas of that topic when the worker creates it; by default at most one for each broker.'
+    'The replication factor with which the worker creates the dead letter queue. The default is capped at the number of brokers.'
   ],
   [
     'errors.deadletterqueue.context.headers.enable',

@@ -183,7 +183,7 @@ export class ClientConnection implements Client {
     this.#unsentBytes += FRAME_BYTES + frame.length
     if (this.#unsentBytes > UNSENT_BYTES_MAX) this.#pause()
     // Watch events are sent without requests, so pausing reads does not limit them.
-    if (this.unreadBytes > UNREAD_BYTES_MAX) this.#owner.onBroken(this, 'the client does not read what it is sent')
+    if (this.unreadBytes > UNREAD_BYTES_MAX) this.#owner.onBroken(this, 'the client is not reading its responses')
     this.#owner.onSend(FRAME_BYTES + frame.length)
   }
 

@@ -52,7 +52,7 @@ export class ZooKeeperError extends OdradekError {
   readonly path: string
   constructor(errorCode: number, path: string) {
     const name = Object.entries(ZkError).find(([, code]) => code === errorCode)?.[0] ?? `error ${errorCode}`
-    super('ZOOKEEPER_REFUSED', `ZooKeeper answers ${name}${path === '' ? '' : ` for ${path}`}.`)
+    super('ZOOKEEPER_REFUSED', `ZooKeeper returned ${name}${path === '' ? '' : ` for ${path}`}.`)
     this.errorCode = errorCode
     this.path = path
   }
@@ -132,7 +132,7 @@ export class ZooKeeperClient {
       }
     }
     const reason = errorText(failure)
-    throw new OdradekError('CONNECTION_FAILED', `No ZooKeeper service answers at ${options.servers}: ${reason}`, {
+    throw new OdradekError('CONNECTION_FAILED', `No ZooKeeper server is responding at ${options.servers}: ${reason}`, {
       cause: failure,
       retriable: true
     })

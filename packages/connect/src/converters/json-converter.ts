@@ -29,7 +29,7 @@ export const jsonConverterSettings = definePluginSettings({
   'schemas.enable': { ...setting.boolean(true), doc: 'Whether each value is in an envelope with its schema.' },
   'schemas.cache.size': {
     ...setting.wholeNumber(1000, { max: 2 ** 31 - 1 }),
-    doc: 'Maximum number of remembered schemas.'
+    doc: 'Maximum number of cached schemas.'
   },
   'schema.content': { ...setting.string(), doc: 'The schema of all values, which then have no envelope.' },
   'decimal.format': { ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'), doc: 'The form of written decimals.' },
@@ -54,7 +54,7 @@ export class WrongType extends DataError {
   readonly #path: string
 
   constructor(schema: Schema, path = '') {
-    super(`${path === '' ? 'A JSON value' : `Field ${path}`} is no ${schema.type}, which its schema demands`)
+    super(`${path === '' ? 'A JSON value' : `Field ${path}`} is not of type ${schema.type}, which its schema requires`)
     this.#schema = schema
     this.#path = path
   }
@@ -366,7 +366,7 @@ function readTemporal(schema: Schema, json: Json): Date {
 
 /** Validates first, because Node silently skips invalid Base64 characters whereas Java throws. */
 function readBase64(text: string, form: RegExp): Buffer {
-  if (!form.test(text)) throw new DataError('Invalid bytes field: its text is not Base64')
+  if (!form.test(text)) throw new DataError('Invalid bytes field: the string is not Base64')
   return Buffer.from(text, 'base64')
 }
 

@@ -35,5 +35,5 @@ export function hasRecursion(root: Part): boolean {
 
 /** A ServiceError, because the records are not at fault and must not be skipped. */
 export function recursionError(reader: string): Error {
-  return new ServiceError(`${reader} cannot take a recursive type: leave its field out with the transform ReplaceField`)
+  return new ServiceError(`${reader} does not support recursive types: exclude the field with the ReplaceField transform`)
 }

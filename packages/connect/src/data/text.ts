@@ -189,7 +189,7 @@ class Reader {
     const match = /(?:[^"\\]|\\[\s\S])*"/y
     match.lastIndex = this.#at
     const found = match.exec(this.#text)
-    if (found === null) throw new DataError('a quoted text has no end')
+    if (found === null) throw new DataError('a quoted string is not terminated')
     this.#at = match.lastIndex
     return found[0].slice(0, -1).replace(/\\([\\"])/g, '$1')
   }

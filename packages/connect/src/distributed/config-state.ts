@@ -188,7 +188,7 @@ export class ConfigState {
 
   #onFencing(connector: string, content: Content | undefined): undefined {
     const count = Number(content?.['task-count'])
-    if (!Number.isInteger(count)) throw new Error('a fencing needs a number of tasks')
+    if (!Number.isInteger(count)) throw new Error('a fencing record needs a task count')
     this.#fencingCounts.set(connector, count)
     this.#unfenced.delete(connector)
   }

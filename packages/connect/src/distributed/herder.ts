@@ -211,7 +211,7 @@ export class DistributedHerder implements Herder {
       } catch (error) {
         if (signal.aborted) break
         if (error instanceof GroupError) return error.cause as Error
-        world.logger.log('ERROR', LOGGER, 'A step of the worker failed and is retried', error)
+        world.logger.log('ERROR', LOGGER, 'A herder tick failed and will be retried', error)
         await sleep(world, RETRY_MS, signal)
       }
     }
@@ -299,13 +299,13 @@ export class DistributedHerder implements Herder {
     if (this.#group.isEager) await this.#work.stop(this.#work.units.values())
 
     const assignment = await this.#group.join(this.#stopping.signal).catch((error) => {
-      throw this.#stopping.signal.aborted ? error : new GroupError('the group refuses this worker', { cause: error })
+      throw this.#stopping.signal.aborted ? error : new GroupError('the group rejected this worker', { cause: error })
     })
     if (assignment === undefined) {
       world.logger.log(
         'WARN',
         LOGGER,
-        'The coordinator of the group does not answer: connectors and tasks stop, as others may run them'
+        'The group coordinator is not responding. Stopping all connectors and tasks, because other workers may take them over'
       )
       await this.#work.stop(this.#work.units.values())
       this.#group.forget()

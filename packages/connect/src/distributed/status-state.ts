@@ -78,7 +78,7 @@ export class StatusState {
   apply(key: string, value: Buffer | null): void {
     if (key.startsWith(PREFIXES.topic)) {
       const at = key.indexOf(TOPIC_SEPARATOR)
-      if (at < 0) throw new Error('the key names no connector')
+      if (at < 0) throw new Error('the key has no connector name')
       const topic = key.slice(PREFIXES.topic.length, at)
       const connector = key.slice(at + TOPIC_SEPARATOR.length)
       const topics = this.#topics.get(connector) ?? new Set()

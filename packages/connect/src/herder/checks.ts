@@ -122,7 +122,7 @@ export class SettingsChecks {
       this.#options.world.logger.log(
         'WARN',
         LOGGER,
-        `No client knows these settings, which are ignored: ${names.join(', ')}`
+        `Ignoring unknown client settings: ${names.join(', ')}`
       )
   }
 }

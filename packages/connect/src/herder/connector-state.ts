@@ -60,7 +60,7 @@ export class ConnectorState {
     try {
       const configs = taskConfigs(this.connector, this.settings, (given) => this.#host.resolve(given))
       if (!(await endsWithin(this.#host.world, configs, TASK_CONFIGS_MS_MAX)))
-        throw new Error(`the connector did not name its tasks within ${TASK_CONFIGS_MS_MAX} ms`)
+        throw new Error(`the connector did not generate its task configs within ${TASK_CONFIGS_MS_MAX} ms`)
       this.#tasks = (await configs).map((settings) => ({ settings, running: undefined, error: undefined }))
     } catch (error) {
       this.error = error as Error

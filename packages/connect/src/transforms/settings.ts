@@ -25,12 +25,12 @@ const defaults = {
 
 export const transformSettings = {
   Cast: definePluginSettings({
-    spec: { ...requiredItems, doc: 'The type for the whole, or items FIELD:TYPE.' },
+    spec: { ...requiredItems, doc: 'The type for the entire key or value, or a list of FIELD:TYPE.' },
     ...defaults
   }),
   DropHeaders: definePluginSettings({ headers: { ...requiredItems, doc: 'The headers to remove.' } }),
   ExtractField: definePluginSettings({
-    field: { ...requiredText, doc: 'The field that replaces the whole.' },
+    field: { ...requiredText, doc: 'The field to extract, which replaces the entire key or value.' },
     ...syntax,
     ...defaults
   }),
@@ -46,7 +46,7 @@ export const transformSettings = {
     },
     ...defaults
   }),
-  HoistField: definePluginSettings({ field: { ...requiredText, doc: 'The field that gets the whole.' } }),
+  HoistField: definePluginSettings({ field: { ...requiredText, doc: 'The name of the field in which to wrap the key or value.' } }),
   InsertField: definePluginSettings({
     'topic.field': recordField('topic'),
     'partition.field': recordField('partition'),
@@ -92,7 +92,7 @@ export const transformSettings = {
       hides: ['values'],
       doc: 'string, unix, Date, Time or Timestamp.'
     },
-    field: { ...setting.string(''), doc: 'The field with the time; by default the whole.' },
+    field: { ...setting.string(''), doc: 'The field that contains the timestamp. Defaults to the entire key or value.' },
     format: {
       ...verbatim(setting.string('')),
       doc: "The pattern of times that are text, as for Java's SimpleDateFormat."

@@ -342,7 +342,7 @@ export class SinkTask implements RunningTask {
 
     const raw = rawRecordOf(record) ?? rawRecordOf(this.#written.find(isOriginal) ?? record)
     if (raw === undefined && this.#deadLetters.isEnabled) {
-      const message = `${topic}-${partition}@${offset} can get no dead letter: reject the record that write has got`
+      const message = `${topic}-${partition}@${offset} has no dead letter, because it is not from the last write: pass reject a record that write received`
       throw new Error(message, { cause })
     }
     return raw
@@ -445,7 +445,7 @@ export class SinkTask implements RunningTask {
   #retryFlush(error: RetriableError): void {
     // The flush interval already provides the delay, so this only enforces the retry timeout.
     if (error.retryAfterMs === undefined) this.#flushBackoff.nextDelayMs(error)
-    this.#warn(`the sink could not flush; it gets the records after the committed offsets again: ${error.message}`)
+    this.#warn(`the sink could not flush, so the uncommitted records will be redelivered: ${error.message}`)
     this.#rewind()
   }
 

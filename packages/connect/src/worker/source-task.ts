@@ -274,7 +274,7 @@ export class SourceTask implements RunningTask {
   }
 
   #reportUnwritten(error: unknown): void {
-    const message = `${taskName(this.#id)}: offsets could not be written; they are written with the next ones`
+    const message = `${taskName(this.#id)}: offsets could not be written; they will be retried with the next commit`
     this.#host.world.logger.log('ERROR', LOGGER, message, error)
   }
 

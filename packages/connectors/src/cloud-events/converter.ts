@@ -69,7 +69,7 @@ class CloudEventsConverter implements RecordConverter {
 
   toConnect(): never {
     throw new ServiceError(
-      'The CloudEventsConverter only serves sources; a sink reads such events with the JsonConverter'
+      'The CloudEventsConverter only supports sources; use the JsonConverter to read such events in a sink'
     )
   }
 

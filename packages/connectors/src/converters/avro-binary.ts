@@ -111,7 +111,7 @@ export class AvroWriter {
       )
     else if (kind === 'enum') {
       const index = (properties.symbols as ConnectValue[]).indexOf(value)
-      if (index < 0) throw new DataError(`A value is no symbol of the enum ${type.fullName}`)
+      if (index < 0) throw new DataError(`A value is not a symbol of the enum ${type.fullName}`)
       this.#long(index)
     } else this.#primitive(type, value)
   }
@@ -153,7 +153,7 @@ export class AvroWriter {
 
   #union(type: AvroType, schema: Schema | null | undefined, value: ConnectValue): void {
     const select = (branch: AvroType | undefined, itemSchema: Schema | null | undefined, item: ConnectValue): void => {
-      if (branch === undefined) throw new DataError('A value fits no branch of its union')
+      if (branch === undefined) throw new DataError('A value matches no branch of its union')
       this.#long(type.inner.indexOf(branch))
       this.write(branch, itemSchema, item)
     }

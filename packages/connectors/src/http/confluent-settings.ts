@@ -87,7 +87,7 @@ export type ConfluentOptions = ReturnType<typeof readConfluentOptions>
 export function readConfluentOptions(settings: Settings) {
   const url = confluentSettings.get(settings, 'http.api.url')
   checkHttpUrl(url, { setting: 'http.api.url' })
-  if (/^https?:\/\/[^/?]*\$\{/.test(url)) refuse('http.api.url', 'a record cannot choose the host')
+  if (/^https?:\/\/[^/?]*\$\{/.test(url)) refuse('http.api.url', 'the host must not contain variables')
   const authorization = confluentSettings.get(settings, 'auth.type')
   const isJson = confluentSettings.get(settings, 'request.body.format') === 'json'
   const options: Options = {

@@ -35,6 +35,6 @@ export async function requestToken(
 
   const field = settings['oauth2.response.token.property']
   const token = parseTokenResponse(response, field)
-  if (token === undefined) throw new Error(`the response of the server of tokens has no field ${field}`)
+  if (token === undefined) throw new Error(`the response from the OAuth token endpoint has no field ${field}`)
   return `${token.type} ${token.value}`
 }

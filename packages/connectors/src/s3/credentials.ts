@@ -16,7 +16,7 @@ const CHAIN_PROVIDERS =
 export function checkProviderClass(settings: Settings, name: string): void {
   const provider = settings[name]
   if (provider !== undefined && !CHAIN_PROVIDERS.test(provider))
-    refuse(name, "Java classes cannot be loaded; leave it out for AWS's chain of providers")
+    refuse(name, "Java classes cannot be loaded; omit this setting to use AWS's default provider chain")
 }
 
 export function readCredentialsOptions(settings: Settings): AwsCredentialsOptions {

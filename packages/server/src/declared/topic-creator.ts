@@ -112,7 +112,7 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
       if (world.clock.monotonicMs() - reportedMs >= REPORT_MS) {
         reportedMs = world.clock.monotonicMs()
         const waiting = `Not created yet, and not created with defaults either: ${names(failures.map(({ topic }) => topic))}`
-        log(server, 'WARN', `${waiting}. The node tries again. ${describe(failures[0])}`)
+        log(server, 'WARN', `${waiting}. The node will retry. ${describe(failures[0])}`)
       }
 
       await sleep(world, exactBackoffMs(RETRY_BACKOFF, attempt), stopped)

@@ -59,7 +59,7 @@ async function hasMetadataLog(disk: Disk, directory: string): Promise<boolean> {
 function parseJoined(path: string, text: string, hasJoinOption: boolean): Joined {
   try {
     const { id, isVoter, properties, hadVote = isVoter, founders, pins } = JSON.parse(text)
-    if (!Number.isInteger(id) || typeof isVoter !== 'boolean') throw new Error('it lacks the id or the role')
+    if (!Number.isInteger(id) || typeof isVoter !== 'boolean') throw new Error('the id or the role is missing')
 
     const { cluster = [], node = [] } = Object.groupBy(
       Object.entries<string>(properties),

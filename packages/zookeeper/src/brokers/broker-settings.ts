@@ -152,7 +152,7 @@ export class ZooKeeperBrokerSettings {
     const mechanism = this.config.get('sasl.mechanism.inter.broker.protocol')
     if (!this.#hasOwnListener && this.interBroker.securityProtocol.startsWith('SASL') && mechanism !== 'PLAIN')
       throw invalid(
-        `Brokers that meet in ZooKeeper cannot form their quorum with ${mechanism}: set sasl.mechanism.inter.broker.protocol=PLAIN, or use SSL between brokers.`
+        `Brokers that use ZooKeeper for discovery cannot form their quorum with ${mechanism}: set sasl.mechanism.inter.broker.protocol=PLAIN, or use SSL between brokers.`
       )
   }
 

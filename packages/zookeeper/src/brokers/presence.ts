@@ -86,7 +86,7 @@ export class Presence {
       } catch (error) {
         const { message } = error as Error
         if (message !== failure && !this.#isClosed)
-          logger.log('WARN', LOGGER, `${subject} are out of date, and the broker goes on: ${message}`)
+          logger.log('WARN', LOGGER, `${subject} are out of date, but the broker keeps running: ${message}`)
         failure = message
       }
       await sleep(this.#world, failure === undefined ? SYNC_INTERVAL_MS : RETRY_MS)

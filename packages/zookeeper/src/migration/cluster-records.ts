@@ -54,7 +54,7 @@ export function clusterRecords(cluster: OldCluster, metadataVersion: MetadataVer
       metadataRecord('ProducerIdsRecord', 0, { brokerId: -1, brokerEpoch: -1, nextProducerId: cluster.nextProducerId })
     )
   for (const name of cluster.deletedTopics) leftOut.push(`topic ${name}: its deletion was under way`)
-  if (cluster.delegationTokens > 0) leftOut.push(`${cluster.delegationTokens} delegation tokens: create them anew`)
+  if (cluster.delegationTokens > 0) leftOut.push(`${cluster.delegationTokens} delegation tokens: recreate them`)
   for (const group of cluster.groupsInZooKeeper ?? [])
     leftOut.push(`group ${group}: its offsets are znodes under /consumers`)
   if (cluster.hasRequestedMoves)
