@@ -40,7 +40,8 @@ export function binaryDataConverter(plugins: Plugins, version: string): Converte
           if (mayBeBytes && value === null) return null
           if (mayBeBytes && value instanceof Uint8Array)
             return Buffer.from(value.buffer, value.byteOffset, value.length)
-          if (delegate === undefined) throw new DataError(`A value for ${topic} is not a byte array, and needs ${DELEGATE}`)
+          if (delegate === undefined)
+            throw new DataError(`A value for ${topic} is not a byte array, and needs ${DELEGATE}`)
           return delegate.fromConnect(schema, value, topic)
         }
       }

@@ -35,5 +35,7 @@ export function hasRecursion(root: Part): boolean {
 
 /** A ServiceError, because the records are not at fault and must not be skipped. */
 export function recursionError(reader: string): Error {
-  return new ServiceError(`${reader} does not support recursive types: exclude the field with the ReplaceField transform`)
+  return new ServiceError(
+    `${reader} does not support recursive types: exclude the field with the ReplaceField transform`
+  )
 }

@@ -159,7 +159,12 @@ export class ConfigStore {
         { timeoutMs: WRITE_MS }
       )
     } catch (error) {
-      world.logger.log('WARN', LOGGER, `${this.#topic} could not be written; another worker may have become the leader`, error)
+      world.logger.log(
+        'WARN',
+        LOGGER,
+        `${this.#topic} could not be written; another worker may have become the leader`,
+        error
+      )
       await this.resign()
       throw new RestError(
         500,

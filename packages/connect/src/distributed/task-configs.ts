@@ -138,7 +138,9 @@ export class TaskConfigs {
     const headers = key === undefined ? {} : keys.sign(key, body)
     const { status, body: response } = await sendToWorker(options, { method: 'POST', url, headers, body })
     if (status >= 400)
-      throw new Error(`the leader rejected the task configs (HTTP ${status}): ${(response as { message?: string })?.message}`)
+      throw new Error(
+        `the leader rejected the task configs (HTTP ${status}): ${(response as { message?: string })?.message}`
+      )
   }
 }
 

@@ -119,10 +119,6 @@ export class SettingsChecks {
   #warnOfUnknownClientSettings(settings: Settings): void {
     const names = foreignClientSettings(settings)
     if (names.length > 0)
-      this.#options.world.logger.log(
-        'WARN',
-        LOGGER,
-        `Ignoring unknown client settings: ${names.join(', ')}`
-      )
+      this.#options.world.logger.log('WARN', LOGGER, `Ignoring unknown client settings: ${names.join(', ')}`)
   }
 }

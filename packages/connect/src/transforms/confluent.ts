@@ -10,7 +10,10 @@ import { type CreateTransform, ownField, type Part, recordContent, type Transfor
 const PATH_STEP = /\.([\w-]+)|\[(?:'([^']*)'|"([^"]*)")\]/g
 
 const topicSettings = definePluginSettings({
-  field: { ...setting.string(''), doc: 'The field or header that contains the topic name. Defaults to the entire key or value.' },
+  field: {
+    ...setting.string(''),
+    doc: 'The field or header that contains the topic name. Defaults to the entire key or value.'
+  },
   'field.format': {
     ...setting.oneOf(['PLAIN', 'JSON_PATH', ''], 'PLAIN'),
     doc: 'With JSON_PATH, field is a path such as $.a.b.'

@@ -46,7 +46,9 @@ export const transformSettings = {
     },
     ...defaults
   }),
-  HoistField: definePluginSettings({ field: { ...requiredText, doc: 'The name of the field in which to wrap the key or value.' } }),
+  HoistField: definePluginSettings({
+    field: { ...requiredText, doc: 'The name of the field in which to wrap the key or value.' }
+  }),
   InsertField: definePluginSettings({
     'topic.field': recordField('topic'),
     'partition.field': recordField('partition'),
@@ -92,7 +94,10 @@ export const transformSettings = {
       hides: ['values'],
       doc: 'string, unix, Date, Time or Timestamp.'
     },
-    field: { ...setting.string(''), doc: 'The field that contains the timestamp. Defaults to the entire key or value.' },
+    field: {
+      ...setting.string(''),
+      doc: 'The field that contains the timestamp. Defaults to the entire key or value.'
+    },
     format: {
       ...verbatim(setting.string('')),
       doc: "The pattern of times that are text, as for Java's SimpleDateFormat."

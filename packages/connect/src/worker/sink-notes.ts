@@ -12,7 +12,8 @@ export function createSinkNotes(offsets: TaskOffsets, connector: string, warn: (
   const owner = `odradek.sink:${connector}`
   let hasWarned = false
   const warnOnce = ({ message }: Error): void => {
-    if (!hasWarned) warn(`the worker's offset store is failing, so the sink cannot detect a replaced destination: ${message}`)
+    if (!hasWarned)
+      warn(`the worker's offset store is failing, so the sink cannot detect a replaced destination: ${message}`)
     hasWarned = true
   }
 

@@ -129,7 +129,10 @@ export class RestServer {
   }
 }
 
-const errorResponse = (status: number, message: string): RestResponse => ({ status, body: { error_code: status, message } })
+const errorResponse = (status: number, message: string): RestResponse => ({
+  status,
+  body: { error_code: status, message }
+})
 
 /**
  * Resolves to the body, or to an error response. Only received bytes are counted, so that a client cannot exhaust the

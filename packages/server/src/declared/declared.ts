@@ -172,9 +172,14 @@ export class Declared {
 
     const isDone = failures.length === 0 && waitingCount === 0
     for (const text of isFirst || isDone ? differences : []) {
-      logger.log('WARN', APPLY_LOGGER, `The cluster differs from the declarations; run odradek apply to change it: ${text}`)
+      logger.log(
+        'WARN',
+        APPLY_LOGGER,
+        `The cluster differs from the declarations; run odradek apply to change it: ${text}`
+      )
     }
-    for (const { text } of failures) logger.log('ERROR', APPLY_LOGGER, `A declaration could not be applied and will be retried: ${text}`)
+    for (const { text } of failures)
+      logger.log('ERROR', APPLY_LOGGER, `A declaration could not be applied and will be retried: ${text}`)
     if (isDone) logger.log('INFO', APPLY_LOGGER, 'All that is declared exists')
     return isDone
   }
