@@ -1,6 +1,6 @@
 import { closest, OdradekError } from '@odradek/base'
 
-/** Refuses unknown names, which plain JavaScript can pass. */
+/** Rejects unknown option names, which JavaScript callers can pass. */
 export function checkNames(what: string, given: object, known: readonly string[]): void {
   for (const name of Object.keys(given)) {
     if (known.includes(name)) continue

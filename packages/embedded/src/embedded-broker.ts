@@ -1,5 +1,4 @@
-// One broker in this process, with its data in memory or in a folder. It can be stopped and started again with the same
-// port and data.
+// One in-process broker, with its data in memory or in a directory. It can be restarted with the same port and data.
 import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import { type BrokerConfig, loadBrokerConfig } from '@odradek/config'
@@ -21,31 +20,32 @@ import {
 import { type ActiveFault, type ApiName, injectInto, type RequestFault, RequestFaults } from './request-faults.ts'
 
 export interface EmbeddedBroker {
-  /** node.id */
+  /** The broker's `node.id`. */
   readonly id: number
   readonly host: string
-  /** Does not change when the broker is stopped and started. */
+  /** The client port, which stays the same across restarts. */
   readonly port: number
   /**
-   * Requests of this API fail, are delayed or lose their response, until the fault is removed or has applied to `times`
-   * of them.
+   * Injects a fault: requests of this API fail, are delayed or lose their response. The fault lasts until it is
+   * removed, or has affected `times` requests.
    */
   inject(api: ApiName, fault: RequestFault): ActiveFault
-  /** Clients get no more responses, as from a hanging process; their connections stay open. */
+  /** Stops responding to clients, like a hung process. Their connections stay open. */
   pause(): void
-  /** Ends a pause; requests that arrived during it are handled now. */
+  /** Resumes after `pause`, and handles the requests that arrived in the meantime. */
   resume(): void
-  /** Stops the broker cleanly and keeps its data. Injected faults end. Can be called twice. */
+  /** Shuts the broker down cleanly, keeps its data, and removes injected faults. Safe to call more than once. */
   stop(): Promise<void>
-  /** Starts the broker again with its port and data. Does nothing while it runs. */
+  /** Restarts the broker with the same port and data. Does nothing if it is running. */
   start(): Promise<void>
   /**
-   * While true the disk rejects records, like a full disk whose reserved space keeps the node running. Only for brokers
-   * in memory.
+   * Set this to true to simulate a full disk. Record writes then fail, but the node keeps running, as it would on its
+   * reserved space. Only for in-memory brokers.
    */
   isDiskFull: boolean
   /**
-   * Changes of the metadata, such as new topics, reach clients this late, as in a real cluster. `stop` sets it to 0.
+   * Delays metadata changes, such as new topics, by this many ms, to simulate propagation in a real cluster. `stop`
+   * resets it to 0.
    */
   metadataDelayMs: number
 }
@@ -55,7 +55,7 @@ export interface EmbeddedBrokerOptions {
   readonly host: string
   readonly port: number
   readonly clock: TestClock
-  /** Absolute; in memory when absent. */
+  /** An absolute path, or undefined to keep the data in memory. */
   readonly dataDir: string | undefined
   readonly propertiesFor: (place: { port: number; dataDir: string }) => Record<string, string>
   readonly schemaRegistry?: boolean
@@ -76,13 +76,13 @@ export class BrokerInProcess implements EmbeddedBroker {
   readonly #memory: MemoryDisk | undefined
   readonly faults: RequestFaults
   #port: number
-  /** The listeners of the first start, with the ports that were free then. */
+  /** The listeners that were bound at first startup. Restarts reuse their ports. */
   #listeners: string | undefined
   #server: BrokerServer | undefined
   /** Keeps running while the brokers are stopped, so that its address does not change. */
   #registry: NodeRegistry | undefined
   #console: NodeConsole | undefined
-  /** Starts and stops run one after the other. */
+  /** Serializes `start` and `stop` calls. */
   readonly #steps = new SerialQueue()
   #isClosed = false
 

@@ -1,5 +1,5 @@
-// A broker that learns the controller's decisions late, as in a real cluster: CreateTopics succeeds, and the next
-// Metadata request does not know the topic yet. Images keep their order, even if the delay changes.
+// Delays a broker's metadata updates, as in a real cluster, where CreateTopics can succeed before a Metadata response
+// includes the topic. Metadata images are applied in order, even if the delay changes.
 import { OdradekError } from '@odradek/base'
 import type { TimerHandle, Timers } from '@odradek/world'
 

@@ -1,8 +1,7 @@
-// A broker for the tests of a file or a suite of node:test.
+// Provides a broker for a node:test file or suite.
 //
-// The `before` hooks of a file, unlike those of a suite, run concurrently. The broker therefore has its port before it
-// runs, and early clients wait for it. `after` hooks run in the order of their registration, and the broker must stop
-// last.
+// A file's `before` hooks, unlike a suite's, run concurrently. The broker therefore gets its port before it starts, and
+// clients that connect early wait for it. `after` hooks run in registration order, but the broker must stop last.
 import { AsyncResource } from 'node:async_hooks'
 import { after, before } from 'node:test'
 import { portsFor } from '@odradek/config'
@@ -10,8 +9,8 @@ import { freePort, freePortSync } from '@odradek/server/free-port'
 import { type BegunKafka, beginKafka, type EmbeddedKafka, type StartKafkaOptions } from './start-kafka.ts'
 
 /**
- * Starts a broker before the tests of this file or suite, and closes it after them and their hooks. Returns a function
- * that gives the broker to tests and hooks.
+ * Starts a broker before the tests of this file or suite, and closes it after all tests and hooks. Returns a function
+ * that tests and hooks call to get the broker.
  */
 export function useKafka(options: StartKafkaOptions = {}): () => EmbeddedKafka {
   const { host = '127.0.0.1', port, brokers } = options
@@ -53,8 +52,8 @@ const atFile = new AsyncResource('odradek/node-test')
 let endsWithTests = false
 
 /**
- * A test that fails before it stops its service leaves a client that searches for its broker forever, and a process
- * that never ends. After all tests and hooks, the process gets a moment to end by itself.
+ * Forces the process to exit if it is still running shortly after all tests and hooks. A test that fails before it
+ * stops its service would otherwise leave a client that reconnects forever.
  */
 function endWithTests(): void {
   if (endsWithTests) return
@@ -65,7 +64,7 @@ function endWithTests(): void {
         process.stderr.write(
           'The tests have finished, but something that they started still runs, such as a consumer or a server. Close it in the test. Forcing the process to exit.\n'
         )
-        // node:test prints its results when the event loop is empty
+        // node:test prints its results on `beforeExit`, which normally needs an empty event loop.
         process.emit('beforeExit', Number(process.exitCode ?? 0))
         setTimeout(() => process.exit(), GRACE_MS / 4)
       }, GRACE_MS).unref()

@@ -16,22 +16,24 @@ export type ApiName = Words<keyof typeof ApiKey>
 
 export interface RequestFault {
   /**
-   * The request is answered with this error and has no effect. When its response has no field for an error, the
-   * connection is closed.
+   * Fails the request with this error, without executing it. If its response has no error field, the connection is
+   * closed instead.
    */
   readonly error?: ErrorName
-  /** The request is handled after this delay, on the clock of the broker; later requests on its connection wait. */
+  /** Delays the request by this many ms on the broker's clock. Later requests on the same connection wait too. */
   readonly delayMs?: number
-  /** Closes the connection `before` the request is handled, or `after` that, so that only the response is lost. */
+  /**
+   * Closes the connection `before` the request is handled, or `after` it is handled, so that only the response is lost.
+   */
   readonly close?: 'before' | 'after'
-  /** The number of affected requests; without it all requests until the fault is removed. */
+  /** The number of requests to affect. Default: all requests, until the fault is removed. */
   readonly times?: number
-  /** Only affects requests of this client id. Default: all clients; requests between brokers are never affected. */
+  /** Affects only requests with this client id. Default: all clients, but not requests between brokers. */
   readonly clientId?: string
 }
 
 export interface ActiveFault extends Disposable {
-  /** The number of affected requests. */
+  /** The number of requests affected so far. */
   readonly count: number
   /** Removes the fault. Idempotent. */
   remove(): void
@@ -44,7 +46,7 @@ interface Rule extends RequestFault {
 
 const faultNames: readonly (keyof RequestFault)[] = ['error', 'delayMs', 'close', 'times', 'clientId']
 
-/** Timers whose time a test may move forward. See TestClock. */
+/** Timers whose clock a test can advance. See TestClock. */
 type MovableTimers = Timers & { readonly racing?: Promise<void> | undefined }
 
 interface Gate {
@@ -94,7 +96,7 @@ export class RequestFaults implements RequestInterceptor {
     this.#rules.delete(rule)
   }
 
-  /** No request is answered until {@link resume}. */
+  /** Holds all requests and responses until {@link resume}. */
   pause(): void {
     if (this.#gate !== undefined) return
     let open = () => {}
@@ -109,7 +111,7 @@ export class RequestFaults implements RequestInterceptor {
     this.#gate = undefined
   }
 
-  /** Removes all faults and ends the waits for them. */
+  /** Removes all faults, and releases the requests that they are holding. */
   clear(): void {
     this.#rules.clear()
     this.metadata.delayMs = 0
@@ -128,8 +130,8 @@ export class RequestFaults implements RequestInterceptor {
   intercept(request: InterceptedRequest): FrameResult | Promise<FrameResult> {
     const rule = this.#take(request)
     const delayMs = rule?.delayMs ?? 0
-    // Holds share fetches until the clock has arrived. Their locks would expire at once, and each job would run many
-    // times.
+    // Hold share fetches while the clock is being advanced. Otherwise their locks would expire immediately, and each
+    // job would run many times.
     const racing = request.apiKey === ApiKey.SHARE_FETCH ? this.#timers.racing : undefined
     if (this.#gate === undefined && delayMs === 0 && racing === undefined) return this.#handle(request, rule)
 

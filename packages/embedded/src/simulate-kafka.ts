@@ -1,5 +1,5 @@
-// A cluster in virtual time: the real brokers and the real client, a simulated machine for each, and faults by name. A
-// minute takes a fraction of a second, and the same seed repeats the same run.
+// Runs a cluster in virtual time. The real brokers and the real client each run on a simulated machine, with optional
+// fault injection. A simulated minute takes a fraction of a second, and the same seed reproduces the same run.
 import { createPrng, errorText, OdradekError } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import { Kafka, type KafkaOptions } from '@odradek/client'
@@ -11,33 +11,36 @@ import { checkNames } from './check-names.ts'
 import { createTopics, type WantedTopic } from './start-kafka.ts'
 
 export type SimulatedFault =
-  /** Like `kill -9`: the broker restarts by itself. */
+  /** The broker is killed, as by `kill -9`, and is later restarted automatically. */
   | 'kill'
   /** The broker is suspended, and its connections stay open. */
   | 'pause'
-  /** The broker loses its network to all other brokers and clients. */
+  /** A network partition isolates the broker from all other brokers and clients. */
   | 'partition'
-  /** Requests of clients and other brokers arrive late. */
+  /** Traffic from clients and other brokers is delayed. */
   | 'slow'
-  /** All connections of the broker break. */
+  /** All of the broker's connections are reset. */
   | 'reset'
 
 export interface SimulateKafkaOptions {
-  /** Default 3. */
+  /** The number of brokers. Default 3. */
   readonly brokers?: number
   readonly topics?: readonly WantedTopic[]
   /** Kafka settings by name, for all brokers. */
   readonly config?: Readonly<Record<string, string | number | boolean>>
-  /** The number of runs, each with other delays and faults, or a list of seeds: `[17]` repeats one. Default 1. */
+  /**
+   * The number of runs, each with different delays and faults, or a list of seeds. For example, `[17]` reproduces run
+   * 17. Default 1.
+   */
   readonly seeds?: number | readonly number[]
-  /** Random faults while the scenario runs, one broker at a time. Default: none. */
+  /** The kinds of fault to inject at random while the scenario runs, into one broker at a time. Default: none. */
   readonly faults?: readonly SimulatedFault[]
 }
 
 export interface SimulatedBroker {
   readonly id: number
   kill(): void
-  /** Starts the broker again with its data. */
+  /** Restarts a killed broker with its data. */
   start(): void
   pause(): void
   resume(): void
@@ -51,9 +54,12 @@ export interface SimulatedKafka {
   readonly brokers: readonly SimulatedBroker[]
   /** Creates a client on a separate machine. */
   readonly kafka: (options?: Omit<KafkaOptions, 'brokers' | 'world'>) => Kafka
-  /** Waits in virtual time. A scenario has one hour. */
+  /** Sleeps in virtual time. A scenario may take up to one virtual hour. */
   readonly sleep: (ms: number) => Promise<void>
-  /** Ms since 1970 by the clock of the clients; `Date.now()` and real timers are errors while the scenario runs. */
+  /**
+   * Returns the clients' virtual time, in ms since the epoch. Using `Date.now()` or real timers during a scenario is an
+   * error.
+   */
   readonly now: () => number
 }
 

@@ -1,5 +1,5 @@
-// Kafka in this process: the same broker as in production, on a random port, without a disk unless asked. Many may run
-// concurrently; each has its own world.
+// Starts Kafka in this process. It is the production broker, by default on a free port and with its data in memory.
+// Many instances can run concurrently, because each has a separate `World`.
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
@@ -25,7 +25,7 @@ import { type ActiveFault, type ApiName, injectInto, type RequestFault } from '.
 
 export interface TopicOptions {
   readonly name: string
-  /** Default: num.partitions. */
+  /** The partition count. Default: the broker's `num.partitions`. */
   readonly partitions?: number
   readonly config?: TopicConfigs
 }
@@ -44,43 +44,47 @@ export interface TopicOfClient {
 export type WantedTopic = string | TopicOptions | TopicOfClient
 
 export interface StartKafkaOptions {
-  /** Default 1. Several brokers form a cluster with three replicas of everything, if possible. */
+  /** The number of brokers. Several brokers form a cluster with a replication factor of up to 3. Default 1. */
   readonly brokers?: number
-  /** The port of the first broker, followed by those of the others. Default 0: free ports. */
+  /** The port of the first broker. The other brokers use the following ports. Default 0, which picks free ports. */
   readonly port?: number
-  /** Default 127.0.0.1. */
+  /** The address to listen on. Default 127.0.0.1. */
   readonly host?: string
-  /** The folder for the data; without it everything is in memory. A new folder is formatted. */
+  /** The data directory, which is formatted if it is new. Default: all data is kept in memory. */
   readonly dataDir?: string
-  /** The store for new topics that are not compacted: `s3://bucket/prefix`, or a folder. */
+  /** The tiered storage location for new topics that are not compacted: `s3://bucket/prefix`, or a directory. */
   readonly tier?: string
-  /** Created before the promise resolves, unless they exist. */
+  /** Topics to create before the promise resolves, unless they already exist. */
   readonly topics?: readonly WantedTopic[]
   /**
-   * Files, folders and modules as for `odradek apply`, and `topic()` objects. Their missing topics, queues, users and
-   * schemas are created before the promise resolves. A topic gets at most one replica for each broker.
+   * Declared resources: files, directories and modules as for `odradek apply`, and `topic()` objects. Missing topics,
+   * queues, users and schemas are created before the promise resolves. Replication factors are capped at the number of
+   * brokers.
    */
   readonly apply?: readonly (string | TopicOfClient)[]
   /** Serves a schema registry on a free port, at `schemaRegistryUrl`. */
   readonly schemaRegistry?: boolean
-  /** Serves topics over HTTP on a free port, at `httpUrl`. An object has the settings of that service. */
+  /** Serves topics over HTTP on a free port, at `httpUrl`. Pass an object to configure that service. */
   readonly http?: boolean | Readonly<Record<string, string | number | boolean>>
-  /** Kafka settings by name, which override those of a development node. */
+  /** Kafka settings by name, which override the development defaults. */
   readonly config?: Readonly<Record<string, string | number | boolean>>
-  /** Default: WARN and above, on standard error. */
+  /** Where the brokers log. Default: warnings and errors go to standard error. */
   readonly logger?: Logger
   readonly logLevel?: LogLevel | 'OFF'
   /** Called when an internal error has stopped the broker. Default: the error is thrown as an uncaught exception. */
   readonly onFault?: (error: Error) => void
-  /** The broker's time, which a test may move forward; several brokers may share one. Default: one of its own. */
+  /** The brokers' clock, which a test can advance. Several instances can share one clock. Default: a new clock. */
   readonly clock?: TestClock
 }
 
-/** The whole cluster of `startKafka()`. Use `brokers` to control an individual broker. */
+/**
+ * The cluster that `startKafka()` returns. Its methods apply to all brokers. Use `brokers` to control an individual
+ * one.
+ */
 export interface EmbeddedKafka extends AsyncDisposable {
   /**
-   * `host:port` for any Kafka client; with several brokers a list of all, separated by commas. Does not change when
-   * they are stopped and started.
+   * The `host:port` to pass to any Kafka client, or a comma-separated list for several brokers. It stays the same
+   * across restarts.
    */
   readonly bootstrapServers: string
   /** The address of the schema registry. Throws if there is none. */
@@ -91,33 +95,37 @@ export interface EmbeddedKafka extends AsyncDisposable {
   readonly host: string
   readonly port: number
   readonly brokers: readonly EmbeddedBroker[]
-  /** The time of the brokers: `await kafka.clock.advance(60_000)` lets a minute pass, with all timers in it. */
+  /**
+   * The brokers' clock. `await kafka.clock.advance(60_000)` advances it by a minute, and fires all timers that become
+   * due.
+   */
   readonly clock: TestClock
-  /** Existing topics remain unchanged. */
+  /** Creates topics. Existing topics remain unchanged. */
   createTopics(topics: readonly WantedTopic[]): Promise<void>
   /**
-   * Requests of this API fail, are delayed or lose their response, until the fault is removed or has applied to `times`
-   * of them.
+   * Injects a fault: requests of this API fail, are delayed or lose their response. The fault lasts until it is
+   * removed, or has affected `times` requests.
    */
   inject(api: ApiName, fault: RequestFault): ActiveFault
-  /** Clients get no more responses, as from a hanging process; their connections stay open. */
+  /** Stops responding to clients, like a hung process. Their connections stay open. */
   pause(): void
-  /** Ends a pause; requests that arrived during it are handled now. */
+  /** Resumes after `pause`, and handles the requests that arrived in the meantime. */
   resume(): void
-  /** Stops the broker cleanly and keeps its data. Injected faults end. Can be called twice. */
+  /** Shuts the brokers down cleanly, keeps their data, and removes injected faults. Safe to call more than once. */
   stop(): Promise<void>
-  /** Starts the broker again with its port and data. Does nothing while it runs. */
+  /** Restarts the brokers with the same ports and data. Does nothing if they are running. */
   start(): Promise<void>
   /**
-   * While true the disk rejects records, like a full disk whose reserved space keeps the node running. Only for brokers
-   * in memory.
+   * Set this to true to simulate a full disk. Record writes then fail, but the node keeps running, as it would on its
+   * reserved space. Only for in-memory brokers.
    */
   isDiskFull: boolean
   /**
-   * Changes of the metadata, such as new topics, reach clients this late, as in a real cluster. `stop` sets it to 0.
+   * Delays metadata changes, such as new topics, by this many ms, to simulate propagation in a real cluster. `stop`
+   * resets it to 0.
    */
   metadataDelayMs: number
-  /** Idempotent. */
+  /** Shuts down the brokers and their services permanently. Safe to call more than once. */
   close(): Promise<void>
 }
 
@@ -140,9 +148,12 @@ const optionNames: readonly (keyof StartKafkaOptions)[] = [
 const topicNames: readonly (keyof TopicOptions)[] = ['name', 'partitions', 'config']
 const TIMEOUT_MS = 30_000
 const BROKERS_MAX = 32
-/** The last brokers of a stopping cluster cannot hand over their partitions. */
+/**
+ * The controlled shutdown timeout. It is short, because the last brokers of a stopping cluster cannot hand over their
+ * partitions.
+ */
 const PATIENCE_MS = 500
-/** The speed of the clock at which nodes can still communicate: 50 s in one second. */
+/** The highest clock speed at which nodes can still communicate: 50 s per real second. */
 const CLUSTER_SPEED_MAX = 50
 const DEFAULT_HOST = '127.0.0.1'
 /** Nodes of one process reach each other immediately, so short timeouts start a cluster in a fraction of a second. */
@@ -151,7 +162,10 @@ const QUICK_ELECTIONS = {
   'controller.quorum.election.backoff.max.ms': '100'
 }
 
-/** Resolves when the broker serves clients. Rejects with an OdradekError that explains the solution. */
+/**
+ * Starts an in-process broker or cluster, and resolves when it serves clients. Rejects with an OdradekError that
+ * explains how to fix the problem.
+ */
 export async function startKafka(options: StartKafkaOptions = {}): Promise<EmbeddedKafka> {
   checkOptions(options)
   const { brokers = 1, port, host } = options
@@ -170,8 +184,8 @@ export interface BegunKafka {
 }
 
 /**
- * Like startKafka, but the brokers are available during their start. Early clients wait until the topics exist, because
- * their requests would create them.
+ * Like `startKafka`, but returns the cluster while it is still starting. Clients that connect early are held until the
+ * topics exist, because their requests would auto-create the topics.
  */
 export function beginKafka(options: StartKafkaOptions, port: number): BegunKafka {
   checkOptions(options)
@@ -213,11 +227,11 @@ function httpProperties({ http = false, host = DEFAULT_HOST }: StartKafkaOptions
 class Embedded implements EmbeddedKafka {
   readonly clock: TestClock
   readonly brokers: readonly BrokerInProcess[]
-  /** Starts, stops and creations run one after the other. */
+  /** Serializes `start`, `stop`, `close` and `createTopics` calls. */
   readonly #steps = new SerialQueue()
   /** Keeps running while the brokers are stopped, so that its address does not change. */
   #http: NodeConsole | undefined
-  /** The first broker that starts reads them for all. */
+  /** The declared resources. The first broker to start reads them for all brokers. */
   #reading: Promise<Declared | undefined> | undefined
 
   constructor(options: StartKafkaOptions, port: number) {
@@ -294,7 +308,7 @@ class Embedded implements EmbeddedKafka {
     })
   }
 
-  /** The brokers created the declared topics at startup. */
+  /** Creates the remaining declared resources. The brokers have already created the declared topics at startup. */
   async completeDeclared(): Promise<void> {
     const declared = await this.#reading
     const [{ server, schemaRegistry: registry }] = this.brokers
@@ -370,7 +384,7 @@ class Embedded implements EmbeddedKafka {
   }
 }
 
-/** Waits for all, even if one fails. */
+/** Runs `step` on all brokers and waits for all of them, even if one fails. */
 async function all(
   brokers: readonly BrokerInProcess[],
   step: (broker: BrokerInProcess) => Promise<void>
@@ -381,7 +395,7 @@ async function all(
   }
 }
 
-/** Creates topics when all brokers know each other. */
+/** Creates topics, and waits until every broker has their metadata. */
 export async function createTopics(servers: readonly BrokerServer[], topics: readonly WantedTopic[]): Promise<void> {
   if (!Array.isArray(topics))
     throw new OdradekError(

@@ -29,8 +29,8 @@ const enumFields = {
 } as const
 
 /**
- * A filter may leave text out, which matches everything. Null is refused, because it is usually a value that was not
- * found.
+ * In a filter, an omitted string field matches any value. null is rejected, because it usually comes from a failed
+ * lookup.
  */
 function checkAcl(acl: AclFilter, { isFilter }: { isFilter: boolean }): void {
   for (const field of ['principal', 'host', 'resourceName'] as const) {
@@ -78,7 +78,7 @@ export async function deleteAcls(admin: NativeAdmin, filters: readonly AclFilter
   requireEntries('ACL filter', filters)
   for (const filter of filters) checkAcl(filter, { isFilter: true })
   const filterResponses: DeleteAclResponse['filterResponses'] = []
-  // One request for each filter, because equal filters have the same key.
+  // Send one request per filter, because identical filters would share one result key.
   for (const filter of filters) {
     const { values, errors } = await admin.deleteAcls([toAclFilter(filter)]).outcomes()
     const [result] = values.values()

@@ -38,7 +38,7 @@ function toConfigSource(source: ConfigSourceName): ConfigSource {
 function toEntry({ name, value, isDefault, source, isSensitive, isReadOnly, synonyms }: ConfigEntry): ConfigEntries {
   return {
     configName: name,
-    // The type in kafkajs is text, although hidden values are null there too.
+    // kafkajs declares this as a string, although it also returns null for sensitive values.
     configValue: value as string,
     isDefault,
     configSource: toConfigSource(source),
@@ -74,7 +74,7 @@ export async function describeConfigs(
   return { resources: results, throttleTime: 0 }
 }
 
-/** As in AlterConfigs, settings that are not named return to their defaults. */
+/** As in the AlterConfigs API, settings that are not listed are reset to their defaults. */
 export async function alterConfigs(
   admin: NativeAdmin,
   { resources, validateOnly = false }: { resources: readonly IResourceConfig[]; validateOnly?: boolean }

@@ -38,7 +38,9 @@ function describeClassic(group: ClassicGroupDescription): GroupDescription {
   }
 }
 
-/** Members of KIP-848 groups exchange no bytes, so these are made from their partitions. */
+/**
+ * Members of KIP-848 groups exchange no encoded metadata or assignments, so both are synthesized from their partitions.
+ */
 function describe({ groupId, groupState, partitionAssignor, members }: ConsumerGroupDescription): GroupDescription {
   return {
     errorCode: ErrorCode.NONE,
@@ -160,7 +162,7 @@ export async function fetchOffsets(
   return result
 }
 
-/** -1 is the end, -2 the beginning. */
+/** Resolves the sentinel offsets: -1 is the latest offset, and -2 the earliest. */
 async function resolvedOffsets(admin: NativeAdmin, topic: string, entries: readonly SeekEntry[]): Promise<SeekEntry[]> {
   if (entries.every(({ offset }) => Number(offset) >= 0)) return [...entries]
   const ends = await topicOffsets(admin, topic)

@@ -1,4 +1,4 @@
-// kafkajs's admin on the native one: each method maps arguments and results.
+// Implements the kafkajs admin API. Each method converts its arguments and results for the native admin client.
 import { setTimeout as delay } from 'node:timers/promises'
 import type { KafkaError, Admin as NativeAdmin, TopicDescription } from '@odradek/client'
 import { createAcls, deleteAcls, describeAcls } from './admin-acls.ts'
@@ -123,7 +123,7 @@ export function createAdmin(base: ClientBase): Admin {
   }
 }
 
-/** kafkajs passes 0 and less to the broker, which then does not wait. */
+/** Treats a timeout of 0 or less as unset. kafkajs passes such a value to the broker, which then does not wait. */
 const deadline = (timeout: number | undefined): number | undefined => (Number(timeout) > 0 ? timeout : undefined)
 
 interface CreateTopics {
@@ -133,7 +133,7 @@ interface CreateTopics {
   readonly topics: readonly ITopicConfig[]
 }
 
-/** False when at least one topic existed already and there was no other error. */
+/** Resolves to false if at least one topic already existed, and there was no other error. */
 async function createTopics(
   admin: NativeAdmin,
   { topics, validateOnly, timeout, waitForLeaders = true }: CreateTopics
@@ -282,7 +282,7 @@ async function listPartitionReassignments(
   ) =>
     list.map(
       ({ partition, replicas, addingReplicas, removingReplicas }): OngoingPartitionReassignment => ({
-        // kafkajs returns `partition`, and its types name `partitionIndex`.
+        // kafkajs returns `partition`, but its types declare `partitionIndex`, so both are set.
         ...{ partition },
         partitionIndex: partition,
         replicas: [...replicas],

@@ -1,4 +1,4 @@
-// Checks of arguments from programs without types. kafkajs refuses the same ones, before anything is sent.
+// Runtime argument checks for JavaScript callers. kafkajs rejects the same arguments before it sends anything.
 import { KafkaJSNonRetriableError } from './errors.ts'
 
 export function invalid(what: string, value: unknown): KafkaJSNonRetriableError {
@@ -18,7 +18,7 @@ export function requireEntries(what: string, value: readonly unknown[]): void {
   if (!Array.isArray(value) || value.length === 0) throw invalid(`${what} array`, value)
 }
 
-/** Returns the names. */
+/** Validates a list of entries, and returns their topic names. */
 export function requireDistinctTopics(entries: readonly { readonly topic: string }[]): string[] {
   requireList('topics', entries)
   const names = entries.map((entry) => entry?.topic)
@@ -29,7 +29,7 @@ export function requireDistinctTopics(entries: readonly { readonly topic: string
   return names
 }
 
-/** For lists of partitions and of brokers. */
+/** Validates a list of partition numbers or broker ids. */
 export function requireIds(what: string, ids: readonly unknown[]): void {
   if (!Array.isArray(ids) || ids.some((id) => typeof id !== 'number' || id < 0)) throw invalid(what, ids)
 }

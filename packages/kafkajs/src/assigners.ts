@@ -1,4 +1,4 @@
-// The data that members of a group exchange (subscriptions and assignments), and kafkajs's assigners for the native
+// Encodes the subscriptions and assignments that group members exchange, and adapts kafkajs assigners to the native
 // client.
 import { FieldReader, FieldWriter } from '@odradek/base'
 import type { AssignorInput, ConsumerAssignor } from '@odradek/client'
@@ -18,7 +18,7 @@ export interface MemberAssignment {
 
 const empty = Buffer.alloc(0)
 
-/** Members may leave out their user data. */
+/** Members may omit their user data. */
 const readUserData = (reader: FieldReader): Buffer =>
   reader.isAtEnd ? empty : reader.take(Math.max(0, reader.int32()))
 
@@ -57,7 +57,7 @@ export const AssignerProtocol = {
   }
 }
 
-/** Assigns partitions to the subscribed members in turn. */
+/** Assigns partitions round-robin to the subscribed members. */
 const roundRobin: PartitionAssigner = ({ cluster }) => ({
   name: 'RoundRobinAssigner',
   version: 0,
@@ -92,7 +92,7 @@ const roundRobin: PartitionAssigner = ({ cluster }) => ({
 
 export const PartitionAssigners = { roundRobin } as const
 
-/** The data that a member receives when it joins. */
+/** What a member learns about its role when it joins, for the GROUP_JOIN event. */
 export interface GroupRole {
   isLeader: boolean
   protocol: string
@@ -105,8 +105,8 @@ interface AssignerContext {
 }
 
 /**
- * The assigners of kafkajs with their names and bytes, so that its members can share a group with members of this
- * package.
+ * Wraps kafkajs assigners as native assignors. They keep their names and wire format, so that members that use kafkajs
+ * and members that use this package can share a group.
  */
 export function nativeAssignors(
   assigners: readonly PartitionAssigner[] = [roundRobin],

@@ -1,5 +1,5 @@
-// Converts kafkajs's configuration to settings of the native client. Options without a counterpart are refused here,
-// before anything connects.
+// Converts the kafkajs configuration to native client settings. Unsupported options are rejected here, before anything
+// connects.
 import { isIP } from 'node:net'
 import { type ConnectionOptions, connect } from 'node:tls'
 import { errorText } from '@odradek/base'
@@ -12,18 +12,21 @@ import type { KafkaConfig, Logger, RetryOptions } from './types.ts'
 const defaults = { initialRetryTime: 300, maxRetryTime: 30_000, factor: 0.2, multiplier: 2, retries: 5 }
 const CONNECTION_TIMEOUT_MS = 1000
 const KEEP_ALIVE_MS = 60_000
-/** The usual way to accept every name. Such a function need not be called, which keeps the thread for heartbeats. */
+/**
+ * Matches a no-op `checkServerIdentity`, the usual way to accept any host name. Calling it would need a socket factory,
+ * which disables the heartbeat thread.
+ */
 const DOES_NOTHING = /^\([\w\s,]*\)\s*=>\s*(undefined|void 0|null|\{\s*\})$/
 export const REQUEST_TIMEOUT_MS = 30_000
 
-/** Ignores settings that are null, which applications use for "not set": `sasl: user ? { … } : null`. */
+/** Drops null and undefined options. Applications use null for "not set": `sasl: user ? { … } : null`. */
 export function withoutNull<T extends object>(config: T | null | undefined): T {
   return Object.fromEntries(
     Object.entries(config ?? {}).filter(([, value]) => value !== null && value !== undefined)
   ) as T
 }
 
-/** The longest delay of a timer, used for Infinity. */
+/** The longest delay that timers support, used in place of Infinity. */
 export const LONGEST = 2 ** 31 - 1
 
 export type Retries = Required<Omit<RetryOptions, 'restartOnFailure'>>
@@ -38,22 +41,22 @@ export function mergeRetries(...given: (RetryOptions | undefined)[]): Retries {
   return merged
 }
 
-/** The delay before attempt number `count` + 2, ms, with its random part. */
+/** Returns the backoff in ms, with jitter, before retry number `count` (counted from 0). */
 export function backoffMs({ initialRetryTime, maxRetryTime, multiplier, factor }: Retries, count: number): number {
   const base = Math.min(initialRetryTime * multiplier ** count, maxRetryTime)
   return Math.ceil(base * (1 + factor * (2 * Math.random() - 1)))
 }
 
-/** The common parts of the clients of a Kafka object. */
+/** The state that all clients of one Kafka object share. */
 export interface ClientBase {
   readonly config: KafkaConfig
   readonly logger: Logger
   readonly retries: Retries
-  /** The running consumers, which learn of the offsets that transactions commit. */
+  /** The running consumers, which are notified of offsets that transactions commit. */
   readonly runners: Set<{ onCommitted(groupId: string, offsets: readonly TopicPartitionOffset[]): void }>
 }
 
-/** The settings of the native Kafka object, and the time in which a broker has to answer `connect`. */
+/** Returns the options for the native Kafka object, and the timeout for `connect`. */
 export async function nativeOptions({
   config,
   logger,
@@ -68,10 +71,10 @@ export async function nativeOptions({
   return { options, timeoutMs: Math.min(LONGEST, connectTimeoutMs(config, retries)) }
 }
 
-/** The sum of all delays between attempts. */
+/** The total backoff of all retries, in ms. */
 export function waitsMs(retries: Retries): number {
   let sum = 0
-  // The delay reaches its maximum after some hundred attempts.
+  // The loop is capped, because the delay reaches its maximum within a few hundred attempts.
   for (let count = 0; count < Math.min(retries.retries, 500); count++)
     sum += Math.min(retries.initialRetryTime * retries.multiplier ** count, retries.maxRetryTime)
   return sum
@@ -90,7 +93,7 @@ async function resolveBrokers({ brokers }: KafkaConfig): Promise<string[]> {
   try {
     list = typeof brokers === 'function' ? await brokers() : brokers
   } catch (error) {
-    // It has no `cause`, because the innermost error decides whether a crashed consumer restarts.
+    // Do not set `cause`, because the root cause decides whether a crashed consumer restarts.
     throw new KafkaJSConnectionError(`Failed to connect: "config.brokers" threw: ${errorText(error)}`)
   }
   checkBrokers(list)
@@ -108,7 +111,7 @@ function checkBrokers(brokers: unknown): asserts brokers is string[] {
     throw new KafkaJSNonRetriableError(`Failed to connect: broker at index ${index} is invalid "${brokers[index]}"`)
 }
 
-/** For options that are safe to ignore. */
+/** Warns about an unsupported option that is safe to ignore. */
 export function warnUnused(logger: Logger, option: string, reason: string): void {
   logger.warn(`${option} has no effect: ${reason}`)
 }
@@ -153,7 +156,10 @@ const tlsNames = [
   'rejectUnauthorized'
 ] as const
 
-/** Functions of the application take part in each connection, so the native client does not make those. */
+/**
+ * Converts the TLS and socket options. If an application callback takes part in each connection, a socket factory opens
+ * it.
+ */
 function connectionOptions({ ssl: given, socketFactory }: KafkaConfig): Pick<KafkaOptions, 'tls' | 'socketFactory'> {
   if (socketFactory)
     return { socketFactory: (target) => socketFactory({ ...target, ssl: (given ?? null) as ConnectionOptions }) }

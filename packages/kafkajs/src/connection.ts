@@ -1,5 +1,6 @@
-// The native clients of one kafkajs client, from its connect to its disconnect. Applications call `connect` from
-// several places at once, and `disconnect` while it waits: there is one attempt at a time, and closing ends it.
+// Holds the native clients of one kafkajs client, from `connect` to `disconnect`. Applications call `connect`
+// concurrently, and call `disconnect` while it is pending. There is therefore only one attempt at a time, and closing
+// aborts it.
 import { type Admin, Kafka } from '@odradek/client'
 import { type ClientBase, LONGEST, nativeOptions } from './config.ts'
 import { KafkaJSNonRetriableError } from './errors.ts'
@@ -65,10 +66,10 @@ export class Connection {
   }
 }
 
-/** The part of the 9 s of a shutdown in which handlers may finish, and sends may find their topics. */
+/** The part of the 9 s shutdown timeout in which handlers may finish, and sends may wait for topic metadata. */
 export const WORK_MS = 7_000
 
-/** Resolves to true when the work has ended, and to false when the time is over. */
+/** Resolves to true when the work settles, or to false if the timeout expires first. */
 export function endsWithin(work: Promise<unknown>, timeoutMs: number): Promise<boolean> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, Math.min(LONGEST, timeoutMs), false)

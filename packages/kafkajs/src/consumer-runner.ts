@@ -1,6 +1,6 @@
-// The work of a consumer from `run` to its end. One native consumer is polled continuously, so that the membership
-// continues however long handlers take. A partition is paused there from the delivery of a message until its handler
-// has ended. Resolved messages are committed, others are read again.
+// Runs a kafkajs consumer from `run` until it stops. One native consumer is polled continuously, so that it stays in
+// the group however long handlers take. A partition is paused in the native consumer from the delivery of a batch until
+// its handler has finished. Resolved messages are committed, and the others are fetched again.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { errorText, isError } from '@odradek/base'
@@ -32,7 +32,7 @@ export interface RunnerInit {
   readonly native: NativeConsumer
   readonly groupId: string
   readonly topics: ReadonlyMap<string, { readonly fromBeginning: boolean }>
-  /** True when topics have different start positions. */
+  /** True if only some of the topics have `fromBeginning`. */
   readonly isMixed: boolean
   readonly config: ConsumerRunConfig
   readonly retries: Retries
@@ -51,16 +51,16 @@ const POLL_MS = 1000
 const STOP_MS = 9_000
 /** How long `stop` waits when a handler stops its own consumer, because the handler usually awaits it. */
 const OWN_HANDLER_MS = 500
-/** The partition of the running handler. */
+/** Identifies the partition whose handler is running in the current async context. */
 const handled = new AsyncLocalStorage<PartitionWork>()
-/** The group continues without this member, which recovers with its next join. */
+/** The errors that mean that the group has rebalanced without this member, which recovers by rejoining. */
 const rebalanceErrors = new Set([
   'REBALANCE_IN_PROGRESS',
   'ILLEGAL_GENERATION',
   'UNKNOWN_MEMBER_ID',
   'FENCED_INSTANCE_ID'
 ])
-/** As in kafkajs, bugs are not retried. */
+/** As in kafkajs, programming errors are not retried. */
 const bugs = new Set(['RangeError', 'ReferenceError', 'SyntaxError', 'TypeError'])
 
 export class ConsumerRunner {
@@ -85,11 +85,11 @@ export class ConsumerRunner {
     return !this.#stopping.signal.aborted
   }
 
-  /** Resolves when the group has been joined, or has refused. */
+  /** Resolves when the consumer has joined the group, or has crashed or stopped. */
   start(): Promise<void> {
     const { native, topics, heartbeatIntervalMs, groupId, logger } = this.#init
     if (topics.size === 0) {
-      // As in kafkajs: NestJS runs a consumer for replies even when there are none.
+      // As in kafkajs, this is not an error. NestJS runs a reply consumer even if there are no reply topics.
       logger.info('The consumer has no topics: it reads nothing', { groupId })
       return Promise.resolve()
     }
@@ -132,7 +132,7 @@ export class ConsumerRunner {
     await this.#loop
   }
 
-  // ---- methods for consumers
+  // ---- calls from the kafkajs consumer
 
   seek(target: TopicPartition, offset: number): void {
     const work = this.#works.get(partitionKey(target.topic, target.partition))
@@ -167,7 +167,7 @@ export class ConsumerRunner {
     await this.commitOffsets(list, signal)
   }
 
-  /** `signal` ends the wait; the result of the commit is then unknown. */
+  /** `signal` aborts the wait, after which the outcome of the commit is unknown. */
   async commitOffsets(offsets: readonly TopicPartitionOffsetAndMetadata[], signal?: AbortSignal): Promise<void> {
     if (offsets.length === 0) return
     this.#lastCommitMs = Date.now()
@@ -228,7 +228,7 @@ export class ConsumerRunner {
   async #poll(native: NativeConsumer, signal: AbortSignal): Promise<void> {
     const { events } = this.#init
     const startMs = Date.now()
-    // The broker that answers is unknown here.
+    // The native client does not expose which broker a fetch goes to.
     events.emit(consumerEvents.FETCH_START, { nodeId: -1 })
     const records = await native.poll({ timeoutMs: POLL_MS, signal })
     events.emit(consumerEvents.FETCH, {
@@ -253,7 +253,10 @@ export class ConsumerRunner {
     if (this.isRunning) await this.#skip(records.skipped)
   }
 
-  /** Every message before these positions has been taken by its partition. */
+  /**
+   * Records each partition's starting offset. All messages before these positions have been passed to their
+   * PartitionWork.
+   */
   #noteStarts(positions: readonly (TopicPartition & { readonly offset: number })[]): void {
     for (const { topic, partition, offset } of positions) {
       const work = this.#works.get(partitionKey(topic, partition))
@@ -262,8 +265,9 @@ export class ConsumerRunner {
   }
 
   /**
-   * Without a commit the next owner would begin at the end of the log, after the messages that have arrived meanwhile.
-   * As in kafkajs, a consumer that stops without having seen a message leaves no offset.
+   * Resolves the starting offset of partitions that have no committed offset. Otherwise the next owner would start at
+   * the end of the log, and skip the messages that have arrived in the meantime. As in kafkajs, a consumer that stops
+   * without having seen a message commits nothing.
    */
   #resolveStarts(works: readonly PartitionWork[]): void {
     const isContinued = this.isRunning || this.#failure !== undefined
@@ -274,8 +278,8 @@ export class ConsumerRunner {
   }
 
   /**
-   * Markers and aborted records are batches without a handler. Applications find the end of a partition by their
-   * events.
+   * Emits batch events, without calling a handler, for transaction markers and aborted records. Applications use these
+   * events to detect the end of a partition.
    */
   async #skip(skipped: readonly SkippedOffsets[]): Promise<void> {
     const { native, events } = this.#init
@@ -302,7 +306,7 @@ export class ConsumerRunner {
       if (work === undefined) return
       this.#waiting.delete(work)
       const { batch } = work
-      // True when the partition was revoked or the position was changed since the fetch.
+      // Skip the batch if the partition was revoked, or there was a seek, since the fetch.
       if (batch === undefined || work.isLeaving) {
         this.#flow(work)
         continue
@@ -318,7 +322,10 @@ export class ConsumerRunner {
     }
   }
 
-  /** Resumes the partition if nothing blocks it. */
+  /**
+   * Pauses the partition in the native consumer while it is busy or paused by the application, and resumes it
+   * otherwise.
+   */
   #flow(work: PartitionWork): void {
     const { topic, partition } = work
     if (!this.isRunning || !this.#owns(work)) return
@@ -387,7 +394,10 @@ export class ConsumerRunner {
     if (config.eachBatchAutoResolve ?? true) work.resolve(batch.lastOffset(), version)
   }
 
-  /** The session does not depend on this call; it tells handlers that the group wants the partition back. */
+  /**
+   * Implements the handler's `heartbeat()`. The session does not depend on it, but it throws to tell the handler that
+   * its partition is being revoked.
+   */
   async #heartbeat(work: PartitionWork): Promise<void> {
     if (!work.isLeaving) return
     if (this.#autoCommits) await this.#commitUnlessRebalancing()
@@ -437,7 +447,7 @@ export class ConsumerRunner {
     this.#joined.resolve()
   }
 
-  /** Ends early when the consumer stops. */
+  /** Sleeps, and returns early if the consumer stops. */
   #pauseFor(delayMs: number): Promise<void> {
     const { signal } = this.#stopping
     return new Promise((resolve) => {
@@ -467,7 +477,8 @@ export class ConsumerRunner {
   }
 
   async #commitUnlessRebalancing(offsets?: Offsets): Promise<void> {
-    // Errors are ignored, because the last commit follows, and a missing response must not delay the end.
+    // Stopping aborts the wait without an error, because a final commit follows, and a missing response must not delay
+    // the shutdown.
     const ending = this.isRunning ? this.#stopping.signal : undefined
     try {
       await this.commit(offsets, ending)
@@ -485,7 +496,7 @@ export class ConsumerRunner {
       this.#works.set(partitionKey(topic, partition), new PartitionWork(topic, partition))
     if (isMixed && partitions.length > 0) {
       const committed = await native.committed(partitions).catch((error) => {
-        // Another poll would begin at the end of topics that are to be read from the beginning.
+        // Crash, because another poll would start at the end of topics that must be read from the beginning.
         const failure = toKafkaJSError(error)
         this.#crash(error instanceof KafkaError && error.retriable ? this.#exceeded(failure, 0) : failure)
         throw error

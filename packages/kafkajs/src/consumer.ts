@@ -1,4 +1,5 @@
-// kafkajs's consumer: its topics and paused partitions, and a runner that works from `run` to `stop`.
+// The kafkajs consumer. It holds the subscribed topics and paused partitions, and has a ConsumerRunner from `run` to
+// `stop`.
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorText, isError } from '@odradek/base'
@@ -35,11 +36,11 @@ const defaults = {
   maxBytes: 10 * 1024 * 1024,
   maxWaitTimeInMs: 5000
 }
-/** The time that a broker has to create a subscribed topic. */
+/** How long `subscribe` waits for the broker to auto-create a topic. */
 const CREATION_MS = 2000
 const POLL_RECORDS_MAX = 10_000
 /**
- * Kept short, because a partition that resumes has to wait for the current fetch, and with minBytes 1 a longer wait has
+ * The maximum fetch wait if minBytes is 1. A resumed partition must wait for the current fetch, and a longer wait has
  * no advantage.
  */
 const IDLE_WAIT_MS = 500
@@ -135,7 +136,7 @@ class ShimConsumer {
   async #subscribe(subscription: ConsumerSubscribeTopics | ConsumerSubscribeTopic): Promise<void> {
     if (this.#runner !== undefined)
       throw new KafkaJSNonRetriableError('Cannot subscribe to topic while consumer is running')
-    // As in kafkajs, any non-empty text from an environment variable counts as true.
+    // As in kafkajs, any non-empty string, such as one from an environment variable, counts as true.
     const fromBeginning = Boolean(subscription.fromBeginning)
     const { topic: single, topics: several } = subscription as ConsumerSubscribeTopics & ConsumerSubscribeTopic
     const topics = several ?? [single]
@@ -148,7 +149,7 @@ class ShimConsumer {
       }
     }
     const names = topics.filter((topic) => typeof topic === 'string')
-    // Applications call `run` without awaiting this.
+    // Register the topics synchronously, because applications call `run` without awaiting `subscribe`.
     for (const name of names) this.#topics.set(name, { fromBeginning })
     const connected = this.#connection.current ?? (await this.#connection.open())
     const patterns = topics.filter((topic) => topic instanceof RegExp)
@@ -159,7 +160,10 @@ class ShimConsumer {
     await this.#prepareTopics(connected, names)
   }
 
-  /** Has missing topics created if that is allowed. A topic that stays missing is read when it exists. */
+  /**
+   * Triggers auto-creation of missing topics, if that is allowed. A topic that stays missing is consumed once it
+   * exists.
+   */
   async #prepareTopics({ kafka, admin }: Connected, names: readonly string[]): Promise<void> {
     const deadlineMs = performance.now() + CREATION_MS
     for (let missing = names, failures = 0; ; failures++) {
@@ -182,7 +186,7 @@ class ShimConsumer {
 
   async #start(config: ConsumerRunConfig): Promise<void> {
     const run = this.#run
-    // A connected consumer starts in this turn, because applications call `seek` right after `run`.
+    // A connected consumer starts synchronously, because applications call `seek` right after `run`.
     const connected = this.#connection.current ?? (await this.#connection.open())
     if (run !== this.#run) return
     if (this.#runner !== undefined) {
@@ -254,7 +258,7 @@ class ShimConsumer {
     })
   }
 
-  /** As in kafkajs: the consumer disconnects, emits an event, and restarts when that may help. */
+  /** Handles a crash as kafkajs does: disconnects, emits CRASH, and restarts if the error is retriable. */
   async #crashed(error: Error, config: ConsumerRunConfig): Promise<void> {
     const { logger, retries } = this.#base
     const { groupId, retry } = this.#config
@@ -285,7 +289,7 @@ class ShimConsumer {
   async #comeBack(config: ConsumerRunConfig, run: number): Promise<void> {
     try {
       await this.#connect()
-      // The application has run the consumer again meanwhile.
+      // The application has called `run` again in the meantime.
       if (this.#runner !== undefined) return
       const connected = this.#connection.current
       if (run === this.#run && connected !== undefined) await this.#launch(connected, config)
@@ -328,7 +332,7 @@ class ShimConsumer {
         else this.#paused.delete(topic)
         continue
       }
-      // All partitions of the topic were paused: from now on the assigned ones are listed by number.
+      // If the entire topic was paused, switch to tracking its assigned partitions individually.
       const isWhole = this.#paused.has(topic) && before === undefined
       if (isWhole && isPaused) continue
       const own = runner.partitions().filter((each) => each.topic === topic)

@@ -1,9 +1,9 @@
-// The numbers of kafkajs's enums, by name.
+// The enums of kafkajs.
 
 export const CompressionTypes = { None: 0, GZIP: 1, Snappy: 2, LZ4: 3, ZSTD: 4 } as const
 export type CompressionTypes = (typeof CompressionTypes)[keyof typeof CompressionTypes]
 
-/** Accepts codecs that applications register, but does not use them, because the native client has all of them. */
+/** Applications may register codecs here, but they are not used, because the native client supports all codecs. */
 export const CompressionCodecs: Record<number, () => unknown> = {}
 
 export const AclResourceTypes = {
@@ -57,7 +57,7 @@ export type ResourcePatternTypes = (typeof ResourcePatternTypes)[keyof typeof Re
 export const logLevel = { NOTHING: 0, ERROR: 1, WARN: 2, INFO: 4, DEBUG: 5 } as const
 export type logLevel = (typeof logLevel)[keyof typeof logLevel]
 
-/** The name of a number in one of the tables. */
+/** Returns the name of an enum value, or UNKNOWN. */
 export function nameOf<T extends Readonly<Record<string, number>>>(table: T, number: number): keyof T & string {
   const found = Object.keys(table).find((name) => table[name] === number)
   return (found ?? 'UNKNOWN') as keyof T & string

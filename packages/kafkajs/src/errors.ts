@@ -1,4 +1,4 @@
-// kafkajs's errors by name, and the conversion of the native client's errors.
+// The error classes of kafkajs, and the conversion from native client errors.
 import { isError } from '@odradek/base'
 import { KafkaError, PartialFailureError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
@@ -41,7 +41,7 @@ export class KafkaJSNonRetriableError extends KafkaJSError {
   }
 }
 
-/** `type` and `code`: Kafka's name and number of the error. */
+/** An error from a broker. `type` is Kafka's name for the error, and `code` is its number. */
 export class KafkaJSProtocolError extends KafkaJSError {
   override name = 'KafkaJSProtocolError'
   readonly type: string
@@ -291,7 +291,7 @@ const olderNames: Readonly<Record<string, string>> = {
   NOT_COORDINATOR: 'NOT_COORDINATOR_FOR_GROUP'
 }
 
-/** Errors that brokers report otherwise to the older versions of requests that kafkajs sends. */
+/** Maps errors to those that brokers return for the older request versions that kafkajs sends. */
 const olderErrors: Readonly<Record<string, readonly [string, number]>> = {
   PRODUCER_FENCED: ['INVALID_PRODUCER_EPOCH', ErrorCode.INVALID_PRODUCER_EPOCH],
   TRANSACTION_ABORTABLE: ['INVALID_TXN_STATE', ErrorCode.INVALID_TXN_STATE],
@@ -310,7 +310,8 @@ export function protocolError(error: KafkaError): KafkaJSProtocolError {
 export function toKafkaJSError(error: unknown): Error {
   if (error instanceof PartialFailureError) {
     const [first] = error.errors.values()
-    // The errors of items come from brokers; otherwise INVALID_CONFIG is the native client's refusal of an argument.
+    // Per-item errors come from brokers. Elsewhere, INVALID_CONFIG means that the native client has rejected an
+    // argument.
     return first.code === 'INVALID_CONFIG' ? protocolError(first) : toKafkaJSError(first)
   }
   if (!(error instanceof KafkaError)) return isError(error) ? error : new KafkaJSError(String(error))
@@ -320,7 +321,7 @@ export function toKafkaJSError(error: unknown): Error {
     return new KafkaJSNumberOfRetriesExceeded(toKafkaJSError(cause), { retryCount: 0, retryTime: 0 })
   if (code === 'REQUEST_TIMED_OUT') return new KafkaJSRequestTimeoutError(message)
   if (code === 'NETWORK_EXCEPTION' || code === 'BROKER_NOT_AVAILABLE') {
-    // Foreign text: an error without a cause may still quote Node's message, such as "read ECONNRESET".
+    // An error without a cause may still quote Node's message, such as "read ECONNRESET", so parse the code from it.
     return new KafkaJSConnectionError(message, { code: findSystemCode(cause) ?? /\bE[A-Z]{4,}\b/.exec(message)?.[0] })
   }
   if (code === 'INVALID_CONFIG' || (error.errorCode < 0 && (code !== 'UNKNOWN_SERVER_ERROR' || cause !== undefined)))

@@ -4,7 +4,7 @@ import { KafkaJSNonRetriableError } from './errors.ts'
 import type { TopicOffsets } from './topic-offsets.ts'
 
 export interface InstrumentationEvent<T> {
-  /** A number, although the types of kafkajs call it a string too. */
+  /** A number at runtime. It is declared as a string to match the kafkajs types. */
   id: string
   type: string
   timestamp: number
@@ -202,7 +202,7 @@ export class Events<E extends NetworkEvents> {
     }
   }
 
-  /** Emits events for the requests of this native Kafka object from now on; undefined stops that. */
+  /** Emits request events for this native Kafka object from now on. Pass undefined to stop. */
   follow(kafka: object | undefined): void {
     this.#kafka = kafka
     this.#hear()

@@ -1,4 +1,4 @@
-// The class Kafka of kafkajs.
+// The `Kafka` class of the kafkajs API.
 import { createAdmin } from './admin.ts'
 import { type ClientBase, checkConfig, mergeRetries, withoutNull } from './config.ts'
 import { createConsumer } from './consumer.ts'

@@ -58,13 +58,13 @@ export function createLogger(given: logLevel = logLevel.INFO, creator: logCreato
 
 const CONNECTION = 'odradek.client.Connection'
 
-/** The logger of the native client. */
+/** Adapts a kafkajs logger for the native client. */
 export function nativeLogger(logger: Logger): NativeLogger {
   return {
     isEnabled: () => true,
     log(level, name, message, error) {
       const extra = isError(error) ? { error: error.message, stack: error.stack } : {}
-      // the text and level of kafkajs, because log monitors search for them
+      // Use the same message and level as kafkajs, because log monitors search for them.
       if (name === CONNECTION) return logger.namespace('Connection').error(`Connection error: ${message}`, extra)
       const namespaced = logger.namespace(name)
       if (level === 'ERROR' || level === 'FATAL') namespaced.error(message, extra)

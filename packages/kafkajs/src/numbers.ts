@@ -1,5 +1,5 @@
-// Offsets, partitions and times, which applications give as numbers or as text. Number('') and Number(null) are 0: an
-// offset that is missing would send a group back to its beginning.
+// Strictly parses offsets, partitions and timestamps, which applications pass as numbers or strings. Number('') and
+// Number(null) are 0, so a missing offset would otherwise rewind a group to the beginning.
 import { KafkaJSNonRetriableError } from './errors.ts'
 
 type Given = string | number | bigint | null | undefined
@@ -13,7 +13,7 @@ function wholeNumber(value: Given): number | undefined {
 
 const shown = (value: unknown): string => (typeof value === 'string' ? `"${value}"` : String(value))
 
-/** Includes -1 and -2 for the end and the beginning. */
+/** Also accepts -1 (the latest offset) and -2 (the earliest). */
 export function parseOffset(value: Given): number {
   const offset = wholeNumber(value)
   if (offset === undefined)
@@ -28,7 +28,7 @@ export function parsePartition(value: Given): number {
   return partition
 }
 
-/** For numbers of partitions, replicas and similar ones; undefined leaves the choice to the broker. */
+/** Parses a partition or replica count. Returns undefined to use the broker's default. */
 export function parseCount(what: string, value: Given): number | undefined {
   if (value === null || value === undefined || value === '') return undefined
   const count = wholeNumber(value)
@@ -37,7 +37,7 @@ export function parseCount(what: string, value: Given): number | undefined {
   return count > 0 ? count : undefined
 }
 
-/** ms since 1970. */
+/** Returns ms since the epoch. */
 export function parseTimestamp(value: Given | Date): number {
   const timestamp = wholeNumber(value instanceof Date ? value.getTime() : value)
   if (timestamp === undefined)

@@ -1,4 +1,5 @@
-// The state of one partition of a consumer: messages to process, resolved offsets and committed offsets. Plain state.
+// The state of one of a consumer's partitions: its pending messages, and its resolved and committed offsets. It
+// performs no I/O.
 import type { ConsumerRecord, SkippedOffsets } from '@odradek/client'
 import { parseOffset } from './numbers.ts'
 import type { PartitionOffset } from './topic-offsets.ts'
@@ -9,9 +10,9 @@ export class PartitionWork {
   readonly partition: number
   /** The messages of the last fetch until they are processed. */
   batch: Batch | undefined
-  /** The topic that the last batch was read from; one that is created again has another id. */
+  /** The id of the topic that the last batch was read from. A recreated topic has a different id. */
   topicId: string | undefined
-  /** The current processing. */
+  /** Settles when the batch that is being processed is finished. */
   busy: Promise<void> | undefined
   /** The offset after the last resolved message; undefined while none is resolved. */
   next: number | undefined
@@ -20,16 +21,14 @@ export class PartitionWork {
   start: number | undefined
   /** The offset of the last delivered message. */
   #last: number | undefined
-  /**
-   * The offset where reading continues after the last message: transaction markers and aborted records are in between.
-   */
+  /** The offset at which reading continues after the last message, past any transaction markers and aborted records. */
   end: number | undefined
-  /** Resolved since the last commit. */
+  /** The number of messages resolved since the last commit. */
   resolvedCount = 0
   /** Increases with each seek: messages fetched before it are outdated. */
   version = 0
   failures = 0
-  /** The group revokes the partition. */
+  /** True while the partition is being revoked. */
   isLeaving = false
 
   constructor(topic: string, partition: number) {
@@ -45,7 +44,7 @@ export class PartitionWork {
 
     const first = Number(batch.firstOffset())
     if (this.next === undefined) this.start = first
-    // After a reset of the position, a retry from the old one would be reset again, past this batch.
+    // After an offset reset, a retry from the old position would be reset again, and would skip this batch.
     else if (this.next < first) this.next = first
     this.batch = batch
     this.#last = Number(batch.messages.at(-1)?.offset)
@@ -108,7 +107,7 @@ export function toBatch(
 function toKafkaMessage(record: ConsumerRecord): KafkaMessage {
   const headers: IHeaders = {}
   for (const { key, value } of record.headers) {
-    // A header may be named like a member of every object: `constructor`.
+    // A header may have the name of an Object.prototype member, such as `constructor`.
     const before = Object.hasOwn(headers, key) ? headers[key] : undefined
     const bytes = value as Buffer
     headers[key] = before === undefined ? bytes : [before, bytes].flat()

@@ -1,4 +1,5 @@
-// The partitioners of kafkajs: murmur2 for keys, and for records without a key all partitions with a leader in turn.
+// The partitioners of kafkajs: murmur2 for records with a key, and otherwise round-robin over the partitions with a
+// leader.
 import { randomInt } from 'node:crypto'
 import { murmur2, toPositive } from '@odradek/base'
 import type { ICustomPartitioner } from './types.ts'

@@ -1,5 +1,5 @@
-// kafkajs's producer. acks and compression are settings of a native producer, so one is created for each combination in
-// use.
+// The kafkajs producer. In the native client, acks and compression are set per producer, so a native producer is
+// created for each combination in use.
 
 import type {
   RecordMetadata as NativeMetadata,
@@ -39,7 +39,7 @@ const METADATA_MAX_AGE_MS = 300_000
 const TRANSACTION_TIMEOUT_MS = 60_000
 /** kafkajs does not limit the size of a message; only the broker's limit applies. */
 const REQUEST_BYTES_MAX = 64 * 1024 * 1024
-/** The size that keeps messages of one call together. */
+/** Large enough to keep the messages of one call in one batch. */
 const BATCH_BYTES = 1024 * 1024
 
 interface Sent {
@@ -53,7 +53,9 @@ interface KnownTopic {
   readonly untilMs: number
 }
 
-/** The sends of one transaction that wait for metadata, which the native producer does not know yet. */
+/**
+ * Tracks a transaction's sends that are still waiting for metadata, which the native producer does not know about yet.
+ */
 class TransactionSends {
   isEnded = false
   readonly #waiting = new Set<Promise<unknown>>()
@@ -64,7 +66,10 @@ class TransactionSends {
     waiting.then(remove, remove)
   }
 
-  /** Rejects when one of them fails, or the transaction is aborted meanwhile. */
+  /**
+   * Waits for the pending sends, and then closes the transaction to further sends. Rejects if a send fails, or if the
+   * transaction is aborted in the meantime.
+   */
   async endAfterSends(): Promise<void> {
     while (this.#waiting.size > 0) {
       await Promise.all(this.#waiting)
@@ -90,7 +95,7 @@ class ShimProducer {
   readonly #logger: Logger
   readonly #warned = new Set<string>()
   readonly #connection: Connection
-  /** Sends that wait for their topics, so that no native producer has their messages yet. */
+  /** Sends that are waiting for topic metadata, whose messages no native producer has yet. */
   readonly #waiting = new Set<Promise<unknown>>()
   #disconnecting: Promise<void> | undefined
   #initialized: Promise<void> | undefined
@@ -172,7 +177,7 @@ class ShimProducer {
     const isIdempotent = this.#idempotent || (isImplied && acks === -1)
     const made = kafka.producer({
       ...this.#settings(isIdempotent),
-      // A program that allows no retries must not get duplicates.
+      // An application that disables retries must not get duplicates.
       retries: this.#limitsRetries && !isIdempotent ? Math.floor(this.#base.retries.retries) : undefined,
       acks: acks as -1 | 0 | 1,
       compressionType: compressionName(compression)
@@ -239,7 +244,7 @@ class ShimProducer {
     })
   }
 
-  /** A retriable error only ends a send when its retries are used up. */
+  /** A send fails with a retriable error only after its retries are exhausted. */
   #sendError(reason: unknown): Error {
     const error = toKafkaJSError(reason)
     if (!(error instanceof KafkaJSError && error.retriable)) return error
@@ -302,7 +307,7 @@ class ShimProducer {
     return (this.#topics.get(topic)?.untilMs ?? 0) > Date.now()
   }
 
-  /** Waiting sends for the same topic continue in the order of their calls. */
+  /** Loads a topic's metadata. Concurrent sends share one request, and continue in call order. */
   #learn(native: NativeProducer, topic: string): Promise<void> {
     const found = this.#learning.get(topic)
     if (found !== undefined) return found
@@ -315,7 +320,7 @@ class ShimProducer {
     const { admin } = this.#connection.current ?? this.#requireConnected()
     // The request creates the topic if the broker allows that.
     const known = (this.#config.allowAutoTopicCreation ?? true) ? await native.partitionsFor(topic) : undefined
-    // The native producer would not ask again for partitions that were added.
+    // After the first lookup, use the admin client, because the native producer's cache would miss added partitions.
     const isFirst = known !== undefined && !this.#topics.has(topic)
     const partitions = partitionMetadata(
       isFirst
@@ -425,7 +430,7 @@ function nativeHeaders(headers: IHeaders): Record<string, Buffer | string | (Buf
   return Object.fromEntries(defined)
 }
 
-/** One entry for each partition, as in kafkajs. */
+/** Returns one result per partition, as kafkajs does. */
 function summary(sent: readonly Sent[]): RecordMetadata[] {
   const byPartition = Map.groupBy(sent, ({ metadata }) => `${metadata.topic}-${metadata.partition}`)
   return [...byPartition.values()].map((list) => {
@@ -435,7 +440,7 @@ function summary(sent: readonly Sent[]): RecordMetadata[] {
       partition: metadata.partition,
       errorCode: ErrorCode.NONE,
       baseOffset: String(list.reduce((first, each) => Math.min(first, each.metadata.offset), metadata.offset)),
-      // The broker's timestamp, if it stamps records itself.
+      // The broker's timestamp if the topic uses LogAppendTime, and otherwise -1.
       logAppendTime: metadata.timestamp === timestamp ? '-1' : String(metadata.timestamp)
     }
   })

@@ -1,4 +1,4 @@
-// Converts kafkajs's `sasl` to that of the native client.
+// Converts the kafkajs `sasl` option to the native client's.
 import type { SaslConversation, SaslOptions } from '@odradek/client'
 import { KafkaJSNotImplemented } from './errors.ts'
 import type { AuthenticationProviderArgs, KafkaConfig, Logger, Mechanism, SASLOptions } from './types.ts'
@@ -33,7 +33,7 @@ export function nativeSasl(given: KafkaConfig['sasl'], logger: Logger): SaslOpti
   }
 }
 
-/** The messages of kafkajs's providers begin with their length. */
+/** Adapts `send` for kafkajs authentication providers, whose messages are length-prefixed. */
 function withLengths(send: SaslConversation['send']): AuthenticationProviderArgs['saslAuthenticate'] {
   return async ({ request, response }) => {
     const encoded = await request.encode()

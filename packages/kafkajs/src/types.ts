@@ -1,4 +1,4 @@
-// The types of kafkajs's interface: arguments and results of an application that was written for it.
+// The public types of the kafkajs API.
 import type { Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import type {
@@ -36,7 +36,7 @@ export type SASLMechanism = keyof MechanismOptions
 export type SASLOptions = { [M in SASLMechanism]: { mechanism: M } & MechanismOptions[M] }[SASLMechanism]
 
 export interface SaslAuthenticationRequest {
-  /** The message after its length as an int32. */
+  /** Returns the message, prefixed with its length as an int32. */
   encode(): Buffer | Promise<Buffer>
 }
 
