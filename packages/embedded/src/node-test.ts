@@ -24,7 +24,7 @@ export function useKafka(options: StartKafkaOptions = {}): () => EmbeddedKafka {
     await begun.started
   })
   afterAll(() => begun?.kafka.close())
-  endWithTests()
+  exitAfterTests()
   return () => {
     if (!isDue)
       throw new Error(
@@ -49,15 +49,15 @@ function afterAll(close: () => unknown): void {
 
 const GRACE_MS = 2_000
 const atFile = new AsyncResource('odradek/node-test')
-let endsWithTests = false
+let isExitScheduled = false
 
 /**
  * Forces the process to exit if it is still running shortly after all tests and hooks. A test that fails before it
  * stops its service would otherwise leave a client that reconnects forever.
  */
-function endWithTests(): void {
-  if (endsWithTests) return
-  endsWithTests = true
+function exitAfterTests(): void {
+  if (isExitScheduled) return
+  isExitScheduled = true
   atFile.runInAsyncScope(() =>
     afterAll(() => {
       setTimeout(() => {

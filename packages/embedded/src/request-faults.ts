@@ -199,7 +199,7 @@ function findApiKey(api: ApiName): number {
     if (name === api) return key
     names.push(name)
   }
-  throw unknown(`Kafka has no request ${api}`, closest(api, names))
+  throw invalidFaultError(`Kafka has no request ${api}`, closest(api, names))
 }
 
 /** Validates a fault, because plain JavaScript can pass any value. */
@@ -207,12 +207,14 @@ function checkFault(fault: RequestFault): void {
   const { error, delayMs = 0, close = 'after', times = 1 } = fault
   checkNames('A fault', fault, faultNames)
   if (error !== undefined && !(error in ErrorCode))
-    throw unknown(`Kafka has no error ${error}`, closest(error, Object.keys(ErrorCode)))
-  if (!(delayMs >= 0)) throw unknown(`delayMs is ${delayMs}: it must be 0 or more`)
-  if (close !== 'before' && close !== 'after') throw unknown(`close is ${close}: it must be 'before' or 'after'`)
-  if (!(Number.isInteger(times) && times > 0)) throw unknown(`times is ${times}: it must be a positive integer`)
+    throw invalidFaultError(`Kafka has no error ${error}`, closest(error, Object.keys(ErrorCode)))
+  if (!(delayMs >= 0)) throw invalidFaultError(`delayMs is ${delayMs}: it must be 0 or more`)
+  if (close !== 'before' && close !== 'after')
+    throw invalidFaultError(`close is ${close}: it must be 'before' or 'after'`)
+  if (!(Number.isInteger(times) && times > 0))
+    throw invalidFaultError(`times is ${times}: it must be a positive integer`)
 }
 
-function unknown(what: string, meant?: string): OdradekError {
+function invalidFaultError(what: string, meant?: string): OdradekError {
   return new OdradekError('CONFIG_INVALID', meant === undefined ? what : `${what}: did you mean ${meant}?`)
 }

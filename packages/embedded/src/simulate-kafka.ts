@@ -71,7 +71,7 @@ const CONTROLLERS_MAX = 3
 const CLUSTER_ID = 'c2ltdWxhdGVkLWNsdXN0ZQ'
 const START_MAX_MS = 60_000
 /** The longest time between two faults, and the longest duration of a fault. */
-const CALM_MAX_MS = 8_000
+const FAULT_INTERVAL_MAX_MS = 8_000
 const FAULT_MAX_MS = 6_000
 
 /** Runs the scenario once for each seed. Rejects with the first failing seed and its error. */
@@ -87,7 +87,7 @@ export async function simulateKafka(
       const cluster = new Cluster(sim, seed, options)
       await cluster.start(topics)
       const done = scenario(cluster)
-      if (faults.length > 0) cluster.upset(faults)
+      if (faults.length > 0) cluster.injectRandomFaults(faults)
       await sim.complete(done)
     } catch (error) {
       const reason = errorText(error)
@@ -169,11 +169,11 @@ class Cluster implements SimulatedKafka {
 
   readonly now = (): number => Math.floor(this.#sim.startMs + this.#sim.nowMs)
 
-  upset(faults: readonly SimulatedFault[]): void {
+  injectRandomFaults(faults: readonly SimulatedFault[]): void {
     const random = createPrng(this.seed).fork('faults')
     const next = (): void => {
-      this.#sim.at(random.below(CALM_MAX_MS), 'a fault begins', () => {
-        const end = random.pick(this.brokers).suffer(random.pick(faults), random.below(FAULT_MAX_MS))
+      this.#sim.at(random.below(FAULT_INTERVAL_MAX_MS), 'a fault begins', () => {
+        const end = random.pick(this.brokers).injectFault(random.pick(faults), random.below(FAULT_MAX_MS))
         this.#sim.at(random.below(FAULT_MAX_MS), 'a fault ends', () => {
           end()
           next()
@@ -245,7 +245,7 @@ class Broker implements SimulatedBroker {
   }
 
   /** Returns a function that ends the fault. */
-  suffer(fault: SimulatedFault, ms: number): () => void {
+  injectFault(fault: SimulatedFault, ms: number): () => void {
     const { network } = this.#sim
     const others = this.#sim.nodes().map(({ name }) => name)
     switch (fault) {

@@ -152,7 +152,7 @@ const BROKERS_MAX = 32
  * The controlled shutdown timeout. It is short, because the last brokers of a stopping cluster cannot hand over their
  * partitions.
  */
-const PATIENCE_MS = 500
+const SHUTDOWN_TIMEOUT_MS = 500
 /** The highest clock speed at which nodes can still communicate: 50 s per real second. */
 const CLUSTER_SPEED_MAX = 50
 const DEFAULT_HOST = '127.0.0.1'
@@ -347,7 +347,7 @@ class Embedded implements EmbeddedKafka {
 
   start(): Promise<void> {
     return this.#steps.run(async () => {
-      await all(this.brokers, (broker) => broker.start())
+      await forAllBrokers(this.brokers, (broker) => broker.start())
       this.#http ??= await this.#serveHttp()
     })
   }
@@ -367,7 +367,7 @@ class Embedded implements EmbeddedKafka {
   }
 
   stop(): Promise<void> {
-    return this.#steps.run(() => all(this.brokers, (broker) => broker.stop(PATIENCE_MS)))
+    return this.#steps.run(() => forAllBrokers(this.brokers, (broker) => broker.stop(SHUTDOWN_TIMEOUT_MS)))
   }
 
   close(): Promise<void> {
@@ -375,7 +375,7 @@ class Embedded implements EmbeddedKafka {
       await this.#http?.close?.()
       // Startup has already reported any read failure.
       await (await this.#reading?.catch(() => undefined))?.close()
-      await all(this.brokers, (broker) => broker.close(PATIENCE_MS))
+      await forAllBrokers(this.brokers, (broker) => broker.close(SHUTDOWN_TIMEOUT_MS))
     })
   }
 
@@ -385,7 +385,7 @@ class Embedded implements EmbeddedKafka {
 }
 
 /** Runs `step` on all brokers and waits for all of them, even if one fails. */
-async function all(
+async function forAllBrokers(
   brokers: readonly BrokerInProcess[],
   step: (broker: BrokerInProcess) => Promise<void>
 ): Promise<void> {

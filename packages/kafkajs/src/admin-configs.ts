@@ -85,7 +85,7 @@ export async function alterConfigs(
       !Array.isArray(configEntries) ||
       configEntries.some(({ name, value }) => typeof name !== 'string' || typeof value !== 'string')
     ) {
-      throw new KafkaJSNonRetriableError('Invalid resource config value: names and values are text')
+      throw new KafkaJSNonRetriableError('Invalid resource config value: names and values must be strings')
     }
   }
   const described = await admin.describeConfigs(resources.map(toConfigResource))

@@ -11,7 +11,7 @@ import {
   setOffsets,
   topicOffsets
 } from './admin-groups.ts'
-import { invalid, requireDistinctTopics, requireEntries, requireIds, requireList, requireText } from './arguments.ts'
+import { invalid, requireDistinctTopics, requireEntries, requireIds, requireList, requireString } from './arguments.ts'
 import type { ClientBase } from './config.ts'
 import { Connection } from './connection.ts'
 import {
@@ -67,19 +67,19 @@ export function createAdmin(base: ClientBase): Admin {
       on(async (admin) => {
         requireList('topics', topics)
         if (topics.some((topic) => typeof topic !== 'string')) throw invalid('topics array', topics)
-        await admin.deleteTopics(topics, { timeoutMs: deadline(timeout) })
+        await admin.deleteTopics(topics, { timeoutMs: toTimeoutMs(timeout) })
       }),
     createPartitions: (options) => on((admin) => createPartitions(admin, options)),
     fetchTopicMetadata: (options) => on((admin) => fetchTopicMetadata(admin, options?.topics ?? [])),
     fetchOffsets: (options) => {
       return on(async (admin) => {
-        requireText('groupId', options.groupId)
+        requireString('groupId', options.groupId)
         return fetchOffsets(admin, options)
       })
     },
-    fetchTopicOffsets: (topic) => on(async (admin) => topicOffsets(admin, requireText('topic', topic))),
+    fetchTopicOffsets: (topic) => on(async (admin) => topicOffsets(admin, requireString('topic', topic))),
     fetchTopicOffsetsByTimestamp: (topic, timestamp) =>
-      on(async (admin) => offsetsByTimestamp(admin, requireText('topic', topic), timestamp)),
+      on(async (admin) => offsetsByTimestamp(admin, requireString('topic', topic), timestamp)),
     describeCluster: () =>
       on(async (admin) => {
         const { clusterId, controller, nodes } = await admin.describeCluster()
@@ -91,15 +91,15 @@ export function createAdmin(base: ClientBase): Admin {
       }),
     setOffsets: (options) =>
       on(async (admin) => {
-        requireText('groupId', options.groupId)
-        requireText('topic', options.topic)
+        requireString('groupId', options.groupId)
+        requireString('topic', options.topic)
         requireEntries('partitions', options.partitions)
         await setOffsets(admin, options)
       }),
     resetOffsets: ({ groupId, topic, earliest = false }) =>
       on(async (admin) => {
-        requireText('groupId', groupId)
-        const ends = await topicOffsets(admin, requireText('topic', topic))
+        requireString('groupId', groupId)
+        const ends = await topicOffsets(admin, requireString('topic', topic))
         const partitions = ends.map(({ partition, low, high }) => ({ partition, offset: earliest ? low : high }))
         await setOffsets(admin, { groupId, topic, partitions })
       }),
@@ -124,7 +124,7 @@ export function createAdmin(base: ClientBase): Admin {
 }
 
 /** Treats a timeout of 0 or less as unset. kafkajs passes such a value to the broker, which then does not wait. */
-const deadline = (timeout: number | undefined): number | undefined => (Number(timeout) > 0 ? timeout : undefined)
+const toTimeoutMs = (timeout: number | undefined): number | undefined => (Number(timeout) > 0 ? timeout : undefined)
 
 interface CreateTopics {
   readonly validateOnly?: boolean
@@ -160,17 +160,17 @@ async function createTopics(
       configs: Object.fromEntries((configEntries ?? []).map(({ name, value }) => [name, value]))
     }
   })
-  const { errors } = await admin.createTopics(wanted, { validateOnly, timeoutMs: deadline(timeout) }).outcomes()
+  const { errors } = await admin.createTopics(wanted, { validateOnly, timeoutMs: toTimeoutMs(timeout) }).outcomes()
   if (errors.size > 0) {
     if ([...errors.values()].every(({ code }) => code === 'TOPIC_ALREADY_EXISTS')) return false
     const list = [...errors].map(([topic, error]) => new KafkaJSCreateTopicError(protocolError(error), topic))
     throw new KafkaJSAggregateError('Topic creation errors', list)
   }
-  if (waitForLeaders && validateOnly !== true) await leaders(admin, names, deadline(timeout) ?? TIMEOUT_MS)
+  if (waitForLeaders && validateOnly !== true) await awaitLeaders(admin, names, toTimeoutMs(timeout) ?? TIMEOUT_MS)
   return true
 }
 
-async function leaders(admin: NativeAdmin, names: readonly string[], timeoutMs: number): Promise<void> {
+async function awaitLeaders(admin: NativeAdmin, names: readonly string[], timeoutMs: number): Promise<void> {
   for (const deadlineMs = Date.now() + timeoutMs; ; await delay(50)) {
     const { values } = await admin.describeTopics(names).outcomes()
     const isLed = (topic: TopicDescription): boolean => topic.partitions.every(({ leader }) => leader !== undefined)
@@ -191,7 +191,7 @@ async function createPartitions(
     topic,
     { totalCount: parseCount('count', count), assignments: assignments?.length ? assignments : undefined }
   ])
-  await admin.createPartitions(Object.fromEntries(wanted), { validateOnly, timeoutMs: deadline(timeout) })
+  await admin.createPartitions(Object.fromEntries(wanted), { validateOnly, timeoutMs: toTimeoutMs(timeout) })
   return true
 }
 
@@ -200,7 +200,7 @@ async function fetchTopicMetadata(
   topics: readonly string[]
 ): Promise<{ topics: ITopicMetadata[] }> {
   requireList('topics', topics)
-  for (const topic of topics) requireText('topic', topic)
+  for (const topic of topics) requireString('topic', topic)
   const names = topics.length > 0 ? topics : [...(await admin.listTopics({ listInternal: true })).keys()]
   const described = await admin.describeTopics(names)
   return {
@@ -212,7 +212,7 @@ async function deleteTopicRecords(
   admin: NativeAdmin,
   options: { topic: string; partitions: readonly SeekEntry[] }
 ): Promise<void> {
-  const topic = requireText('topic', options.topic)
+  const topic = requireString('topic', options.topic)
   requireEntries('partitions', options.partitions)
   const wanted = options.partitions.map(({ partition, offset }) => ({
     topic,
@@ -250,7 +250,7 @@ async function alterPartitionReassignments(
       targetReplicas: replicas.length === 0 ? null : replicas
     }))
   )
-  const { errors } = await admin.alterPartitionReassignments(wanted, { timeoutMs: deadline(timeout) }).outcomes()
+  const { errors } = await admin.alterPartitionReassignments(wanted, { timeoutMs: toTimeoutMs(timeout) }).outcomes()
   if (errors.size === 0) return
   const failed = wanted.flatMap(({ topic, partition }) => {
     const error: KafkaError | undefined = errors.get(`${topic}-${partition}`)
@@ -270,7 +270,7 @@ async function listPartitionReassignments(
   const asked = (topics?.length ? topics : undefined)?.flatMap(({ topic, partitions }) =>
     partitions.map((partition) => ({ topic, partition }))
   )
-  const ongoing = await admin.listPartitionReassignments(asked, { timeoutMs: deadline(timeout) })
+  const ongoing = await admin.listPartitionReassignments(asked, { timeoutMs: toTimeoutMs(timeout) })
   const byTopic = Map.groupBy(ongoing.values(), ({ topic }) => topic)
   const listPartitions = (
     list: {

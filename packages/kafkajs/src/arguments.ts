@@ -5,7 +5,7 @@ export function invalid(what: string, value: unknown): KafkaJSNonRetriableError 
   return new KafkaJSNonRetriableError(`Invalid ${what} ${typeof value === 'object' ? JSON.stringify(value) : value}`)
 }
 
-export function requireText(what: string, value: unknown): string {
+export function requireString(what: string, value: unknown): string {
   if (typeof value !== 'string' || value === '') throw invalid(what, value)
   return value
 }

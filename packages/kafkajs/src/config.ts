@@ -16,7 +16,7 @@ const KEEP_ALIVE_MS = 60_000
  * Matches a no-op `checkServerIdentity`, the usual way to accept any host name. Calling it would need a socket factory,
  * which disables the heartbeat thread.
  */
-const DOES_NOTHING = /^\([\w\s,]*\)\s*=>\s*(undefined|void 0|null|\{\s*\})$/
+const NO_OP_FUNCTION = /^\([\w\s,]*\)\s*=>\s*(undefined|void 0|null|\{\s*\})$/
 export const REQUEST_TIMEOUT_MS = 30_000
 
 /** Drops null and undefined options. Applications use null for "not set": `sasl: user ? { … } : null`. */
@@ -27,7 +27,7 @@ export function withoutNull<T extends object>(config: T | null | undefined): T {
 }
 
 /** The longest delay that timers support, used in place of Infinity. */
-export const LONGEST = 2 ** 31 - 1
+export const TIMER_MAX_MS = 2 ** 31 - 1
 
 export type Retries = Required<Omit<RetryOptions, 'restartOnFailure'>>
 
@@ -35,7 +35,7 @@ export function mergeRetries(...given: (RetryOptions | undefined)[]): Retries {
   const merged: Retries = { ...defaults }
   for (const options of given) {
     for (const name of Object.keys(defaults) as (keyof Retries)[]) {
-      merged[name] = Math.max(0, Math.min(options?.[name] ?? merged[name], LONGEST))
+      merged[name] = Math.max(0, Math.min(options?.[name] ?? merged[name], TIMER_MAX_MS))
     }
   }
   return merged
@@ -68,11 +68,11 @@ export async function nativeOptions({
     findBrokers: typeof config.brokers === 'function' ? () => resolveBrokers(config) : undefined,
     logger: nativeLogger(logger)
   }
-  return { options, timeoutMs: Math.min(LONGEST, connectTimeoutMs(config, retries)) }
+  return { options, timeoutMs: Math.min(TIMER_MAX_MS, connectTimeoutMs(config, retries)) }
 }
 
 /** The total backoff of all retries, in ms. */
-export function waitsMs(retries: Retries): number {
+export function totalBackoffMs(retries: Retries): number {
   let sum = 0
   // The loop is capped, because the delay reaches its maximum within a few hundred attempts.
   for (let count = 0; count < Math.min(retries.retries, 500); count++)
@@ -83,7 +83,7 @@ export function waitsMs(retries: Retries): number {
 function connectTimeoutMs(config: KafkaConfig, retries: Retries): number {
   const tries = Math.min(retries.retries, 500) + 1
   return (
-    waitsMs(retries) +
+    totalBackoffMs(retries) +
     tries * ((config.connectionTimeout ?? CONNECTION_TIMEOUT_MS) + (config.authenticationTimeout ?? 0))
   )
 }
@@ -128,14 +128,14 @@ export function checkConfig(config: KafkaConfig, logger: Logger): void {
 
 function kafkaOptions({ config, logger, retries }: Omit<ClientBase, 'runners'>): KafkaOptions {
   const requestTimeoutMs =
-    config.enforceRequestTimeout === false ? LONGEST : config.requestTimeout || REQUEST_TIMEOUT_MS
+    config.enforceRequestTimeout === false ? TIMER_MAX_MS : config.requestTimeout || REQUEST_TIMEOUT_MS
   const connectionMs = config.connectionTimeout ?? CONNECTION_TIMEOUT_MS
   return {
     clientId: config.clientId ?? 'kafkajs',
     ...connectionOptions(config),
     sasl: nativeSasl(config.sasl, logger),
     requestTimeoutMs,
-    defaultApiTimeoutMs: Math.min(LONGEST, waitsMs(retries) + requestTimeoutMs),
+    defaultApiTimeoutMs: Math.min(TIMER_MAX_MS, totalBackoffMs(retries) + requestTimeoutMs),
     socketConnectionSetupTimeoutMs: connectionMs,
     socketConnectionSetupTimeoutMaxMs: connectionMs,
     retryBackoffMs: retries.initialRetryTime,
@@ -170,10 +170,10 @@ function connectionOptions({ ssl: given, socketFactory }: KafkaConfig): Pick<Kaf
   const other = Object.keys(ssl).find((name) => !known.includes(name))
   if (other !== undefined)
     throw new KafkaJSNotImplemented(
-      `ssl.${other} is not available without a socketFactory; there are ${tlsNames.join(', ')}`
+      `ssl.${other} is not available without a socketFactory. The supported options are ${tlsNames.join(', ')}`
     )
   if (checkServerIdentity === undefined) return { tls: ssl as TlsClientOptions }
-  if (DOES_NOTHING.test(String(checkServerIdentity)))
+  if (NO_OP_FUNCTION.test(String(checkServerIdentity)))
     return { tls: { ...(ssl as TlsClientOptions), checksHostName: false } }
   return {
     socketFactory: ({ host, port, onConnect }) => {

@@ -2,7 +2,7 @@
 // concurrently, and call `disconnect` while it is pending. There is therefore only one attempt at a time, and closing
 // aborts it.
 import { type Admin, Kafka } from '@odradek/client'
-import { type ClientBase, LONGEST, nativeOptions } from './config.ts'
+import { type ClientBase, nativeOptions, TIMER_MAX_MS } from './config.ts'
 import { KafkaJSNonRetriableError } from './errors.ts'
 import type { Events, NetworkEvents } from './events.ts'
 
@@ -72,7 +72,7 @@ export const WORK_MS = 7_000
 /** Resolves to true when the work settles, or to false if the timeout expires first. */
 export function endsWithin(work: Promise<unknown>, timeoutMs: number): Promise<boolean> {
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, Math.min(LONGEST, timeoutMs), false)
+    const timer = setTimeout(resolve, Math.min(TIMER_MAX_MS, timeoutMs), false)
     work.finally(() => {
       clearTimeout(timer)
       resolve(true)

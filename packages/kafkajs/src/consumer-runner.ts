@@ -13,7 +13,7 @@ import {
 } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { GroupRole } from './assigners.ts'
-import { backoffMs, LONGEST, type Retries } from './config.ts'
+import { backoffMs, type Retries, TIMER_MAX_MS } from './config.ts'
 import { endsWithin, WORK_MS } from './connection.ts'
 import {
   KafkaJSError,
@@ -52,7 +52,7 @@ const STOP_MS = 9_000
 /** How long `stop` waits when a handler stops its own consumer, because the handler usually awaits it. */
 const OWN_HANDLER_MS = 500
 /** Identifies the partition whose handler is running in the current async context. */
-const handled = new AsyncLocalStorage<PartitionWork>()
+const currentPartition = new AsyncLocalStorage<PartitionWork>()
 /** The errors that mean that the group has rebalanced without this member, which recovers by rejoining. */
 const rebalanceErrors = new Set([
   'REBALANCE_IN_PROGRESS',
@@ -61,7 +61,7 @@ const rebalanceErrors = new Set([
   'FENCED_INSTANCE_ID'
 ])
 /** As in kafkajs, programming errors are not retried. */
-const bugs = new Set(['RangeError', 'ReferenceError', 'SyntaxError', 'TypeError'])
+const programmingErrors = new Set(['RangeError', 'ReferenceError', 'SyntaxError', 'TypeError'])
 
 export class ConsumerRunner {
   readonly #init: RunnerInit
@@ -106,7 +106,7 @@ export class ConsumerRunner {
           this.#init.events.emit(consumerEvents.HEARTBEAT, { ...this.#member(), groupGenerationId: this.#generation() })
         beats = total
       },
-      Math.min(LONGEST, heartbeatIntervalMs)
+      Math.min(TIMER_MAX_MS, heartbeatIntervalMs)
     )
     this.#loop = this.#run()
     return this.#joined.promise
@@ -117,7 +117,7 @@ export class ConsumerRunner {
     const deadlineMs = Date.now() + STOP_MS
     this.#stopping.abort()
     this.#joined.resolve()
-    const own = handled.getStore()
+    const own = currentPartition.getStore()
     const works = [...this.#works.values()]
     const others = works.filter((work) => work !== own)
     // The first handler of a batch may call this before `busy` is set.
@@ -144,7 +144,7 @@ export class ConsumerRunner {
 
   /** Called after a change of the paused partitions. */
   update(): void {
-    for (const work of this.#works.values()) this.#flow(work)
+    for (const work of this.#works.values()) this.#updatePause(work)
   }
 
   partitions(): readonly PartitionWork[] {
@@ -217,10 +217,10 @@ export class ConsumerRunner {
       } catch (error) {
         if (!this.isRunning) return
         const failure = toKafkaJSError(error)
-        const isPassing = error instanceof KafkaError && error.retriable
-        if (!isPassing) return this.#crash(failure)
-        if (failures >= retries.retries) return this.#crash(this.#exceeded(failure, failures))
-        await this.#pauseFor(backoffMs(retries, failures++))
+        const isTransient = error instanceof KafkaError && error.retriable
+        if (!isTransient) return this.#crash(failure)
+        if (failures >= retries.retries) return this.#crash(this.#retriesExceededError(failure, failures))
+        await this.#sleep(backoffMs(retries, failures++))
       }
     }
   }
@@ -248,7 +248,7 @@ export class ConsumerRunner {
       work.take(batch, to, list[0].topicId)
       this.#waiting.add(work)
     }
-    this.#noteStarts(positions)
+    this.#recordStartOffsets(positions)
     this.#pump()
     if (this.isRunning) await this.#skip(records.skipped)
   }
@@ -257,7 +257,7 @@ export class ConsumerRunner {
    * Records each partition's starting offset. All messages before these positions have been passed to their
    * PartitionWork.
    */
-  #noteStarts(positions: readonly (TopicPartition & { readonly offset: number })[]): void {
+  #recordStartOffsets(positions: readonly (TopicPartition & { readonly offset: number })[]): void {
     for (const { topic, partition, offset } of positions) {
       const work = this.#works.get(partitionKey(topic, partition))
       if (work !== undefined) work.start ??= offset
@@ -269,7 +269,7 @@ export class ConsumerRunner {
    * the end of the log, and skip the messages that have arrived in the meantime. As in kafkajs, a consumer that stops
    * without having seen a message commits nothing.
    */
-  #resolveStarts(works: readonly PartitionWork[]): void {
+  #resolveStartOffsets(works: readonly PartitionWork[]): void {
     const isContinued = this.isRunning || this.#failure !== undefined
     for (const work of works) {
       if (this.#init.topics.get(work.topic)?.fromBeginning || work.committed !== undefined) continue
@@ -308,7 +308,7 @@ export class ConsumerRunner {
       const { batch } = work
       // Skip the batch if the partition was revoked, or there was a seek, since the fetch.
       if (batch === undefined || work.isLeaving) {
-        this.#flow(work)
+        this.#updatePause(work)
         continue
       }
       work.batch = undefined
@@ -316,7 +316,7 @@ export class ConsumerRunner {
       work.busy = this.#process(work, batch).finally(() => {
         work.busy = undefined
         this.#active -= 1
-        this.#flow(work)
+        this.#updatePause(work)
         this.#pump()
       })
     }
@@ -326,7 +326,7 @@ export class ConsumerRunner {
    * Pauses the partition in the native consumer while it is busy or paused by the application, and resumes it
    * otherwise.
    */
-  #flow(work: PartitionWork): void {
+  #updatePause(work: PartitionWork): void {
     const { topic, partition } = work
     if (!this.isRunning || !this.#owns(work)) return
     const { native, isPaused } = this.#init
@@ -370,7 +370,7 @@ export class ConsumerRunner {
     for (const message of batch.messages) {
       if (!this.isRunning || work.isLeaving || work.version !== version) return
       const tools = { heartbeat: () => this.#heartbeat(work), pause: () => this.#init.pause(topic, partition) }
-      await handled.run(work, async () => config.eachMessage?.({ topic, partition, message, ...tools }))
+      await currentPartition.run(work, async () => config.eachMessage?.({ topic, partition, message, ...tools }))
       work.resolve(message.offset, version)
       if (this.#autoCommits) await this.#commitIfNecessary()
       if (isPaused(topic, partition)) return
@@ -390,7 +390,7 @@ export class ConsumerRunner {
       isRunning: () => this.isRunning,
       isStale: () => work.version !== version
     }
-    await handled.run(work, async () => config.eachBatch?.(payload))
+    await currentPartition.run(work, async () => config.eachBatch?.(payload))
     if (config.eachBatchAutoResolve ?? true) work.resolve(batch.lastOffset(), version)
   }
 
@@ -413,7 +413,7 @@ export class ConsumerRunner {
   async #failed(work: PartitionWork, error: unknown): Promise<void> {
     const { retries, logger } = this.#init
     const failure = isError(error) ? error : new KafkaJSError(String(error))
-    if (this.#autoCommits) this.#resolveStarts([work])
+    if (this.#autoCommits) this.#resolveStartOffsets([work])
     if (this.#autoCommits)
       await this.#commitUnlessRebalancing().catch((reason) => this.#warn('The commit after a failure failed', reason))
     if (work.isLeaving || rebalanceErrors.has(String((failure as { type?: string }).type))) return
@@ -426,13 +426,13 @@ export class ConsumerRunner {
         error: failure.message,
         stack: failure.stack
       })
-    if ((failure as { retriable?: boolean }).retriable === false || bugs.has(failure.name))
+    if ((failure as { retriable?: boolean }).retriable === false || programmingErrors.has(failure.name))
       return this.#crash(new KafkaJSNonRetriableError(failure, { cause: failure.cause ?? failure }))
-    if (work.failures >= retries.retries) return this.#crash(this.#exceeded(failure, work.failures))
-    await this.#pauseFor(backoffMs(retries, work.failures++))
+    if (work.failures >= retries.retries) return this.#crash(this.#retriesExceededError(failure, work.failures))
+    await this.#sleep(backoffMs(retries, work.failures++))
   }
 
-  #exceeded(failure: Error, retryCount: number): Error {
+  #retriesExceededError(failure: Error, retryCount: number): Error {
     return new KafkaJSNumberOfRetriesExceeded(failure, {
       retryCount,
       retryTime: backoffMs(this.#init.retries, retryCount)
@@ -448,7 +448,7 @@ export class ConsumerRunner {
   }
 
   /** Sleeps, and returns early if the consumer stops. */
-  #pauseFor(delayMs: number): Promise<void> {
+  #sleep(delayMs: number): Promise<void> {
     const { signal } = this.#stopping
     return new Promise((resolve) => {
       const end = (): void => {
@@ -498,7 +498,7 @@ export class ConsumerRunner {
       const committed = await native.committed(partitions).catch((error) => {
         // Crash, because another poll would start at the end of topics that must be read from the beginning.
         const failure = toKafkaJSError(error)
-        this.#crash(error instanceof KafkaError && error.retriable ? this.#exceeded(failure, 0) : failure)
+        this.#crash(error instanceof KafkaError && error.retriable ? this.#retriesExceededError(failure, 0) : failure)
         throw error
       })
       const fresh = partitions.filter(
@@ -512,7 +512,7 @@ export class ConsumerRunner {
       const seek = this.#seeks.get(partitionKey(topic, partition))
       this.#seeks.delete(partitionKey(topic, partition))
       if (seek !== undefined) this.#seekNow(work, seek.offset)
-      this.#flow(work)
+      this.#updatePause(work)
     }
     const memberAssignment: Record<string, number[]> = {}
     for (const { topic, partition } of native.assignment()) {
@@ -540,11 +540,11 @@ export class ConsumerRunner {
     const works = partitions.flatMap(({ topic, partition }) => this.#works.get(partitionKey(topic, partition)) ?? [])
     for (const work of works) work.isLeaving = true
     if (this.isRunning) {
-      this.#noteStarts(this.#init.native.consumedOffsets())
+      this.#recordStartOffsets(this.#init.native.consumedOffsets())
       this.#init.events.emit(consumerEvents.REBALANCING, this.#member())
       await endsWithin(Promise.all(works.map(({ busy }) => busy)), this.#init.rebalanceTimeoutMs)
     }
-    this.#resolveStarts(works)
+    this.#resolveStartOffsets(works)
     if (this.#autoCommits)
       await this.#commitUnlessRebalancing().catch((error) => this.#warn('The commit before a rebalance failed', error))
     this.#forget(works)
@@ -579,7 +579,7 @@ export class ConsumerRunner {
       this.#commitUnlessRebalancing({
         topics: [{ topic: work.topic, partitions: [{ partition: work.partition, offset: String(offset) }] }]
       }).catch((error) => this.#warn('The commit of a seek failed', error))
-    this.#flow(work)
+    this.#updatePause(work)
   }
 
   #member(): { groupId: string; memberId: string } {

@@ -49,7 +49,7 @@ type PauseList = { topic: string; partitions?: number[] }[]
 
 export function createConsumer(base: ClientBase, config: ConsumerConfig): Consumer {
   if (!config.groupId) throw new KafkaJSNonRetriableError('Consumer groupId must be a non-empty string.')
-  return new ShimConsumer(base, config).face()
+  return new ShimConsumer(base, config).toPublicApi()
 }
 
 class ShimConsumer {
@@ -81,7 +81,7 @@ class ShimConsumer {
     this.#connection = new Connection(base, this.#events)
   }
 
-  face(): Consumer {
+  toPublicApi(): Consumer {
     return {
       connect: () => translated(() => this.#connect()),
       disconnect: () => translated(() => this.#disconnect()),
@@ -268,7 +268,7 @@ class ShimConsumer {
       logger.error('The consumer did not stop cleanly', { error: String(failure) })
     )
     await this.#close()
-    const mayHelp =
+    const isRetriable =
       error.name === 'KafkaJSNumberOfRetriesExceeded' ||
       (rootCause(error) as { retriable?: boolean }).retriable === true
     const restartOnFailure = retry?.restartOnFailure ?? this.#base.config.retry?.restartOnFailure
@@ -278,15 +278,15 @@ class ShimConsumer {
       logger.namespace('Consumer').error('restartOnFailure has failed, so the consumer restarts', extra)
       return true
     }
-    const restart = mayHelp && (await ask().catch(restartAnyway))
+    const restart = isRetriable && (await ask().catch(restartAnyway))
     this.#events.emit(consumerEvents.CRASH, { error, groupId, restart })
     if (!restart || run !== this.#run) return
     const waitMs = (error as { retryTime?: number }).retryTime || retries.initialRetryTime
     logger.namespace('Consumer').error(`Restarting the consumer in ${waitMs}ms`, { groupId })
-    this.#restart = setTimeout(() => void this.#comeBack(config, run), waitMs)
+    this.#restart = setTimeout(() => void this.#restartAfterCrash(config, run), waitMs)
   }
 
-  async #comeBack(config: ConsumerRunConfig, run: number): Promise<void> {
+  async #restartAfterCrash(config: ConsumerRunConfig, run: number): Promise<void> {
     try {
       await this.#connect()
       // The application has called `run` again in the meantime.

@@ -195,20 +195,20 @@ export class Events<E extends NetworkEvents> {
     // Wraps the listener, so that one function can be added twice.
     const entry: AnyListener = (event) => listener(event)
     this.#listeners.set(eventName, own.add(entry))
-    this.#hear()
+    this.#updateSubscriptions()
     return () => {
       own.delete(entry)
-      this.#hear()
+      this.#updateSubscriptions()
     }
   }
 
   /** Emits request events for this native Kafka object from now on. Pass undefined to stop. */
   follow(kafka: object | undefined): void {
     this.#kafka = kafka
-    this.#hear()
+    this.#updateSubscriptions()
   }
 
-  #hear(): void {
+  #updateSubscriptions(): void {
     const channels = [
       [this.names.REQUEST, RESPONSES, this.#onResponse],
       [this.names.REQUEST_TIMEOUT, TIMEOUTS, this.#onTimeout]

@@ -80,7 +80,7 @@ class TransactionSends {
 }
 
 export function createProducer(base: ClientBase, config: ProducerConfig): Producer {
-  return new ShimProducer(base, config).face()
+  return new ShimProducer(base, config).toPublicApi()
 }
 
 class ShimProducer {
@@ -90,7 +90,7 @@ class ShimProducer {
   readonly #partition: ReturnType<NonNullable<ProducerConfig['createPartitioner']>>
   readonly #producers = new Map<string, NativeProducer>()
   readonly #topics = new Map<string, KnownTopic>()
-  readonly #learning = new Map<string, Promise<void>>()
+  readonly #loadingMetadata = new Map<string, Promise<void>>()
   readonly #idempotent: boolean
   readonly #logger: Logger
   readonly #warned = new Set<string>()
@@ -118,7 +118,7 @@ class ShimProducer {
     this.#connection = new Connection(base, this.#events)
   }
 
-  face(): Producer {
+  toPublicApi(): Producer {
     return {
       connect: () => translated(() => this.#connect()),
       disconnect: () => translated(() => this.#disconnect()),
@@ -240,7 +240,7 @@ class ShimProducer {
       if (failed !== undefined) throw this.#sendError(failed.reason)
       // With acks=0 the broker sends no response.
       if (acks === 0) return []
-      return summary(outcomes.map((outcome) => (outcome as PromiseFulfilledResult<Sent>).value))
+      return toRecordMetadata(outcomes.map((outcome) => (outcome as PromiseFulfilledResult<Sent>).value))
     })
   }
 
@@ -259,7 +259,7 @@ class ShimProducer {
     transaction: TransactionSends | undefined
   ): Promise<{ settled: Promise<PromiseSettledResult<Sent>[]> }> {
     const unknown = topicMessages.filter(({ topic }) => !this.#isKnown(topic))
-    if (unknown.length > 0) await Promise.all(unknown.map(({ topic }) => this.#learn(native, topic)))
+    if (unknown.length > 0) await Promise.all(unknown.map(({ topic }) => this.#loadMetadata(native, topic)))
     const sends = topicMessages.flatMap(({ topic, messages }) =>
       messages.map((message) => this.#send(native, topic, message, transaction))
     )
@@ -294,7 +294,7 @@ class ShimProducer {
     const known = (): PartitionMetadata[] => this.#topics.get(topic)?.partitions ?? []
     const partition = parsePartition(this.#partition({ topic, partitionMetadata: known(), message }))
     if (partition < known().length) return partition
-    return this.#learn(native, topic).then(() => {
+    return this.#loadMetadata(native, topic).then(() => {
       const count = known().length
       if (partition < count) return partition
       throw new KafkaJSNonRetriableError(
@@ -308,11 +308,11 @@ class ShimProducer {
   }
 
   /** Loads a topic's metadata. Concurrent sends share one request, and continue in call order. */
-  #learn(native: NativeProducer, topic: string): Promise<void> {
-    const found = this.#learning.get(topic)
+  #loadMetadata(native: NativeProducer, topic: string): Promise<void> {
+    const found = this.#loadingMetadata.get(topic)
     if (found !== undefined) return found
-    const learning = this.#lookUp(native, topic).finally(() => this.#learning.delete(topic))
-    this.#learning.set(topic, learning)
+    const learning = this.#lookUp(native, topic).finally(() => this.#loadingMetadata.delete(topic))
+    this.#loadingMetadata.set(topic, learning)
     return learning
   }
 
@@ -337,14 +337,14 @@ class ShimProducer {
       throw new KafkaJSNonRetriableError(
         'There is already an ongoing transaction for this producer: end it before beginning another'
       )
-    const mark = new TransactionSends()
-    this.#transaction = mark
+    const sends = new TransactionSends()
+    this.#transaction = sends
     try {
       const native = this.#transactional()
       this.#initialized ??= native.initTransactions()
       await this.#initialized
       native.beginTransaction()
-      return this.#transactionFace(native, mark)
+      return this.#createTransaction(native, sends)
     } catch (error) {
       this.#initialized = undefined
       this.#transaction = undefined
@@ -352,9 +352,9 @@ class ShimProducer {
     }
   }
 
-  #transactionFace(native: NativeProducer, mark: TransactionSends): Transaction {
+  #createTransaction(native: NativeProducer, sends: TransactionSends): Transaction {
     const sentOffsets: [groupId: string, offsets: TopicPartitionOffset[]][] = []
-    const isActive = (): boolean => this.#transaction === mark
+    const isActive = (): boolean => this.#transaction === sends
     const guarded = <T>(work: () => Promise<T>): Promise<T> =>
       isActive()
         ? translated(work)
@@ -366,8 +366,8 @@ class ShimProducer {
       })
     return {
       send: ({ topic, messages, ...options }) =>
-        guarded(() => this.#sendBatch({ ...options, topicMessages: [{ topic, messages }] }, mark)),
-      sendBatch: (batch) => guarded(() => this.#sendBatch(batch, mark)),
+        guarded(() => this.#sendBatch({ ...options, topicMessages: [{ topic, messages }] }, sends)),
+      sendBatch: (batch) => guarded(() => this.#sendBatch(batch, sends)),
       sendOffsets: ({ consumerGroupId, topics }) =>
         guarded(() => {
           const offsets = topics.flatMap(({ topic, partitions }) =>
@@ -382,14 +382,14 @@ class ShimProducer {
             .then(() => void sentOffsets.push([consumerGroupId, offsets]))
         }),
       commit: ending(async () => {
-        await mark.endAfterSends()
+        await sends.endAfterSends()
         await native.commitTransaction()
         for (const sent of sentOffsets) {
           for (const runner of this.#base.runners) runner.onCommitted(...sent)
         }
       }),
       abort: ending(() => {
-        mark.isEnded = true
+        sends.isEnded = true
         return native.abortTransaction()
       }),
       isActive
@@ -431,7 +431,7 @@ function nativeHeaders(headers: IHeaders): Record<string, Buffer | string | (Buf
 }
 
 /** Returns one result per partition, as kafkajs does. */
-function summary(sent: readonly Sent[]): RecordMetadata[] {
+function toRecordMetadata(sent: readonly Sent[]): RecordMetadata[] {
   const byPartition = Map.groupBy(sent, ({ metadata }) => `${metadata.topic}-${metadata.partition}`)
   return [...byPartition.values()].map((list) => {
     const [{ metadata, timestamp }] = list

@@ -12,7 +12,7 @@ export function nativeSasl(given: KafkaConfig['sasl'], logger: Logger): SaslOpti
     return {
       mechanism: name,
       authenticate: ({ host, port, send }) =>
-        authenticationProvider({ host, port, logger: own, saslAuthenticate: withLengths(send) }).authenticate()
+        authenticationProvider({ host, port, logger: own, saslAuthenticate: withLengthPrefix(send) }).authenticate()
     }
   }
   const sasl = { ...given, mechanism: name.toLowerCase() } as SASLOptions
@@ -34,7 +34,7 @@ export function nativeSasl(given: KafkaConfig['sasl'], logger: Logger): SaslOpti
 }
 
 /** Adapts `send` for kafkajs authentication providers, whose messages are length-prefixed. */
-function withLengths(send: SaslConversation['send']): AuthenticationProviderArgs['saslAuthenticate'] {
+function withLengthPrefix(send: SaslConversation['send']): AuthenticationProviderArgs['saslAuthenticate'] {
   return async ({ request, response }) => {
     const encoded = await request.encode()
     const length = encoded.length < 4 ? -1 : encoded.readInt32BE(0)

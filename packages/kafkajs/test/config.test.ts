@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import tls from 'node:tls'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
-import { backoffMs, LONGEST, mergeRetries, nativeOptions } from '../src/config.ts'
+import { backoffMs, mergeRetries, nativeOptions, TIMER_MAX_MS } from '../src/config.ts'
 import { type AuthenticationProviderArgs, Kafka, logLevel } from '../src/index.ts'
 import { createLogger } from '../src/logger.ts'
 
@@ -29,7 +29,7 @@ test('the deadlines leave room for all retries', async () => {
     timeoutMs: 600 + 4 * 10,
     options: { requestTimeoutMs: 50, defaultApiTimeoutMs: 650, retryBackoffMs: 100, retryBackoffMaxMs: 300 }
   })
-  assert.equal((await convert({ enforceRequestTimeout: false })).options.defaultApiTimeoutMs, LONGEST)
+  assert.equal((await convert({ enforceRequestTimeout: false })).options.defaultApiTimeoutMs, TIMER_MAX_MS)
 })
 
 test('a function for the brokers is asked again, and only its failure is retriable', async () => {
