@@ -1,6 +1,7 @@
-// Folders that are named by users. The disks of macOS and Windows take `Orders` and `orders` for one name, and Windows
-// refuses some names. A folder that cannot have its plain name gets a substitute, `+orders+1`, from which the name can
-// be read again. The disk is asked and not the platform, because a container on Linux may have a folder of its host.
+// Directories with user-chosen names. macOS and Windows file systems are case-insensitive (`Orders` and `orders`
+// collide), and Windows rejects some names. A directory that cannot use its plain name gets a reversible substitute
+// such as `+orders+1`. The code probes the file system instead of checking the platform, because a Linux container may
+// mount a directory from its host.
 
 import { SerialQueue } from '@odradek/base'
 import { createDiskError, systemErrorCode } from './disk-error.ts'
@@ -9,7 +10,7 @@ import type { Disk } from './ports.ts'
 const NAME_BYTES_MAX = 255
 const SUBSTITUTES_MAX = 9999
 
-/** False for the names of Windows' devices, also with an extension, and for what else its programs cannot open. */
+/** False for Windows device names (with or without an extension), and for other names that Windows cannot open. */
 export function isPortableName(name: string): boolean {
   return !/^(con|prn|aux|nul|com[1-9]|lpt[1-9])(\.|$)|[<>:"\\|?*\p{Cc}]|[. ]$/iu.test(name)
 }
@@ -28,10 +29,10 @@ const SYSTEM_ENTRIES = new Set([
   'thumbs.db'
 ])
 
-/** True for what a file system or a file browser puts into a folder that its user takes for empty. */
+/** True for entries that a file system or file browser creates in an otherwise empty directory. */
 export const isSystemEntry = (name: string): boolean => SYSTEM_ENTRIES.has(name.toLowerCase())
 
-/** The name for which a folder stands. */
+/** Returns the original name of a directory, which may have a substitute name. */
 export function parseFolderName(folder: string): string {
   return /^\+(.+)\+\d+$/.exec(folder)?.[1] ?? folder
 }
@@ -40,7 +41,7 @@ export function parseFolderName(folder: string): string {
 export class NamedFolders {
   readonly #disk: Disk
   readonly #parent: string
-  /** A rename would replace the empty folder that was created for a similar name a moment before. */
+  /** Serializes claims. Otherwise a rename could replace an empty directory just created for a colliding name. */
   readonly #claims = new SerialQueue()
 
   constructor(disk: Disk, parent: string) {
@@ -48,7 +49,7 @@ export class NamedFolders {
     this.#parent = parent
   }
 
-  /** The path of the folder of exactly this name, if it has one. */
+  /** Returns the path of the directory for exactly this name, if it exists. */
   async find(name: string): Promise<string | undefined> {
     const folders = (await this.#disk.exists(this.#parent)) ? await this.#disk.readdir(this.#parent) : []
     const folder = folders.includes(name) ? name : folders.find((each) => parseFolderName(each) === name)

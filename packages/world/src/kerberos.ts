@@ -1,5 +1,5 @@
-// The port to the Kerberos library of the machine. Calls reject with KERBEROS_FAILED, which is retriable when the KDC
-// or the library has given no response.
+// The interface to the system's Kerberos library. Calls reject with KERBEROS_FAILED, which is retriable if the KDC or
+// the library did not respond.
 
 export interface KerberosKey {
   /** Default: the owner of the ticket cache. For a listener, `*` means each principal of the keytab. */
@@ -9,9 +9,9 @@ export interface KerberosKey {
 }
 
 export interface KerberosLogin extends KerberosKey {
-  /** It is tried before the keytab. Empty for the default cache of the user; undefined for none. */
+  /** Tried before the keytab. An empty string means the user's default cache; undefined means no cache. */
   readonly ticketCache: string | undefined
-  /** A ticket is renewed after this share of its life, plus a random part of `renewJitter`. */
+  /** A ticket is renewed after this fraction of its lifetime, plus a random fraction of `renewJitter`. */
   readonly renewWindowFactor: number
   readonly renewJitter: number
   readonly reloginMinMs: number
@@ -20,7 +20,7 @@ export interface KerberosLogin extends KerberosKey {
 export interface KerberosContext {
   /** Valid until `release`, and for a minute at most. */
   readonly contextId: string
-  /** For the peer. It is empty when a client has not asked for mutual authentication. */
+  /** The token to send to the peer. Empty if the client did not request mutual authentication. */
   readonly token: Buffer
 }
 
@@ -33,10 +33,10 @@ export interface AcceptedTicket extends KerberosContext {
 export interface KerberosCalls {
   /** Fails when the keytab has no key of the principal. */
   checkKey(key: KerberosKey): void
-  /** Checks a client's first token with the keytab as it is now. The KDC is not needed. */
+  /** Verifies a client's first token against the current keytab, without contacting the KDC. */
   accept(key: KerberosKey, token: Buffer): AcceptedTicket
   initiate(login: KerberosLogin, target: { service: string; host: string }): Promise<KerberosContext>
-  /** A broker has refused a ticket, perhaps because its key was replaced. */
+  /** Called when a broker rejects a ticket, possibly because the broker's key was rotated. */
   onRefused(login: KerberosLogin): void
   wrap(contextId: string, message: Buffer): Buffer
   unwrap(contextId: string, token: Buffer): Buffer

@@ -1,5 +1,5 @@
-// A disk that repeats operations while an obstacle lasts that is no fault of the disk. After a minute the operation
-// fails like any other. Operations on open files are never repeated, and neither is a failed sync.
+// A disk wrapper that retries operations during a transient condition that is not a disk fault. After one minute, the
+// operation fails normally. Operations on open files and failed syncs are never retried.
 
 import { SerialQueue } from '@odradek/base'
 import { systemErrorCode } from './disk-error.ts'
@@ -18,8 +18,8 @@ export interface DiskObstacle {
 }
 
 /**
- * True for the errors by which Windows, and its disks under other systems, refuse a file that is open elsewhere.
- * Other calls fail with the same codes for a lack of permissions, which does not pass.
+ * True for the errors that Windows (or a Windows disk mounted elsewhere) returns for a file that another program has
+ * open. Other system calls use the same codes for missing permissions, which is not transient.
  */
 export function isFileInUse(error: unknown): boolean {
   const code = systemErrorCode(error)
@@ -32,7 +32,7 @@ export function isFileInUse(error: unknown): boolean {
   return code === 'EBUSY' && (syscall === 'open' || syscall === 'stat' || syscall === 'lstat')
 }
 
-/** The disk of every world waits for this. */
+/** The transient condition that every world's disk retries on. */
 export const FILE_IN_USE: DiskObstacle = {
   matches: isFileInUse,
   warning: 'Waiting for a file that seems to be open in another program, such as a virus scanner or a backup'
@@ -42,7 +42,7 @@ type Surroundings = Pick<World, 'clock' | 'timers'> & { readonly logger?: Logger
 
 export function patientDisk(disk: Disk, world: Surroundings, obstacle: DiskObstacle): Disk {
   const retry = createRetry(world, obstacle)
-  // A repeated replacement must not overwrite a later one.
+  // A retried atomic write must not overwrite a later one.
   const replacements = new SerialQueue()
   const wrap = (inner: Disk): Disk => ({
     open: (path, mode) => retry(() => inner.open(path, mode)),

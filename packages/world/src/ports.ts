@@ -26,18 +26,18 @@ export interface Timers {
 /** Returns undefined while the work may continue, otherwise a promise to await first. */
 export type Pause = () => Promise<void> | undefined
 
-/** Shares the event loop among lanes. A lane is named after an owner, or after a kind of work. */
+/** Shares the event loop fairly among lanes. A lane is a work queue for one owner or one kind of work. */
 export interface Scheduler {
-  /** Runs a short step as soon as its lane has time, which may be at once. */
+  /** Runs a short step as soon as its lane has budget, which may be immediately. */
   run<T>(lane: string, step: () => T): Promise<T>
-  /** With `charge`, this is `run` without a promise. After false, `wake` is called once when the lane has time. */
+  /** With `charge`, a promise-free form of `run`. If it returns false, `wake` is called once the lane has budget. */
   mayRun(lane: string, wake: () => void): boolean
   charge(lane: string, durationMs: number): void
-  /** For long work, which calls the result between its steps. Its first slice begins now. */
+  /** For long-running work, which calls the returned function between its steps. The first time slice starts now. */
   slices(lane: string): Pause
   /**
-   * Waits for a turn in which nothing else of the lane follows. A lane that `rests` stays out for a while after a long
-   * turn, so that small requests get through all their steps.
+   * Waits for an event loop iteration in which no other work of the lane follows. With `rests`, the lane pauses after a
+   * long iteration, so that small requests can complete all their steps.
    */
   turn(lane: string, options?: { readonly rests?: boolean }): Promise<void>
 }
@@ -54,7 +54,9 @@ export interface FileStat {
   isDirectory: boolean
   /** ms since the epoch */
   mtimeMs: number
-  /** A copy of a file has another one, and a new file may get that of a deleted one. Simulated disks have none. */
+  /**
+   * A copied file has a different inode, and a new file may reuse a deleted file's inode. Absent on simulated disks.
+   */
   inode?: number
   /** The POSIX mode. Simulated disks have none. */
   mode?: number
@@ -76,8 +78,8 @@ export interface DiskFile {
    */
   read(position: number, target: Buffer, offset: number, length: number): Promise<number>
   /**
-   * Writes all of `buffers` at `position`, one vectored write. Nothing is copied: the caller leaves the bytes alone
-   * until it resolves.
+   * Writes all of `buffers` at `position` in one vectored write. Nothing is copied, so the caller must not modify the
+   * buffers until the promise resolves.
    */
   write(position: number, buffers: readonly Buffer[]): Promise<void>
   /** fdatasync: the bytes and the size survive a power loss once it resolves. Never retried after a failure. */
@@ -89,18 +91,20 @@ export interface DiskFile {
   pageCache?(): PageCache | undefined
 }
 
-/** The bytes of a file that the system has in memory. No method waits for the disk. */
+/** A file's bytes in the operating system's page cache. No method waits for the disk. */
 export interface PageCache {
   has(position: number, length: number): boolean
   /** Fills `target`; false when the bytes are not cached. */
   peek(position: number, target: Buffer): boolean
   /**
-   * Undefined when the bytes are not cached. They must never change in this file afterwards, not even by a truncation:
-   * the kernel refers to its pages until the peer has them. The file may be closed, renamed and removed.
+   * Returns a region for zero copy, or undefined if the bytes are not cached. The bytes must never change in this file
+   * afterwards, not even by truncation, because the kernel references the pages until the peer has received them. The
+   * file may still be closed, renamed or removed.
    */
   lend(position: number, length: number): FileRegion | undefined
   /**
-   * Call it before a read of cold bytes, and its result afterwards: that drops the pages which the read has brought in.
+   * Avoids polluting the page cache. Call it before reading uncached bytes, and call the returned function afterwards
+   * to evict the pages that the read loaded.
    */
   spare?(position: number, length: number): (() => void) | undefined
 }
@@ -109,8 +113,8 @@ export interface PageCache {
 export interface FileRegion {
   readonly length: number
   /**
-   * For a region that is not sent; may be called more than once. Without it, a closed file keeps its descriptor for
-   * some seconds.
+   * Releases a region that will not be sent. Idempotent. Without this call, a closed file keeps its descriptor for some
+   * seconds.
    */
   release(): void
 }
@@ -125,7 +129,7 @@ export type OpenMode =
   /** must not exist; read and write access */
   | 'exclusive'
 
-/** Paths are plain strings with `/`; the caller has checked all parts from outside. */
+/** Paths are strings separated by `/`. The caller must validate any untrusted path components. */
 export interface Disk {
   open(path: string, mode: OpenMode): Promise<DiskFile>
   readFile(path: string): Promise<Buffer>
@@ -136,8 +140,8 @@ export interface Disk {
    */
   writeFileAtomic(path: string, data: Buffer, options?: { sync?: boolean; isPrivate?: boolean }): Promise<void>
   /**
-   * Takes all permissions of a file or folder from other users, where this user may. A disk without permissions lacks
-   * the method. With `keepsGroup` the file's group keeps its permissions.
+   * Removes other users' permissions from a file or directory, if this user is allowed to. With `keepsGroup`, the group
+   * keeps its permissions. Absent on disks without permissions.
    */
   makePrivate?(path: string, options?: { keepsGroup?: boolean }): Promise<void>
   /** Creates the folder and its missing parents. True when it did not exist. */
@@ -162,11 +166,11 @@ export interface Disk {
    */
   lock(path: string): Promise<{ release(): Promise<void> }>
   /**
-   * A disk on which a hang under one of `directories` holds up neither the process nor the other directories. Small
-   * operations cost more on it. Absent where no operation blocks.
+   * Returns a disk on which a hang under one of `directories` blocks neither the process nor the other directories.
+   * Small operations cost more on it. Absent if no operation can block.
    */
   isolate?(directories: readonly string[]): Disk
-  /** The smallest region that is worth its system calls, where that differs from a real machine. */
+  /** Overrides the minimum region size for which zero copy is worth its system calls. */
   readonly regionBytesMin?: number | undefined
 }
 
@@ -211,7 +215,8 @@ export interface Socket {
   /** The number of written bytes that the kernel has not accepted yet. */
   readonly bufferedBytes: number
   /**
-   * Set by the owner in the turn of accept or connect, and again when another owner takes over. No byte is lost before.
+   * Must be called in the event loop iteration of the accept or connect, and again when the socket changes owners. No
+   * data is lost before the call.
    */
   setHandlers(handlers: SocketHandlers): void
   /**
@@ -257,28 +262,30 @@ export interface TlsOptions {
   readonly rejectUnauthorized?: boolean
 }
 
-/** The TLS options of a server: `cert` and `key` are its own, `ca` contains the authorities of trusted clients. */
+/** A server's TLS options. `cert` and `key` identify the server, and `ca` contains the CAs of trusted clients. */
 export interface TlsListenerOptions extends TlsOptions {
   readonly clientAuth: 'none' | 'requested' | 'required'
-  /** For HTTPS with other logins: an untrusted certificate counts as none, instead of ending the connection. */
+  /**
+   * For HTTPS with other login methods: treats an untrusted certificate as absent instead of closing the connection.
+   */
   readonly ignoresUntrusted?: boolean
 }
 
 export interface ListenOptions {
-  /** TLS handshakes wait for this, because a node that starts does not know its dynamic trust stores yet. */
+  /** TLS handshakes wait for this promise, because a starting node does not know its dynamic trust stores yet. */
   readonly whenOpen?: Promise<void>
   readonly host: string
   readonly port: number
-  /** As in Java, 0.0.0.0 includes IPv6, unless this leaves the port's IPv6 addresses to another listener. */
+  /** As in Java, 0.0.0.0 includes IPv6. Set this to leave the port's IPv6 addresses to another listener. */
   readonly isIpv4Only?: boolean
   readonly backlog?: number
-  /** Called for each connection: a new object contains new certificates. `clientAuth` of the first one applies. */
+  /** Called for each connection. Return a new object to rotate certificates. Only the first `clientAuth` applies. */
   readonly tls?: () => TlsListenerOptions
   /** Called for each client whose TLS handshake or certificate is refused. */
   readonly onTlsRefused?: (address: string) => void
 }
 
-/** The sizes of a socket's buffers in the kernel, which otherwise adapts them. They are hints. */
+/** Hints for the kernel's socket buffer sizes. Without them, the kernel tunes the sizes automatically. */
 export interface SocketBuffers {
   readonly sendBytes?: number | undefined
   readonly receiveBytes?: number | undefined
@@ -300,8 +307,8 @@ export interface HttpRequest {
   readonly body?: string | Buffer
   readonly tls?: TlsOptions
   /**
-   * The connection stays open for the next request. A request that meets a closed one is sent again, so it may arrive
-   * twice.
+   * Keeps the connection alive for the next request. A request that finds its connection closed is resent, so it may
+   * arrive twice.
    */
   readonly keepsConnection?: boolean
   /** Follows redirects that keep the method, but never from HTTPS to HTTP. Credentials go only to the first origin. */
@@ -313,13 +320,13 @@ export interface HttpRequest {
   readonly timeoutMs: number
   /** The largest response; a larger one is an error. */
   readonly bodyBytesMax: number
-  /** A world may read a body of known length into the buffer that this gives. */
+  /** If the body's length is known, the implementation may read the body into the buffer that this returns. */
   readonly allocate?: (length: number) => Buffer
 }
 
 export interface HttpResponse {
   readonly status: number
-  /** By their names in lower case. */
+  /** Keyed by lowercase header name. */
   readonly headers?: Readonly<Record<string, string | readonly string[] | undefined>>
   readonly body: Buffer
 }
@@ -329,15 +336,15 @@ export interface ServedRequest {
   readonly method: string
   /** Path and query, as in the first line of the request. */
   readonly url: string
-  /** By their names in lower case. */
+  /** Keyed by lowercase header name. */
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>
   /** The IP address of the client. */
   readonly address: string | undefined
   /** The client's certificate in DER, if it is trusted. */
   readonly certificate?: Buffer | undefined
   /**
-   * Nothing is read until the handler asks, so it sets the limit. A handler that stops early responds with
-   * `connection: close`.
+   * Nothing is read until the handler iterates, so the handler enforces the size limit. A handler that stops early
+   * responds with `connection: close`.
    */
   readonly body: AsyncIterable<Buffer>
   /** Aborted when the response is sent or the client has disconnected. */
@@ -347,11 +354,11 @@ export interface ServedRequest {
 export interface ServedResponse {
   readonly status: number
   readonly headers?: Readonly<Record<string, string | readonly string[]>>
-  /** The next piece is requested when the client has read the previous one. */
+  /** The next chunk is pulled when the client has read the previous chunk. */
   readonly body?: string | AsyncIterable<string> | undefined
 }
 
-/** A failure, also of a streamed body, breaks the connection, so that no client takes a part for the whole. */
+/** Any failure, including in a streamed body, closes the connection, so that a partial response is detectable. */
 export type HttpHandler = (request: ServedRequest) => Promise<ServedResponse>
 
 export interface HttpServerOptions {
@@ -363,25 +370,22 @@ export interface HttpServerOptions {
   /** The time limits for the arrival of the headers, and of the whole request. */
   readonly headersMs: number
   readonly requestMs: number
-  /** A connection ends when its client has read nothing of a waiting response for this long. Default: never. */
+  /** Closes a connection whose client has read none of a pending response for this long. Default: never. */
   readonly unreadMs?: number
   /**
-   * For scrapers: a connection has one request and ends after this time. A new connection is never refused: when the
-   * server is full, one of the address with the most ends.
+   * For scrapers: each connection serves one request and closes after this time. A new connection is never rejected; a
+   * full server instead closes a connection of the address that has the most.
    */
   readonly singleRequestMs?: number
   readonly tls?: TlsListenerOptions | undefined
-  /**
-   * Reads `tls` again, for a new connection and at most every few seconds. After a rejection the previous options stay
-   * in use.
-   */
+  /** Reloads `tls` on a new connection, at most every few seconds. If it rejects, the previous options stay in use. */
   readonly renewTls?: (() => Promise<TlsListenerOptions>) | undefined
 }
 
 export interface Machine {
   /** The name that `hostname` prints. */
   readonly name: string
-  /** The full name. Undefined unless `name` resolves to an address that other machines can dial. */
+  /** The fully qualified name. Undefined unless `name` resolves to an address that other machines can reach. */
   readonly canonicalName: string | undefined
   /** The addresses of its interfaces, without loopback and link-local ones. */
   readonly addresses: readonly string[]
@@ -403,7 +407,7 @@ export interface Network {
   canonicalNames(host: string): Promise<readonly string[]>
   /** The addresses of `host` in the format of sockets; an address stays unchanged. Rejects with `ENOTFOUND`. */
   addresses(host: string): Promise<readonly string[]>
-  /** One request over HTTP or HTTPS. Redirections are returned like other answers. Rejects like `connect`. */
+  /** Sends one HTTP or HTTPS request. By default, a redirect is returned like any response. Rejects like `connect`. */
   request(request: HttpRequest): Promise<HttpResponse>
   /** Serves HTTP/1.1. Rejects like `listen`; `close` also ends all connections. */
   serveHttp(options: HttpServerOptions & Pick<ListenOptions, 'host' | 'port'>, handler: HttpHandler): Promise<Listener>
@@ -417,7 +421,7 @@ export interface Logger {
   isEnabled(level: LogLevel, logger: string): boolean
 }
 
-/** The codecs of a thread beside the event loop. The next call may begin when the previous one has ended. */
+/** The codecs of one background thread. Each call must finish before the next call starts. */
 export interface CodecThread {
   /**
    * Decodes raw deflate data or one whole zstd frame. The output is valid until the next call. It is undefined when the
@@ -428,46 +432,44 @@ export interface CodecThread {
 }
 
 export interface CodecThreads {
-  /**
-   * Runs jobs in their order, each with a thread of its own. Returns undefined when too many bytes wait for a thread.
-   */
+  /** Runs jobs in order, each with exclusive use of a thread. Returns undefined if too many bytes are queued. */
   run<T>(inputBytes: number, job: (thread: CodecThread) => Promise<T>): Promise<T> | undefined
 }
 
 export interface StandInHeartbeat {
   /** A whole request, with its size. */
   readonly frame: Buffer
-  /** The position of the member's epoch in the frame, which follows the epochs of the responses. */
+  /** The position of the member epoch in the frame. The thread updates that epoch from each response. */
   readonly epochAt: number | undefined
   readonly intervalMs: number
   readonly timeoutMs: number
 }
 
 export interface StandInListener {
-  /** A response without its size; undefined when the connection has ended before it. */
+  /** Receives a response without its size prefix, or undefined if the connection closed first. */
   onResponse(frame: Buffer | undefined): void
   onDisconnected(): void
-  /** The thread has ended. */
+  /** The thread has exited. */
   onFailure(): void
 }
 
-/** A connection of the heartbeat thread, which the event loop uses until it has logged in. */
+/** A connection of the heartbeat thread. The event loop uses it until authentication is complete. */
 export interface LoginSocket extends Socket {
-  /** Leaves the connection to the thread, in place of its former one. */
+  /** Hands the connection over to the thread, replacing the thread's previous connection. */
   keep(): void
 }
 
 /** Sends one member's heartbeats, only while the event loop is blocked. */
 export interface StandIn {
-  /** A heartbeat has no response yet. */
+  /** True while a heartbeat is in flight. */
   readonly isSending: boolean
   /** Lets the thread connect by itself when it needs to. */
   setRoute(options: ConnectOptions): Promise<void>
   connect(options: ConnectOptions): Promise<LoginSocket>
   setHeartbeat(heartbeat: StandInHeartbeat | undefined): void
-  /** No heartbeat is sent later than this time from now. */
+  /** Stops the thread from sending heartbeats once `durationMs` has passed. */
   allowFor(durationMs: number): void
-  /** Calls the listener at once for all that the thread has reported. */
+  /** Synchronously delivers the thread's pending events to the listener. */
   receive(): void
   close(): void
 }
@@ -490,7 +492,7 @@ export interface World {
   readonly codecThreads?: CodecThreads
   /** Without it, a blocked event loop sends no heartbeats. */
   readonly heartbeatThread?: HeartbeatThread
-  /** A simulation has none. */
+  /** Absent in a simulation. */
   readonly kerberos?: Kerberos
   /** Java's property `sun.security.krb5.principal`, which replaces the principal of each login module. */
   readonly kerberosPrincipal?: string | undefined

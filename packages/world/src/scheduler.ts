@@ -1,9 +1,10 @@
-// Shares the event loop. All work that could hold it up runs in a lane: that of its owner, or one for its kind.
+// Shares the event loop fairly. All work that could block the loop runs in a lane: a queue for the work's owner or for
+// its kind.
 //
-// A lane runs at once while it has time left. After that it is busy: its work waits for the next turn, in its order.
-// The busy lanes divide the budget of a turn evenly, so that an owner gains nothing from more connections, and a lane
-// with little work never waits behind them. No step is interrupted, so a lane may exceed its part by one step.
-// A connection or a task waits once at a time, so their limits bound the lanes.
+// A lane runs work immediately while it has time budget left. After that the lane is busy, and its work waits in order
+// for the next turn (event loop iteration). Busy lanes split a turn's budget evenly, so an owner gains nothing from
+// more connections, and a lightly loaded lane never waits behind them. Steps are not preempted, so a lane may exceed
+// its share by one step. Each connection or task has at most one waiting step, so their limits also bound the lanes.
 import { LOOP } from '@odradek/base'
 import type { Clock, Pause, Scheduler, Timers } from './ports.ts'
 
@@ -12,9 +13,9 @@ const IDLE_LANES_MAX = 10_000
 interface Lane {
   readonly name: string
   readonly waiting: Set<() => void>
-  /** Counts down across turns, so that a lane with time left needs no callback in each of them. */
+  /** The remaining budget. It carries over between turns, so that an idle lane needs no callback in each turn. */
   leftMs: number
-  /** The end of its part of the current turn. */
+  /** The end of the lane's share of the current turn. */
   endMs: number
   rests: boolean
 }

@@ -1,13 +1,13 @@
-// Warnings about unknown names inside options and entries. They are not refused, because programs pass objects
-// with further fields here, and get right results.
+// Warnings about unknown property names in options and entries. They are not errors, because working programs pass
+// objects with extra fields.
 import { closest } from '@odradek/base'
 import type { Logger } from './ports.ts'
 
 const WARNINGS_MAX = 100
-/** What each logger has been told, so that a call in a loop warns once. */
+/** The warnings already sent to each logger, so that a call in a loop warns once. */
 const warned = new WeakMap<Logger, Set<string>>()
 
-/** `given` is an object, or a list of them. Without a logger the warning is one of the process. */
+/** `given` is an object or an array of objects. Without a logger, this emits a process warning. */
 export function warnOfNames(what: string, given: unknown, known: readonly string[], logger?: Logger): void {
   if (typeof given !== 'object' || given === null) return
   if (Array.isArray(given)) {

@@ -1,4 +1,4 @@
-// Waits that a signal ends.
+// Abortable waits.
 import type { World } from './ports.ts'
 
 /** Rejects with the reason of the signal. */

@@ -73,7 +73,7 @@ function keepRecords(batch: RecordBatch, context: FilterContext, isMarkerOfNothi
   }
   if (kept.length === 0) return undefined
 
-  // A tombstone, or a marker whose records are gone, gets the time from which a later cleaning may remove it.
+  // A tombstone, or a marker whose records are gone, gets a delete horizon, after which a later pass may remove it.
   const needsHorizon = (hasTombstone || isMarkerOfNothing) && batch.deleteHorizonMs === undefined
   if (kept.length === count && !needsHorizon) return batch.bytes()
   const deleteHorizonMs = needsHorizon ? context.now + context.deleteRetentionMs : batch.deleteHorizonMs

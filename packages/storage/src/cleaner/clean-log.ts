@@ -1,6 +1,6 @@
-// Cleans one log. The dirty range is read for the latest offset of each key, the surviving records are written into
-// new segments, and these are swapped in. Reads continue meanwhile; truncation, retention or deletion of the log makes
-// the swap void. A crash leaves either the old segments or the new ones (interrupted-work.ts finishes the swap).
+// Cleans one log: reads the dirty range for the latest offset of each key, writes the surviving records to new
+// segments, and swaps them in. Reads continue meanwhile. Truncation, retention or deletion of the log cancels the swap.
+// A crash leaves either the old or the new segments (interrupted-work.ts finishes the swap).
 
 import { deletableEnd } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
@@ -29,14 +29,14 @@ const INT32_MAX = 2147483647
 export interface CleanOptions {
   slicer: Slicer
   keyMapBytes: number
-  /** Gets the share of `keyMapBytes` that the keys of the dirty range need. */
+  /** Called with the fraction of `keyMapBytes` that the keys of the dirty range use. */
   onKeysRead: (utilization: number) => void
   onSwapped?: () => void
 }
 
 /** Returns the offset up to which the log is clean now; undefined when the log changed under the cleaner. */
 export async function cleanLog(range: CleanableRange, options: CleanOptions): Promise<number | undefined> {
-  // A new buffer for each batch would be garbage outside of V8's heap, which starts full collections.
+  // Reuse one buffer: a new buffer per batch would create off-heap garbage, which triggers full collections.
   const { buffers } = range.log.node
   const room = buffers.take(ROOM_BYTES)
   try {
@@ -54,7 +54,7 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
   const keys = await latestOffsets(range, options, room)
   options.onKeysRead(keys.utilization)
 
-  // The pass ends where the map of keys does.
+  // The pass ends at the last offset in the key map.
   const endOffset = keys.latestOffset + 1
   const cleanable = log.state.segments.filter(
     (segment) => segment.baseOffset < endOffset && segment.baseOffset < firstUncleanableOffset
@@ -72,15 +72,15 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
   }
   if (generation !== log.state.generation) return undefined
 
-  // The notes come first, so that a start knows of the gaps that this pass makes.
+  // Save the segment notes first, so that the next startup knows about the gaps that this pass creates.
   await log.runTask(() => log.damage.saveNotes({ cleanedOffset: endOffset, sync: false }))
 
   let lacksRoom = false
   for (const group of groupSegments(log, cleanable)) {
     const output = await cleanGroup(log, group, context, options.slicer)
     if (output.lacksRoom) {
-      // The pass goes on, because later segments may shrink enough to fit. It removes no more tombstones and markers,
-      // which the records of this group still need.
+      // Continue the pass, because later segments may shrink enough to fit. Stop removing tombstones and markers,
+      // because the records of this group still need them.
       lacksRoom = true
       context.removalHoldMs = Infinity
       continue
@@ -95,13 +95,13 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
   return endOffset
 }
 
-/** Old values are unwanted only as far as the newer ones are still committed and intact. */
+/** Old values may be deleted only while the newer values are still committed and intact. */
 function isSuperseded({ highWatermark, damage }: PartitionLog, startOffset: number, endOffset: number): boolean {
   const unwanted = [{ startOffset: 0, endOffset: Math.min(highWatermark, damage.segments[0]?.baseOffset ?? Infinity) }]
   return deletableEnd({ startOffset, endOffset }, { unwanted }) === endOffset
 }
 
-/** The limit of a decompressed batch: twice that of appends, because it was accepted under earlier settings. */
+/** The decompressed size limit: twice the append limit, because earlier settings may have allowed larger batches. */
 function cleanedBytesMax({ config }: PartitionLog): number {
   const withDefaultRatio = { ...config, decompressionRatioMax: defaultLogConfig.decompressionRatioMax }
   return 2 * Math.max(decompressedBytesMax(config), decompressedBytesMax(withDefaultRatio))
@@ -127,8 +127,8 @@ async function latestOffsets(
     for await (const batch of batchesIn(log, segment)) {
       await slicer.pause(batch.sizeInBytes)
 
-      // The first abort marker has the indexes checked, and a suspicion voids the swaps. With a damaged transaction
-      // index, aborted values would replace committed ones.
+      // Verify the indexes at the first abort marker; a suspect segment cancels the swaps. With a damaged transaction
+      // index, aborted values would replace committed values.
       if (!areIndexesChecked && isAbortMarker(batch)) {
         areIndexesChecked = true
         await scrubSegment(log, segment, async (bytes) => slicer.pause(bytes))
@@ -166,7 +166,7 @@ async function* batchesIn(log: PartitionLog, segment: Segment): AsyncGenerator<R
         throw new Error(`a batch of ${segment.file.path} has offsets ${batch.baseOffset} to ${batch.lastOffset}`)
       }
 
-      // A damaged key would remove the values of another, and the new CRC of a cleaned batch would hide damage.
+      // A corrupt key could remove another key's values, and the cleaned batch's new CRC would hide the corruption.
       if (!batch.isValid()) throw new Error(`the batch at offset ${batch.baseOffset} is damaged`)
       next = batch.nextOffset
       yield batch
@@ -238,7 +238,7 @@ function groupSegments(log: PartitionLog, segments: readonly Segment[]): Segment
   return groups
 }
 
-/** Writes the surviving records of the segments into one `.cleaned` segment, or drops that when it lacks room. */
+/** Writes the segments' surviving records to one `.cleaned` segment, which is discarded if disk space runs out. */
 async function cleanGroup(
   log: PartitionLog,
   group: readonly Segment[],

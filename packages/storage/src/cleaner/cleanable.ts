@@ -23,7 +23,7 @@ export async function cleanableRange(log: PartitionLog, now: number): Promise<Cl
   const range = await rangeBelow(log, { endOffset: Infinity, now })
   if (range === undefined || !mayHaveDelayedRecords(log.config) || !isDue(range)) return range
 
-  // Syncs the list, so that a power loss cannot leave the cleaned segments without it.
+  // Flush the list of waiting records, so that a power loss cannot keep the cleaned segments but lose the list.
   const endOffset = await findListedOffset(log, range.firstDirtyOffset)
   if (endOffset > 0) await log.flush()
   return rangeBelow(log, { endOffset, now })

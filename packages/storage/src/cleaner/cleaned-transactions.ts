@@ -11,7 +11,7 @@ export class CleanedTransactions {
   readonly #aborted = new Map<number, { txn: AbortedTxn; wasSeen: boolean }>()
   /** Transactions that begin later in the log, by first offset. */
   #upcoming: AbortedTxn[] = []
-  /** The offset after the last control batch that is no marker, such as one with delayed records. */
+  /** The offset after the last control batch that is not a marker, such as a batch of delayed records. */
   #afterDelayed = -1
   /** Entries that the cleaned segment's transaction index still needs, from the abort markers passed. */
   kept: AbortedTxn[] = []

@@ -52,7 +52,7 @@ export class Cleaner {
   #isStopped = false
   /** Logs with unreadable records, and their number of repairs at that time. */
   readonly #uncleanable = new WeakMap<PartitionLog, number>()
-  /** Logs whose last pass lacked room. They are tried again when there is more, or after a time. */
+  /** Logs whose last pass ran out of disk space. They are retried when more space is free, or after a delay. */
   readonly #postponed = new WeakMap<PartitionLog, { untilMs: number; roomBytes: number }>()
 
   constructor(manager: ManagedLogs) {
@@ -81,8 +81,8 @@ export class Cleaner {
   }
 
   #compactedLogs(): PartitionLog[] {
-    // Logs that are being moved are left out. The copy could get a value before one pass, and miss its tombstone
-    // after another.
+    // Skip logs that are being moved. The copy could receive a value before one pass, and miss its tombstone after
+    // another.
     return [...this.#manager.logs()].filter(
       (log) => log.config.isCompact && log.status === 'open' && !this.#manager.isMoving(log)
     )
@@ -182,7 +182,7 @@ export class Cleaner {
     return cleanedOffset > range.firstDirtyOffset
   }
 
-  /** Runs work on a log, and handles its failure. `work` reports its own swaps, which explain no failure. */
+  /** Runs `work` and handles its failure. `work` reports its swaps, so they are not mistaken for concurrent changes. */
   async #guarded(log: PartitionLog, work: (onSwapped: () => void) => Promise<void>): Promise<void> {
     let { generation } = log.state
     const roomBytes = log.directory.backgroundRoomBytes

@@ -12,7 +12,7 @@ const LOAD_MAX = 0.75
 /** An entry is the offset, the length of the key, and the key. */
 const LENGTH_AT = 8
 const KEY_AT = 12
-/** The memory of an entry beside the bytes of its key, just after its table has grown. */
+/** The overhead of an entry, excluding its key, just after its table has grown. */
 const ENTRY_BYTES = KEY_AT + (2 * 4 * SLOT_WORDS) / LOAD_MAX
 const CHUNK_BYTES_MIN = 4096
 const CHUNK_BYTES_MAX = 1024 * 1024
@@ -20,7 +20,7 @@ const PRIME = 2 ** 31 - 1
 const MULTIPLIERS = 2 ** 20
 /** The sum of a block stays exact, below 2^53. */
 const BLOCK_BYTES = 64
-/** This many offsets from the first one have a bit each, in up to 16 MiB beside the memory limit. */
+/** The number of offsets that the `#replaced` bitmap covers. It uses up to 16 MiB beyond the memory limit. */
 const MARKED_OFFSETS_MAX = 2 ** 27
 
 interface Table {
@@ -42,16 +42,13 @@ export class KeyMap {
   #viewed: Buffer | undefined
   #view = new DataView<ArrayBufferLike>(new ArrayBuffer(0))
   #firstOffset = Number.POSITIVE_INFINITY
-  /** A bit for each added record that a later one has replaced. It saves the record a lookup, which waits for memory. */
+  /** One bit per added record, set if a later record replaced it. This avoids a hash lookup and its cache miss. */
   #replaced = new Uint8Array(0)
   /** The largest offset of all added keys and of all batches that were read completely; -1 without any. */
   latestOffset = -1
   size = 0
 
-  /**
-   * `seed` is a whole number that producers do not know in advance, so that they cannot choose keys whose hashes are
-   * equal.
-   */
+  /** `seed` is an integer that producers cannot predict, so that they cannot choose keys with colliding hashes. */
   constructor(budgetBytes: number, seed = 0) {
     this.#budgetBytes = budgetBytes
     this.#powers = multiplierPowers(MULTIPLIERS + (seed & (MULTIPLIERS - 1)))
@@ -195,7 +192,7 @@ function hashKey(source: DataView, start: number, end: number, powers: Float64Ar
     if (at < blockEnd) sum += source.getUint8(at++) * powers[index]
     sum -= Math.floor(sum / PRIME) * PRIME
   }
-  // Keys that count up have neighbouring sums, which would fill long runs of slots.
+  // Sequential keys have adjacent sums, which would cluster in the table.
   const mixed = Math.imul(sum ^ (sum >>> 15), 0x9e3779b1)
   return mixed ^ (mixed >>> 16) || 1
 }

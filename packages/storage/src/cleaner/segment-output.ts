@@ -1,4 +1,4 @@
-// A segment that the cleaner or a repair writes beside the log. Each write first claims its room from the directory.
+// A temporary segment that the cleaner or a repair writes. Each write first reserves space from the log directory.
 
 import { type RecordBatch, readBatchHeader } from '@odradek/protocol'
 import { CLEANED_SUFFIX, LOG_SUFFIX, offsetName, SEGMENT_SUFFIXES } from '../directory/layout.ts'
@@ -10,7 +10,7 @@ import { removeFiles, unlinkIfThere } from '../segment/segment-files.ts'
 const OUTPUT_BYTES = 1024 * 1024
 const CLEANED_SUFFIXES = SEGMENT_SUFFIXES.map((suffix) => suffix + CLEANED_SUFFIX)
 
-/** Background work has stopped before the reserve of the disk. */
+/** Background work stopped to avoid using the disk's reserved space. */
 export class NoRoom extends Error {
   constructor({ directory }: PartitionLog) {
     super(`${directory.path} has no room for a new segment beside the old one`)

@@ -1,9 +1,9 @@
-// Replaces segments by a cleaned one, in Kafka's steps, so that a crash can happen after each: `.cleaned` becomes
-// `.swap` (from here on the new segment is valid), the old ones become `.deleted`, and `.swap` loses its suffix.
+// Replaces segments with a cleaned segment, using Kafka's crash-safe steps: `.cleaned` is renamed to `.swap` (the new
+// segment is valid from then on), the old segments are renamed to `.deleted`, and `.swap` loses its suffix.
 //
-// A node never continues beside a `.swap` file, because the next start would put it in the place of segments that later
-// passes have written. A swap that fails is undone while the old segments exist; afterwards the directory goes offline,
-// and the next start completes it.
+// A node never keeps running with a leftover `.swap` file, because the next startup would let it replace segments that
+// later passes wrote. A failed swap is rolled back while the old segments exist. After that point, the directory goes
+// offline and the next startup completes the swap.
 
 import { sleep } from '@odradek/world'
 import { isDiskFull } from '../directory/disk-full.ts'
@@ -18,8 +18,8 @@ const RENAME_ATTEMPTS_MAX = 20
 const RENAME_RETRY_MS = 500
 
 /**
- * Puts the output in the place of `old`, or into a hole if that is empty. Returns false and drops the output when the
- * old segments are gone or `isWanted` objects.
+ * Replaces `old` with the output, or fills a hole if `old` is empty. Returns false and discards the output if the old
+ * segments are gone or `isWanted` returns false.
  */
 export async function swapSegments(
   log: PartitionLog,
@@ -65,7 +65,7 @@ export async function swapSegments(
 }
 
 async function completeSwap(log: PartitionLog, cleaned: Segment, old: readonly Segment[]): Promise<void> {
-  // Old files that wait for file.delete.delay.ms would take the room of the next segments.
+  // Old files that wait for file.delete.delay.ms would use the space that the next segments need.
   const needsSpace = log.directory.backgroundRoomBytes < log.sizeInBytes || log.directory.state !== 'online'
   for (const segment of old) {
     await deleteSegment(log, segment, { keepSnapshot: segment.baseOffset === cleaned.baseOffset, needsSpace })
@@ -76,7 +76,7 @@ async function completeSwap(log: PartitionLog, cleaned: Segment, old: readonly S
   cleaned.isNameSynced = true
 }
 
-/** The swap can no longer be undone, so a full disk gets the space of the old segments at once, and time to free it. */
+/** The swap can no longer be rolled back, so on a full disk this frees the old segments at once and retries. */
 async function takeFinalNames(log: PartitionLog, cleaned: Segment, old: readonly Segment[]): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -89,7 +89,7 @@ async function takeFinalNames(log: PartitionLog, cleaned: Segment, old: readonly
   }
 }
 
-/** The `.cleaned` files go last, because without them a start would take the remaining `.swap` files for valid. */
+/** Removes the `.cleaned` files last: without them, startup would treat the remaining `.swap` files as valid. */
 async function undoSwap(log: PartitionLog, output: SegmentOutput): Promise<void> {
   const cleaned = output.segment
   for (const suffix of SEGMENT_SUFFIXES) await unlinkIfThere(log.node, cleaned.path(log.path, suffix + SWAP_SUFFIX))

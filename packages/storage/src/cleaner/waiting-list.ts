@@ -1,5 +1,5 @@
-// Limits the cleaning of a log with delayed records (docs/internals/delivery-at-a-time.md). A new leader finds them by
-// reading on from the last list of waiting records, and needs the batches after that list unchanged.
+// Limits the cleaning of a log with delayed records (docs/internals/delivery-at-a-time.md). A new leader finds those
+// records by reading forward from the last list of waiting records, so the batches after that list must stay unchanged.
 
 import { decodeRecords, ExtensionValue, type RecordBatch } from '@odradek/protocol'
 import type { PartitionLog } from '../log/partition-log.ts'

@@ -1,5 +1,5 @@
-// The health of a log: a pure decision from what is known about its damage, and what each state permits.
-// `LogDamage` holds that knowledge. docs/internals/repair.md defines the words.
+// The health of a log: a pure function of its known damage, and the actions that each state permits. `LogDamage` holds
+// the inputs. docs/internals/repair.md defines the terms.
 
 export type Health =
   /** No damage is known. */
@@ -10,7 +10,7 @@ export type Health =
   | 'damaged'
   /** Records are missing, and no in-sync replica has them. */
   | 'noCopy'
-  /** The producers and aborted transactions were built without some batches, and may be wrong until a replay. */
+  /** The producer state and transaction indexes were built without some batches, and are unreliable until a replay. */
   | 'skipped'
   /** As `skipped`, and no in-sync replica has those batches. */
   | 'skippedNoCopy'
@@ -22,15 +22,15 @@ export interface HealthEvidence {
   readonly hasWaitingSegments: boolean
   /** A damaged range has offsets above the log start offset. */
   readonly lacksRecords: boolean
-  /** The producers were built without some batches. */
+  /** The producer state was built without some batches. */
   readonly hasSkips: boolean
-  /** A damaged range reaches beyond the offsets that the start knew to be synced and committed. */
+  /** A damaged range extends beyond the offsets that were known at startup to be synced and committed. */
   readonly isTailDamaged: boolean
-  /** Every in-sync replica has looked for the missing records, in vain. */
+  /** Every in-sync replica was checked for the missing records, and none has them. */
   readonly hasNoCopy: boolean
 }
 
-/** The gravest finding decides. */
+/** The most severe finding determines the state. */
 export function decideHealth(evidence: HealthEvidence): Health {
   const { hasWaitingSegments, lacksRecords, hasSkips, isTailDamaged, hasNoCopy } = evidence
   if (isTailDamaged) return 'torn'
@@ -39,22 +39,22 @@ export function decideHealth(evidence: HealthEvidence): Health {
   return hasWaitingSegments ? 'suspect' : 'intact'
 }
 
-/** Reads of records are no action here: in every state they fail within a damaged range, and work around it. */
+/** Ordinary reads are not listed: in every state, they fail inside a damaged range and succeed outside it. */
 export type Action =
-  /** Take records of producers and coordinators. */
+  /** Accept records from producers and coordinators. */
   | 'append'
-  /** Take records of the leader. */
+  /** Accept records from the leader. */
   | 'replicate'
-  /** Name its aborted transactions to a `read_committed` consumer. */
+  /** Report aborted transactions to a `read_committed` consumer. */
   | 'readCommitted'
-  /** Lead, fetch, and report its end for an election. */
+  /** Lead, fetch, and report the log end offset for an election. */
   | 'lead'
   /** Be compacted. */
   | 'clean'
   /** Copy its newest sealed segments to tiered storage. No state copies a damaged segment. */
   | 'copy'
 
-/** When the replica leaves the ISR for its repair. Old damage is no reason to make the partition refuse new records. */
+/** When the replica leaves the ISR for a repair. Old damage should not make the partition reject new records. */
 export type StepsAside = 'never' | 'ifOthersSuffice' | 'always'
 
 interface Rules {
@@ -75,7 +75,7 @@ export const HEALTH_RULES: Readonly<Record<Health, Rules>> = {
 
 const STATES_WITHOUT_SKIPS: readonly Health[] = ['intact', 'suspect', 'damaged', 'noCopy']
 
-/** What every log without skips may do. This spares appends and fetches a walk over all segments. */
+/** The actions that every log without skipped batches may perform. Saves appends and fetches a scan of all segments. */
 export const PERMITTED_WITHOUT_SKIPS: ReadonlySet<Action> = STATES_WITHOUT_SKIPS.map(
   (health) => new Set(HEALTH_RULES[health].permits)
 ).reduce((common, permitted) => common.intersection(permitted))

@@ -1,9 +1,9 @@
-// What is known about the damage of one log, and the only place where that changes. Whoever meets unreadable bytes
-// calls `suspect`, detect/inspection.ts decides, and repair/ mends. Everyone else asks `permits` (health.ts).
+// Owns the damage state of one log. Code that encounters unreadable bytes calls `suspect`, detect/inspection.ts
+// confirms the damage, and repair/ fixes it. All other code checks `permits` (health.ts).
 //
-// The damaged ranges are in the segments. Beside them are three small states: the batches that recovery has left out
-// (`#skips`), whether the end of the log is certain (`#tail`), and whether a copy may exist (`#search`).
-// docs/internals/repair.md defines the words.
+// The segments store the damaged ranges. This class adds three small state machines: the batches that recovery skipped
+// (`#skips`), whether the log end offset is certain (`#tail`), and whether an intact copy may exist (`#search`).
+// docs/internals/repair.md defines the terms.
 
 import { assert, type OffsetSpan, SerialQueue } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
@@ -30,41 +30,41 @@ interface DamagedLog {
   readonly node: { readonly world: World; readonly onSuspect: ((topicPartition: TopicPartition) => void) | undefined }
 }
 
-/** The batches that the producers and the indexes lack until a replay. */
+/** The batches that are missing from the producer state and the indexes until a replay. */
 export interface Skips {
-  /** The segments that have them, at least one. Each gets a `.skipped` file. */
+  /** The segments with skipped batches (at least one). Each has a `.skipped` file. */
   readonly baseOffsets: readonly number[]
-  /** Those of `baseOffsets` whose file is not written yet. */
+  /** The subset of `baseOffsets` whose `.skipped` file is not written yet. */
   readonly unsaved: readonly number[]
   /** No earlier batch was skipped. */
   readonly firstOffset: number
 }
 
-/** What the start knew about the end of a log in which recovery has skipped batches. */
+/** What was known at startup about the end of a log in which recovery skipped batches. */
 export interface TailEvidence {
   /** A damaged range that reaches beyond this offset may have been torn by the crash. */
   readonly tornAbove: number
-  /** The recovery point that the start has found. */
+  /** The recovery point at startup. */
   readonly syncedOffset: number
 }
 
 /** `settled`: the log ends where its files end. Otherwise the other replicas decide, and were `asked` or not yet. */
 type Tail = { readonly state: 'settled' } | ({ readonly state: 'unasked' | 'asked' } & TailEvidence)
 
-/** The search for a copy of the damaged ranges. It begins anew when they change. */
+/** The search for an intact copy of the damaged ranges. It restarts when the ranges change. */
 interface Search {
   readonly state: 'open' | 'noCopy'
-  /** The replicas that have looked into their logs in the last attempt. */
+  /** The replicas that checked their logs in the last attempt. */
   readonly askedReplicas: readonly number[]
 }
 
 const NEW_SEARCH: Search = { state: 'open', askedReplicas: [] }
 
-/** The `cleanedOffset` of a log that is known to have gaps of compaction, but must be cleaned from its start. */
+/** The `cleanedOffset` of a log that is known to have compaction gaps, but must be cleaned from its start. */
 export const COMPACTED_MARK = 1
 
 export class LogDamage {
-  /** The cleaner and a repair write files of the same names, so they take turns. */
+  /** Serializes cleaning and repair, which write files with the same names. */
   readonly rewrites = new SerialQueue()
   readonly #log: DamagedLog
 
@@ -81,7 +81,7 @@ export class LogDamage {
   #hasUnverifiedGaps = false
   #cleanedOffset = 0
   #copiedGapCount = 0
-  /** The folder that has the notes. A move leaves them behind. */
+  /** The directory that holds the segment notes. Moving the log does not move the notes. */
   #notedPath: string | undefined
 
   constructor(log: DamagedLog) {
@@ -130,22 +130,22 @@ export class LogDamage {
     return this.#log.state.segments.filter((segment) => needsAttention(segment) || segment === firstUnreplayed)
   }
 
-  /** The start has found records missing that the last process knew nothing about. */
+  /** True if startup found missing records that the previous process did not know about. */
   get isNewAtStart(): boolean {
     return this.#isNewAtStart
   }
 
-  /** Grows whenever a repair has changed a file. */
+  /** Incremented whenever a repair changes a file. */
   get repairCount(): number {
     return this.#repairCount
   }
 
-  /** Grows with each truncation, which voids what a running inspection or repair has read. */
+  /** Incremented on each truncation, which invalidates what a running inspection or repair has read. */
   get truncationCount(): number {
     return this.#truncationCount
   }
 
-  /** Has the segment inspected. */
+  /** Marks the segment as suspect, which schedules an inspection. */
   suspect(segment: Segment): void {
     if (segment.isSuspect || segment.isRemoved) return
     segment.isSuspect = true
@@ -178,7 +178,7 @@ export class LogDamage {
     const { state } = this.#log
     segment.damage = ranges
 
-    // Missing records count as young as the next segment, so that retention does not give them up too early.
+    // Treat missing records as being as recent as the next segment, so that retention does not delete them too early.
     const next = state.segments[state.segmentIndexFor(segment.baseOffset) + 1] ?? segment
     segment.damagedUntilMs = next.lastModifiedMs
 
@@ -214,14 +214,14 @@ export class LogDamage {
     return this.#search.askedReplicas.includes(replicaId)
   }
 
-  /** A repair has left records missing. The verdict `noCopy` stays when a replica falls silent later. */
+  /** Called when a repair leaves records missing. The `noCopy` state persists if a replica later stops responding. */
   onSearchFailed({ askedReplicas, includesIsr }: { askedReplicas: readonly number[]; includesIsr: boolean }): void {
     assert(this.ranges.length > 0, 'a search fails only for missing records')
     assert(this.tornOffset === undefined, 'a torn log is truncated, and does not go on without a copy')
     this.#search = { state: includesIsr ? 'noCopy' : this.#search.state, askedReplicas }
   }
 
-  /** Forgets the verdict about records that were deleted meanwhile. */
+  /** Resets the `noCopy` state after the missing records have been deleted. */
   endSearch(): void {
     assert(this.ranges.length === 0, 'a search ends when no record is missing')
     this.#search = { ...this.#search, state: 'open' }
@@ -236,7 +236,7 @@ export class LogDamage {
     return this.ranges.find(({ endOffset }) => endOffset > tail.tornAbove)?.startOffset
   }
 
-  /** settled → unasked, at the start. */
+  /** settled → unasked, at startup. */
   doubtTail(evidence: TailEvidence): void {
     assert(this.#tail.state === 'settled', 'only the start doubts the tail of a log')
     assert(this.#skips !== undefined, 'a tail is torn where recovery has skipped batches')
@@ -249,7 +249,7 @@ export class LogDamage {
     this.#tail = { ...this.#tail, state: 'asked' }
   }
 
-  /** The grounds on which a torn log may be truncated. */
+  /** Asserts the preconditions for truncating a torn log, and returns the relevant offsets. */
   assertTailMayBeDropped(): { tornOffset: number; syncedOffset: number } {
     const { tornOffset } = this
     assert(tornOffset !== undefined, 'only a torn log loses its tail')
@@ -277,14 +277,14 @@ export class LogDamage {
     return state.segments.slice(Math.max(first, 0))
   }
 
-  /** Sets the skips that the start has found so far. */
+  /** Sets the skipped batches that startup has found so far. */
   loadSkips(skips: Skips): void {
     assert(skips.baseOffsets.length > 0, 'skipped batches are in a segment')
     assert(this.#tail.state === 'settled', 'the skips are known before the tail is doubted')
     this.#skips = skips
   }
 
-  /** Notes that the producers were built without the batch at `offset`. `saveSkips` keeps that across a restart. */
+  /** Records that the producer state was built without the batch at `offset`. `saveSkips` persists this. */
   requireReplay(offset: number): void {
     const { state } = this.#log
     const segment = state.segments[Math.max(state.segmentIndexFor(offset), 0)]
@@ -311,7 +311,7 @@ export class LogDamage {
     this.#skips = { ...this.#skips, unsaved: this.#skips.unsaved.filter((offset) => !unsaved.includes(offset)) }
   }
 
-  /** The skipped batches are back or given up, and so are all later ones. */
+  /** True once the skipped batches and all later batches have been restored or declared lost. */
   get canReplay(): boolean {
     return this.#skips !== undefined && !this.unreplayed.some(needsAttention)
   }
@@ -324,7 +324,7 @@ export class LogDamage {
     return this.#skips
   }
 
-  /** Leaves `skipped`: the producers and the indexes have all batches. */
+  /** Leaves the `skipped` state: the producer state and the indexes now include all batches. */
   finishReplay(): void {
     assert(this.#skips !== undefined, 'a replay ends once')
     assert(this.#tail.state === 'settled', 'a log without skips has a settled tail')
@@ -354,13 +354,13 @@ export class LogDamage {
   }
 
   /**
-   * Counts the gaps in the batches that a follower is about to append. Only they show that the topic was once
-   * compacted, and a single one may be a hole of the leader.
+   * Counts the gaps in the batches that a follower is about to append. Gaps are its only evidence that the topic was
+   * ever compacted. It takes two, because a single gap may be a hole in the leader's log.
    */
   countCopiedGaps(batches: readonly RecordBatch[]): void {
     let offset = this.#log.state.logEndOffset
     for (const { magic, count, nextOffset } of batches) {
-      // Old messages have no count, and an empty batch may stand for records that were given up.
+      // Legacy messages have no count, and an empty batch may be a placeholder for records that were declared lost.
       if (magic >= 2 && count > 0 && nextOffset - offset > count) this.#copiedGapCount++
       offset = nextOffset
     }
@@ -372,7 +372,7 @@ export class LogDamage {
     const { state } = this.#log
     this.#hasUnverifiedGaps = false
 
-    // Gaps are matched by their ends, because the cleaner may have noted one again since the comparison began.
+    // Match gaps by end offset, because the cleaner may have recorded a gap again since the comparison began.
     const ends = new Set(holes.map(({ endOffset }) => endOffset))
     this.#gaps = this.#gaps.filter(({ endOffset }) => !ends.has(endOffset))
 

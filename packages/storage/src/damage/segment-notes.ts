@@ -22,7 +22,7 @@ export interface SegmentNotes {
   readonly damaged: readonly number[]
 }
 
-/** The file has `hasUnverifiedGaps` under another name. */
+/** The file stores `hasUnverifiedGaps` as `hasDoubts`. */
 type StoredNotes = Omit<SegmentNotes, 'hasUnverifiedGaps'> & { readonly hasDoubts?: boolean }
 
 function formatTrailer(line: string): string {
@@ -62,12 +62,12 @@ export async function readSegmentNotes(
   return notes !== undefined && notes.cleanedOffset >= cleanerOffset ? notes : undefined
 }
 
-/** The log directories that no other program has run on since their gaps were noted. */
+/** Returns the log directories that no other program has used since their gaps were recorded. */
 export async function readCheckedDirectories(disk: Disk, metadataFolder: string): Promise<string[]> {
   return String(await disk.readFile(`${metadataFolder}/${CHECKED_DIRECTORIES}`).catch(() => '')).split('\n')
 }
 
-/** After a failure the next start inherits the gaps once more. */
+/** Ignores a failed write: the next startup then treats the gaps as inherited again. */
 export async function writeCheckedDirectories(disk: Disk, metadataFolder: string, ids: string[]): Promise<void> {
   const path = `${metadataFolder}/${CHECKED_DIRECTORIES}`
   await disk.writeFileAtomic(path, Buffer.from(ids.join('\n'))).catch(() => undefined)
@@ -84,10 +84,10 @@ export async function removeSegmentNotes(disk: Disk, directory: string): Promise
   }
 }
 
-/** True when none of `gaps` explains why the segment at `baseOffset` lacks its last offsets, `missing`. */
+/** True if no entry in `gaps` explains `missing`, the offsets missing at the end of the segment at `baseOffset`. */
 export function isHole(baseOffset: number, missing: OffsetSpan, gaps: readonly OffsetSpan[]): boolean {
   const { startOffset, endOffset } = missing
-  // A copy of a compacted log begins a segment at a batch that is too far away for an index.
+  // A replica of a compacted log rolls a segment at a batch whose relative offset would overflow the index.
   if (startOffset >= endOffset || endOffset - baseOffset > INT32_MAX) return false
   return !gaps.some((gap) => gap.startOffset <= startOffset && endOffset <= gap.endOffset)
 }

@@ -1,4 +1,4 @@
-// The files of a log directory that are about all its logs: checkpoints, meta.properties, the mark of a clean stop.
+// The directory-wide files of a log directory: checkpoints, meta.properties and the clean shutdown marker.
 
 import type { Uuid } from '@odradek/base'
 import type { Disk } from '@odradek/world'
@@ -27,7 +27,7 @@ import {
 import { LOG_START_OFFSET_COPY } from './own-files.ts'
 import type { StorageNode } from './storage-node.ts'
 
-/** What the checkpoints say about a log. */
+/** The fields of a log that are written to checkpoints. */
 export interface CheckpointedLog {
   readonly topicPartition: TopicPartition
   readonly name: string
@@ -64,7 +64,7 @@ export async function writeMetaProperties(
   await disk.writeFileAtomic(`${directory}/${META_PROPERTIES}`, formatMetaProperties(meta))
 }
 
-/** Returns whether the last process stopped cleanly, and removes the mark, so that a later crash is detected. */
+/** Returns whether the last shutdown was clean, and removes the marker so that a later crash is detected. */
 export async function takeCleanShutdown(
   disk: Disk,
   directory: string
@@ -110,7 +110,7 @@ export function namesIn(checkpoints: DirectoryCheckpoints): Set<string> {
   )
 }
 
-/** If the checkpoint is intact and has no start offsets, the copy is that of earlier logs, and is removed. */
+/** Reads the backup copy of the start offsets. If the checkpoint is intact and empty, the copy is stale and removed. */
 export async function readCopiedStarts(directory: CheckpointedDirectory): Promise<Map<string, number> | undefined> {
   const { disk } = directory.node.world
   if (!(await disk.exists(`${directory.path}/${LOG_START_OFFSET_COPY}`))) return undefined
@@ -191,8 +191,8 @@ async function writeAllCheckpoints(directory: CheckpointedDirectory): Promise<vo
 }
 
 /**
- * The metadata log has no checkpoint here, because raft knows its offsets and it is always recovered. Neither has the
- * copy of a log that is being moved.
+ * False for the metadata log, because raft tracks its offsets and it is always recovered, and for the future log of a
+ * move.
  */
 export function isCheckpointed(log: CheckpointedLog): boolean {
   return log.topicPartition.topic !== METADATA_TOPIC && !log.path.endsWith(FUTURE_SUFFIX)

@@ -24,8 +24,8 @@ export async function lockDirectory(directory: LogDirectory): Promise<{ release(
 }
 
 /**
- * meta.properties of every directory must name this cluster and node. A directory without an id gets one: Kafka wrote
- * none before 3.7. A broker has refused unformatted directories before it opens them.
+ * Checks that meta.properties matches this cluster and node. Assigns an id to a directory without one, because Kafka
+ * wrote none before 3.7. The broker has already rejected unformatted directories.
  */
 export async function readIdentity(
   directory: LogDirectory,

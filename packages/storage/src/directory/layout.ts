@@ -1,4 +1,4 @@
-// Kafka's names of files and folders in a log directory, and their parser. own-files.ts has those that Odradek adds.
+// Kafka's file and directory names in a log directory, and their parsers. own-files.ts lists Odradek's additions.
 
 import type { Uuid } from '@odradek/base'
 import { writeUuid, ZERO_UUID } from '@odradek/base'
@@ -84,6 +84,6 @@ export function renamedDirectory(
   const bytes = Buffer.alloc(16)
   writeUuid(bytes, 0, unique)
   const suffix = `-${partition}.${bytes.toString('hex')}-${kind}`
-  // Windows takes `aux.events` for a device.
+  // Windows treats `aux.events` as a device name.
   return (isPortableName(topic + suffix) ? topic : `+${topic}`).slice(0, 255 - suffix.length) + suffix
 }

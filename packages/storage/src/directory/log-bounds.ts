@@ -1,8 +1,8 @@
-// Where a log began and ended, as the files beside its segments tell. The segments cannot: the first may hold deleted
-// records, and nothing in them shows that a later one is missing.
+// Reads a log's start and end offsets from checkpoint files. The segments are not enough: the first segment may hold
+// deleted records, and nothing in the segments shows that a later one is missing.
 //
-// A log in use has its bounds in the checkpoints of its directory. A stray folder has checkpoints of its own, because
-// those of the directory may tell of a new topic with the same name.
+// A live log's bounds are in its log directory's checkpoints. A stray partition directory has separate checkpoints,
+// because the log directory's entries may belong to a new topic with the same name.
 
 import { basename, dirname } from 'node:path'
 import type { OffsetSpan } from '@odradek/base'
@@ -17,7 +17,7 @@ import {
 } from './layout.ts'
 import { LOG_START_OFFSET_COPY } from './own-files.ts'
 
-/** Each is undefined if no file tells it. After a crash the log may go on beyond `endOffset`. */
+/** Each offset is undefined if no file records it. After a crash, the log may extend beyond `endOffset`. */
 export interface LogBounds {
   readonly startOffset?: number | undefined
   readonly endOffset?: number | undefined

@@ -24,7 +24,7 @@ import { SyncGroup } from './sync-group.ts'
 const FAILOVER = 'Other in-sync replicas lead its partitions, where there are any'
 const BELOW_RESERVE = 'its free space is below odradek.disk.reserve.bytes, which is kept for the metadata'
 
-/** A log, as far as its directory and the watchers of that directory know it. */
+/** The view of a log that its directory and the directory's monitors use. */
 export interface DirectoryLog extends CheckpointedLog {
   readonly ackOffset: number
   readonly status: LogStatus
@@ -58,8 +58,8 @@ export class LogDirectory {
    */
   readonly inTransit = new Map<DirectoryLog, LogDirectory>()
   /**
-   * The start offsets of copies that wait for another directory, by partition. Such a copy may become the log at a
-   * later start.
+   * The start offsets, by partition, of future logs whose original may be in an unavailable directory. Such a copy may
+   * become the current log at a later startup.
    */
   readonly startOffsetsOfCopies = new Map<string, OffsetEntry>()
   /** The number of logs that are being created here, so that parallel creations are distributed evenly. */
@@ -80,7 +80,7 @@ export class LogDirectory {
   readonly #startWrites = new SharedRun(() => writeLogStartOffsets(this))
   /** Set by the manager; called when the directory goes offline. */
   onOffline: (directory: LogDirectory, error: unknown) => void = () => undefined
-  /** Set by the manager; called when the directory becomes full or stalls, and when that ends. */
+  /** Set by the manager. Called when the directory becomes full or stalls, and when it recovers. */
   onWritableChanged: () => void = () => undefined
   #isStalled = false
   readonly #stallWaiters = new Set<() => void>()
@@ -93,7 +93,7 @@ export class LogDirectory {
     this.syncs = new SyncGroup(node.world)
   }
 
-  /** Makes the names of the folders in it survive a power loss. */
+  /** Syncs the log directory, so that the entries of its partition directories survive a power loss. */
   syncNames(): Promise<void> {
     return this.#nameSyncs.run()
   }
@@ -119,8 +119,8 @@ export class LogDirectory {
   }
 
   /**
-   * Checkpoints the offsets that a truncation has lowered. With the old ones the next start would take new records for
-   * synced, deleted or cleaned.
+   * Checkpoints the offsets that a truncation has lowered. With the old offsets, the next startup would treat new
+   * records as synced, deleted or cleaned.
    */
   async keepLoweredOffsets(log: CheckpointedLog, before: CheckpointedOffsets): Promise<void> {
     if (!isCheckpointed(log)) return
@@ -180,8 +180,9 @@ export class LogDirectory {
   }
 
   /**
-   * What the cleaner, a repair or a move may still write. They stop short of the reserve, so that they never make the
-   * directory full. One that is full already lends them half of its reserve, because only they can free it.
+   * The bytes that the cleaner, a repair or a move may still write. They stop before the reserve, so that they never
+   * fill the directory. If the directory is already full, they may use half of the reserve, because only they can free
+   * space.
    */
   get backgroundRoomBytes(): number {
     return this.#roomBytes + (this.state === 'online' ? -this.#reserveBytes : this.#reserveBytes) / 2
@@ -250,7 +251,7 @@ export class LogDirectory {
     this.onWritableChanged()
   }
 
-  /** Resolves when `work` ends or the directory stalls, so that a job for all directories continues with the others. */
+  /** Resolves when `work` finishes or the directory stalls, so that a job can move on to the other directories. */
   async untilStalled(work: Promise<void>): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#stallWaiters.add(resolve)

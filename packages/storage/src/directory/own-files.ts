@@ -12,7 +12,7 @@ export const REMOTE_MARKS_FILE = 'odradek-remote-marks'
 export const remoteMetadataSnapshotName = (partition: number | string): string =>
   `odradek-remote-metadata-${partition}.snapshot`
 export const coreMarkerName = (core: number | string): string => `core-${core}.marker`
-/** Not hidden, because a shell's `*` would leave it behind, and no voter of the next cluster would vote. */
+/** Not a dotfile: a shell's `*` would leave a dotfile behind, and then no voter of the next cluster would vote. */
 export const HAS_RUN_FILE = 'odradek-controller'
 export const JOINED_FILE = 'joined.json'
 export const INHERITED_FILE = 'inherited.json'
@@ -23,7 +23,7 @@ export const MIGRATED_TOPIC_IDS = 'topic-ids.zookeeper'
 export const SEGMENT_NOTES = 'odradek-segments'
 export const SKIPPED_SUFFIX = '.skipped'
 export const DAMAGED_SUFFIX = '.damaged'
-/** Not `.cleaned`, because a waiting file with that suffix would void the swaps of later segments. */
+/** Not `.cleaned`, because a leftover file with that suffix would invalidate the swaps of later segments. */
 export const REPAIR_SUFFIX = `.repair${DELETED_SUFFIX}`
 export const PREFIX_COPY_SUFFIX = `.prefix${DELETED_SUFFIX}`
 export const MOVED_FILE = 'odradek-moved'
@@ -37,14 +37,14 @@ export const SUPERSEDED_FILE = 'odradek-superseded'
 export const BEFORE_RECOVERY_PREFIX = 'before-recovery-'
 
 export interface OwnFile {
-  /** `<word>` stands for any text. */
+  /** `<word>` is a placeholder for any string. */
   readonly name: string
   /** The log directory itself, the folder of any partition, or that of the metadata log. */
   readonly folder: 'directory' | 'partition' | 'metadata'
   readonly content: string
   readonly writer: string
   readonly reader: string
-  /** What follows when the file is deleted. */
+  /** The consequence of deleting the file. */
   readonly loss: string
   readonly apacheKafka: 'ignores it' | 'removes it at startup'
 }

@@ -45,13 +45,13 @@ export class StorageNode {
   producerIdExpirationMs = 86400000
   /** Undefined when producer ids have no limit. */
   producerMemory: ProducerMemory | undefined
-  /** Refused appends by their cause; records without a key count singly, as in Apache Kafka. */
+  /** Rejected appends by cause. As in Apache Kafka, records without a key are counted individually. */
   readonly invalidAppends = { magic: 0, crc: 0, 'offset-or-sequence': 0, 'no-key': 0 }
   /** Set by the broker, which inspects and repairs the suspect segments of the log. */
   onSuspect: ((topicPartition: TopicPartition) => void) | undefined
   /** Set by the broker, which compares these batches with those of other replicas. */
   correctEpochs: ((of: TopicPartition, segment: Segment, epochMismatches: DamagedRange[]) => Promise<void>) | undefined
-  /** Gets the duration of each flush that had something to sync. */
+  /** Records the duration of each flush that had something to sync. */
   flushTimes: { record(durationMs: number, nowMs: number): void } | undefined
 
   constructor(world: World, limits: Partial<StorageLimits> = {}) {
@@ -66,7 +66,7 @@ export class StorageNode {
     this.jobs = new DelayedJobs(this.world)
   }
 
-  /** Lets go of the buffers of a load that has ended. */
+  /** Releases cached buffers that are no longer in use after the load has dropped. */
   trimMemory(): void {
     const nowMs = this.world.clock.monotonicMs()
     for (const holder of [this.tail, this.ahead, this.buffers]) holder.trim(nowMs)

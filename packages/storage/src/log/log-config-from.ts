@@ -10,7 +10,7 @@ import { isRestoreMark } from '@odradek/protocol'
 import type { LogManagerSettings } from '../manager/log-settings.ts'
 import type { LogConfig, TierConfig } from './log-config.ts'
 
-/** The value of a local retention that stands for the total one. */
+/** The local retention value that means "same as the total retention". */
 const AS_TOTAL = -2
 
 /** A restore also turns the setting off, but nothing else may append to its logs. */
@@ -43,7 +43,7 @@ export function logConfigFrom(topic: TopicConfig, broker: BrokerConfig): LogConf
     fileDeleteDelayMs: topic.get('file.delete.delay.ms'),
     maxMessageBytes: topic.get('max.message.bytes'),
     maxDecompressedMessageBytes: topic.get('max.decompressed.message.bytes'),
-    // A default of the brokers may change the policy of a tiered topic, and remote segments cannot be cleaned.
+    // A cluster-wide default can change a tiered topic's policy, but remote segments cannot be compacted.
     isCompact: !isTiered && cleanupPolicy.includes('compact'),
     isDelete: cleanupPolicy.includes('delete'),
     deleteRetentionMs: topic.get('delete.retention.ms'),

@@ -52,7 +52,7 @@ export interface LogConfig {
   /** The broker's checks of produced records against a schema registry. */
   schemaRules?: readonly SchemaRule[]
   /**
-   * `remote.storage.enable`: without a remote store, a start refuses such a log when its first segment begins after its
+   * `remote.storage.enable`. Without a remote store, startup rejects such a log if its first segment begins after its
    * start offset.
    */
   isRemoteStorageEnabled: boolean
@@ -60,8 +60,8 @@ export interface LogConfig {
   /** `odradek.durability`: an acknowledgement waits for the page cache (as Kafka's), or for a grouped fdatasync. */
   durability: Durability
   /**
-   * `odradek.decompression.ratio.max`: decompressed bytes allowed for a batch, in max.message.bytes (at least of 1
-   * MiB).
+   * `odradek.decompression.ratio.max`: a batch's maximum decompressed size, as a multiple of max.message.bytes (or of 1
+   * MiB, if that is larger).
    */
   decompressionRatioMax: number
 }

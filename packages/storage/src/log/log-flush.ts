@@ -35,15 +35,15 @@ export async function flushLog(log: OpenLog, wanted: number): Promise<void> {
     await syncSegment(log, segment)
   }
 
-  // Sync what a start needs to read them: the topic id and the leader epochs.
+  // Sync the files that startup needs to read the segments: the topic id and the leader epochs.
   const isFolderNew = !files.isFolderSynced
   if (isFolderNew && log.topicId !== undefined) await syncPartitionMetadata(log)
   const hasNewEpochs = state.epochs.version !== files.syncedEpochsVersion
   if (hasNewEpochs) await saveEpochs(log, true)
 
-  // Sync the names of new files, and then that of a new folder.
+  // Sync the directory entries of new files, and then the entry of a new partition directory.
   if (isFolderNew || segments.some((segment) => !segment.isNameSynced)) {
-    // The replacement of the epochs has synced the folder.
+    // Writing the epoch checkpoint has already synced the directory.
     if (!hasNewEpochs) await synced(log, disk.syncDir(log.path))
     for (const segment of segments) segment.isNameSynced = true
   }
@@ -144,7 +144,7 @@ export async function saveEpochs(log: OpenLog, mustSync: boolean): Promise<void>
   if (version === (mustSync ? files.syncedEpochsVersion : files.epochsVersion)) return
   const content = formatEpochCheckpoint(entries)
   if (files.hasStartMoved) await saveLogStart(log)
-  // The epochs of remote records are in no local batch, and the store may be away when followers ask for them.
+  // The epochs of remote records are in no local batch, and the store may be unavailable when followers request them.
   const sync = mustSync || log.config.tier !== undefined
   await log.node.world.disk.writeFileAtomic(`${log.path}/${LEADER_EPOCH_CHECKPOINT}`, content, { sync })
   files.epochsVersion = version
@@ -152,8 +152,8 @@ export async function saveEpochs(log: OpenLog, mustSync: boolean): Promise<void>
 }
 
 /**
- * A log does this before it drops the epochs or segments below its start. With an older start it could not tell where
- * it has diverged from another replica, and a tiered one would take deleted records for remote ones.
+ * Checkpoints the log start offset before the epochs or segments below it are dropped. With a stale start offset, the
+ * log could not find where it diverged from another replica, and a tiered log would treat deleted records as remote.
  */
 export async function saveLogStart({ files, directory }: OpenLog): Promise<void> {
   files.hasStartMoved = false
@@ -169,7 +169,7 @@ export async function savePartitionMetadata(log: OpenLog): Promise<void> {
   log.files.topicId = log.topicId
 }
 
-/** Names the topic of a log that has lost its partition.metadata. After a failed write the next flush tries again. */
+/** Sets the topic id of a log that lost its partition.metadata. If the write fails, the next flush retries it. */
 export async function assignTopicId(log: OpenLog, topicId: Uuid): Promise<void> {
   log.topicId = topicId
   await log.runTask(() => syncPartitionMetadata(log)).catch(() => undefined)

@@ -53,7 +53,7 @@ const AHEAD_BYTES_MAX = 4 * 1024 * 1024
 export class LogReader {
   readonly #log: OpenLog
   readonly #positions: ReadPosition[] = []
-  /** The offsets of the last reads that continued no other one. */
+  /** The offsets of the most recent non-sequential reads. */
   #seeks: number[] = []
 
   constructor(log: OpenLog) {
@@ -78,7 +78,7 @@ export class LogReader {
     }
   }
 
-  /** The protocol has no way to report a bad CRC, but a reader that has met one asks for the same offset again. */
+  /** The protocol has no way to report a bad CRC, but a reader that hits one requests the same offset again. */
   #isStuckAt(offset: number): boolean {
     if (this.#log.node.onSuspect === undefined || this.#positions.some((known) => known.offset === offset)) return false
     const others = this.#seeks.filter((seek) => seek !== offset)
@@ -202,7 +202,7 @@ export class LogReader {
       await withIndexes(log, segment, () => undefined)
 
     const known = findPosition()
-    // A fetch whose response is nearly full asks each of its other partitions for the rest.
+    // A fetch whose response is nearly full reads each of its other partitions with the small remaining budget.
     if (known !== undefined && known.batchBytes > maxBytes && !minOneBatch) return emptyRead(offset)
     if (known !== undefined) this.#positions.splice(this.#positions.indexOf(known), 1)
 
@@ -393,8 +393,8 @@ export class LogReader {
 }
 
 /**
- * A batch that takes more than half of the room is probably the only one of its response. A damaged size may reach
- * beyond the file.
+ * A batch that uses more than half of `room` is probably the only batch in its response. A corrupt batch size may
+ * extend beyond the file.
  */
 function bytesToRead({ segment, position, batchBytes }: ReadPosition, room: number): number {
   const isAlone = 2 * batchBytes > room && position + batchBytes <= segment.writtenSize
@@ -458,7 +458,7 @@ function wholeBatches(
   let whole = start
   while (whole + WALK_BYTES <= bytes.length) {
     const size = batchSize(bytes, whole)
-    // damage ends the range here, and the next read from this place reports it
+    // Corruption ends the range here. The next read from this position reports it.
     if (size < WALK_BYTES || whole + size > bytes.length) break
     whole += size
   }

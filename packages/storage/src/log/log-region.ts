@@ -1,5 +1,5 @@
-// Zero copy: finds whole batches in a segment by its index and a few headers, and lends them as a region of the file.
-// Everything happens in one turn and in the page cache. Whatever is small, uncached or unexpected is left to the
+// Zero copy: uses a segment's index and a few batch headers to find complete batches, and returns them as a file
+// region. It is synchronous and only touches the page cache. Small, uncached or unexpected ranges fall back to the
 // ordinary read, which also reports damage.
 
 import type { FileRegion, PageCache } from '@odradek/world'
@@ -54,8 +54,7 @@ export function lendRegion(
   const cache = segment.writtenSize - from < minBytes ? undefined : file.pageCache
   if (cache === undefined) return undefined
 
-  // Find the batch that has the offset.
-  // One question to the page cache answers those that follow.
+  // Find the batch that contains the offset. One page cache check for the whole range covers the later checks.
   cache.has(from, Math.min(maxBytes + WINDOW_BYTES, segment.writtenSize - from))
   const first = walk(cache, segment, from, (_position, _size, nextOffset) => nextOffset > offset)
   if (first === undefined || first.baseOffset < 0) return undefined

@@ -52,7 +52,7 @@ export class LogState {
   /** Counts truncations, deletions and replacements of segments: a read during one starts again. */
   generation = 0
   /**
-   * The lowest offset of a truncation since a copy of the log last asked: the copy's records from there on are wrong.
+   * The lowest truncation offset since the last `takeTruncatedOffset`. A future log's records from there on are stale.
    */
   #truncatedOffset = Number.POSITIVE_INFINITY
   #isTiered = false

@@ -1,6 +1,6 @@
-// The side of a log that faces tiered storage. Records from `logStartOffset` to `localLogStartOffset` are only in the
-// remote store. The log keeps their leader epochs and the producer state after them; the broker copies segments and
-// reads them back.
+// A log's interface to tiered storage. Records from `logStartOffset` to `localLogStartOffset` are only in the remote
+// store. The log keeps their leader epochs and the producer state after them; the broker copies segments and reads them
+// back.
 
 import type { OffsetSpan } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
@@ -44,9 +44,9 @@ export async function readAnyTier(log: OpenLog, offset: number, options: ReadOpt
 }
 
 /**
- * Reads the leader epochs of local records before the first known one from their batches. A recovery reads only the
- * last segments, and a crash may restore a start offset whose epochs were already dropped. A gap of compaction gets the
- * epoch of the batch after it.
+ * Rebuilds the leader epochs of the local records before the first known epoch from their batches. Recovery reads only
+ * the last segments, and a crash may restore a start offset whose epochs were already dropped. A compaction gap is
+ * assigned the epoch of the batch after it.
  */
 export async function recoverLocalEpochs(log: OpenLog): Promise<void> {
   const earlier = await settled(log, async () => {
@@ -66,7 +66,7 @@ export async function recoverLocalEpochs(log: OpenLog): Promise<void> {
     return epochs
   })
   if (earlier.length === 0) return
-  // The caller tries again. Without these epochs no copy would count for the log.
+  // The caller retries. Without these epochs, no remote segment would match the log.
   if (log.status !== 'open') throw new Error(`${log.path} is ${log.status}`)
   log.prependEpochs(earlier)
 }
@@ -76,7 +76,7 @@ export function producerSnapshotAt(log: OpenLog, offset: number): Promise<Buffer
   return settled(log, async () => (await producersAt(log, offset)).snapshot())
 }
 
-/** Reads the files, and leaves the log's own producers unchanged. */
+/** Rebuilds the producer state at `offset` from the files, without changing the log's live producer state. */
 export async function producersAt(log: OpenLog, offset: number): Promise<ProducerState> {
   const producers = new ProducerState()
   const { segments, snapshots, logStartOffset } = log.state
@@ -85,7 +85,7 @@ export async function producersAt(log: OpenLog, offset: number): Promise<Produce
   return producers
 }
 
-/** The offsets within a segment for which it has no batch. None are known of a damaged one. */
+/** Returns the offset ranges within a segment that have no batch. Returns none for a damaged segment. */
 export async function findOffsetGaps(log: OpenLog, segment: Segment): Promise<OffsetSpan[]> {
   const gaps: OffsetSpan[] = []
   const endOffset = log.state.segmentEnd(log.state.segments.indexOf(segment))

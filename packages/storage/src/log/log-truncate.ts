@@ -30,7 +30,7 @@ export async function truncateLog(log: OpenLog, wanted: number): Promise<void> {
   const end = Math.min(wanted, state.writtenOffset)
   if (end < state.logEndOffset) await inspectBefore(log, end)
 
-  // The log cannot continue after batches that it lacks.
+  // The log cannot continue after missing batches.
   const offset = log.damage.ranges.reduceRight(
     (at, { startOffset, endOffset }) => (startOffset < at && at <= endOffset ? startOffset : at),
     end
@@ -39,8 +39,8 @@ export async function truncateLog(log: OpenLog, wanted: number): Promise<void> {
   const { baseOffset } = state.segments[0]
   const hasRemoteRecords = state.logStartOffset < state.localLogStartOffset
   if (offset < baseOffset || (offset === baseOffset && !hasRemoteRecords)) {
-    // The producers at a remote offset are unknown. A higher start would give up the remote records, so the log is
-    // copied again.
+    // The producer state at a remote offset is unknown, and a higher start offset would discard the remote records, so
+    // the log is replicated again.
     await truncateFully(log, Math.min(offset, hasRemoteRecords ? state.logStartOffset : offset))
     return
   }
@@ -62,7 +62,7 @@ export async function truncateLog(log: OpenLog, wanted: number): Promise<void> {
   await truncateSegment(log, state.activeSegment, offset)
   state.filesMoved()
 
-  // Build the producers again from the snapshots and the batches that remain.
+  // Rebuild the producer state from the remaining snapshots and batches.
   await dropSnapshots(log, (at) => at > offset)
   await loadProducers(log, state, offset)
   for (const baseOffset of state.producers.misreadSegments) log.damage.requireReplay(baseOffset)
@@ -75,7 +75,7 @@ export async function truncateLog(log: OpenLog, wanted: number): Promise<void> {
   log.writer.restart(offset)
 }
 
-/** The place of `offset` is found by the headers before it, and a damaged one would cut off intact batches. */
+/** The position of `offset` is found through the preceding headers, and a corrupt one would truncate intact batches. */
 async function inspectBefore({ state, damage }: OpenLog, offset: number): Promise<void> {
   const index = state.segmentIndexFor(offset)
   const segment = state.segments[index]
@@ -106,8 +106,8 @@ export async function truncateFully(log: OpenLog, offset: number, history?: LogH
   await dropSnapshots(log, () => true)
   if (history !== undefined) await adoptHistory(log, history)
   await saveEpochs(log, true)
-  // The new file comes last, because recovery would take old snapshots and epochs below its offset for the past of the
-  // log.
+  // Create the new file last, because recovery would treat stale snapshots and epochs below its offset as the log's
+  // history.
   if (offset > 0) await first.file.create()
   await log.node.world.disk.syncDir(log.path)
   if (log.config.isRemoteStorageEnabled) await log.directory.keepLogStarts()

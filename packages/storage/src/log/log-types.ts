@@ -38,7 +38,7 @@ export interface AppendOptions {
   /** The version of the end-of-transaction marker (KIP-890); 0 when it is not given. */
   transactionVersion?: number
   verification?: VerificationState
-  /** The principal that a new producer of a client counts for. */
+  /** The principal whose quota a new client producer counts against. */
   owner?: string
   /** Lets the log use the memory of the records until they are written. Without it, the log copies them. */
   loan?: RecordsLoan

@@ -1,5 +1,5 @@
-// What the parts of `PartitionLog` know about it: those that flush, read, search, truncate and check. They neither
-// append nor change its status. partition-log.ts explains the members.
+// The view of `PartitionLog` for the modules that flush, read, search, truncate and check it. They do not append or
+// change its status. partition-log.ts documents the members.
 
 import type { Uuid } from '@odradek/base'
 import type { LogDamage } from '../damage/log-damage.ts'

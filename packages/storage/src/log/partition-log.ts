@@ -251,7 +251,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     return result
   }
 
-  /** Why the log takes no records of that origin now; undefined when it does. */
+  /** Returns the reason why the log currently rejects records from `origin`, or undefined if it accepts them. */
   #findObstacle(origin: AppendOptions['origin']): string | undefined {
     const { directory } = this
 
@@ -311,8 +311,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   // ---- segments
 
   /**
-   * Begins a new segment at the log's end, or at `baseOffset` where the next batch of a leader is too far from it for
-   * an index. The old one's files are completed and synced in the background.
+   * Starts a new segment at the log end offset, or at `baseOffset` if the leader's next batch would overflow the
+   * index's relative offsets. The old segment's files are completed and synced in the background.
    */
   roll(now: number, baseOffset = this.logEndOffset): void {
     const { state } = this
@@ -360,8 +360,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   }
 
   /**
-   * Takes over the files of `future`, a copy of this log in another directory with all its data (at least in memory),
-   * and gives up its own files. Appends and reads notice nothing, because it happens in one turn.
+   * Takes over the files of `future`, a copy of this log in another directory that has all its data (at least in
+   * memory), and releases the current files. The switch is synchronous, so appends and reads are unaffected.
    */
   adopt(future: PartitionLog, cleanedOffset: number): void {
     const { writer } = this
@@ -442,7 +442,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     if (!this.isAboutToMove) this.#inBackground(() => saveEpochs(this, false))
   }
 
-  /** Adds the epochs of remote records, which a lost leader-epoch-checkpoint had. */
+  /** Restores the epochs of remote records after leader-epoch-checkpoint was lost. */
   prependEpochs(earlier: readonly EpochEntry[]): void {
     const knownFrom = this.leaderEpochs.at(0)?.startOffset ?? this.logEndOffset
     this.replaceEpochs([...earlier.filter(({ startOffset }) => startOffset < knownFrom), ...this.leaderEpochs])
@@ -626,8 +626,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   // ---- events of the writer and the directory
 
   /**
-   * Makes the new segment of a compacted log wait until the previous one is on disk. Cleaning leaves gaps, so recovery
-   * could not tell a lost end of that one from a gap.
+   * Delays the first write to a compacted log's new segment until the previous segment is synced. Otherwise recovery
+   * could not distinguish a lost end of the previous segment from a compaction gap.
    */
   beforeFirstWrite(segment: Segment): Promise<void> | undefined {
     const { segments } = this.state

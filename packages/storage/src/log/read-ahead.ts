@@ -1,19 +1,20 @@
-// Reads the next range of a sequential reader while its client handles the previous one. The total size is bounded for
-// all logs of a node. A range is dropped together with the place it was read from, so it never outlives a truncation.
+// Prefetches the next range for a sequential reader while its client processes the previous range. The total size is
+// bounded across all logs of a node. A range is dropped together with its read position, so it never outlives a
+// truncation.
 import { type BufferPool, UNUSED_MEMORY_MS } from '@odradek/base'
 import type { World } from '@odradek/world'
 import type { LogFile } from '../segment/file-pool.ts'
 
 /**
- * A range that has waited this long gives way to a new one. Younger ones stay, because readers take turns: if each new
- * range replaced the oldest, a consumer of many partitions would lose every range just before its use, and all data
- * would be read twice.
+ * A range that is unused for this long may be evicted. Newer ranges stay, because readers alternate: if each new range
+ * evicted the oldest, a consumer of many partitions would lose every range just before using it, and all data would be
+ * read twice.
  */
 const ABANDONED_MS = 2000
 const NO_BYTES = Buffer.alloc(0)
 
 export interface AheadRange {
-  /** Empty once the range is dropped, because the place of its reader still refers to it. */
+  /** Emptied when the range is dropped, because the reader's position still references the range. */
   buffer: Buffer
   readonly length: number
   readonly startedMs: number
@@ -40,9 +41,10 @@ export class ReadAhead {
   }
 
   /**
-   * Calls `start` at once for the first range of a response, because a reader of one partition asks again as soon as it
-   * has the response. For further ranges it waits until the response has gone to its socket, which takes a deferred
-   * task: several threads that read would take the cores from the event loop while the client waits.
+   * Calls `start` immediately for the first range of a response, because a single-partition reader fetches again as
+   * soon as it has the response. Further ranges wait until the response is written to its socket, which takes a
+   * deferred task. Otherwise several reading threads would compete with the event loop for cores while the client
+   * waits.
    */
   schedule(start: () => void): void {
     const { timers } = this.#world

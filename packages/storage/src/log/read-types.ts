@@ -53,7 +53,7 @@ export interface RemoteRead extends ReadResult {
   readonly aborted?: readonly AbortedTxn[]
 }
 
-/** A read whose bytes are on their way from the store. */
+/** An in-flight read from the remote store. */
 export interface RemoteLoad {
   readonly isDone: boolean
 }
@@ -71,17 +71,17 @@ export interface RemoteRecords {
   /** -1 when the store has no record of the log. */
   lastCopiedOffset(): Promise<number>
   /**
-   * Checked batches from the one with `offset` on, also where local ones exist; undefined when no copy returns that
-   * offset.
+   * Reads validated remote batches from `offset`, even if they also exist locally. Returns undefined if no remote
+   * segment provides that offset.
    */
   readCopy(offset: number): Promise<Buffer | undefined>
   /**
-   * Never waits. Reads the copies of the segments below `endOffset` back, and calls `deleteOldSegments` with that
-   * evidence.
+   * Returns immediately. In the background, reads back the remote copies of the segments below `endOffset`, and calls
+   * `deleteOldSegments` with that evidence.
    */
   offload(endOffset: number): void
   /** Checks that the remote segments exist. With `pace` it also reads those that local segments could replace. */
   scrub(pace?: (bytes: number) => Promise<void>): Promise<void>
-  /** Lets readers pass the lost offsets within `spans`, unless a replica has them. */
+  /** Lets readers skip the lost offsets within `spans`, unless a replica has them. */
   giveUp(spans: readonly OffsetSpan[], isElsewhere: (span: OffsetSpan) => Promise<boolean>): Promise<void>
 }

@@ -1,13 +1,13 @@
 import { assert } from '@odradek/base'
 
 /**
- * The memory of a request or response, which its owner lends to the logs that it appends to. A log without readers of
- * its tail writes from that memory instead of a copy. After a failed or dropped write the loan never ends, and the
- * memory is collected as garbage.
+ * A reference count on the memory of a request or response, which its owner lends to the logs that it appends to. A log
+ * without tail readers writes directly from that memory instead of copying it. After a failed or dropped write the loan
+ * never ends, and the memory is garbage collected.
  */
 export class RecordsLoan {
   readonly #onEnd: () => void
-  /** The owner is one of them. */
+  /** Includes the owner. */
   #holders = 1
 
   constructor(onEnd: () => void) {

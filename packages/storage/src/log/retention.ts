@@ -25,8 +25,8 @@ const TIERED_SEGMENTS_AT_ONCE = 16
 type Evidence = DeletionGrounds | undefined
 
 /**
- * Deletes segments according to the settings, and returns their number. Without `evidence` a tiered log asks its store
- * for it.
+ * Deletes segments according to the retention settings, and returns their number. Without `evidence`, a tiered log
+ * requests it from the remote store.
  */
 export async function deleteOldSegments(log: PartitionLog, evidence?: DeletionGrounds): Promise<number> {
   const deleted = (await deleteByTime(log, evidence)) + (await deleteBySize(log, evidence))
@@ -46,7 +46,7 @@ async function deleteByTime(log: PartitionLog, evidence: Evidence): Promise<numb
     now - (agesByItsFile(segment) ? segment.lastModifiedMs : segment.largestTimestamp)
   const looksOld = (segment: Segment): boolean => isTimeKnown(segment) && ageMs(segment) > retentionMs
 
-  // The time of an old file confirms its index, and the records of a tiered log stay in the store.
+  // An old modification time confirms the time index. A tiered log needs no check, because its records stay remote.
   const isDoubtful = ({ isTimeFromIndex, lastModifiedMs }: Segment): boolean =>
     isTimeFromIndex && now - lastModifiedMs <= retentionMs && !keepsStart(log)
   const isOld = (segment: Segment): boolean => looksOld(segment) && !isDoubtful(segment)
@@ -65,7 +65,7 @@ async function deleteByTime(log: PartitionLog, evidence: Evidence): Promise<numb
   })
 }
 
-/** A leader that believed a damaged time index would make all replicas delete fresh records. */
+/** A leader that trusted a corrupt time index would make all replicas delete recent records. */
 async function confirmTime(log: PartitionLog, segment: Segment): Promise<void> {
   if (segment.isRemoved) return
   const range = { from: 0, to: segment.writtenSize, checkCrc: true, inBackground: log.node.world.timers }
@@ -111,7 +111,7 @@ async function deleteExpired(
   return deleteFirst(log, () => withoutUnproven(log, dueCount(), evidence))
 }
 
-/** Records that stay in the log leave the disk only with evidence of their copy. */
+/** A tiered log deletes local segments only with evidence that the remote store has them. */
 function withoutUnproven(log: PartitionLog, count: number, evidence: Evidence): number {
   if (count === 0 || !keepsStart(log)) return count
   const local = { startOffset: log.localLogStartOffset, endOffset: log.logEndOffset }
@@ -219,8 +219,8 @@ async function keepEnd(log: PartitionLog, next: Segment): Promise<void> {
 }
 
 /**
- * No recovery can read the producers and leader epochs of remote records again. A full disk gets its space back without
- * the sync.
+ * Saves the producer state and leader epochs, which recovery cannot rebuild for remote records. If the disk is full,
+ * the deletion proceeds without the sync.
  */
 async function keepHistory(log: PartitionLog, offset: number): Promise<void> {
   if (offset <= log.logStartOffset) return

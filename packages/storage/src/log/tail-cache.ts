@@ -1,12 +1,12 @@
-// The most recent bytes of every log, within one memory budget for the node. Appended batches are written to disk and
-// sent to readers from the same buffers. They are copied into slabs, one after the other, with all logs mixed; the
-// oldest slab is evicted first, so that a LogTail always contains the end of its log without gaps: [firstOffset, log
-// end).
+// Caches the most recent bytes of every log, within one memory budget per node. Appended batches are written to disk
+// and sent to readers from the same buffers. Batches of all logs are copied sequentially into shared slabs. The oldest
+// slab is evicted first, so a LogTail always holds a contiguous suffix of its log, from `firstOffset` to the log end
+// offset.
 //
-// The copy costs a tenth of the allocation of new memory, because network buffers and slabs can both be reused. A slab
-// is reused when none of its data is in the tail of a log, all of it is written, and no reader has borrowed from it. A
-// slab that is never given back is collected as garbage. When a load has ended, only the newest slab stays. A log that
-// nobody reads, or only by zero copy, bypasses the cache.
+// The copy costs a tenth as much as allocating new memory, because it lets both network buffers and slabs be reused. A
+// slab is reused once no tail references it, all its data is written, and no reader has it borrowed. A slab that is
+// never released is garbage collected. When the load stops, only the newest slab is kept. A log that is not read, or
+// only read by zero copy, bypasses the cache.
 
 import { UNUSED_MEMORY_MS } from '@odradek/base'
 import { batchNextOffset, batchSize } from '../segment/batch-walk.ts'
@@ -16,7 +16,7 @@ const SLAB_BYTES = 2 * 1024 * 1024
 const MERGED_BYTES_MAX = 8192
 /** A slab with this many entries counts as full, because each takes 100 bytes of the heap, however small its batch is. */
 const SLAB_ENTRIES_MAX = 4096
-/** A log may bypass the cache when it had no reader for this time, and has one of the two amounts below unread. */
+/** A log may bypass the cache after this long without a reader, if its unread data reaches either limit below. */
 const UNREAD_MS = 5_000
 const UNREAD_SHARE = 1 / 64
 /** Thousands of logs with small appends would never reach their share of the bytes. */
@@ -27,7 +27,7 @@ interface Slab {
   buffer: Buffer
   used: number
   entries: Entry[]
-  /** Readers that were lent a view. */
+  /** The number of readers that hold a view of the slab. */
   borrowers: number
   isEvicted: boolean
   /** True when data was not written yet when its log dropped it: the write may never complete. */

@@ -43,7 +43,7 @@ export function validateAppend(log: AppendedLog, records: Buffer, options: Appen
   const { reason, recordErrors } = validated
   if (reason !== undefined) log.node.invalidAppends[reason] += reason === 'no-key' ? recordErrors.length : 1
 
-  // Copied batches keep their offsets. Those of a leader may skip a gap of compaction, those of the quorum may not.
+  // Replicated batches keep their offsets. A leader's batches may skip a compaction gap; raft batches may not.
   const isOutOfPlace =
     (origin === 'replication' && validated.firstOffset < logEndOffset) ||
     (origin === 'raft' && validated.firstOffset !== logEndOffset)

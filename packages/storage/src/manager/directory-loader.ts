@@ -1,4 +1,4 @@
-// Opens the logs in one directory at a start, each with its offsets from the directory's checkpoints.
+// Opens the logs in one directory at startup, each with its offsets from the directory's checkpoints.
 
 import { atMost } from '@odradek/base'
 import { removeSegmentNotes } from '../damage/segment-notes.ts'
@@ -21,13 +21,13 @@ export interface FoundFuture {
 
 export interface DirectoryLoad {
   readonly wasClean: boolean
-  /** Apache Kafka or an earlier release has run on the directory since its gaps were noted. */
+  /** Apache Kafka or an earlier release has used the directory since its gaps were recorded. */
   readonly isInherited: boolean
   /** The number of logs that are opened at a time. */
   readonly concurrency: number
   isStopped(): boolean
   configFor(topic: string): LogConfig
-  /** The metadata has the topic, so `configFor` returns its own settings. */
+  /** True if the topic is in the metadata, so that `configFor` returns its actual settings. */
   isKnown(topic: string): boolean
   hasOtherReplicas(topicPartition: TopicPartition): boolean
   onLog(log: PartitionLog, checkpoints: DirectoryCheckpoints): void

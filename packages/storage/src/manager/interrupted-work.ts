@@ -16,7 +16,7 @@ import { LogFile } from '../segment/file-pool.ts'
 import { Segment } from '../segment/segment.ts'
 import { resumeSegment, type SegmentHome, unlinkIfThere } from '../segment/segment-files.ts'
 
-/** Gets the names in the folder, and returns those that it has afterwards. */
+/** Takes the file names in the partition directory, and returns the names after the cleanup. */
 export async function finishInterruptedWork(home: SegmentHome, names: string[]): Promise<string[]> {
   if (!names.some((name) => isGarbage(name) || name.endsWith(SWAP_SUFFIX))) return names
   const { disk } = home.node.world
@@ -30,7 +30,7 @@ export async function finishInterruptedWork(home: SegmentHome, names: string[]):
     else await disk.unlink(`${home.path}/${name}`)
   }
 
-  // The `.cleaned` files go last, because without them the next start would take the other `.swap` files for valid.
+  // Remove the `.cleaned` files last: without them, the next startup would treat the other `.swap` files as valid.
   for (const name of names.filter(isGarbage)) await disk.unlink(`${home.path}/${name}`)
 
   if (swaps.length > 0) await finishSwap(home, { names, swaps })

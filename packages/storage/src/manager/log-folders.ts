@@ -1,4 +1,4 @@
-// Takes the folder of a log out of use. Its new name is longer and may need a block, which a full disk does not have.
+// Retires a log's directory by renaming it. The longer name may need a new block, which fails on a full disk.
 
 import { type OffsetSpan, randomUuid } from '@odradek/base'
 import { isFileInUse } from '@odradek/world'
@@ -15,7 +15,7 @@ export interface LogFolder {
   readonly topicPartition: TopicPartition
 }
 
-/** Returns the new path, or undefined when the disk is sound and yet cannot rename the folder now. */
+/** Returns the new path, or undefined if the rename is temporarily impossible on a healthy disk. */
 export async function renameAway(
   { directory, path, topicPartition }: LogFolder,
   kind: 'delete' | 'stray'
@@ -34,9 +34,9 @@ export async function renameAway(
 }
 
 /**
- * Gives a log that becomes a stray the bounds that a salvage needs. It may have been opened within narrower ones than
- * it had: without its topic's settings it begins at its first segment, although a remote store has earlier records,
- * and its last segment may be missing.
+ * Stores the offsets that a salvage needs when a log becomes a stray. The log may have been opened with a narrower
+ * range than it had: without its topic's settings it begins at its first local segment even if the remote store has
+ * earlier records, and its last segment may be missing.
  */
 export class StrayBounds {
   readonly #narrowed = new WeakMap<PartitionLog, { opened: OffsetSpan; stored: OffsetSpan }>()

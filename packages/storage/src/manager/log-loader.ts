@@ -116,7 +116,7 @@ class Loader {
     const { node, options } = this
     const now = node.world.clock.now()
 
-    // Find out what the folder has.
+    // Read the directory's contents.
     const namesAtStop = options.isNew ? [] : await node.world.disk.readdir(this.path)
     const names = await finishInterruptedWork(this, namesAtStop)
     const epochFile = await this.#readSmallFiles(names)
@@ -142,7 +142,7 @@ class Loader {
     this.epochs.truncateFromStart(this.logStartOffset)
     const log = await this.#build(logEndOffset, recovered.isClean, now)
 
-    // The next flush syncs the epochs after a kill too, because no start reads them below the recovery point.
+    // The next flush syncs the epochs even after a kill, because startup never rebuilds them below the recovery point.
     const hasOtherEpochs = this.epochs.version !== version || recovered.epochsChanged
     if (hasOtherEpochs || !recovered.isClean) log.files.syncedEpochsVersion = NOT_SAVED
     if (hasOtherEpochs) {
@@ -150,7 +150,7 @@ class Loader {
       await saveEpochs(log, false)
     }
 
-    // Without the leader epochs nothing counts as safe: a repair may refuse the right batches, and wait for ever.
+    // Without leader epochs no offset counts as safe, because a repair could reject the correct batches forever.
     const safeOffset = this.hasSavedEpochs ? Math.min(this.recoveryPoint, this.highWatermark) : 0
     await findDamageAtStart(log, {
       origin: options.holes,
@@ -183,8 +183,8 @@ class Loader {
   }
 
   /**
-   * The start offset, from its checkpoint and the copy of that. The copy may be that of an earlier log, so it counts
-   * only as far as the leader epochs of this one confirm it.
+   * Returns the start offset from the checkpoint and its backup copy. The copy may belong to an earlier log, so it is
+   * trusted only as far as this log's leader epochs confirm it.
    */
   #confirmedStart(): number {
     const { logStartOffset, copiedStartOffset: copied = 0 } = this.options
@@ -255,7 +255,7 @@ class Loader {
     )
   }
 
-  /** Reads the topic id and the leader epochs, and returns the state in which the file of those was. */
+  /** Reads the topic id and the leader epochs, and returns the state of leader-epoch-checkpoint. */
   async #readSmallFiles(names: readonly string[]): Promise<StartOffsetEvidence['epochFile']> {
     const { disk, logger } = this.node.world
     if (names.includes(PARTITION_METADATA)) {
@@ -372,7 +372,7 @@ class Loader {
     )
   }
 
-  /** Puts an empty segment in the place of first segments that are lost, which is then found as a hole. */
+  /** Inserts an empty placeholder for lost leading segments, which is then detected as a hole. */
   async #standInForFirstSegments(epochFile: StartOffsetEvidence['epochFile']): Promise<void> {
     const [first] = this.segments
     const { wasCleanlyShutDown, holes, config, copiedStartOffset = 0 } = this.options

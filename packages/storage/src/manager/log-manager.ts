@@ -43,7 +43,7 @@ export interface LogManagerOptions {
   world: World
   /** `log.dirs`: absolute paths. */
   logDirs: readonly string[]
-  /** Directories of which one may hang without holding up the others: see `Disk.isolate`. */
+  /** Directories that can hang without blocking each other; see `Disk.isolate`. */
   isolatedDirectories?: readonly string[]
   nodeId: number
   clusterId: string
@@ -62,7 +62,7 @@ export interface LogManagerOptions {
   isCordoned?: (path: string) => boolean
   /** A directory went offline while the node runs. */
   onDirectoryOffline?: (directory: DirectoryInfo, error: unknown) => void
-  /** Called when a directory becomes full or stalls, and when that ends. */
+  /** Called when a directory becomes full or stalls, and when it recovers. */
   onWritableChanged?: (isWritable: boolean) => void
 }
 
@@ -87,7 +87,7 @@ interface OpenDirectory {
 export class LogManager {
   readonly node: StorageNode
   readonly settings: LogManagerSettings
-  /** The ids of the directories that had checkpoints at the start. */
+  /** The ids of the directories that had checkpoints at startup. */
   readonly usedDirectories: Uuid[] = []
   readonly #options: LogManagerOptions
   readonly #opened: OpenDirectory[] = []
@@ -147,9 +147,9 @@ export class LogManager {
   }
 
   /**
-   * Opens all logs after a start with `deferLoading`. `configFor` now knows all topics of the cluster and returns
-   * undefined for others, which recovery needs. `ownerOf` decides between two logs of one partition; without it such a
-   * pair makes the start fail. `onLost` ends before any checkpoint is written.
+   * Opens all logs after `open` with `deferLoading`. `configFor` must now know every topic of the cluster and return
+   * undefined for others, which recovery relies on. `ownerOf` chooses between two logs of one partition; without it,
+   * such a duplicate fails the startup. `onLost` completes before any checkpoint is written.
    */
   async load(
     configFor: (topic: string) => LogConfig | undefined,
@@ -328,8 +328,8 @@ export class LogManager {
   }
 
   /**
-   * Continues moves that a stop has interrupted. A copy without an original had already replaced it and only lacks the
-   * name, unless the original may be in an offline or missing directory.
+   * Resumes moves that a shutdown interrupted. A future log without an original had already replaced it and only needs
+   * to be renamed, unless the original may be in an offline or missing directory.
    */
   async #loadFutures(): Promise<void> {
     for (const found of this.#foundFutures.splice(0)) {
@@ -403,8 +403,8 @@ export class LogManager {
   }
 
   /**
-   * Creates an empty log in `directory` (a path of `log.dirs`) or in the directory with the fewest logs. Returns an
-   * existing one.
+   * Creates an empty log in `directory` (a path of `log.dirs`) or in the directory with the fewest logs. Returns the
+   * existing log if there is one.
    */
   async create(
     topicPartition: TopicPartition,
@@ -584,8 +584,8 @@ export class LogManager {
   }
 
   /**
-   * A metadata log in another directory belongs to the cluster. An empty one created beside it would own none of the
-   * logs.
+   * Fails if another directory has a metadata log. That log belongs to the cluster, and a new empty metadata log would
+   * own none of the partition logs.
    */
   async #checkForOtherMetadata(directoryPath: string): Promise<void> {
     const name = partitionName(METADATA_TOPIC, 0)
@@ -659,7 +659,7 @@ export class LogManager {
 
 async function abandonLogs(directory: LogDirectory): Promise<void> {
   await Promise.all([...directory.logs].map((log) => log.abandon()))
-  // A log whose loading has failed is not among them.
+  // Also close the files of a log that failed to load, which is not in the directory's list.
   directory.node.files.closeIdle()
 }
 

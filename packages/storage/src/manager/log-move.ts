@@ -164,8 +164,7 @@ export class LogMove {
     const { log, future } = this
     if (this.#isOver) throw new Stopped()
     if (!this.#canCatchUp()) return false
-    // data that was synced in the old folder must be synced in the new one; most of it is synced before appends have to
-    // wait
+    // Data that was synced in the old directory must be synced in the new one. Sync most of it before blocking appends.
     await future.flush()
     if (!this.#canCatchUp()) return false
     const from = log.directory
@@ -229,7 +228,7 @@ export class LogMove {
       future.isAboutToMove = false
     }
 
-    // The old files go only if the copy has every offset that is still wanted.
+    // Delete the old files only if the copy has every offset that is still needed.
     const nowMs = log.node.world.clock.monotonicMs()
     const copy = {
       startOffset: future.state.segments[0].baseOffset,

@@ -21,7 +21,7 @@ export class LogMoves {
   readonly #scheduler: LogScheduler
   readonly #throttle: MoveThrottle
   readonly #moves = new Map<string, LogMove>()
-  /** By log. Requests of two connections would otherwise make two copies, or remove one copy twice. */
+  /** Serializes changes per log. Concurrent requests could otherwise create two copies, or remove one copy twice. */
   readonly #changes = new SerialQueue()
 
   constructor(node: StorageNode, scheduler: LogScheduler, maxBytesPerSecond: () => number) {
@@ -63,7 +63,7 @@ export class LogMoves {
     await this.#grow(log, directory, path)
   }
 
-  /** True when `log` is what a crash has left of a folder that was being removed in favour of the copy in `path`. */
+  /** True if `log` is a leftover from a crash during its removal, after the copy in `path` had replaced it. */
   async hasReplaced(log: PartitionLog, path: string): Promise<boolean> {
     const { disk } = this.#node.world
     const marker = `${path}/${MOVED_FILE}`
@@ -122,8 +122,7 @@ export class LogMoves {
   /** Completes a move: deletes the old folder and gives its name to the new one. */
   async #finish(log: PartitionLog, left: { directory: LogDirectory; path: string }): Promise<void> {
     const { disk, logger } = this.#node.world
-    // The copy becomes the log when the old folder is gone, so its directory must know the deleted and the cleaned
-    // records by then.
+    // The copy becomes the log once the old directory is gone, so checkpoint its start and cleaner offsets first.
     await Promise.all([writeLogStartOffsets(log.directory), writeCleanerOffsets(log.directory)]).catch(
       (error: unknown) => log.directory.failUnlessFull(error, 'writing the checkpoints')
     )
@@ -177,7 +176,7 @@ export class LogMoves {
       await directory.syncNames()
       await disk.removeTree(target)
     } catch (error) {
-      // The deletion of the log must go on, or a new topic of the same name would find its records.
+      // The log's deletion must continue, or a new topic with the same name would find its records.
       directory.failUnlessFull(error, `removing ${future.path}`)
     }
   }

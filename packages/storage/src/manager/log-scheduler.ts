@@ -125,7 +125,7 @@ export class LogScheduler {
   removeLater(directory: LogDirectory, path: string, delayMs: number): void {
     this.#jobs.after(delayMs, async () => {
       await this.#onDirectory(directory, async () => {
-        // A power loss must not give the old name back to a folder that has lost some of its segments.
+        // After a power loss, a partly deleted directory must not reappear under its old name.
         await directory.syncNames()
         await directory.removals.run(() => this.#manager.node.world.disk.removeTree(path))
       })
@@ -145,7 +145,7 @@ export class LogScheduler {
     try {
       await job()
     } catch (error) {
-      // The next run or the next start repeats the job, so another program may keep its file for any time.
+      // The next run or startup repeats the job, so a file that another program holds open is not a failure.
       directory.haveHighWatermarksMoved = true
       if (!isFileInUse(error)) directory.failUnlessFull(error, 'a scheduled job')
     }
@@ -160,8 +160,7 @@ export class LogScheduler {
         try {
           await job(log)
         } catch (error) {
-          // the files were removed during the job: the disk has not failed, and the log has already reported real
-          // failures
+          // Ignore errors from files that were removed during the job. The log has already reported real disk failures.
           if (!log.isClosed && generation === log.state.generation && !log.damage.suspectSegmentOf(error)) throw error
         }
       })
@@ -220,7 +219,7 @@ export class LogScheduler {
     const { freeBytes, totalBytes } = await this.#manager.space(directory.path)
     const reserve = Math.min(this.#manager.settings.diskReserveBytes, totalBytes * RESERVE_SHARE_MAX)
     const room = freeBytes - directory.unwrittenBytes() - reserve
-    // Until the next measurement a broker counts only its own appends, so each may use only its part of the room.
+    // Between measurements a broker counts only its own appends, so each broker may use only its share of the space.
     const { diskUserCount } = this.#manager.settings
     directory.setRoom(room / diskUserCount, reserve / diskUserCount)
     if (directory.state !== 'readOnly' || room <= reserve * 0.1) return

@@ -40,7 +40,7 @@ interface LoadedDirectory {
 
 const NAMED_MAX = 10
 
-/** What is known of a partition that the checkpoints name. */
+/** The evidence about a partition that is listed in the checkpoints. */
 interface Evidence {
   readonly log: PartitionLog | undefined
   /** The log is in this directory, and belongs to the topic that now has its name. */
@@ -49,7 +49,7 @@ interface Evidence {
   /** The metadata has a replica in this directory. */
   readonly isExpected: boolean
   readonly endOffset: number
-  /** A crash takes records above the recovery point, and an interrupted truncation those above the high watermark. */
+  /** A crash can lose records above the recovery point, and an interrupted truncation above the high watermark. */
   readonly safeOffset: number
 }
 

@@ -5,7 +5,7 @@ import { sleep, type World } from '@odradek/world'
 
 /** A smaller debt is not worth a timer. */
 const DEBT_MS_MAX = 100
-/** After this long a waiting move looks again whether it is cancelled, or the rate has changed. */
+/** After this long, a waiting move rechecks whether it was cancelled or the rate has changed. */
 const WAIT_MS_MAX = 1000
 
 export class MoveThrottle {
@@ -21,7 +21,7 @@ export class MoveThrottle {
     this.#paidAtMs = world.clock.monotonicMs()
   }
 
-  /** Charges the bytes and returns undefined, or else returns a wait after which the caller asks again. */
+  /** Charges the bytes and returns undefined, or returns a promise to await before calling again. */
   admit(bytes: number): Promise<void> | undefined {
     const [nowMs, rate] = [this.#world.clock.monotonicMs(), this.bytesPerSecond()]
     if (nowMs > this.#paidAtMs)

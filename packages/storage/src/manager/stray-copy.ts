@@ -23,7 +23,7 @@ interface SegmentEnd {
 
 const COPY_BYTES = 1024 * 1024
 
-/** Resolves to the folder when it is whole and synced. Rejects if the disk has no room for it. */
+/** Resolves to the directory's path once it is complete and synced. Rejects if the disk has no space for it. */
 export async function copyToStray(log: PartitionLog, start: CopyStart): Promise<string> {
   const { disk } = log.node.world
   const folder = folderPath(log, copyId(log, start), 'stray')
@@ -75,7 +75,7 @@ async function findSegmentEnds(log: PartitionLog, offset: number): Promise<Segme
   return ends
 }
 
-/** Until it is whole, the folder is named like a deleted log. The start after a crash removes those. */
+/** Until it is complete, the directory is named like a deleted log, so that startup removes it after a crash. */
 async function writeFolder(
   log: PartitionLog,
   { ends, startOffset }: { ends: readonly SegmentEnd[]; startOffset: number },

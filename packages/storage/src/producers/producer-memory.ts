@@ -1,17 +1,17 @@
-// Bounds the producer ids that the logs of a node remember. When they get many, every replica expires idle ones before
-// producer.id.expiration.ms, but none that has written in the last ten minutes: a retry is a duplicate for any next
-// leader. If that is not enough, a leader refuses new producers, first those of owners that have brought many.
-// Replicated and stored batches are never refused.
+// Bounds the number of producer ids in a node's logs. Near the limit, every replica expires idle producers before
+// producer.id.expiration.ms. Producers that wrote in the last ten minutes are kept, so that any future leader detects
+// their retries as duplicates. If that is not enough, a leader rejects new producers, starting with owners that have
+// added many. Replicated and stored batches are never rejected.
 import { Lru } from '@odradek/base'
 import { ErrorCode, type RecordBatch } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { ProducerRejection, ProducerState } from './producer-state.ts'
 
-/** Longer than the default time for which the clients of Java and librdkafka repeat a batch. */
+/** Longer than the default time for which the Java and librdkafka clients retry a batch. */
 const IDLE_MS = 10 * 60_000
 /** Snapshots and DescribeProducers list all producers of a partition in one piece. */
 const PARTITION_PRODUCERS_MAX = 50_000
-/** From this part of a limit on, idle producers expire early, and owners have a share. */
+/** Above this fraction of a limit, idle producers expire early and each owner has a quota. */
 const SCARCE_SHARE = 0.8
 const OWNER_SHARE = 0.1
 const REVIEW_MS = 1_000
@@ -38,7 +38,9 @@ export class ProducerMemory {
   #warnedAtMs = Number.NEGATIVE_INFINITY
   /** The producers that each owner has added in this period of IDLE_MS, and in the one before. */
   #added = { sinceMs: 0, now: new Map<string, number>(), before: new Map<string, number>() }
-  /** A log takes any sequence from an unknown producer, so later batches in flight must not overtake a refused one. */
+  /**
+   * A log accepts any sequence from an unknown producer, so later in-flight batches must not overtake a rejected one.
+   */
   readonly #refusals = new Lru<string, { sequence: number; atMs: number }>(REFUSALS_MAX)
 
   constructor(options: ProducerMemoryOptions) {
@@ -51,7 +53,7 @@ export class ProducerMemory {
     this.#review(now)
   }
 
-  /** The reason to refuse a client's batch, whose producer the log does not know. Clients repeat it. */
+  /** Returns the reason to reject a client batch from an unknown producer, if any. Clients retry the batch. */
   admit(
     log: ProducerLog,
     batch: RecordBatch,

@@ -8,7 +8,7 @@ import { scanSegment } from '../segment/segment-scan.ts'
 import { type ProducerStateEntry, parseProducerSnapshot } from './producer-snapshot.ts'
 import { BATCHES_KEPT, ProducerState } from './producer-state.ts'
 
-/** A longer uncommitted end is the sign of an outdated checkpoint, and is not worth a slower start. */
+/** A longer uncommitted tail indicates a stale checkpoint, and is not worth a slower startup. */
 const RECALL_BYTES_MAX = 16 * 1024 * 1024
 
 /** The log whose producers are loaded. */
@@ -23,7 +23,7 @@ export interface ProducerSource {
 /** The producer state below `offset`. Unreadable snapshots are removed. */
 export async function loadProducers(home: SegmentHome, log: ProducerSource, offset: number): Promise<void> {
   const { logStartOffset } = log
-  // Consumers go on reading, and a half-built state would show them open transactions.
+  // Build a separate state: consumers keep reading, and a partial state would expose open transactions.
   const producers = new ProducerState()
   producers.clear(logStartOffset)
   for (const at of log.snapshots.filter((snapshot) => snapshot <= offset && snapshot > logStartOffset).reverse()) {
@@ -39,8 +39,8 @@ export async function loadProducers(home: SegmentHome, log: ProducerSource, offs
 }
 
 /**
- * Adds the uncommitted batches that the loaded snapshot has left out, as it keeps only the last of each producer.
- * Their producers have no response yet and send them again, and an unrecognised repeat is fatal for librdkafka.
+ * Adds the uncommitted batches that the loaded snapshot omits, because it keeps only each producer's last batch. Their
+ * producers have no response yet and will retry, and an unrecognized duplicate is fatal for librdkafka.
  */
 export async function recallUncommitted(home: SegmentHome, log: ProducerSource, highWatermark: number): Promise<void> {
   const { producers, segments } = log
@@ -107,7 +107,7 @@ async function replayProducers(
       { from: position, to: segment.writtenSize, checkCrc: false },
       (batch) => {
         if (batch.baseOffset >= to) return false
-        // A log without other replicas is best served by the headers of damaged batches too.
+        // Apply the headers of damaged batches too, which is the best option for a log without other replicas.
         isIntact &&= batch.nextOffset > nextOffset && batch.isValid()
         nextOffset = batch.nextOffset
         if (batch.producerId >= 0 && batch.lastOffset >= from) producers.apply(batch)

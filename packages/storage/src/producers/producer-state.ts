@@ -44,13 +44,13 @@ export class ProducerState {
    */
   #unreplicated: { firstOffset: number; lastOffset: number }[] = []
   /**
-   * The log's end at some times, oldest first. Timestamps do not show when a producer wrote, because clients choose
-   * them.
+   * Periodic samples of the log end offset, oldest first. Record timestamps do not show when a producer wrote, because
+   * clients choose them.
    */
   #ends: { atMs: number; offset: number }[] = []
   /** The batches below this offset were loaded, and only their timestamps are known. */
   #loadedEndOffset = 0
-  /** False while `expireIdle` would find little that it has not seen. */
+  /** False until the next sample, because another `expireIdle` would find little to expire. */
   #hasAged = true
   /** All batches below this offset are in the state. */
   mapEndOffset = 0
@@ -60,7 +60,7 @@ export class ProducerState {
    * The offset of the snapshot that the state was loaded from. It does not tell which earlier markers are committed.
    */
   loadedSnapshotOffset = 0
-  /** The base offsets of the segments in which its loading has met damage, and so may have missed markers. */
+  /** The base offsets of the segments in which loading found damage, and so may have missed markers. */
   misreadSegments: readonly number[] = []
 
   get entries(): IterableIterator<ProducerStateEntry> {
@@ -237,7 +237,7 @@ export class ProducerState {
     this.#loadedEndOffset = this.mapEndOffset
   }
 
-  /** Notes the log's end for `expireIdle`, at most ten times in `idleMs`. */
+  /** Samples the log end offset for `expireIdle`, at most ten times per `idleMs`. */
   markTime(now: number, idleMs: number): void {
     const ends = this.#ends
     if (ends.length > 0 && Math.abs(now - ends[ends.length - 1].atMs) < idleMs / 10) return
@@ -255,7 +255,7 @@ export class ProducerState {
     const { size } = this
     const idleEndOffset = this.#ends.findLast(({ atMs }) => now - atMs >= idleMs)?.offset ?? 0
     for (const { producerId, batches, lastTimestamp, currentTxnFirstOffset } of this.#producers.values()) {
-      // Without batches the last write was a marker, which has the time of a broker.
+      // Without batches, the last write was a marker, whose timestamp comes from a broker.
       const lastOffset = batches.at(-1)?.lastOffset
       const isOld = now - lastTimestamp >= idleMs
       const isIdle =

@@ -1,6 +1,6 @@
-// Open files, bounded: a node has many more segments than the system allows descriptors. A LogFile is a path that may
-// be open: `use` opens it if necessary, and beyond its limit the pool closes the oldest file that was not
-// used again. It spares files in use, so the limit is soft by the number of operations in flight.
+// A bounded pool of open files, because a node has many more segments than available descriptors. A LogFile is opened
+// on demand. Above the limit, the pool closes the oldest file that has not been used again (second-chance eviction).
+// Files in use are never evicted, so in-flight operations can exceed the limit.
 
 import {
   type Disk,
@@ -15,7 +15,7 @@ import { PREFIX_COPY_SUFFIX } from '../directory/own-files.ts'
 export const OPEN_FILES_MAX = 512
 const COPY_BYTES = 1024 * 1024
 
-/** A missing descriptor is no fault of the disk, and others are closed soon. `release` closes the unused ones. */
+/** Running out of descriptors is transient, and not a disk fault. `release` closes the unused descriptors. */
 export function descriptorShortage(release: () => void): DiskObstacle {
   return {
     matches: (error) => ['EMFILE', 'ENFILE'].includes(systemErrorCode(error) ?? ''),
@@ -40,7 +40,7 @@ export class FilePool {
   readonly #open = new Map<LogFile, string>()
   /** The same files by folder, so that a rename need not look at all of them. */
   readonly #openByFolder = new Map<string, Set<LogFile>>()
-  /** The open files that were used since they got their place in `#open`. */
+  /** The open files that were used since they were last inserted into `#open`. */
   readonly #used = new Set<LogFile>()
   readonly #opening = new Set<LogFile>()
   readonly #renames = new Set<Rename>()
@@ -79,7 +79,7 @@ export class FilePool {
     }
   }
 
-  /** The end of a rename during which the file must stay closed, if there is one. */
+  /** Returns a promise for the end of any rename during which the file must stay closed. */
   whenRenamed(file: LogFile): Promise<void> | undefined {
     const rename = this.#renames.values().find((each) => each.isHinderedBy(file))
     rename?.files.add(file)
@@ -100,7 +100,7 @@ export class FilePool {
     if (this.#open.size > this.#limit) this.#closeOldest()
   }
 
-  /** The file keeps its place: moving the same few keys to the end of a large Map gets slower with its size. */
+  /** Does not reorder `#open`: repeatedly moving a few keys to the end of a large Map gets slower as the Map grows. */
   onUsed(file: LogFile): void {
     this.#used.add(file)
     if (this.#open.size > this.#limit) this.#closeOldest()
@@ -124,7 +124,7 @@ export class FilePool {
     }
   }
 
-  /** A file that was used moves to the end instead, where the loop meets it once more. */
+  /** A recently used file gets a second chance: it moves to the end, where the loop visits it again. */
   #closeOldest(): void {
     for (const [file, folder] of this.#open) {
       if (this.#open.size <= this.#limit) return
@@ -272,8 +272,9 @@ export class LogFile {
   }
 
   /**
-   * `operation` must make its only call of the file at once, because a rename closes files that are in use. A change
-   * creates a file again that somebody has deleted: its records are then damage of one log, and no failure of the disk.
+   * `operation` must make a single call on the file, synchronously, because a rename closes files that are in use. A
+   * write recreates a file that was deleted externally: the missing records then count as damage to one log, not as a
+   * disk failure.
    */
   #withHandle<T>(operation: (file: DiskFile) => Promise<T>, mode: 'write' | 'create' = 'create'): Promise<T> {
     const handle = this.#handle

@@ -1,5 +1,5 @@
-// What recovery does about damage that a crash cannot have caused: it corrects a base offset or leader epoch that its
-// neighbours prove, and keeps the bytes that it removes from a log. Apache Kafka ignores the files with those bytes.
+// How recovery handles damage that a crash cannot have caused: it corrects a base offset or leader epoch that the
+// neighbouring batches prove, and saves the bytes that it removes from a log. Apache Kafka ignores the saved files.
 
 import { BatchLayout } from '@odradek/protocol'
 import type { BatchPosition } from '../damage/detect/batch-epochs.ts'
@@ -14,8 +14,8 @@ import { scanSegment } from './segment-scan.ts'
 const CHUNK_BYTES = 1024 * 1024
 
 /**
- * The CRC does not cover the base offset. A batch that fits exactly between its neighbours can have only one, which is
- * written again. `endOffset` follows the last batch, if it is known. Returns whether the file has changed.
+ * Corrects base offsets, which the CRC does not cover. A batch that fits exactly between its neighbours has only one
+ * possible base offset. `endOffset` is the offset after the last batch, if known. Returns whether the file changed.
  */
 export async function repairBaseOffsets(
   home: SegmentHome,
@@ -64,12 +64,12 @@ export async function repairLeaderEpoch(
   home.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
 }
 
-/** The time in the name keeps the files of an earlier recovery. */
+/** The timestamp in the name avoids overwriting the files of an earlier recovery. */
 export function damagedPath(home: SegmentHome, offset: number): string {
   return `${home.path}/${offsetName(offset)}.${Math.floor(home.node.world.clock.now())}${DAMAGED_SUFFIX}`
 }
 
-/** Copies a range of the segment's file to `path`. A disk without room for it must not stop the start. */
+/** Copies a range of the segment's file to `path`. A full disk must not fail the startup. */
 export async function keepDamagedBytes(
   { node }: SegmentHome,
   segment: Segment,

@@ -26,7 +26,7 @@ import { type BatchVisitor, scanSegment } from './segment-scan.ts'
 const INT32_MAX = 2147483647
 const CHUNK_BYTES = 1024 * 1024
 
-/** The metadata that is known to be committed and synced. A start that lacks it fails, and changes no batch. */
+/** The metadata that is known to be committed and synced. If it is missing, startup fails and changes no batch. */
 export interface RequiredRecords {
   readonly endOffset: number
   /** The log is the metadata of a single node. */
@@ -38,7 +38,7 @@ export interface RecoveryHome extends SegmentHome, ProducerSource {
   readonly segments: Segment[]
   readonly snapshots: number[]
   readonly epochs: EpochCache
-  /** They were read from their file, which is synced before the recovery point moves. */
+  /** True if the epochs were read from their checkpoint, which is synced before the recovery point advances. */
   readonly hasSavedEpochs: boolean
   /** The base offsets of the segments in which this or an earlier recovery has skipped batches. */
   readonly skipped: Set<number>
@@ -48,7 +48,7 @@ export interface RecoveryHome extends SegmentHome, ProducerSource {
   readonly mustRewrite: boolean
   /** The offset in the directory's checkpoint, below which the next start trusts the files. */
   readonly recoveryPoint: number
-  /** All batches were on disk, and no other node has them: damage stops the start, so that the later batches stay. */
+  /** All batches were synced and no other node has them, so damage fails the startup to preserve the later batches. */
   readonly refusesDamage: boolean
   readonly required: RequiredRecords | undefined
   readonly isOnlyReplica: boolean
@@ -64,7 +64,7 @@ export async function recoverSegments(
   first: number,
   misordered: readonly Segment[] = []
 ): Promise<number> {
-  // Load the producers at the first segment. Newer snapshots go, because they may contain batches that are lost.
+  // Load the producer state at the first segment. Delete newer snapshots, because they may include lost batches.
   await dropSnapshotsAfter(home, home.segments[first].baseOffset)
   await loadProducers(home, home, home.segments[first].baseOffset)
 
@@ -124,7 +124,7 @@ export async function recoverSegments(
   return Math.max(nextOffset, last.baseOffset)
 }
 
-/** True when offsets are missing before the next segment. More than one segment can have are a gap of compaction. */
+/** True if offsets are missing before the next segment. A range too large for one segment is a compaction gap. */
 function isShort(segment: Segment, endOffset: number, next: Segment | undefined): boolean {
   return next !== undefined && next.baseOffset > endOffset && next.baseOffset - segment.baseOffset <= INT32_MAX
 }
@@ -163,7 +163,7 @@ async function endLogAt(
   const message = `${segment.file.path} ends at offset ${endOffset} after recovery: ${why}${kept}`
   home.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
 
-  // The later segments go first, because only the damage tells the next recovery that they follow a hole.
+  // Delete the later segments first, because only the damage shows the next recovery that they follow a hole.
   await dropSegments(home, index + 1, isKept)
   if (!isKept || segment.writtenSize === fileBytes) return
   await keepDamagedBytes(home, segment, {
@@ -313,7 +313,7 @@ async function dropSnapshotsAfter(home: RecoveryHome, offset: number): Promise<v
   home.forgetSnapshots((snapshot) => snapshot > offset)
 }
 
-/** Removes the newest segment first, because a compacted log would take the hole of a crash in between for a gap. */
+/** Removes the newest segment first: after a crash, a compacted log would mistake a hole for a compaction gap. */
 async function dropSegments(home: RecoveryHome, from: number, isKept: boolean): Promise<void> {
   if (from >= home.segments.length) return
   for (const segment of home.segments.splice(from).reverse()) {

@@ -14,7 +14,7 @@ const CHUNK_BYTES = 1024 * 1024
  * batches.
  */
 const FIRST_CHUNK_BYTES = 32 * 1024
-/** Each trip to a thread takes a core from requests for a moment, and so does each slice of work in the event loop. */
+/** Each thread pool call briefly takes a core away from requests, as does each slice of work on the event loop. */
 const BACKGROUND = {
   chunkBytes: 4 * 1024 * 1024,
   sliceBytes: 256 * 1024
@@ -24,7 +24,7 @@ export interface ScanOptions {
   from: number
   to: number
   checkCrc: boolean
-  /** For a long scan beside requests: it reads larger chunks, and gives the event loop turns within them. */
+  /** For a long background scan: reads larger chunks, and yields to the event loop within each chunk. */
   inBackground?: Pick<Timers, 'defer'>
 }
 

@@ -30,7 +30,7 @@ interface SaveOptions {
   keepInMemory?: boolean
 }
 
-/** Bytes of a segment that are no valid batches, and the offsets that they stand for. A hole has no bytes. */
+/** A corrupt byte range of a segment, and the offsets that it should contain. A hole has offsets but no bytes. */
 export interface DamagedRange extends OffsetSpan {
   readonly position: number
   readonly endPosition: number
@@ -50,8 +50,8 @@ export class Segment {
   abortedTxnsSaved = 0
   abortedTxnsSynced = 0
   /**
-   * `unloaded`: not read since the log was opened. `inMemory`: they have no files yet. `saved`: their files exist, and
-   * may be older than the memory.
+   * The state of the indexes. `unloaded`: not read since the log was opened. `inMemory`: no files yet. `saved`: the
+   * files exist, but may lag behind the entries in memory.
    */
   indexState: 'unloaded' | 'inMemory' | 'saved' = 'inMemory'
   /** The number of appended bytes; `writtenSize` of them are in the file. */
@@ -61,7 +61,7 @@ export class Segment {
   syncedSize = 0
   maxTimestamp = -1
   offsetOfMaxTimestamp = -1
-  /** Only the time index, which has no checksum, vouches for `maxTimestamp`. */
+  /** True if `maxTimestamp` comes only from the time index, which has no checksum. */
   isTimeFromIndex = false
   /** The greatest timestamp of the first batch: rolling by time counts from it. -1 when none or unknown. */
   firstTimestamp = -1
@@ -81,9 +81,9 @@ export class Segment {
   renaming: Promise<void> | undefined
   /** In ascending order; see damage/log-damage.ts. */
   damage = INTACT
-  /** It waits for an inspection. */
+  /** True while the segment waits for an inspection. */
   isSuspect = false
-  /** While it is damaged: no missing record was appended later. */
+  /** For a damaged segment: an upper bound on the append time of the missing records. */
   damagedUntilMs = -1
   /** While it is damaged: the start of the first transaction whose outcome may be missing. */
   undecidedOffset = Infinity
@@ -224,7 +224,7 @@ export class Segment {
         try {
           await writeAt(disk, path, saved * entryBytes, index.unsaved(count), sync)
         } catch (error) {
-          // The next start would take a short file for the whole index, whereas a missing one is rebuilt.
+          // The next startup would treat a partial file as the complete index, whereas it rebuilds a missing file.
           const isStub = isNew && this.isSealed && index.saved === 0
           if (isStub && isDiskFull(error) && (await disk.exists(path))) await disk.unlink(path)
           throw error
@@ -248,7 +248,7 @@ export class Segment {
       if (sync) this.abortedTxnsSynced = count
       if (saved === 0) this.isNameSynced = false
     }
-    // The segment may have got more entries and its seal during the write, and a later save needs the list to write or
+    // The segment may have gained entries and been sealed during the write. A later save needs the list to write or
     // sync them.
     if (!this.isSealed || count <= RESIDENT_TXNS_MAX || this.abortedTxnsSynced < aborted.length) return
     this.abortedTxns = undefined

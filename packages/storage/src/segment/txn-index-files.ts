@@ -95,7 +95,7 @@ export async function loadAbortedTxns(home: SegmentHome, log: ProducerSource, se
   if (segment.abortedTxns === undefined) segment.keepAbortedTxns([...(await readAbortedTxns(home, log, segment))])
 }
 
-/** Whoever removes the offset index of a segment usually removes its transaction index too. `segments` ascend. */
+/** Rebuilds transaction indexes, which are usually deleted along with the offset index. `segments` must ascend. */
 export async function restoreTxnIndexes(
   home: SegmentHome & ProducerSource,
   segments: readonly Segment[]
@@ -118,7 +118,7 @@ async function rebuild(home: SegmentHome, log: ProducerSource, segment: Segment)
   return txns
 }
 
-/** Brings `producers` to the segment's start unless they are there, and reads its batches into them. */
+/** Loads `producers` at the segment's base offset if necessary, and then applies the segment's batches. */
 async function findAbortedTxns(home: SegmentHome, log: ProducerSource, segment: Segment, producers: ProducerState) {
   const { segments, snapshots, logStartOffset } = log
   const forgetSnapshots = (isForgotten: (offset: number) => boolean): void => log.forgetSnapshots(isForgotten)

@@ -1,4 +1,4 @@
-// Folders and file names in memory. Only the rules of names are here; the type parameter F is the content of a file.
+// An in-memory directory tree. It implements only naming rules; the type parameter F is the content of a file.
 
 import { createDiskError } from '../disk-error.ts'
 
@@ -11,9 +11,9 @@ export interface Location<F extends object> {
   name: string
 }
 
-/** Where names differ from those of POSIX. */
+/** How a file system's naming rules differ from POSIX. */
 export interface NameRules {
-  /** Names with the same result are one name. An entry keeps the spelling with which it was created. */
+  /** Names that fold to the same string are equal. An entry keeps the spelling with which it was created. */
   fold?(name: string): string
   allows?(name: string): boolean
 }
@@ -74,7 +74,7 @@ export class FileTree<F extends object> {
     return node
   }
 
-  /** The place of `path`, which need not exist; its folder must. */
+  /** Resolves `path` to its parent directory and name. Only the parent has to exist. */
   locate(path: string): Location<F> {
     const parts = pathParts(path)
     const name = parts.pop()

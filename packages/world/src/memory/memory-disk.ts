@@ -10,7 +10,7 @@ import { PagedBytes } from './paged-bytes.ts'
 export interface MemoryDiskOptions {
   /** Above this size a write fails with ENOSPC. Default 1 GiB; memory is allocated on write. */
   maxBytes?: number
-  /** Files get an inode and a time of birth. As on ext4, a new file takes the inode of a deleted one. */
+  /** Gives each file an inode and a creation time. As on ext4, a new file reuses the inode of a deleted file. */
   hasInodes?: boolean
 }
 

@@ -5,7 +5,7 @@
 const BLOCK_BYTES = 64 * 1024
 const FIRST_BYTES = 256
 
-/** Called with every change of the used memory, in bytes; may throw to refuse an increase. */
+/** Called with each change in memory use, in bytes. May throw to reject an increase. */
 export type Account = (change: number) => void
 
 export class PagedBytes {

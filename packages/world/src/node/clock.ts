@@ -1,5 +1,5 @@
 import { randomFillSync, randomInt } from 'node:crypto'
-// Fake timers of a test replace the global, and a send would then wait forever.
+// A test's fake timers replace the global function, and a send would then wait forever.
 import { setImmediate } from 'node:timers'
 import type { Clock, Random, TimerHandle, Timers } from '../ports.ts'
 import { LaneScheduler } from '../scheduler.ts'
@@ -14,10 +14,10 @@ export const nodeClock: Clock = {
   monotonicMs: () => performance.now()
 }
 
-// Node's timers count whole ms of the event loop's own clock. They may fire a fraction of a ms early, and fire at once
-// for a delay above 2^31-1; both are corrected by checking the clock. After the process was suspended, timers fire
-// before sockets are read. Here pending data is read first, so that a response or heartbeat that has arrived is not too
-// late.
+// Node's timers count whole milliseconds of the event loop's clock. They can fire slightly early, and fire immediately
+// for a delay above 2^31-1; checking the clock corrects both. After the process resumes from a suspension, Node fires
+// timers before it reads sockets. This timer lets pending data be read first, so that a response or heartbeat that has
+// already arrived does not time out.
 class NodeTimer implements TimerHandle {
   readonly #deadline: number
   #callback: (() => void) | undefined

@@ -1,15 +1,15 @@
-// gzip and zstd on libuv's threads, which all worlds of a process share. One thread is left to the disk.
+// Runs gzip and zstd on the libuv thread pool, which the whole process shares. One thread is reserved for disk I/O.
 import { availableParallelism } from 'node:os'
 import { constants, createInflateRaw, createZstdDecompress, gzip, type InflateRaw, zstdCompress } from 'node:zlib'
 import type { CodecThread, CodecThreads } from '../ports.ts'
 
-/** Larger outputs need further buffers, which are garbage afterwards. */
+/** The size of the reused output buffer. Larger outputs need additional temporary buffers. */
 const ROOM_BYTES = 1280 * 1024
-/** Requests count as memory only while their connection is open, so the queue has a limit of its own. */
+/** Requests count against the memory limit only while their connection is open, so the queue has a separate limit. */
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024
 const POOL_THREADS_DEFAULT = 4
 
-/** A stream of node:zlib that is reset for each input, because a new one costs more than a small batch. */
+/** A node:zlib stream that is reset for each input, because creating a stream costs more than a small batch. */
 class Decoder {
   isUsable = true
   readonly #stream: InflateRaw
@@ -18,7 +18,7 @@ class Decoder {
   #onDone: (output: Buffer | undefined) => void = () => {}
 
   constructor(format: 'deflate' | 'zstd') {
-    // Z_FINISH makes a stream without its end an error.
+    // Z_FINISH turns truncated input into an error.
     const inflater = () => createInflateRaw({ chunkSize: ROOM_BYTES, flush: constants.Z_FINISH })
     // Node's types lack the `reset` of its zstd streams.
     this.#stream = format === 'zstd' ? (createZstdDecompress({ chunkSize: ROOM_BYTES }) as InflateRaw) : inflater()
@@ -35,8 +35,7 @@ class Decoder {
   decode(input: Buffer, outputBytesMax: number): Promise<Buffer | undefined> {
     const stream = this.#stream
     stream.reset()
-    // The output begins at the start of the stream's buffer again. A Node release without this field only allocates
-    // more.
+    // Rewind the stream's output buffer. A Node release without this private field still works, but allocates more.
     Object.assign(stream, { _outOffset: 0 })
     this.#roomBytes = outputBytesMax
     const readBefore = stream.bytesWritten
@@ -85,7 +84,7 @@ class NodeCodecThread implements CodecThread {
 }
 
 export class NodeCodecThreads implements CodecThreads {
-  /** The thread that was used last comes first, so that a light load keeps the buffers of one. */
+  /** The most recently used thread is reused first, so that a light load needs the buffers of only one thread. */
   #free: CodecThread[] | undefined
   readonly #queue: ((thread: CodecThread) => void)[] = []
   #queuedBytes = 0
@@ -115,7 +114,7 @@ export class NodeCodecThreads implements CodecThreads {
   }
 }
 
-/** A thread rests while the event loop checks its output, so one more than there are cores keeps them busy. */
+/** A thread is idle while the event loop validates its output, so it takes one extra thread to keep all cores busy. */
 function threadCount(): number {
   const poolThreads = Number.parseInt(process.env.UV_THREADPOOL_SIZE ?? '', 10) || POOL_THREADS_DEFAULT
   return Math.max(1, Math.min(poolThreads - 1, availableParallelism() + 1))

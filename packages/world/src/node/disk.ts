@@ -20,10 +20,10 @@ const FLAGS: Record<OpenMode, number> = {
   exclusive: O_RDWR | O_CREAT | O_EXCL
 }
 
-/** A write that holds up the event loop for longer than this is logged. */
+/** A write that blocks the event loop for longer than this is logged. */
 const BLOCKED_MS_MAX = 3_000
 
-/** Loads the calls at the first large read, so that they cost a start nothing. */
+/** Loads the system calls lazily on the first large read, so that they do not slow down startup. */
 function linuxCallsOnDemand(logger: Logger | undefined): () => LinuxCalls | undefined {
   let calls: LinuxCalls | string | undefined
   return () => {
@@ -41,7 +41,7 @@ function linuxCallsOnDemand(logger: Logger | undefined): () => LinuxCalls | unde
 
 interface NodeDiskOptions {
   readonly zeroCopy?: boolean
-  /** Without it small operations always run in the event loop. */
+  /** Without a watch, small operations always run on the event loop. */
   readonly watch?: LoopWatch
 }
 
@@ -56,7 +56,7 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
     ...stateless,
     open(path, mode) {
       const options = { watch, onBlocked, linuxCalls }
-      // Files are created in folders in use. Other files may be old, so that their lookup needs the disk.
+      // New files are created in recently used directories. Looking up an existing file may need disk I/O.
       if (mode !== 'create' || !handlesFilesInLoop(options)) return openFile(path, mode, options)
       return runInLane(path, options, () => new NodeFile(path, fs.openSync(path, FLAGS[mode], 0o644), options))
     },
@@ -123,15 +123,15 @@ const stateless: Omit<Disk, 'open' | 'mkdir' | 'writeFileAtomic'> = {
   },
 
   async lock(path) {
-    // Loaded on first use, because most starts do not need SQLite in their first milliseconds.
+    // Loaded lazily, to keep SQLite off the initial startup path.
     const { lockFile } = await import('./lock.ts')
     return lockFile(path)
   }
 }
 
 /**
- * Creates a folder and its parents; returns false when it existed. Node's own `recursive` is not used: it never returns
- * for folders such as those in /proc, which refuse new entries with ENOENT.
+ * Creates a directory and its parents. Returns false if it already existed. This avoids Node's `recursive` option,
+ * which never returns for directories that reject new entries with ENOENT, such as those in /proc.
  */
 export function makeFolder(path: string, mode?: number): boolean {
   if (isFolder(path)) return false
@@ -141,7 +141,7 @@ export function makeFolder(path: string, mode?: number): boolean {
     fs.mkdirSync(path, { mode })
     return true
   } catch (error) {
-    // another call has created it in the meantime
+    // A concurrent call may have created the directory.
     if (isFolder(path)) return false
     throw error
   }
@@ -165,8 +165,8 @@ async function makeFolderOnThreads(path: string): Promise<boolean> {
 }
 
 /**
- * Removes one file at a time. Node's own `recursive` would occupy every thread on a hanging disk, and needs twice the
- * calls. It is left to deal with whatever fails here, such as a file that is gone or is read-only on Windows.
+ * Removes one file at a time. Node's `recursive` option would occupy every thread on a hung disk, and makes twice as
+ * many system calls. It is only the fallback for failures, such as a file that is gone or is read-only on Windows.
  */
 async function removeTree(path: string): Promise<void> {
   try {
@@ -186,8 +186,8 @@ async function removeFolder(path: string): Promise<void> {
 }
 
 /**
- * Zero copy needs O_NOATIME here, because a new access time waits for the journal. Only the owner of a file may use
- * that flag.
+ * Zero copy needs O_NOATIME here, because updating the access time waits for the file system journal. Only the owner of
+ * a file may use that flag.
  */
 async function openIsolated(
   path: string,
@@ -246,7 +246,8 @@ async function replaceOnThreads(path: string, data: Buffer, sync: boolean): Prom
 
 async function syncDir(path: string): Promise<void> {
   if (process.platform !== 'win32') return withDescriptor(path, 'r', promisify(fs.fsync))
-  // Windows does not promise this call. Its journal keeps names in order, and the next sync of a file writes it.
+  // Windows does not guarantee a directory sync. Its journal orders directory changes, and the next file sync flushes
+  // the journal.
   await withDescriptor(path, 'r+', promisify(fs.fsync)).catch(() => undefined)
 }
 

@@ -1,4 +1,4 @@
-// Names and addresses, by the resolver of the system. Nothing is cached: a node may return with another address.
+// DNS lookups through the system resolver. Nothing is cached, because a node may restart with a different address.
 import type { LookupAddress } from 'node:dns'
 import { lookup, lookupService } from 'node:dns/promises'
 import { isIPv6, type LookupFunction } from 'node:net'
@@ -9,7 +9,10 @@ const PASSED_NAMES_MAX = 1000
 
 /** Finds the addresses for the connections of one network. */
 export class Resolver {
-  /** Look-ups share two threads. Retries for the name of a stopped container, which time out, must not take both. */
+  /**
+   * In-flight lookups by host. Lookups share two threads, and retries for a stopped container's name, which time out,
+   * must not occupy both.
+   */
   readonly #running = new Map<string, Promise<LookupAddress[]>>()
   readonly #passes = new Map<string, number>()
 
@@ -29,8 +32,8 @@ export class Resolver {
   }
 
   /**
-   * Returns the function for a connection that got no response: later ones begin with the next address, because a
-   * frozen process still accepts connections. Connections that fail together move on by one address.
+   * Returns a callback to invoke if a connection to `host` received no data. Later connections then start with the next
+   * address, because a frozen process still accepts connections. Concurrent failures advance by only one address.
    */
   watch(host: string): () => void {
     const passes = this.#passes.get(host) ?? 0
@@ -59,7 +62,7 @@ export function interfaceAddresses(): string[] {
       .sort((a, b) => a.family.localeCompare(b.family))
       .map(({ address }) => address)
   } catch {
-    // A sandbox such as systemd's may refuse the socket by which interfaces are listed.
+    // A sandbox such as systemd's may deny the socket that is used to list interfaces.
     return []
   }
 }

@@ -1,6 +1,6 @@
-// An open file over node:fs. Operations run on libuv's threads, positional, so that they need no order among
-// themselves. The descriptor is closed only after the last operation in flight: its number may be reused for another
-// file at once, and a late write would go there.
+// An open file, based on node:fs. Operations are positional, so they can run on the libuv thread pool in any order. The
+// descriptor is closed only after the last in-flight operation: its number can be reused immediately, and a late write
+// would then go to another file.
 
 import * as fs from 'node:fs'
 import { createDiskError } from '../disk-error.ts'
@@ -22,9 +22,9 @@ const LENGTH_MAX = 1 << 30
 
 export interface NodeFileOptions extends DiskUse {
   readonly watch?: LoopWatch
-  /** Gets the duration of each write in the event loop. */
+  /** Called with the duration of each write that ran on the event loop. */
   readonly onBlocked?: (path: string, durationMs: number) => void
-  /** Without it, or when it returns nothing, the file has no `pageCache`. */
+  /** If this is absent or returns undefined, the file has no `pageCache`. */
   readonly linuxCalls?: () => LinuxCalls | undefined
   /** For a file that may not block: true while its log directory has no operation in progress. */
   readonly isDirectoryIdle?: () => boolean
@@ -50,7 +50,7 @@ export class NodeFile implements DiskFile {
   read(position: number, target: Buffer, offset: number, length: number): Promise<number> {
     this.#usedBytes = Math.max(this.#usedBytes, position + length)
     return this.#run((done) => {
-      // The result comes in a later turn all the same, so that a loop of reads cannot hold up other work.
+      // Still complete in a later event loop iteration, so that a loop of reads cannot starve other work.
       if (this.#readCached(position, target.subarray(offset, offset + length))) setImmediate(done, null, length)
       else readFully(this.#fd, { position, target, offset, length }, 0, done)
     })
@@ -99,7 +99,7 @@ export class NodeFile implements DiskFile {
     const { linuxCalls, mayBlock = true } = this.#options
     const calls = this.#closing === undefined ? linuxCalls?.() : undefined
     if (calls === undefined) return undefined
-    // Network file systems cannot read without waiting, and may ask their server even for cached pages.
+    // Network file systems have no non-blocking reads, and may contact their server even for cached pages.
     if (this.#pageCache === undefined && !mayBlock && calls.readAtOnce(this.#fd, BEYOND_ANY_END, Buffer.alloc(1)) < 0)
       return undefined
     this.#pageCache ??= new NodePageCache(calls, this.#fd, mayBlock, this.#options.isDirectoryIdle)
@@ -119,7 +119,7 @@ export class NodeFile implements DiskFile {
     return this.#closing
   }
 
-  /** Closing a large file may take long: it frees a deleted one, and sends what was written to a network disk. */
+  /** Closing a large file can be slow: it frees the blocks of a deleted file, and flushes writes to a network disk. */
   #closeDescriptor(done: Callback<void>): void {
     if (this.#usedBytes > LOOP_BYTES_MAX || !handlesFilesInLoop(this.#options)) {
       fs.close(this.#fd, done)
@@ -143,7 +143,7 @@ export class NodeFile implements DiskFile {
   }
 }
 
-/** Runs a synchronous operation on `path`, so that a disk that holds it up is logged. */
+/** Runs a synchronous operation on `path` and reports its duration, so that a blocking disk is logged. */
 function runInLoop<T>(path: string, { watch, onBlocked }: NodeFileOptions, operation: () => T): T {
   const beganMs = performance.now()
   const result = watch === undefined ? operation() : watch.run(operation)
@@ -151,7 +151,7 @@ function runInLoop<T>(path: string, { watch, onBlocked }: NodeFileOptions, opera
   return result
 }
 
-/** Like `runInLoop`, in turns with the other work of the event loop. */
+/** Like `runInLoop`, but scheduled fairly with the event loop's other work. */
 export function runInLane<T>(path: string, options: NodeFileOptions, operation: () => T): Promise<T> {
   return nodeScheduler.run('disk', () => runInLoop(path, options, operation))
 }

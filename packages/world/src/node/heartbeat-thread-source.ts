@@ -1,5 +1,5 @@
-// The program of the heartbeat thread. It is a text, so that it runs from sources, from the built package and from an
-// application's bundle. heartbeat-thread.ts has the types of its messages.
+// The heartbeat thread's source code. It is a string, so that it works from the sources, from the built package and
+// from an application's bundle. heartbeat-thread.ts defines the message types.
 
 export const HEARTBEAT_THREAD_SOURCE = `
 const GRACE_MS_MAX = 100

@@ -1,6 +1,6 @@
-// One thread for the process, which sends the heartbeats of group members while the event loop is blocked. It starts
-// with the first member, ends some time after the last one, and never keeps the process alive. Each member has a
-// channel of its own to it.
+// One thread per process, which sends the heartbeats of group members while the event loop is blocked. It starts with
+// the first member, stops some time after the last member leaves, and never keeps the process alive. Each member has a
+// separate message channel to the thread.
 import { isIP } from 'node:net'
 import type { MessagePort, Worker } from 'node:worker_threads'
 import type {
@@ -18,7 +18,7 @@ type ThreadEvent =
   | { readonly kind: 'ping' | 'sending' | 'disconnected' }
   | { readonly kind: 'response'; readonly response: Uint8Array | undefined }
 
-/** A consumer that subscribes again finds the thread still running. */
+/** How long the idle thread keeps running, so that a consumer that resubscribes can reuse it. */
 const IDLE_MS = 10_000
 const CONNECT_TIMEOUT_MS = 10_000
 
@@ -52,7 +52,7 @@ export class NodeHeartbeatThread implements HeartbeatThread {
       env: {},
       resourceLimits: { maxYoungGenerationSizeMb: 1 }
     })
-    // The members notice a failure by their channels, which close.
+    // Members detect a failure of the thread when their channels close.
     worker.on('error', () => {})
     worker.once('exit', () => {
       if (this.#worker === worker) this.#worker = undefined
@@ -89,7 +89,7 @@ class ThreadStandIn implements StandIn {
   }
 
   async setRoute(options: ConnectOptions): Promise<void> {
-    // Without TLS the thread has the route before this returns.
+    // Without TLS, the route is posted to the thread synchronously.
     const route = options.tls === undefined ? plainRoute(options) : await tlsRoute(options)
     this.#port.postMessage({ kind: 'route', options: route })
   }
@@ -142,7 +142,7 @@ function plainRoute({ host, port, timeoutMs = CONNECT_TIMEOUT_MS }: ConnectOptio
   return { host, port, timeoutMs }
 }
 
-/** The options of the event loop's connections, without the function among them. */
+/** The TLS options that the event loop's connections use, without the callback, which cannot be cloned. */
 async function tlsRoute(options: ConnectOptions): Promise<object> {
   const { host, tls } = options
   if (tls === undefined) return plainRoute(options)

@@ -1,5 +1,5 @@
-// Chooses the proxy for a URL. Java's system properties come first. HTTP_PROXY, HTTPS_PROXY and NO_PROXY apply only
-// when Node's own switch for them is on, because many machines have them set for other programs.
+// Selects the proxy for a URL. Java's system properties take precedence. HTTP_PROXY, HTTPS_PROXY and NO_PROXY apply
+// only with NODE_USE_ENV_PROXY or --use-env-proxy, because many machines set them for other programs.
 import { BlockList, isIP } from 'node:net'
 import { environmentProperties } from './java-properties.ts'
 
@@ -41,7 +41,7 @@ function javaProxy(url: URL, scheme: string, properties: ReadonlyMap<string, str
   return proxy
 }
 
-/** A `*` may stand at the beginning and at the end. */
+/** The pattern may start or end with `*`, or both. */
 function matchesWildcard(host: string, pattern: string): boolean {
   const fixed = pattern.replace(/^\*|\*$/g, '')
   if (pattern.startsWith('*')) return pattern.endsWith('*') ? host.includes(fixed) : host.endsWith(fixed)

@@ -1,6 +1,6 @@
-// The one HTTP server: node:http for connections that lazy-listener.ts has accepted, in this process or in its parent.
-// It limits connections, headers and times, adds TLS, and streams responses with backpressure. Handlers limit the
-// bodies that they read.
+// The shared HTTP server. It runs node:http on connections that lazy-listener.ts accepted, in this process or its
+// parent. It enforces connection limits, header limits and timeouts, adds TLS, and streams responses with backpressure.
+// Handlers limit the size of the bodies that they read.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -20,9 +20,9 @@ export interface Upgrade {
 }
 
 interface NodeHttpServerOptions extends HttpServerOptions {
-  /** Gets failed TLS handshakes. */
+  /** Logs failed TLS handshakes. */
   readonly logger: Logger
-  /** Without it, a request for an upgrade is an ordinary request. A rejection closes the socket. */
+  /** If absent, an upgrade request is handled as an ordinary request. A rejection closes the socket. */
   readonly onWebSocket?: (upgrade: Upgrade) => Promise<void>
 }
 
@@ -35,10 +35,10 @@ interface HttpServer extends ConnectionTaker {
 }
 
 const DRAIN_MS = 3000
-/** The requests of a connection that may wait for the response to an earlier one. */
+/** The maximum number of pipelined requests that may wait on one connection. */
 const PIPELINED_MAX = 16
 const PARSER_STOPS = 2
-/** A server that watches for slow readers has thousands of streams, so it buffers little for each. */
+/** The buffer limit with `unreadMs`. Such a server has thousands of streams, so it buffers little for each. */
 const UNREAD_BYTES_MAX = 4096
 
 export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHandler): HttpServer {
@@ -70,7 +70,7 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
     else if (response.socket === null) response.once('socket', () => queueMicrotask(begin))
     else begin()
   })
-  // A client like netcat closes its side after its request. Elsewhere that must end a stream of events.
+  // A client such as netcat half-closes after its request. On other servers, a half-close must end an event stream.
   Object.assign(server, { httpAllowHalfOpen: isSingle })
   if (onWebSocket !== undefined) acceptWebSockets(server, onWebSocket)
   // Node checks the timeouts of requests only after this event.
@@ -79,7 +79,7 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
     server.emit('connection', socket)
     socket.resume()
   }
-  // Connections get the broker's handshake, with its limits and its rules of trust.
+  // Use the broker's TLS acceptor, with the same limits and trust rules.
   const acceptor = tls && createAcceptor(tls, options, readRequests)
   acceptor?.catch((error) => logger.log('ERROR', 'kafka.network.Acceptor', 'TLS cannot be served', error))
   return {
@@ -184,8 +184,8 @@ class Connections {
   }
 
   /**
-   * Ends a connection of the address with the most, a silent one if it has one, so that no peer can shut the others
-   * out.
+   * Closes one connection of the address that has the most, preferring a connection that has sent no request, so that
+   * no peer can lock out the others.
    */
   #evict(): void {
     const [address, sockets] = this.#byAddress.entries().reduce((a, b) => (b[1].size > a[1].size ? b : a))
@@ -203,8 +203,8 @@ class Connections {
 }
 
 /**
- * Node would parse the rest of the received chunk, which may hold thousands of requests. Its parser stops at the result
- * of an upgrade.
+ * Stops Node from parsing the rest of the received chunk, which may hold thousands of requests. The parser stops when
+ * `onIncoming` returns the code for an upgrade.
  */
 function closeWithoutParsing(socket: Socket & { parser?: { onIncoming: unknown } | null }): void {
   if (socket.parser) socket.parser.onIncoming = () => PARSER_STOPS
@@ -245,7 +245,7 @@ async function respond(
   const { signal } = received
   const bufferedMax = unreadMs === undefined ? response.writableHighWaterMark : UNREAD_BYTES_MAX
   for await (const piece of body) {
-    // A destroyed socket refuses each write at once, and reports its end only in a later turn.
+    // A destroyed socket fails each write immediately, but emits `close` only in a later event loop iteration.
     if (signal.aborted || request.socket.destroyed || method === 'HEAD') break
     const written = new Promise((resolve) => response.write(piece, resolve))
     if (response.writableLength < bufferedMax) continue
@@ -259,8 +259,8 @@ async function respond(
 
 class ReceivedRequest implements ServedRequest {
   /**
-   * A signal and its abort are a large part of a small request's cost, so only a handler that asks gets one. The getter
-   * is a property of each request, so that a copy has the signal too.
+   * Creating and aborting a signal is a large part of a small request's cost, so the signal is created lazily. The
+   * getter is an own property of each request, so that a spread copy includes the signal.
    */
   static readonly #lazySignal = {
     enumerable: true,
@@ -300,14 +300,14 @@ function signalClose(response: ServerResponse): AbortSignal {
   return gone.signal
 }
 
-/** The timeout of a socket starts anew while the kernel takes parts of a long write. */
+/** The socket's timeout restarts whenever the kernel accepts part of a long write. */
 function closeUnlessRead(response: ServerResponse, unreadMs: number | undefined): () => void {
   if (unreadMs === undefined) return () => {}
   response.socket?.setTimeout(unreadMs)
   return () => response.socket?.setTimeout(0)
 }
 
-/** A handler that stops early can still respond: the rest is dropped until the connection closes. */
+/** A handler that stops reading early can still respond: the rest of the body is discarded. */
 async function* readBody(request: IncomingMessage): AsyncGenerator<Buffer> {
   try {
     // A small body arrives with its headers, and needs no costly iterator.

@@ -1,4 +1,4 @@
-// Outgoing HTTP: proxies, redirects and kept connections, within a time limit for the whole exchange.
+// The HTTP client: proxies, redirects and keep-alive connections, with one timeout for the whole exchange.
 import * as http from 'node:http'
 import * as https from 'node:https'
 import type { Duplex } from 'node:stream'
@@ -20,7 +20,7 @@ type Options = https.RequestOptions & { readonly deadline?: AbortSignal }
 export class HttpClient {
   readonly #env: Environment
   readonly #resolver = new Resolver()
-  /** Pools of kept connections, by scheme and proxy. */
+  /** Keep-alive connection pools, by scheme and proxy. */
   readonly #agents = new Map<string, http.Agent>()
 
   constructor(env: Environment) {
@@ -57,7 +57,7 @@ export class HttpClient {
         resolve(readResponse(response, request))
       })
       outgoing.on('error', (error: NodeJS.ErrnoException) => {
-        // The server has closed an idle connection while this request was on its way.
+        // The server closed an idle connection while this request was in flight.
         if (outgoing.reusedSocket && !hasResponse && error.code === 'ECONNRESET')
           resolve(this.#exchange({ ...request, keepsConnection: false }, deadline))
         else reject(knownTlsError(error))
@@ -72,7 +72,7 @@ export class HttpClient {
   ): http.ClientRequest {
     const url = new URL(text)
     const proxy = given === undefined ? findProxy(url, this.#env) : new URL(given)
-    // The pool of Node does not tell connections apart by their check of the host name.
+    // Node's pool does not distinguish connections by whether they verified the host name.
     const isKept = keepsConnection === true && tls.checksHostName !== false
     const options: Options = { method, headers, signal: deadline, deadline, lookup: this.#resolver.lookup }
     if (url.protocol === 'https:') {
@@ -94,7 +94,7 @@ export class HttpClient {
     const key = `${protocol} ${tunnel} ${keepAlive}`
     const known = this.#agents.get(key)
     if (known !== undefined) return known
-    // Connectors bring their own proxies. The connections of a forgotten pool end when they are idle.
+    // Each connector can have a different proxy. The connections of a discarded pool close when they become idle.
     if (this.#agents.size >= AGENTS_MAX) this.#agents.clear()
     const options = keepAlive ? { keepAlive, timeout: IDLE_MS } : {}
     const agent =
@@ -153,7 +153,7 @@ class TunnelAgent extends https.Agent {
 function requestProxy(proxy: URL, options: Options): http.ClientRequest {
   const authorization = basicAuthorization(proxy)
   const headers = { ...options.headers, ...(authorization && { 'proxy-authorization': authorization }) }
-  // Without a name of its own, TLS to the proxy would expect that of the Host header.
+  // Without an explicit server name, TLS to the proxy would verify the name in the Host header.
   const servername = /^[\d.]+$|:/.test(proxy.hostname) ? '' : proxy.hostname
   const target = { ...options, headers, host: bareHost(proxy), port: proxy.port || undefined, servername }
   return (proxy.protocol === 'https:' ? https : http).request(target)
@@ -184,7 +184,7 @@ function readResponse(response: http.IncomingMessage, { bodyBytesMax, allocate }
   })
 }
 
-/** The request that a redirect asks for; undefined for a response that is final. */
+/** Returns the request that follows a redirect, or undefined if the response is final. */
 function redirected(request: HttpRequest, { status, headers }: HttpResponse): HttpRequest | undefined {
   const isRead = request.method === 'GET' || request.method === 'HEAD'
   const keepsMethod = status === 307 || status === 308 || (isRead && status >= 301 && status <= 303)

@@ -44,16 +44,16 @@ export interface NodeWorldOptions {
   logLevel?: LogLevel | 'OFF'
   /** Default: the file systems of the machine. `createMemoryDisk()` keeps everything in memory. */
   disk?: Disk
-  /** Certificates, keys and the audit log are files of the machine, whatever `disk` is. */
+  /** Reads and writes certificates, keys and the audit log on the real file system, regardless of `disk`. */
   usesMachineFiles?: boolean
   /**
-   * Lets the default disk lend regions of files. It uses node:ffi, whose warning a program that embeds a broker would
-   * print.
+   * Enables zero copy on the default disk. It uses node:ffi, which would print a warning in a program that embeds a
+   * broker.
    */
   zeroCopy?: boolean
   /**
-   * With it the default disk uses the event loop only while it is busy, and a thread then reports a hang on standard
-   * output.
+   * With a watch, the default disk runs operations on the event loop only while the node is busy, and a watchdog thread
+   * reports a hung operation on standard output.
    */
   createDiskWatch?(logger: Logger): LoopWatch
   /** Default: the machine's time. */
@@ -80,7 +80,7 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
     codecThreads,
     kerberos,
     kerberosPrincipal: environmentProperties(process.env).get('sun.security.krb5.principal'),
-    // The thread knows only the machine's time.
+    // The heartbeat thread only supports the real clock.
     heartbeatThread: options.clock === undefined ? heartbeatThread : undefined,
     logger,
     halt(reason, error) {
@@ -94,7 +94,7 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
 }
 
 /**
- * The options of node:tls that give a library with its own connections the trust store of KAFKA_OPTS, if there is one.
+ * Returns node:tls options for the trust store in KAFKA_OPTS, if any, for libraries that open their own connections.
  */
 export async function processTrust(): Promise<{ ca: string[]; allowPartialTrustChain: true } | undefined> {
   const authorities = (await import('./tls/process-trust.ts')).processAuthorities()

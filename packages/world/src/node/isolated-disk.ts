@@ -1,12 +1,12 @@
-// A disk for a node with several directories, of which one may hang. No operation runs in the event loop, and the
-// operations under one directory never occupy all of libuv's threads, so that the other directories continue.
+// A disk for a node with several directories, any of which may hang. No operation runs on the event loop, and the
+// operations under one directory never occupy all libuv threads, so that the other directories keep working.
 import { Semaphore } from '@odradek/base'
 import type { Disk, DiskFile, OpenMode } from '../ports.ts'
 
 const POOL_THREADS_DEFAULT = 4
 
 interface DiskOnThreads extends Omit<Disk, 'open'> {
-  /** `isDirectoryIdle` tells that no operation under the file's directory has begun and not returned. */
+  /** `isDirectoryIdle` returns true if no operation under the file's directory is in progress. */
   open(path: string, mode: OpenMode, isDirectoryIdle: () => boolean): Promise<DiskFile>
 }
 

@@ -1,10 +1,9 @@
-// A listening socket whose server is loaded at the first connection, so that a port without visitors costs only this
-// socket.
+// A listening socket that loads its server on the first connection, so that an unused port costs only the socket.
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { isWildcard } from '@odradek/base'
 import type { Listener, ListenOptions } from '../ports.ts'
 
-/** A server in this process, or a way to one in another. */
+/** A server in this process, or a proxy for a server in another process. */
 export interface ConnectionTaker {
   /** The socket is paused. */
   take(socket: Socket): void
@@ -17,7 +16,7 @@ interface Loader {
   onLoadFailed(error: unknown): void
 }
 
-/** Also the limit for connections that wait for the load. */
+/** Also limits the connections that wait for the server to load. */
 const CONNECTIONS_MAX = 1000
 
 /** Without a host Node binds every interface of both families, or of IPv4 on a machine without IPv6. */
@@ -25,7 +24,7 @@ export function hostToBind({ host, isIpv4Only }: Pick<ListenOptions, 'host' | 'i
   return isWildcard(host) && !isIpv4Only ? undefined : host
 }
 
-/** Rejects with Node's error, whose code is `EADDRINUSE` or the like. `close` also ends all connections. */
+/** Rejects with Node's error, such as `EADDRINUSE`. `close` also closes all connections. */
 export async function listenLazily(
   { host, port, connectionsMax = CONNECTIONS_MAX }: { host: string; port: number; connectionsMax?: number },
   loader: Loader
@@ -42,7 +41,7 @@ export async function listenLazily(
     })
     void taker.then((loaded) => (loaded === undefined || socket.destroyed ? socket.destroy() : loaded.take(socket)))
   })
-  // A server with a lower limit applies it itself, and may end another connection for a new one.
+  // A server with a lower limit enforces it itself, and may evict an existing connection to admit a new one.
   server.maxConnections = Math.max(connectionsMax, CONNECTIONS_MAX)
   // The handler stays, because an accept can fail too.
   await new Promise<void>((resolve, reject) =>

@@ -5,17 +5,13 @@ export interface LinuxCalls {
   isCached(file: number, position: number, length: number): boolean
   /** `random` turns off reading ahead for this descriptor, and `dontNeed` drops the whole pages of the range. */
   advise(file: number, position: number, length: number, advice: keyof typeof ADVICE): void
-  /**
-   * Returns the number of bytes that the socket has taken: 0 when it is full or has failed, and at the end of the file.
-   */
+  /** Returns the number of bytes that the socket accepted: 0 if it is full or has failed, or at the end of the file. */
   sendfile(socket: number, file: number, position: number, length: number): number
-  /**
-   * Like `sendfile` for bytes in memory. The kernel keeps them back for what follows, which saves the peer a wake-up.
-   */
+  /** Like `sendfile` for bytes in memory. MSG_MORE coalesces them with the next write, saving the peer a wake-up. */
   sendMore(socket: number, bytes: Buffer): number
   /**
-   * Reads without waiting for a lock of the file. Returns -1 when it would have to, and when the file system cannot do
-   * that.
+   * A non-blocking read. Returns -1 if it would have to wait for a file lock, or if the file system does not support
+   * non-blocking reads.
    */
   readAtOnce(file: number, position: number, target: Buffer): number
   setBufferBytes(socket: number, buffer: 'send' | 'receive', bytes: number): void
@@ -58,7 +54,7 @@ const MAP_SHARED = 1
 const MAP_FAILED = -1n
 const PAGES_PER_CALL = 1024
 
-/** What sendfile has taken in this process. */
+/** The number of bytes that this process has sent with sendfile. */
 export const zeroCopy = { sentBytes: 0 }
 
 interface Ffi {
@@ -88,7 +84,7 @@ interface Koffi {
 
 const KOFFI_TYPES: Readonly<Record<string, string>> = { i32: 'int32', i64: 'int64', u64: 'uint64', pointer: 'void *' }
 
-/** Bun and Deno are left out, because their sockets are not those of Node. */
+/** Bun and Deno are excluded, because their sockets differ from Node's. */
 function koffiAsFfi(): Ffi | undefined {
   if ('bun' in process.versions || 'deno' in process.versions) return undefined
   let koffi: Koffi

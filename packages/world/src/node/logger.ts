@@ -23,7 +23,7 @@ export interface NodeLoggerOptions {
 
 /** The levels of a logger that can be changed while it is used. */
 export interface LoggerLevels {
-  /** The current level of every known logger, by name; `root` is for those without a level of their own. */
+  /** The current level of every known logger, by name. `root` applies to loggers without an explicit level. */
   levels(): ReadonlyMap<string, LogLevel | 'OFF'>
   /** `undefined` gives the logger the level of its parent. The root always has a level. */
   setLevel(logger: string, level: LogLevel | undefined): void
@@ -51,7 +51,7 @@ export function createNodeLogger(options: NodeLoggerOptions = {}): Logger & Logg
 
 class Thresholds {
   #root: LogLevel | 'OFF'
-  /** Loggers with their own level. */
+  /** Loggers with an explicit level. */
   readonly #own: Map<string, LogLevel | 'OFF'>
   /** The map stays small, because all logger names are constants in the sources. */
   readonly #known = new Map<string, number>()
@@ -107,8 +107,8 @@ function formatText(date: Date, level: LogLevel, logger: string, message: string
 }
 
 /**
- * Messages may contain data from clients. It must neither start a line that looks like a log line nor control a
- * terminal. Indented lines and lines with the cause of an error are kept.
+ * Escapes control characters. Messages may contain client data, which must not forge a log line or control a terminal.
+ * Indented lines and lines with the cause of an error are preserved.
  */
 function harmless(text: string): string {
   if (!CONTROL.test(text)) return text

@@ -1,9 +1,9 @@
-// Tells whether a node is busy enough for file operations in its event loop (write-placement.ts). A busy node has a
-// thread that logs when such an operation does not return.
+// Determines whether a node is busy enough to run file operations on its event loop (see write-placement.ts). A busy
+// node has a watchdog thread that logs when such an operation hangs.
 import type { Worker } from 'node:worker_threads'
 import type { Logger } from '../ports.ts'
 
-/** A node is busy from this many file operations within a second. */
+/** A node becomes busy at this many file operations per second. */
 export const BUSY_OPERATIONS = 256
 /** A busy node is quiet again after a period with fewer operations. */
 export const QUIET = { periodMs: 10_000, operations: 4 * BUSY_OPERATIONS }
@@ -12,8 +12,8 @@ const MESSAGE =
   'A write to the disk has not returned for 5 s. This node responds to nothing until it does, and other in-sync replicas take over its partitions; check the disk'
 
 /**
- * The thread needs no module, so it starts even when the program is on the hanging disk. It counts its pauses instead
- * of reading a clock, because a stopped process is no hanging disk.
+ * The thread imports no module, so it starts even if the program is on the hung disk. It counts its sleeps instead of
+ * reading a clock, so that a suspended process is not mistaken for a hung disk.
  */
 const THREAD = `
 const { sequence, pauseMs, descriptor, text } = process.getBuiltinModule('node:worker_threads').workerData
@@ -34,7 +34,7 @@ export interface LoopWatchOptions {
   readonly logger: Logger
   /** The thread writes its line here, because the logger needs the event loop. Default: standard output. */
   readonly descriptor?: number
-  /** A fifth of the time until that line. */
+  /** The thread's polling interval. It logs a hang after five intervals. */
   readonly pauseMs?: number
 }
 

@@ -1,5 +1,5 @@
-// Runs a user's code in a thread of its own that cannot connect anywhere, and ends the thread with the result. This
-// guards against accidents, and is no sandbox.
+// Runs user code in a separate thread that cannot open connections, and terminates the thread once it has a result.
+// This guards against accidents; it is not a sandbox.
 import { Worker } from 'node:worker_threads'
 
 export interface OfflineOptions<Data> {
@@ -17,12 +17,12 @@ export interface OfflineThread {
   untilIdle(): Promise<void>
 }
 
-/** The thread gets this class as text, so it must use no value that is imported or declared beside it. */
+/** This class is sent to the thread as source code, so it must not reference imports or other module-level values. */
 type Job<Data, Result> = new (data: Data, thread: OfflineThread) => { run(): Promise<Result> }
 
 type Message<Result> = { readonly result: Result } | { readonly address: string }
 
-/** Rejects with what the job throws, or with the code ENETDOWN when it tries to connect. What it prints is dropped. */
+/** Rejects with the job's error, or with the code ENETDOWN if the job tries to connect. Its output is discarded. */
 export async function runOffline<Data, Result>(
   job: Job<Data, Result>,
   { data, env, timeoutMs, installationUrl }: OfflineOptions<Data>
@@ -56,7 +56,7 @@ export async function runOffline<Data, Result>(
   }
 }
 
-// The thread gets the functions below as text too.
+// The functions below are also sent to the thread as source code.
 
 async function runJob(Job: Job<unknown, unknown>, load: OfflineThread['load']): Promise<void> {
   const { parentPort, workerData } = process.getBuiltinModule('node:worker_threads')
@@ -69,7 +69,7 @@ async function runJob(Job: Job<unknown, unknown>, load: OfflineThread['load']): 
     return Object.assign(this, { connecting: true })
   }
 
-  // The immediate keeps the thread alive, so that it reports the next time too that it has nothing left to do.
+  // setImmediate keeps the thread alive, so that `beforeExit` fires again the next time that it is idle.
   const waiting: (() => void)[] = []
   process.on('beforeExit', () => {
     for (const resolve of waiting.splice(0)) setImmediate(resolve)
@@ -97,7 +97,7 @@ function hookImports(installationUrl: string): void {
           try {
             return next(stem + ending, context)
           } catch {
-            // The error of the name as it was written is the one to report.
+            // Report the error for the original specifier.
           }
         }
         throw error

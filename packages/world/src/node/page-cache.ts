@@ -7,11 +7,11 @@ import type { FileRegion, PageCache } from '../ports.ts'
 import type { LinuxCalls } from './linux-calls.ts'
 
 /**
- * How long regions keep a closed file open. Clients give up a request after this time, and a deleted file must free its
- * space.
+ * How long regions can keep a closed file's descriptor open. Clients time out a request by then, and a deleted file
+ * must release its disk space.
  */
 export const REGION_GRACE_MS = 30_000
-/** Pages that were cached this recently count as cached, so that one fetch asks the kernel once. */
+/** How long a page cache hit is remembered, so that one fetch queries the kernel only once. */
 const CACHED_MS = 5
 
 export class NodePageCache implements PageCache {
@@ -23,7 +23,7 @@ export class NodePageCache implements PageCache {
   #users = 0
   #isClosed = false
   #grace: NodeJS.Timeout | undefined
-  /** The reads during which another thread uses the descriptor. */
+  /** The number of in-flight reads that use the descriptor on another thread. */
   #reads = 0
   readonly #cached = { start: 0, end: 0, untilMs: 0 }
 
@@ -75,14 +75,14 @@ export class NodePageCache implements PageCache {
 
   spare(position: number, length: number): (() => void) | undefined {
     if (this.#isClosed || length === 0 || this.calls.isCached(this.fd, position, length)) return undefined
-    // Pages that were read ahead would look like those of a consumer.
+    // Disable read-ahead: prefetched pages would look like pages that a consumer is using.
     this.calls.advise(this.fd, 0, 0, 'random')
     return () => {
       if (!this.#isClosed) this.calls.advise(this.fd, position, length, 'dontNeed')
     }
   }
 
-  /** Reads on one of libuv's threads. `done` gets false unless `target` was filled. */
+  /** Reads on the libuv thread pool. Calls `done` with whether `target` was filled. */
   read(position: number, target: Buffer, done: (isFilled: boolean) => void): void {
     this.#beginRead()
     fs.read(this.fd, target, 0, target.length, position, (error, bytes) => {
@@ -105,7 +105,7 @@ export class NodePageCache implements PageCache {
     if (--this.#users === 0 && this.#grace !== undefined) this.#closeDescriptor()
   }
 
-  /** The file is being closed. Returns true when regions still need the descriptor; it is then closed here. */
+  /** Called when the file closes. Returns true if regions still need the descriptor; this class then closes it. */
   keepsDescriptor(): boolean {
     assert(this.isOpen && this.#grace === undefined, 'a file is closed once')
     if (this.#users === 0 && this.#reads === 0) {

@@ -1,6 +1,6 @@
-// Writes buffers and regions of files to one socket, in their order. A region goes by sendfile(2) while node:net has
-// nothing queued. Node cannot tell when a socket has room again, so a small ordinary write follows when it is full, and
-// its callback continues.
+// Writes buffers and file regions to one socket, in order. A region is sent with sendfile(2) while node:net has nothing
+// queued. Node cannot report when a full socket becomes writable, so the sender then issues a small ordinary write and
+// resumes in its callback.
 
 import type * as net from 'node:net'
 import type { FileRegion } from '../ports.ts'
@@ -17,7 +17,7 @@ export function isRegion(chunk: Buffer | FileRegion): chunk is NodeFileRegion {
   return chunk instanceof NodeFileRegion
 }
 
-/** Lives until all chunks are with the kernel, and then calls `onDone` in a later tick. */
+/** Runs until the kernel has accepted all chunks, and then calls `onDone` in a later tick. */
 export class RegionSender {
   /** The bytes that were not given to node:net or the kernel yet. */
   queuedBytes = 0
@@ -25,7 +25,7 @@ export class RegionSender {
   readonly #onDone: () => void
   #chunks: (Buffer | FileRegion)[] = []
   #next = 0
-  /** The bytes of the next chunk that are sent. */
+  /** The number of bytes of the current chunk that have been sent. */
   #sent = 0
   #copy: Buffer | undefined
   #state: 'sending' | 'reading' | 'done' = 'sending'
@@ -48,7 +48,7 @@ export class RegionSender {
     process.nextTick(this.#continue)
   }
 
-  /** Drops what is not sent, because the socket has closed. */
+  /** Discards unsent chunks after the socket has closed. */
   abandon(): void {
     for (const chunk of this.#chunks) {
       if (isRegion(chunk)) chunk.release()
@@ -86,7 +86,7 @@ export class RegionSender {
     this.#socket.uncork()
   }
 
-  /** Lets the bytes before a region share its first packet. Returns the number that the kernel has taken. */
+  /** Lets the bytes before a region share its first packet. Returns the number of bytes that the kernel accepted. */
   #sendAsHead(buffer: Buffer): number {
     const following = this.#chunks.at(this.#next)
     if (following === undefined || !isRegion(following) || following.length === 0) return 0
@@ -152,7 +152,7 @@ export class RegionSender {
     this.#next++
   }
 
-  /** The size of the response has been sent, so only the end of the connection can tell the client. */
+  /** The response's size has already been sent, so closing the connection is the only way to signal the failure. */
   #fail(): void {
     this.abandon()
     this.#socket.destroy(new Error('a file could not be read while it was sent'))

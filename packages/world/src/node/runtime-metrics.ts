@@ -1,5 +1,5 @@
-// Metrics of this process, with the names of exporters for Node processes, and with the names of a JVM and of Linux
-// that dashboards for Apache Kafka read.
+// Process metrics, under the names that Node exporters use, and under the JVM and Linux names that Apache Kafka
+// dashboards expect.
 import { readdirSync, readFileSync } from 'node:fs'
 import { monitorEventLoopDelay, PerformanceObserver, performance } from 'node:perf_hooks'
 import { zeroCopy } from './linux-calls.ts'
@@ -12,7 +12,7 @@ const LAG_SAMPLE_MS = 20
  * the previous call.
  */
 export function createRuntimeMetrics(machineShare = 1): () => Record<string, number> {
-  // Samples are half of an idle broker's work, so the brokers of a machine together take as many as a single one.
+  // Sampling is half of an idle broker's work, so the brokers on one machine split a single broker's sample rate.
   const resolution = Math.ceil(LAG_SAMPLE_MS / machineShare)
   const addedSeconds = (resolution - LAG_SAMPLE_MS) / 1000
   const delay = monitorEventLoopDelay({ resolution })

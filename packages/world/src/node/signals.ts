@@ -3,7 +3,7 @@ const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', 'SIGHUP', 
 
 const SAME_REQUEST_MS = 1000
 
-/** Resolves at the next signal that stops a node cleanly. Another signal after it ends the process. */
+/** Resolves on the next shutdown signal. A second signal terminates the process. */
 export function nextSignal(): Promise<NodeJS.Signals> {
   return new Promise((resolveSignal) => {
     const onSignal = (signal: NodeJS.Signals) => {
@@ -14,12 +14,15 @@ export function nextSignal(): Promise<NodeJS.Signals> {
   })
 }
 
-/** Acts as a SIGTERM to this process. On Windows a real one would end it without calling its listeners. */
+/** Emulates a SIGTERM. On Windows, a real SIGTERM would terminate the process without calling its listeners. */
 export function signalStop(): void {
   if (!process.emit('SIGTERM', 'SIGTERM')) process.kill(process.pid, 'SIGTERM')
 }
 
-/** One request may arrive as several signals: a process group receives it at once, and launchers forward theirs. */
+/**
+ * Ignores signals for one second, because one stop request can arrive several times: through the process group, and
+ * forwarded by launchers.
+ */
 export function atNextSignal(end: () => void): void {
   const since = performance.now()
   const onSignal = () => {

@@ -15,7 +15,7 @@ const HIGH_WATER_MARK = 256 * 1024
 export const SOCKET_OPTIONS = {
   noDelay: true,
   keepAlive: true,
-  // A host that vanishes closes no connection, and the system would wait two hours before it asks.
+  // A host that vanishes does not close its connections, and by default the first probe is sent after two hours.
   keepAliveInitialDelay: 30_000,
   allowHalfOpen: false,
   highWaterMark: HIGH_WATER_MARK
@@ -73,7 +73,7 @@ export function adopt(accepted: net.Socket, options: net.SocketConstructorOpts, 
 /** The socket of an accepted connection after its TLS handshake. */
 export function securedSocket(secured: TLSSocket, scratch: Buffer): NodeSocket {
   const reads = new ReadBuffers(scratch)
-  // Only from here on, because nothing else would close a handshake whose peer has ended.
+  // Enabled only now, because nothing else would close a handshake whose peer has half-closed.
   secured.allowHalfOpen = true
   secured.pause()
   readInto(secured, reads)

@@ -1,7 +1,7 @@
-// A clock that runs like the machine's and can be moved forward, so that tests need not wait for timeouts.
+// A clock that follows real time and can also be advanced, so that tests need not wait for timeouts.
 //
-// An idle broker has half a million timers a day. A long advance therefore takes strides, in each of which a timer that
-// repeats fires only once. Timers that were set before the advance always fire at their time.
+// An idle broker fires half a million timers a day. A long advance therefore moves in large steps (strides), and a
+// repeating timer fires only once per stride. Timers that were set before the advance always fire on time.
 import { SerialQueue } from '@odradek/base'
 import type { Clock, TimerHandle, Timers } from '../ports.ts'
 import { nodeClock, nodeTimers } from './clock.ts'
@@ -9,21 +9,21 @@ import { nodeClock, nodeTimers } from './clock.ts'
 /** More timers than this in one step mean an endless loop. */
 const FIRED_MAX = 1_000_000
 /**
- * The number of turns of the event loop that a timer's work (answers in memory, waiting requests) gets before the time
- * advances.
+ * The number of event loop iterations that a timer's work (in-memory responses, pending requests) may use before the
+ * clock advances.
  */
 const TURNS = 3
 /** The longest advance without strides. */
 const EXACT_MS_MAX = 15 * 60_000
 const STRIDES = 24
 const STRIDE_MS_MIN = 5 * 60_000
-/** The beginning and the end of an advance have no strides. */
+/** The first and last part of an advance, which run without strides. */
 const EDGE_MS = 10_000
 /** The time after a stride in which the work that it has caused runs with exact timers. */
 const SETTLE_MS = 50
-/** The real time for the requests that clients were about to send when an advance began, such as acknowledgements. */
+/** Real time allowed for requests that clients were about to send when an advance began, such as acknowledgements. */
 const GRACE_MS = 25
-/** A shorter delay is lost by rounding, so a timer for the rest of a wait would never reach its end. */
+/** A shorter delay is lost to rounding, so a timer for the remainder of a wait would never reach its deadline. */
 const DELAY_MS_MIN = 0.001
 
 export class TestClock implements Clock, Timers {
@@ -59,8 +59,8 @@ export class TestClock implements Clock, Timers {
   }
 
   /**
-   * The largest speed compared with the machine's clock: nodes need real time for their requests to each other, and
-   * would otherwise consider each other dead.
+   * Limits the speed relative to real time. Nodes need real time to exchange requests, and would otherwise consider
+   * each other dead.
    */
   limitSpeed(speedMax: number): void {
     this.#speedMax = Math.min(this.#speedMax, speedMax)
@@ -107,8 +107,8 @@ export class TestClock implements Clock, Timers {
       for (const timer of this.#pending.intersection(exact)) endMs = Math.min(endMs, timer.dueMs)
       this.#leapTo(endMs)
 
-      // Fires the shortest delays first, and keeps the machine from firing any: a heartbeat must come before the end of
-      // the session that it would have renewed all along.
+      // Fire the shortest delays first, and disarm the real timers: a heartbeat must run before the expiry of the
+      // session that it would have kept renewing.
       const due = [...this.#pending].filter(({ dueMs }) => dueMs <= endMs).sort((a, b) => a.delayMs - b.delayMs)
       for (const timer of due) timer.disarm()
       for (const timer of due) await fireAndYield(timer)

@@ -1,13 +1,13 @@
-// The content of a simulated disk in two versions: the current one, and the one after a power loss. Operations that are
-// not synced yet lie between them, in order. A file's data and size become durable by a sync of the file; an entry of a
-// folder (created, renamed, removed) by a sync of that folder, and by nothing else. After a power loss:
-// - each written sector of an unsynced write is kept or lost by itself, so that a write may be torn;
-// - sizes (of growing writes and truncations) are kept up to some operation of the file and lost from there on,
-//   independently of the data:
-// a kept size with lost data shows zeros, or older data at that place;
-// - changes of names are kept up to some change of their folder and lost from there on, each folder by itself; a rename
-//   between two
-// folders is one change of both. This file has no faults, no time and no promises: see storage.ts.
+// The content of a simulated disk in two versions: the current one, and the one that survives a power loss. The ordered
+// list of unsynced operations is the difference. A file's data and size become durable when the file is synced. A
+// directory entry (created, renamed or removed) becomes durable only when that directory is synced. After a power loss:
+// - Each sector of an unsynced write is kept or lost independently, so a write may be torn.
+// - Size changes (extending writes and truncations) are kept up to some operation on the file, independently of the
+//   data. If a size is kept but its data is lost, the file contains zeros or stale data there.
+// - Directory changes are kept up to some change, independently for each directory. A rename between two directories is
+//   a single change to both.
+//
+// Fault injection, time and promises are in storage.ts.
 
 import type { Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
@@ -35,7 +35,7 @@ export class Inode {
 /** One open descriptor of a file. */
 export interface Opener {
   readonly process: { readonly isAlive: boolean }
-  /** As many programs on Windows do, and Node never does: the file cannot be opened, renamed or removed meanwhile. */
+  /** Blocks opening, renaming and removing the file, as many Windows programs (but never Node) do. */
   readonly isExclusive?: boolean
 }
 
@@ -51,7 +51,7 @@ export class ImageFolder extends Folder<Inode> {
   durable = new Map<string, Entry>()
 }
 
-/** One atomic change of names: an entry appears (node) or disappears (undefined), in one or two places. */
+/** One atomic directory change: an entry is added (`node`) or removed (undefined) in one or two directories. */
 interface NameChange {
   readonly places: readonly { folder: ImageFolder; name: string; node: Entry | undefined }[]
   readonly atMs: number
@@ -175,7 +175,7 @@ export class DiskImage {
     return left >= 0
   }
 
-  /** Marks the current changes of names, for {@link syncFolder}. */
+  /** Returns the current sequence number of directory changes, for {@link syncFolder}. */
   nameMark(): number {
     return this.#nameSequence
   }

@@ -1,4 +1,4 @@
-// What the default disks of the three systems do differently.
+// The differences between the default file systems of Linux, macOS and Windows.
 import { isPortableName } from '../folder-names.ts'
 import type { NameRules } from '../memory/file-tree.ts'
 
@@ -7,7 +7,7 @@ export type DiskSystem = 'linux' | 'macos' | 'windows'
 export interface DiskRules extends NameRules {
   /** A rename fails if it would replace an open file, or move a folder with one. */
   readonly protectsOpenFiles?: boolean
-  /** Folders cannot be synced. All changes of names are in one journal, which the sync of any file makes durable. */
+  /** Directories cannot be synced. All directory changes share one journal, which any file sync makes durable. */
   readonly hasOneJournal?: boolean
 }
 

@@ -1,5 +1,5 @@
-// Real time, random numbers and timers are bugs in a simulation: their globals throw while it runs. Uncaught errors are
-// taken from their listeners (the test runner) and fail the seed.
+// Using real time, random numbers or timers in a simulation is a bug, so those globals throw while it runs. Uncaught
+// errors bypass their usual listeners (the test runner) and fail the seed.
 
 const GUARDED: readonly [target: object, name: string][] = [
   [Date, 'now'],

@@ -48,10 +48,7 @@ const DEFAULT_CONDITIONS: NetworkConditions = {
 const CONNECT_TIMEOUT_MS = 127_000
 const FIRST_EPHEMERAL_PORT = 49_152
 
-/**
- * The TLS identity of a host: the content of its certificate, and the text that clients must have in their `ca` to
- * trust it.
- */
+/** A host's TLS identity: the names in its certificate, and the string that clients need in `ca` to trust it. */
 export interface SimCertificate {
   readonly names: readonly string[]
   readonly issuer: string
@@ -274,7 +271,7 @@ export class SimNetwork {
     const names = [...this.#hosts.values()]
       .filter((host) => host.name === name || host.aliases.includes(name))
       .map(what)
-    // A machine knows its own name without a question to the network.
+    // A machine resolves its own name without a network round trip.
     if (name === process.node.host.name) return Promise.resolve(names)
     return new Promise((resolve, reject) => {
       process.after(this.drawDelayMs(), 'net.lookup', () =>
@@ -339,7 +336,7 @@ export class SimNetwork {
 export class SimListener {
   readonly process: SimProcess
   readonly port: number
-  /** It refuses the connections of other machines. */
+  /** True if the listener rejects connections from other machines. */
   readonly isLoopback: boolean
   readonly #onConnection: (socket: Socket) => void
   readonly #waiting: SimSocket[] = []

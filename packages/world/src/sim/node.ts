@@ -79,7 +79,7 @@ export class SimNode {
     process.held.length = 0
     this.#crashPlan = undefined
     this.storage.onProcessDeath(process)
-    // Packets on their way keep the bytes that the files had before the loss.
+    // Packets in flight keep the bytes that the files had before the power loss.
     this.simulation.network.onProcessDeath(process, kind)
     if (kind === 'power-loss') this.storage.losePower()
   }

@@ -11,7 +11,7 @@ interface Segment {
   /** Undefined for the end of the stream. */
   data: Buffer | undefined
   dueMs: number
-  /** Read the parts of `data` that are regions of files, at its arrival. */
+  /** Callbacks that fill in the file regions within `data` when the segment arrives. */
   readonly regionReads: (() => void)[]
 }
 

@@ -1,5 +1,5 @@
-// Zero copy in a simulation. A region refers to its file until the peer has the bytes, as the pages in a real kernel
-// do, so a change of lent bytes reaches the peer.
+// Simulated zero copy. Like pages in a real kernel, a region references its file until the peer has received the bytes,
+// so the peer sees any change to them.
 import { assert } from '@odradek/base'
 import type { FileRegion, PageCache } from '../ports.ts'
 import type { Inode } from './disk-image.ts'
@@ -35,7 +35,7 @@ export class SimRegion implements FileRegion {
     this.#isReleased = true
   }
 
-  /** Sends the bytes from `start` on. The result fills `target` with them as they are at its call. */
+  /** Sends the bytes from `start`. The returned function fills `target` with the file's content at that later time. */
   send(start: number, target: Buffer): () => void {
     assert(!this.#isReleased, 'a region is not released before the kernel has taken it')
     return () => void this.#inode.current.read(this.#position + start, target.fill(0), 0, target.length)

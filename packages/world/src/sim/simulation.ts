@@ -1,7 +1,7 @@
-// The simulated world: virtual time, machines, wires and disks, all drawn from one seed. Events run one by one in the
-// order of their virtual times; between two of them every promise settles, because each runs in a macrotask of its own
-// (the real setImmediate): Node empties the queue of microtasks in between, in a fixed order, and reports unhandled
-// rejections. It does so also between the callbacks of one round of its event loop, so many are queued at once.
+// The simulated world: virtual time, machines, networks and disks, all driven by one seed. Events run one at a time in
+// virtual time order. Each event runs in a separate macrotask (the real setImmediate), so between two events Node
+// drains the microtask queue in a fixed order and reports unhandled rejections. Node also does this between the
+// callbacks of one event loop iteration, so many events are queued at once.
 
 import { createPrng, type Prng } from '@odradek/base'
 import type { LogLevel } from '../ports.ts'
@@ -210,7 +210,7 @@ export class Simulation {
       let isOver = false
       let turns = 0
       let turnsLeft = 0
-      // Most runs are short, so the rounds grow.
+      // Most runs are short, so start with few events per iteration and increase the number.
       const beginRound = (): void => {
         turns = Math.min(turns + 1 + (turns >> 1), TURNS_MAX)
         for (turnsLeft = 0; turnsLeft < turns; turnsLeft++) realSetImmediate(turn)

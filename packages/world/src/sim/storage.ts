@@ -12,7 +12,7 @@ import { SimDisk } from './sim-disk.ts'
 import type { Simulation } from './simulation.ts'
 
 export interface DiskConditions {
-  /** Whose rules the disk has; with `any` the seed chooses for each disk. Default `linux`. */
+  /** The operating system whose rules the disk follows. With `any`, the seed chooses for each disk. Default `linux`. */
   readonly system?: DiskSystem | 'any'
   /** The duration of every operation except syncs, evenly distributed. Default 0.02 to 0.3. */
   latencyMs: readonly [low: number, high: number]
@@ -36,7 +36,7 @@ export interface DiskConditions {
   lyingSyncChance: number
   /** The chance that a read returns one wrong bit. */
   flippedReadChance: number
-  /** The chance that bytes are in the page cache, at each look. Default 0: the disk has no zero copy. */
+  /** The chance that a page cache check is a hit. Default 0, which disables zero copy. */
   cachedChance: number
   /** Lets small logs use zero copy too. Default: as on a real machine. */
   regionBytesMin?: number
@@ -96,10 +96,7 @@ export class SimStorage {
   isReadOnly = false
   /** The bytes of all regions that were lent for zero copy. */
   lentBytes = 0
-  /**
-   * Folders whose file system other programs have filled up to the last blocks: it reports no free space, and still
-   * takes writes.
-   */
+  /** Directories whose file system other programs have almost filled: it reports no free space, but accepts writes. */
   readonly filledFolders = new Set<string>()
   readonly #inFlight = new Set<Submission<unknown>>()
   #planned: (PlannedDiskFault & { times: number })[] = []
@@ -161,7 +158,7 @@ export class SimStorage {
     this.#stalledUntilMs.set(folder, Math.max(this.#stalledUntilMs.get(folder) ?? 0, this.simulation.nowMs + ms))
   }
 
-  /** Another program, such as a virus scanner, has the file open for `ms`. Only Windows minds. */
+  /** Another program, such as a virus scanner, holds the file open for `ms`. This only has an effect on Windows. */
   holdOpen(path: string, ms: number, { isExclusive = false } = {}): void {
     const { openers } = this.image.file(path)
     const opener = { process: { isAlive: true }, isExclusive }
@@ -180,7 +177,7 @@ export class SimStorage {
     }
   }
 
-  /** The disk has written bytes that belong at `from` to another position of the file. Their own place holds zeros. */
+  /** Simulates a misdirected write: the bytes at `from` end up at `to`, and their original position holds zeros. */
   misdirect(path: string, { from, to, length }: { from: number; to: number; length: number }): void {
     const inode = this.image.file(path)
     const data = Buffer.alloc(length)
@@ -283,7 +280,7 @@ export class SimStorage {
     })
   }
 
-  /** The trace finds the hash of a known string at once, and would have to read a new one. */
+  /** Caches labels, because the trace has the hash of a known string but must compute the hash of a new string. */
   #traceLabel({ operation, path }: Submission<unknown>): string {
     const labels = this.#labels.get(path) ?? {}
     this.#labels.set(path, labels)

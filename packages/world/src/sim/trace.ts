@@ -5,7 +5,7 @@ import { crc32c } from '@odradek/base'
 
 const KEPT = 200
 
-/** Entries are overwritten in turn, because a new one for each event would be a twentieth of all allocations. */
+/** Entries are reused in a ring buffer, because one object per event would be 5% of all allocations. */
 class Entry {
   timeMs = 0
   actor = ''

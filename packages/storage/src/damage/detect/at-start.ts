@@ -1,4 +1,4 @@
-// The last step of loading a log: finds its holes, and decides what the batches that recovery has skipped mean.
+// The last step of loading a log: finds its holes, and classifies the batches that recovery skipped.
 
 import { isDiskFull } from '../../directory/disk-full.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -12,12 +12,12 @@ export interface StartEvidence {
   readonly isRepairable: boolean
   /** The base offsets of the segments that have a `.skipped` file. */
   readonly savedSkips: ReadonlySet<number>
-  /** Those, and the segments in which this recovery has skipped batches. */
+  /** `savedSkips`, plus the segments in which this recovery skipped batches. */
   readonly skips: ReadonlySet<number>
   /** The offsets in the directory's checkpoints. */
   readonly recoveryPoint: number
   readonly highWatermark: number
-  /** No crash has torn the batches below this offset. */
+  /** A crash cannot have torn the batches below this offset. */
   readonly safeOffset: number
 }
 
@@ -25,7 +25,7 @@ export async function findDamageAtStart(log: PartitionLog, evidence: StartEviden
   const { damage } = log
   const { origin, skips, savedSkips, recoveryPoint, highWatermark } = evidence
 
-  // The search for holes passes over the segments with skips.
+  // The search for holes ignores segments with skipped batches.
   if (skips.size > 0) damage.loadSkips({ baseOffsets: [...skips], unsaved: [], firstOffset: 0 })
   if (origin !== undefined) await findMissingRanges(log, origin)
 
@@ -41,7 +41,7 @@ export async function findDamageAtStart(log: PartitionLog, evidence: StartEviden
   const segments = log.state.segments.filter(({ baseOffset }) => allSkips.has(baseOffset))
   for (const segment of segments) await inspect(log, segment)
 
-  // Where an earlier start has skipped batches, nothing shows the first of them.
+  // If an earlier startup skipped batches, the first skipped offset is unknown.
   const firstNewOffset = segments.find(({ baseOffset }) => !savedSkips.has(baseOffset))?.damage.at(0)?.startOffset
   if (firstNewOffset !== undefined && savedSkips.size === 0 && damage.skips !== undefined) {
     damage.loadSkips({ ...damage.skips, firstOffset: firstNewOffset })
@@ -56,8 +56,8 @@ export async function findDamageAtStart(log: PartitionLog, evidence: StartEviden
 }
 
 /**
- * The base offsets of the segments whose damage lay in the way when the producers were loaded. The producers have
- * missed its markers, and may take committed records for aborted.
+ * Returns the base offsets of the damaged segments that were replayed to load the producer state. That state may be
+ * missing transaction markers, and may treat committed records as aborted.
  */
 function findMisreadSegments({ damage, state }: PartitionLog): Set<number> {
   const afterSnapshot = damage.ranges.filter(({ endOffset }) => endOffset > state.producers.loadedSnapshotOffset)

@@ -24,7 +24,7 @@ export function addEpochMismatch(
   epochMismatches.push({ position, endPosition: position + sizeInBytes, startOffset, endOffset })
 }
 
-/** The CRC does not cover the leader epoch of a batch. True also where the log knows no epoch. */
+/** Checks a batch's leader epoch, which the CRC does not cover. Also true if the log has no epoch for the offset. */
 export function hasEpochOf(log: Log, batch: { lastOffset: number; partitionLeaderEpoch: number }): boolean {
   const epoch = log.state.epochs.epochForOffset(batch.lastOffset)
   return epoch < 0 || epoch === batch.partitionLeaderEpoch
@@ -41,8 +41,8 @@ interface BegunEpoch extends EpochEntry {
 }
 
 /**
- * Reads the leader epochs from the batches. They never decrease, so a new one that the next batch contradicts is
- * damage, unless the third batch has it again.
+ * Rebuilds the leader epochs from the batches. Epochs never decrease, so a new epoch that the next batch contradicts is
+ * corrupt, unless the third batch confirms it.
  */
 export class RecoveredEpochs {
   /** The damaged batches that lie within one epoch, with that epoch. */
@@ -78,8 +78,9 @@ export class RecoveredEpochs {
   }
 
   /**
-   * Takes back an epoch that the last batch has begun below `savedOffset`, up to which the saved epochs are complete.
-   * No later batch can contradict it, and it would win an election against longer logs. The scrubber repairs the batch.
+   * Discards an epoch that the last batch started below `savedOffset`, up to which the saved epochs are complete. No
+   * later batch can contradict that epoch, and it would win an election against longer logs. The scrubber repairs the
+   * batch.
    */
   finish(savedOffset: number): void {
     const begun = this.#begun

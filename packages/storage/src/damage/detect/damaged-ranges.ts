@@ -1,8 +1,8 @@
-// Reads a whole segment and names the ranges of it that are damaged. After a damaged place it searches for the next
-// intact batch, so that a range is no larger than its damage and two replicas can heal each other.
+// Scans a whole segment and returns its damaged ranges. After corrupt bytes it searches for the next intact batch, so
+// that ranges are minimal and two damaged replicas can repair each other.
 //
-// A CRC covers neither the base offset nor the length of its batch. A wrong length breaks the CRC anyway, and a wrong
-// offset contradicts a neighbour: compaction leaves gaps, but offsets never decrease.
+// A batch's CRC covers neither its base offset nor its length. A corrupt length fails the CRC anyway, and a corrupt
+// offset contradicts a neighbouring batch: compaction leaves gaps, but offsets never decrease.
 
 import { type RecordBatch, RecordDecodeError, readBatchHeader } from '@odradek/protocol'
 import { type DiskFile, systemErrorCode } from '@odradek/world'
@@ -34,7 +34,7 @@ interface Boundary {
 
 const READ_BYTES = 256 * 1024
 const SECTOR_BYTES = 4096
-/** A longer batch is read only if another one follows it, because a damaged length must not take a gigabyte. */
+/** A longer batch is read only if another batch follows it, so that a corrupt length cannot allocate a gigabyte. */
 const TRUSTED_BYTES_MAX = 16 * 1024 * 1024
 /** Further damage extends the last range. */
 const RANGES_MAX = 1000
@@ -42,7 +42,7 @@ const MAGIC_AT = 16
 /** A message of magic 0 without key and value. */
 const BATCH_BYTES_MIN = 26
 
-/** `visit` gets each batch that looks intact; its bytes are valid until it returns. */
+/** Calls `visit` with each batch that looks intact. The batch's bytes are valid until `visit` returns. */
 export async function findDamagedRanges(
   segment: ExaminedFile,
   visit?: (batch: RecordBatch, position: number) => void
@@ -51,7 +51,7 @@ export async function findDamagedRanges(
   const window = new Window(segment)
   const ranges: DamagedRange[] = []
   let at: Boundary = { position: 0, offset: segment.baseOffset }
-  /** The last place after which the offsets have jumped. A batch with too high an offset shows only at the next one. */
+  /** The position of the last offset jump. A batch whose offset is too high is only detected at the next batch. */
   let jump: Boundary | undefined
   let showsCompaction = false
 
@@ -95,7 +95,7 @@ function addRange(ranges: DamagedRange[], from: Boundary, to: Boundary): void {
   ranges.push({ ...start, endPosition: to.position, endOffset: to.offset })
 }
 
-/** Some bytes of the file. Those that the disk cannot read are zeros. */
+/** A sliding window over the file. Unreadable bytes are filled with zeros. */
 class Window {
   readonly #segment: ExaminedFile
   #buffer = Buffer.alloc(0)

@@ -1,5 +1,5 @@
-// Finds missing, emptied and shortened segments at the start: each sealed segment must end where the next one begins,
-// unless the notes of the log name that gap. Only the last batches of each segment are read.
+// Finds missing, emptied and truncated segments at startup. Each sealed segment must end where the next one begins,
+// unless the log's segment notes list that gap. Only the last batches of each segment are read.
 
 import { atMost, type OffsetSpan } from '@odradek/base'
 import { systemErrorCode } from '@odradek/world'
@@ -16,9 +16,9 @@ import { inspect } from './inspection.ts'
 const READS_MAX = 4
 
 export interface LogOrigin {
-  /** That of the directory's checkpoint, if it has one. */
+  /** The offset in the directory's cleaner checkpoint, if any. */
   readonly cleanerOffset: number | undefined
-  /** Apache Kafka or an earlier release has had the log, and neither notes its gaps. */
+  /** True if the log was last used by Apache Kafka or an earlier release, neither of which records its gaps. */
   readonly isInherited: boolean
 }
 
@@ -49,7 +49,7 @@ export async function findMissingRanges(log: PartitionLog, { cleanerOffset, isIn
     else if (verdict === 'unexplained') unexplained.set(segment, missing)
   })
 
-  // A follower has no cleaner offset for what its leader once compacted, so the other segments may have to show that.
+  // A follower has no cleaner offset for ranges that its leader compacted, so check other segments for compaction.
   const isCompacted = gaps.length > 0 || (await showsCompactionNear(log, unexplained))
   for (const [segment, gap] of unexplained) {
     if (isCompacted || isInherited) gaps.push(gap)
@@ -79,7 +79,7 @@ async function examineEnd(
   const missing = { startOffset: isReadable ? lastEnd : baseOffset, endOffset }
   if (isReadable && !isHole(baseOffset, missing, log.damage.gaps)) return { verdict: 'complete', missing }
 
-  // Notes name every gap. Without them a compacted log is taken as it is.
+  // Segment notes list every gap. Without notes, the gaps of a compacted log are trusted.
   if (log.damage.hasNotes) return { verdict: 'suspect', missing }
   if (wasCompacted && isReadable) return { verdict: 'gap', missing }
 
@@ -107,7 +107,7 @@ async function inspectSuspects(log: PartitionLog, knownOffsets: readonly number[
   }
 }
 
-/** True when a neighbour of a gap has unused offsets. Reading all segments would delay the start of a large log. */
+/** True if a segment next to a gap has unused offsets. Reading all segments would slow the startup of a large log. */
 async function showsCompactionNear({ state }: PartitionLog, gaps: ReadonlyMap<Segment, OffsetSpan>): Promise<boolean> {
   const { segments } = state
   for (const [index, segment] of segments.entries()) {

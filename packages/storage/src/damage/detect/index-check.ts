@@ -1,5 +1,5 @@
-// Compares the index files of a sealed segment with its batches. Brokers choose their entries differently, so the check
-// asks only whether a lookup could go wrong.
+// Compares the index files of a sealed segment with its batches. Brokers choose index entries differently, so this only
+// checks whether a lookup could return an incorrect result.
 
 import type { RecordBatch } from '@odradek/protocol'
 import { INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../../directory/layout.ts'
@@ -44,7 +44,7 @@ export class IndexCheck {
     this.#isWrong = offsets === undefined || times === undefined || txns === undefined
   }
 
-  /** After the last batch. */
+  /** Valid only after the last batch has been passed in. */
   get isRight(): boolean {
     const unmatched = this.#offsets.length + this.#times.length + this.#txns.size
     // An entry for the timestamp 0 looks like the zeros of preallocation.

@@ -1,5 +1,5 @@
-// A gap that Apache Kafka or an earlier release has left between two segments comes from compaction or from a lost
-// file. The log cannot tell, so it serves readers as before while the other replicas are asked.
+// A gap between two segments that Apache Kafka or an earlier release left behind comes from either compaction or a lost
+// file. The log alone cannot distinguish the two, so it keeps serving reads while it checks the other replicas.
 
 import type { OffsetSpan } from '@odradek/base'
 import { forEachRecord, type RecordBatch } from '@odradek/protocol'
@@ -7,7 +7,7 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import { copiedBatches, type ReadCopy, tryCopy } from '../repair/copies.ts'
 import { KEY_BYTES_MAX, KEYS_MAX, type Outcome, trackOutcome } from '../repair/dropped-keys.ts'
 
-/** Turns the gaps that `copies` show to be holes into damage. Rejects when a copy does. */
+/** Marks the gaps that `copies` prove to be holes as damaged. Rejects if reading a copy fails. */
 export async function compareGaps(log: PartitionLog, copies: readonly ReadCopy[]): Promise<void> {
   const { damage } = log
   const gaps = damage.gaps.filter(({ endOffset }) => endOffset > log.localLogStartOffset)
@@ -28,7 +28,7 @@ export async function compareGaps(log: PartitionLog, copies: readonly ReadCopy[]
   })
 }
 
-/** The gaps of which the copies have all offsets. */
+/** Returns the gaps for which the copies have every offset. */
 async function findMissingRanges(
   log: PartitionLog,
   gaps: OffsetSpan[],
@@ -45,7 +45,7 @@ async function findMissingRanges(
 }
 
 /**
- * The gaps in which every copy has a live key, both times that it is read. A single replica may have missed a
+ * Returns the gaps in which every copy has a live key, on two separate reads. A single replica may have missed a
  * tombstone, and the cleaner may remove a value and its successor during one read.
  */
 async function findCompactedHoles(
@@ -60,7 +60,7 @@ async function findCompactedHoles(
   return holes
 }
 
-/** Producers that were built across such a hole may take committed records for aborted. */
+/** Producer state that was built across a hole with transactions may treat committed records as aborted. */
 async function hasTransactions(log: PartitionLog, hole: OffsetSpan, copies: readonly ReadCopy[]): Promise<boolean> {
   for await (const batch of copiedBatches(log, hole, { copies, acceptsGaps: true })) {
     if (batch.isTransactional) return true

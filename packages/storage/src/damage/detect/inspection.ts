@@ -1,6 +1,6 @@
-// Decides whether a segment of an open log is damaged. `scrubSegment` reads slowly beside the other work of the log and
-// only raises a suspicion. `inspect` reads again at once, so that a bit which flipped on its way from the disk is no
-// finding, and records the result in the segment.
+// Determines whether a segment of an open log is damaged. `scrubSegment` reads slowly in the background and only marks
+// the segment as suspect. `inspect` reads it again at full speed, which rules out a transient read error, and records
+// the result in the segment.
 
 import { producersAt } from '../../log/log-tier.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -11,7 +11,7 @@ import { addEpochMismatch } from './batch-epochs.ts'
 import { type ExaminedFile, findDamagedRanges } from './damaged-ranges.ts'
 import { IndexCheck } from './index-check.ts'
 
-/** Reads the segment with its indexes, and returns its damaged ranges and its batches of another leader epoch. */
+/** Reads the segment and its indexes. Returns the damaged ranges and the batches with a mismatched leader epoch. */
 async function examine(log: PartitionLog, segment: Segment, file: ExaminedFile['file']) {
   const { state, damage } = log
   const { baseOffset, writtenSize: size } = segment
@@ -32,7 +32,7 @@ async function examine(log: PartitionLog, segment: Segment, file: ExaminedFile['
   const end = { position: size, endPosition: size, startOffset: nextOffset, endOffset }
   if (isWhole && isHole(baseOffset, end, damage.gaps)) ranges.push(end)
 
-  // A range with neither has the files written again. A deleted file can still be read while it is open.
+  // A range with neither offsets nor bytes forces a rewrite of the files. A deleted file is readable while it is open.
   const isUnlinked = size > 0 && !(await log.node.world.disk.exists(segment.file.path))
   const hasOnlyWrongIndexes = ranges.length === 0 && indexes?.isRight === false
   if (isUnlinked || hasOnlyWrongIndexes) ranges.push({ ...end, startOffset: endOffset })
@@ -40,15 +40,15 @@ async function examine(log: PartitionLog, segment: Segment, file: ExaminedFile['
   return { ranges, epochMismatches }
 }
 
-/** Returns a check that the segment still has the batches that it has now. */
+/** Returns a function that checks that the segment's batches have not changed since this call. */
 export function watchSegment(log: PartitionLog, segment: Segment): () => boolean {
   const count = log.status === 'open' ? log.damage.truncationCount : -1
   return () => log.status === 'open' && !segment.isRemoved && count === log.damage.truncationCount
 }
 
 /**
- * `pace` gets the bytes of each read. Returns the batches whose leader epoch differs from leader-epoch-checkpoint. They
- * stay readable, because only another replica can tell which of the two is wrong.
+ * Calls `pace` with the size of each read. Returns the batches whose leader epoch differs from leader-epoch-checkpoint.
+ * They stay readable, because only another replica can show which of the two is incorrect.
  */
 export async function scrubSegment(
   log: PartitionLog,
@@ -56,12 +56,12 @@ export async function scrubSegment(
   pace: (bytes: number) => Promise<void>
 ): Promise<DamagedRange[]> {
   const isUnchanged = watchSegment(log, segment)
-  // A descriptor of its own sees a file that was replaced, and its advice to the kernel affects no consumer.
+  // A separate descriptor sees a replaced file, and its fadvise calls do not affect consumers.
   const file = new LogFile(log.node.files, segment.file.path, true)
   const read: LogFile['read'] = async (position, target, offset, length) => {
     await pace(length)
     if (!isUnchanged()) return 0
-    // Only an open file has a page cache to ask.
+    // The page cache can only be queried for an open file.
     if (file.pageCache === undefined) await file.size()
     const restoreCache = file.pageCache?.spare?.(position, length)
     return file.read(position, target, offset, length).finally(restoreCache)
@@ -96,11 +96,11 @@ export async function inspect(log: PartitionLog, segment: Segment): Promise<void
   segment.undecidedOffset = undecidedOffset
   damage.record(segment, ranges)
 
-  // The directory handles a failure. Without the notes the next start learns of the damage from the scrubber.
+  // The directory handles a failure. Without the notes, the scrubber finds the damage again after the next startup.
   await log.runTask(() => damage.saveNotes()).catch(() => undefined)
 }
 
-/** The first offset of a transaction that was open at a hole. The missing segment has taken its outcome along. */
+/** The first offset of a transaction that was open at a hole. Its outcome was lost with the missing segment. */
 async function findUndecidedOffset(log: PartitionLog, ranges: readonly DamagedRange[]): Promise<number> {
   const hole = ranges.find((range) => range.position === range.endPosition && range.startOffset < range.endOffset)
   if (hole === undefined) return Infinity

@@ -1,11 +1,11 @@
-// Decides whether the first segments of a log were lost, or deleted on purpose. A log that took a loss for a deletion
-// would start later, and as a leader make the other replicas delete those records too.
+// Determines whether the first segments of a log were lost or deleted on purpose. A log that mistook a loss for a
+// deletion would advance its start offset, and as the leader would make the other replicas delete those records too.
 
-/** What the start knows about the offset at which a log should begin. */
+/** The evidence available at startup about the offset at which a log should begin. */
 export interface StartOffsetEvidence {
   readonly firstSegmentOffset: number
   readonly hasRecords: boolean
-  /** The producers at `firstSegmentOffset` have a snapshot. */
+  /** True if a producer snapshot exists at `firstSegmentOffset`. */
   readonly hasFirstSnapshot: boolean
   /** The lowest base offset of index files without a segment; Infinity without such files. */
   readonly orphanOffset: number
@@ -15,7 +15,7 @@ export interface StartOffsetEvidence {
   /** The first offset of the leader epochs; Infinity without any. */
   readonly epochsOffset: number
 
-  /** The offsets in the directory's checkpoints, and in the copy of that of the start offsets. */
+  /** The offsets in the directory's checkpoints, and in the backup copy of the log start offset checkpoint. */
   readonly logStartOffset: number
   readonly copiedStartOffset: number
   readonly recoveryPoint: number
@@ -26,17 +26,18 @@ export interface StartOffsetEvidence {
   readonly isTiered: boolean
 }
 
-/** The offset from which records are lost; undefined when the log begins where it should, as far as anything shows. */
+/** Returns the first lost offset, or undefined if there is no evidence of a loss. */
 export function findLostStart(evidence: StartOffsetEvidence): number | undefined {
   const { firstSegmentOffset, logStartOffset, epochsOffset, orphanOffset } = evidence
   let expectedOffset: number
 
   if (evidence.isTiered) {
-    // The local part may begin anywhere if it has its producers. Otherwise the indexes of a lost segment show the loss.
+    // The local log may begin anywhere if it has a producer snapshot. Otherwise, orphaned indexes reveal a lost
+    // segment.
     if (evidence.hasFirstSnapshot) return undefined
     expectedOffset = Math.max(epochsOffset, orphanOffset)
   } else if (evidence.epochFile === 'intact' && epochsOffset <= firstSegmentOffset) {
-    // The leader epochs begin at the true start, unless they were read from the batches at this or an earlier start.
+    // The leader epochs begin at the true start offset, unless this or an earlier startup rebuilt them from batches.
     expectedOffset = epochsOffset
   } else {
     expectedOffset = isCheckpointExact(evidence) ? evidence.copiedStartOffset : orphanOffset

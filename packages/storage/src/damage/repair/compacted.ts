@@ -1,6 +1,6 @@
-// Repairs a compacted log with all sealed segments of another replica, and its own batches only where that one is
-// damaged too. Replicas are compacted at different times: one range of the other, put between the segments here, could
-// bring back a key whose tombstone is gone, or lack the tombstone of a key that is still here.
+// Repairs a compacted log by copying all sealed segments of another replica, and uses local batches only where that
+// replica is also damaged. Replicas compact at different times, so splicing in a single range could resurrect a key
+// whose tombstone is gone, or omit the tombstone of a key that is still here.
 
 import type { OffsetSpan } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
@@ -14,8 +14,8 @@ import { rewriteSegments } from './rewrite.ts'
 const READ_BYTES = 1024 * 1024
 
 /**
- * Tries each copy in turn, with the later ones to fill in for it. The strict round wants a copy that accounts for all
- * keys of this log. The second round also takes one whose missing keys lost tombstones could explain.
+ * Tries each copy in turn, with the later copies as fallbacks. The strict round requires a copy that accounts for every
+ * key in this log. The second round also accepts a copy whose missing keys could be explained by lost tombstones.
  */
 export async function copyCompactedLog(
   log: PartitionLog,
@@ -24,7 +24,7 @@ export async function copyCompactedLog(
 ): Promise<void> {
   for (const isStrict of [true, false]) {
     for (let first = 0; first < sources.copies.length; first++) {
-      // Offsets are not given up while a copy that was passed over may still serve in the second round.
+      // Do not declare offsets lost while a rejected copy may still be usable in the second round.
       const givenUp = isStrict && first > 0 ? [] : sources.givenUp
       const copies = sources.copies.slice(first)
       const result = await copySealedSegments(log, { copies, givenUp }, new DroppedKeys(log, { isStrict }))
@@ -33,7 +33,7 @@ export async function copyCompactedLog(
         if (!isStrict) onHoleInCopy?.()
         continue
       }
-      // The first attempt has had all copies, so fewer cannot do better.
+      // The first attempt used all copies, so an attempt with fewer cannot do better.
       if (first === 0 || log.damage.ranges.length === 0) return
     }
   }
@@ -61,7 +61,7 @@ async function copySealedSegments(
       yield batch
     }
 
-    // The verdict comes after the last batch, and before the first swap.
+    // Check for a hole after the last batch, and before the first swap.
     hasHole = segment === sealed.at(-1) && (await droppedKeys.showHole(all.copies))
     if (hasHole) throw new NoCopy()
   }

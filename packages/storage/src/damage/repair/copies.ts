@@ -1,5 +1,5 @@
-// The batches of a range of offsets, put together from other copies of the log. Their segments differ from those here,
-// and they may be damaged too, so each batch is checked: its CRC, its offsets and its leader epoch.
+// Assembles the batches of an offset range from other copies of the log. The copies have different segments and may
+// also be damaged, so each batch's CRC, offsets and leader epoch are checked.
 
 import type { OffsetSpan } from '@odradek/base'
 import { nextBatch, type RecordBatch, RecordDecodeError } from '@odradek/protocol'
@@ -17,18 +17,18 @@ export type CopyResult = 'copied' | 'noCopy'
 export interface RepairSources {
   /** In the order of preference. */
   readonly copies: readonly ReadCopy[]
-  /** Offsets that the owner has given up, unless a copy has them. */
+  /** Offsets that the operator has declared lost. They are still repaired if a copy has them. */
   readonly givenUp: readonly OffsetSpan[]
 }
 
 export interface CopyOptions {
   /** In the order of preference. */
   readonly copies: readonly ReadCopy[]
-  /** Otherwise a gap is a hole of that copy, which a broker of Apache Kafka skips without an error. */
+  /** If false, a gap counts as a hole in that copy. An Apache Kafka broker skips holes without an error. */
   readonly acceptsGaps: boolean
 }
 
-/** Leaves out what is below the log start offset. Throws {@link NoCopy}. */
+/** Omits batches below the log start offset. Throws {@link NoCopy}. */
 export async function* copiedBatches(
   log: PartitionLog,
   span: OffsetSpan,
@@ -49,7 +49,7 @@ export async function* copiedBatches(
   }
 }
 
-/** The first batches of `bytes` that continue `span`. One beyond it shows that compaction has removed the rest. */
+/** The leading batches of `bytes` that continue `span`. A batch beyond `span` shows that the rest was compacted. */
 function usableBatches(
   log: PartitionLog,
   bytes: Buffer,

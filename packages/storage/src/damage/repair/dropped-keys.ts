@@ -1,6 +1,6 @@
-// Tells the gaps of compaction in another copy from a hole, which a broker of Apache Kafka skips without an error.
-// Compaction drops a committed value only for a later record of its key. That record is in one of the two logs, unless
-// it was a tombstone which this log has not applied and cannot read.
+// Distinguishes compaction gaps in another copy from holes, which an Apache Kafka broker skips without an error.
+// Compaction only drops a committed value if a later record has the same key. That record is in one of the two logs,
+// unless it was a tombstone that this log has not applied and cannot read.
 
 import type { OffsetSpan } from '@odradek/base'
 import { forEachRecord, nextBatch, type RecordBatch } from '@odradek/protocol'
@@ -10,17 +10,17 @@ import { scanBatches } from '../../segment/segment-scan.ts'
 import { COMPACTED_MARK } from '../log-damage.ts'
 import type { ReadCopy } from './copies.ts'
 
-/** One key proves a hole, so further ones are left out. */
+/** Limits the tracked keys. One key is enough to prove a hole. */
 export const KEYS_MAX = 100_000
 export const KEY_BYTES_MAX = 256
-/** A busy log has no last batch. */
+/** Bounds the reads after the sealed segments, because a busy log keeps growing. */
 const LATER_READS_MAX = 1024
 
 export interface Outcome {
   isCommitted: boolean
 }
 
-/** The outcome of a batch, which a later marker may still set. `open` has the transactions by their producers. */
+/** Returns a batch's outcome, which a later marker may still set. `open` maps producer ids to open transactions. */
 export function trackOutcome(open: Map<number, Outcome>, batch: RecordBatch): Outcome {
   if (!batch.isTransactional) return { isCommitted: true }
   const outcome = open.get(batch.producerId) ?? { isCommitted: false }
@@ -34,7 +34,7 @@ export function trackOutcome(open: Map<number, Outcome>, batch: RecordBatch): Ou
 export class DroppedKeys {
   readonly #log: PartitionLog
   readonly #own: AsyncGenerator<RecordBatch, undefined>
-  /** Where such tombstones may have been. */
+  /** The ranges that may have contained unreadable tombstones. */
   readonly #unknown: OffsetSpan[]
   readonly #keys = new Map<string, { offset: number; outcome: Outcome }>()
   readonly #transactions = new Map<number, Outcome>()
@@ -54,7 +54,7 @@ export class DroppedKeys {
     this.#endOffset = Math.min(highWatermark, state.activeSegment.baseOffset)
   }
 
-  /** Gets the batches of the copy in their order. */
+  /** Called with the copy's batches, in order. */
   async pass(batch: RecordBatch): Promise<void> {
     const { baseOffset, nextOffset } = batch
     await this.#passOwn({ startOffset: baseOffset, endOffset: nextOffset })

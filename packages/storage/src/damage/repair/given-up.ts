@@ -1,4 +1,4 @@
-// Offsets that the owner has given up (odradek.lost.records), and that no copy has.
+// Handles offsets that the operator has declared lost (odradek.lost.records) and that no copy has.
 
 import type { OffsetSpan } from '@odradek/base'
 import { RecordBatchBuilder } from '@odradek/protocol'
@@ -9,8 +9,8 @@ import { damagedPath, keepDamagedBytes } from '../../segment/segment-damage.ts'
 import type { ReadCopy } from './copies.ts'
 
 /**
- * The copy to ask last. It returns a batch without records for offsets that are both damaged and given up, so that no
- * reader takes them for a hole again.
+ * The last-resort copy. For offsets that are both damaged and declared lost, it returns an empty placeholder batch, so
+ * that no reader mistakes them for a hole again.
  */
 export function standInForGivenUp(log: PartitionLog, givenUp: readonly OffsetSpan[]): ReadCopy {
   return async (baseOffset) => {
@@ -30,7 +30,7 @@ export function standInForGivenUp(log: PartitionLog, givenUp: readonly OffsetSpa
   }
 }
 
-/** Copies the damaged bytes of offsets that are given up into `.damaged` files, as far as they can be read. */
+/** Saves the readable bytes of the damaged ranges that were declared lost to `.damaged` files. */
 export async function keepGivenUpBytes(
   log: PartitionLog,
   segment: Segment,

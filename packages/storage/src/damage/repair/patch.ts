@@ -1,4 +1,4 @@
-// Writes batches of other copies over bytes of a segment, where they have exactly the same size.
+// Overwrites damaged bytes of a segment in place with batches from other copies, if the sizes match exactly.
 
 import { assert } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
@@ -72,7 +72,7 @@ async function fetchFittingBatches(
   return result === 'copied' && missingBytes === 0 ? batches : undefined
 }
 
-/** Stands right before the write that cannot be undone. */
+/** Called immediately before the irreversible write. */
 function assertPatchable(segment: Segment, range: DamagedRange, batches: readonly RecordBatch[]): void {
   const sizeInBytes = batches.reduce((sum, batch) => sum + batch.sizeInBytes, 0)
   assert(sizeInBytes === range.endPosition - range.position, 'a patch overwrites no byte of the batches around it')

@@ -16,11 +16,11 @@ import { spliceSegment } from './splice.ts'
 import { fillTornRanges, truncateTornTail } from './torn-tail.ts'
 
 export interface RepairOptions extends RepairSources {
-  /** A copy is refused, because it lacks live keys of this log. */
+  /** Called when a copy is rejected because it is missing live keys of this log. */
   onHoleInCopy?(): void
 }
 
-/** Mends what it can; the rest stays in `log.damage`. Rejects when the disk fails or has no room. */
+/** Repairs what it can; remaining damage stays in `log.damage`. Rejects if the disk fails or is full. */
 export function repairLog(log: PartitionLog, options: RepairOptions): Promise<void> {
   const { damage, state } = log
   return damage.rewrites.run(async () => {

@@ -1,5 +1,6 @@
-// Recovery skips damaged batches, so the producers and the indexes that it builds lack them. A `.skipped` file says so
-// across restarts. When the batches are back, the segments from there on are written again with their indexes.
+// Recovery skips damaged batches, so they are missing from the producer state and indexes that it builds. A `.skipped`
+// file records this across restarts. Once the batches are restored, the segments from that point on are rewritten with
+// their indexes.
 
 import { offsetName } from '../../directory/layout.ts'
 import { SKIPPED_SUFFIX } from '../../directory/own-files.ts'

@@ -1,5 +1,5 @@
-// Writes sealed segments again from given batches, with all their indexes, and swaps them in as the cleaner does.
-// Nothing is swapped before all are written. The damaged ones go last, so that a crash leaves the damage known.
+// Rewrites sealed segments and their indexes from the given batches, and swaps them in as the cleaner does. Nothing is
+// swapped until all are written. Damaged segments are swapped last, so that the damage is still known after a crash.
 
 import { assert, type OffsetSpan } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
@@ -21,8 +21,8 @@ const SEGMENT_BYTES_MAX = 2147483647
 
 interface Rewrite {
   /**
-   * What the new files may lack of the old ones: these damaged ranges, or anything. `all` is for the copy of a
-   * compacted log, which `DroppedKeys` has checked, and which may be less compacted.
+   * The data that the new files may omit: the listed damaged ranges, or anything (`all`). `all` is for a copy of a
+   * compacted log, which `DroppedKeys` has checked and which may be less compacted.
    */
   readonly replaces: readonly DamagedRange[] | 'all'
   batchesOf(segment: Segment, span: OffsetSpan): AsyncIterable<RecordBatch>
@@ -42,7 +42,7 @@ export function sealActiveSegment(log: PartitionLog): Promise<void> {
   })
 }
 
-/** `segments` are neighbours. */
+/** `segments` must be adjacent. */
 export async function rewriteSegments(
   log: PartitionLog,
   segments: readonly Segment[],
@@ -68,15 +68,15 @@ export async function rewriteSegments(
   }
 }
 
-/** Has the cleaner begin anew. Its checkpoint keeps an entry, which tells recovery to expect gaps. */
+/** Restarts cleaning from the start of the log. The checkpoint keeps an entry, so that recovery expects gaps. */
 async function cleanFromStart(log: PartitionLog): Promise<void> {
-  // The notes go first: a start ignores notes that are behind the checkpoint, and would take the holes for gaps.
+  // Save the notes first: startup ignores notes that are behind the checkpoint, and would mistake holes for gaps.
   await log.runTask(() => log.damage.saveNotes({ cleanedOffset: COMPACTED_MARK }))
   log.state.cleaned(COMPACTED_MARK)
   await writeCleanerOffsets(log.directory)
 }
 
-/** Stands right before the swap that cannot be undone. */
+/** Called immediately before the irreversible swap. */
 function assertReplaceable({ old, outputs }: Replacement, { replaces }: Rewrite): void {
   assert(old.isSealed, 'a replaced segment gets no more appends')
   assert(outputs[0].segment.baseOffset === old.baseOffset, 'a replacement begins where the old segment does')
@@ -98,7 +98,7 @@ async function write(
     startOffset: old.baseOffset,
     endOffset: log.state.segmentEnd(log.state.segmentIndexFor(old.baseOffset))
   }
-  // Further segments are put in place before the old one goes, so they must not overlap its batches.
+  // Additional segments are installed before the old segment is removed, so they must not overlap its batches.
   const splitOffset = old.damage.find(({ endPosition }) => endPosition === old.size)?.startOffset ?? Infinity
 
   let output = await SegmentOutput.open(log, old.baseOffset, REPAIR_SUFFIX)
@@ -139,7 +139,7 @@ async function abortedBy(log: PartitionLog, old: Segment, batch: RecordBatch, pr
   }
   if (batch.count > 0) return []
 
-  // Only the old index knows the markers among offsets that were given up.
+  // Only the old index has the markers within offsets that were declared lost.
   const range = { from: batch.baseOffset, to: Infinity }
   const { txns } = await abortedTxnsIn(log, log.state, old, range).catch(() => ({ txns: [] }))
   return txns.filter(({ lastOffset }) => lastOffset < batch.nextOffset)

@@ -1,4 +1,4 @@
-// Writes a sealed segment again: its intact batches, and between them those of other copies.
+// Rewrites a sealed segment from its intact batches, and fills the damaged ranges from other copies.
 
 import type { RecordBatch } from '@odradek/protocol'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -9,13 +9,13 @@ import { type CopyOptions, copiedBatches, type RepairSources, tryCopy } from './
 import { keepGivenUpBytes, standInForGivenUp } from './given-up.ts'
 import { rewriteSegments } from './rewrite.ts'
 
-/** Changes nothing unless every damaged range of the segment has a copy or is given up. */
+/** Changes nothing unless every damaged range of the segment has a copy or was declared lost. */
 export async function spliceSegment(log: PartitionLog, segment: Segment, sources: RepairSources): Promise<void> {
   const { givenUp } = sources
   const ranges = segment.damage
   const isUnchanged = watchSegment(log, segment)
 
-  // A compacted log takes no single range of another replica (compacted.ts), so it can only give offsets up here.
+  // A compacted log cannot splice in another replica's range (see compacted.ts), so only placeholders apply here.
   const copies = log.damage.isCompacted ? [] : sources.copies
   const from = { copies: [...copies, standInForGivenUp(log, givenUp)], acceptsGaps: false }
 

@@ -23,7 +23,7 @@ export async function fillTornRanges(log: PartitionLog, copies: readonly ReadCop
 export async function truncateTornTail(log: PartitionLog): Promise<void> {
   const { tornOffset, syncedOffset } = log.damage.assertTailMayBeDropped()
 
-  // No crash tears synced batches, so an operator may want their bytes.
+  // A crash cannot tear synced batches, so keep their bytes for the operator.
   if (tornOffset < syncedOffset) await keepBytesFrom(log, tornOffset)
 
   await log.truncateTo(tornOffset)

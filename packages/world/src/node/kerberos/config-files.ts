@@ -1,5 +1,5 @@
-// Gives MIT's library the krb5.conf files that Java takes. The library passes over an indented first section, and reads
-// a `kdc` line with several hosts as one name. Such a file is replaced by a private copy in the library's spelling.
+// Lets MIT Kerberos read the krb5.conf files that Java accepts. The library ignores an indented first section, and
+// reads a `kdc` line with several hosts as one name. Such a file is replaced by a normalized private copy.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,14 +7,14 @@ import { join } from 'node:path'
 const INCLUDE_DEPTH_MAX = 8
 const HOST_LIST = /^\s*(kdc|master_kdc|primary_kdc)\s*=\s*([^{#;]*)/
 const INCLUDE = /^\s*(include|includedir)\s+(\S.*?)\s*$/
-/** The files of a folder that the library includes. */
+/** The file names that the library reads from an `includedir` directory. */
 const INCLUDED_NAME = /^(?:[\w-]+|[^.].*\.conf)$/
 
 export class ConfigFiles {
   readonly #copies = new Map<string, string>()
   #folder: string | undefined
 
-  /** The path at which the library finds what the file says now. */
+  /** Returns the path that the library should read: the file itself, or an up-to-date normalized copy. */
   readablePath(path: string, depth = 0): string {
     const text = depth > INCLUDE_DEPTH_MAX ? undefined : orNothing(() => readFileSync(path, 'utf8'))
     if (text === undefined) return path
@@ -69,7 +69,7 @@ function splitHosts(line: string): string[] | undefined {
   return hosts.length > 1 ? hosts.map((host) => `${name} = ${host}`) : undefined
 }
 
-/** The library reports a file that cannot be read. */
+/** Ignores read errors, because the library reports an unreadable file itself. */
 function orNothing<T>(read: () => T): T | undefined {
   try {
     return read()

@@ -1,5 +1,5 @@
-// The calls of the port, in the process of the library. Accepting needs no KDC and runs at once, however many logins of
-// this node wait for one.
+// Implements `KerberosCalls` in the child process that loads the library. Accepting a token needs no KDC, so it runs
+// immediately even if this node's logins are waiting for the KDC.
 import { randomUUID } from 'node:crypto'
 import { lookup, lookupService } from 'node:dns/promises'
 import { isIP } from 'node:net'
@@ -10,7 +10,7 @@ import { Tickets } from './tickets.ts'
 const CONTEXT_MS = 60_000
 const CONTEXTS_MAX = 10_000
 const LOGINS_MAX = 1000
-/** Less than a broker waits for the first token. The library goes on, so a later attempt finds its ticket. */
+/** Shorter than a broker waits for the first token. The library call continues, so a retry finds the ticket. */
 const KDC_MS = 8000
 const GSS_C_INTEG_FLAG = 32
 
@@ -24,7 +24,7 @@ export class Contexts implements KerberosCalls {
   readonly #contexts = new Map<string, { handle: Handle; timer: NodeJS.Timeout }>()
   /** The least recently used login comes first. */
   readonly #logins = new Map<string, Tickets>()
-  /** The latest call of each login and target. They follow each other, so that only the first asks the KDC. */
+  /** The latest call for each login and target. Calls are serialized, so that only the first contacts the KDC. */
   readonly #initiations = new Map<string, Promise<unknown>>()
 
   checkKey(key: KerberosKey): void {
@@ -122,7 +122,7 @@ export class Contexts implements KerberosCalls {
       return await this.#firstToken(credential, { service, host })
     } catch (error) {
       if ((error as KerberosError).retriable) throw error
-      // The second attempt is also for a ticket that has ended or was replaced during the first.
+      // The second attempt also covers a ticket that expired or was replaced during the first.
       const target = { service, host: (await fullName(host)) ?? host }
       return await this.#firstToken(await this.#tickets(login).credential(scope), target)
     }
@@ -157,7 +157,7 @@ export class Contexts implements KerberosCalls {
     return scope.out((handle) => this.#library.gss('delete_sec_context', [handle], null))
   }
 
-  /** Ids are random, so that one from before a restart of this process cannot name another client's context. */
+  /** Ids are random, so that an id from before a restart of this process cannot match another client's context. */
   #keep(context: Out, token: Buffer): KerberosContext {
     const [oldest] = this.#contexts.keys()
     if (this.#contexts.size >= CONTEXTS_MAX) this.release(oldest)
@@ -174,7 +174,7 @@ export class Contexts implements KerberosCalls {
   }
 }
 
-/** As in Java, an address stands for its name, and a short name for the full one that begins with it. */
+/** As in Java, resolves an IP address to its host name, and a short name to its fully qualified name. */
 async function fullName(host: string): Promise<string | undefined> {
   try {
     const { hostname } = await lookupService((await lookup(host)).address, 0)

@@ -1,6 +1,5 @@
-// Makes the calls of Kerberos in one child process, which starts with the first call and again after a crash. A thread
-// would not do: the library waits half a minute for a silent KDC, and Node cannot exit while a thread is in such a
-// call.
+// Runs Kerberos calls in one child process, which starts on the first call and restarts after a crash. A thread is not
+// enough: the library waits 30 seconds for an unresponsive KDC, and Node cannot exit while a thread is in such a call.
 import type { ChildProcess } from 'node:child_process'
 import { errorText, OdradekError } from '@odradek/base'
 import type { KerberosCalls } from '../../kerberos.ts'
@@ -40,7 +39,8 @@ export class KerberosProcess {
       this.#child ??= this.#start()
       const child = this.#child
       const id = this.#nextId++
-      // The process reports a silent KDC sooner, so it hangs itself, as on a keytab in a lost network share.
+      // The child reports an unresponsive KDC sooner, so this timeout means that the child itself is hung, for example
+      // on a keytab in an unreachable network share.
       const timer = setTimeout(() => this.#end(child, `no response within ${CALL_MS} ms`), CALL_MS)
       this.#waitingBytes += bytes
       this.#waiting.set(id, ({ value, failure, retriable }) => {
@@ -80,7 +80,7 @@ export class KerberosProcess {
 }
 
 function environment(): NodeJS.ProcessEnv {
-  // The debugger and the preloaded modules of an application are not for this process.
+  // The child must not inherit the application's debugger and preloaded modules.
   const { NODE_OPTIONS: _, ...env } = process.env
   const properties = environmentProperties(env)
   if (properties.has('java.security.krb5.kdc'))
@@ -89,7 +89,7 @@ function environment(): NodeJS.ProcessEnv {
   return { ...env, KRB5_CONFIG: properties.get('java.security.krb5.conf') || env.KRB5_CONFIG, UV_THREADPOOL_SIZE: '16' }
 }
 
-/** The program lies beside the sources, in the built package, or in the node_modules of an application's bundle. */
+/** Finds the child's script next to the sources, in the built package, or in a bundled application's node_modules. */
 function findProgram(): string {
   const { existsSync } = process.getBuiltinModule('node:fs')
   const path = process.getBuiltinModule('node:path')

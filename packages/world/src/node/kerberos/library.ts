@@ -82,7 +82,7 @@ export class KerberosError extends Error {
     this.retriable = retriable
   }
 
-  /** Puts what was tried before the library's reason. */
+  /** Prefixes the library's error message with the operation that was attempted. */
   static about(attempt: string, error: unknown): KerberosError {
     return new KerberosError(`${attempt}: ${errorText(error)}`, error instanceof KerberosError && error.retriable)
   }
@@ -95,7 +95,7 @@ export const descriptor = (value: Buffer | null = null) => ({ length: value?.len
 export class Scope implements Disposable {
   readonly #releases: (() => void)[] = []
 
-  /** A place for a pointer, which is released if a call has filled it. */
+  /** Returns an out parameter for a pointer. The pointer is released with the scope if a call has set it. */
   out(release: (handle: Handle) => void): Out {
     const out: Out = [null]
     this.#releases.unshift(() => out[0] && release(out[0]))
@@ -107,7 +107,7 @@ export class Scope implements Disposable {
   }
 }
 
-/** The krb5 functions with a context of their own, because threads may not share one. */
+/** The krb5 functions, bound to a separate krb5 context because threads must not share one. */
 export interface Krb5 {
   call(name: keyof typeof KRB5, ...values: unknown[]): void
   callOnThread(name: keyof typeof KRB5, ...values: unknown[]): Promise<void>
@@ -163,7 +163,7 @@ export class Library {
     return name
   }
 
-  /** Reads a keytab or a ticket cache, and never asks the KDC. */
+  /** Reads a keytab or a ticket cache, and never contacts the KDC. */
   credential(scope: Scope, usage: keyof typeof USAGE, principal: string | undefined, store: Store) {
     const elements = Object.entries(store).flatMap(([key, value]) => (value ? { key, value } : []))
     const from = elements.length === 0 ? null : { count: elements.length, elements }
@@ -187,7 +187,7 @@ export class Library {
     }
   }
 
-  /** The realm that the section domain_realm gives to a host, or else the default one. */
+  /** Returns the host's realm from the `domain_realm` section, or else the default realm. */
   hostRealm(host: string): string {
     using scope = new Scope()
     const krb5 = this.krb5(scope)
@@ -206,7 +206,7 @@ export class Library {
     return this.#function(`uint32 gss_${name}(_Out_ uint32 *, ${GSS[name]})`)
   }
 
-  /** An exchange of Kerberos has one step, so the demand for another one is a failure too. */
+  /** A Kerberos exchange has a single step, so "continue needed" is also a failure. */
   #check(major: number, [minor]: number[]): void {
     if (major === 0) return
     const text = (status: number, type: number): string => {
@@ -227,7 +227,7 @@ function onThread(call: NativeFunction, values: readonly unknown[]): Promise<num
   )
 }
 
-/** A missing library is looked for again, but koffi takes its types only once. */
+/** Cached, because loading a missing library is retried but koffi types can be defined only once. */
 let loadedKoffi: Koffi | undefined
 
 function loadKoffi(): Koffi {

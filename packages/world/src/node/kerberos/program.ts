@@ -17,10 +17,10 @@ function allows(path: string, mode: number): boolean {
 
 function open(): Contexts {
   const { env } = process
-  // The library would pass over a missing file, and search DNS for a KDC.
+  // The library would ignore a missing file, and search DNS for a KDC.
   if (env.KRB5_CONFIG && !env.KRB5_CONFIG.split(':').some((path) => allows(path, constants.R_OK)))
     throw new KerberosError(`The Kerberos configuration ${env.KRB5_CONFIG} cannot be read`)
-  // The library notes the tokens that it has seen in a file, and a container's /var/tmp is often read-only.
+  // The library keeps its replay cache in a file, and a container's /var/tmp is often read-only.
   const folders = [env.TMPDIR ?? '', '/var/tmp', '/tmp', '/dev/shm']
   env.KRB5RCACHEDIR ??= folders.find((path) => allows(path, constants.W_OK)) ?? '/var/tmp'
   return new Contexts()
@@ -30,7 +30,7 @@ let contexts: Contexts | undefined
 const configFiles = new ConfigFiles()
 const configPaths = process.env.KRB5_CONFIG || '/etc/krb5.conf'
 
-/** The library reads a changed file again, so its copy must follow it. */
+/** The library reloads a changed file, so the normalized copy must be kept up to date. */
 function updateConfig(): void {
   const paths = configPaths
     .split(':')
@@ -50,7 +50,7 @@ async function respond({ id, name, values }: KerberosRequest): Promise<KerberosR
 }
 
 process.on('message', async (request: KerberosRequest) => process.send?.(await respond(request), () => {}))
-// An exit would wait for the threads that wait for a KDC.
+// A normal exit would block on threads that are waiting for a KDC.
 process.on('disconnect', () => {
   try {
     configFiles.removeCopies()
@@ -58,5 +58,5 @@ process.on('disconnect', () => {
     process.kill(process.pid, 'SIGKILL')
   }
 })
-// These reach all processes of a terminal or a service, and a node still logs in to others while it shuts down.
+// These signals go to every process of a terminal or service, and a node still authenticates during its shutdown.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => {})

@@ -1,14 +1,14 @@
 // The tickets of one login. In Apache Kafka: KerberosLogin.
 //
-// A keytab's tickets are in a private cache in memory, so that other tickets of the user cannot hide a wrong keytab.
-// They are renewed in the background, and the old ones serve until the new ones have arrived.
+// Tickets obtained with a keytab are stored in a private in-memory cache, so that the user's other tickets cannot mask
+// an invalid keytab. Tickets are renewed in the background, and the old tickets are used until the new ones arrive.
 import { randomUUID } from 'node:crypto'
 import type { KerberosLogin } from '../../kerberos.ts'
 import { KerberosError, type Krb5, type Library, type Out, Scope } from './library.ts'
 
-/** Tickets end at whole seconds, and must last until the KDC or the broker has seen them. */
+/** Tickets expire on whole seconds, and must stay valid until the KDC or the broker has received them. */
 const LIFE_MIN_MS = 2000
-/** A failed login is not repeated for each connection. */
+/** How long a login failure is cached, so that the login is not repeated for each connection. */
 const FAILURE_KEPT_MS = 1000
 const TIMER_MAX_MS = 2 ** 31 - 1
 /** More than the size of a krb5_creds, whose members only the library reads. */
@@ -30,7 +30,7 @@ export class Tickets {
     this.#login = login
   }
 
-  /** The ticket cache is read each time, so a later kinit counts. */
+  /** Reads the ticket cache on every call, so that a later kinit takes effect. */
   async credential(scope: Scope): Promise<unknown> {
     const { ticketCache, keytab } = this.#login
     this.#isUsed = true
@@ -74,10 +74,10 @@ export class Tickets {
     return handle
   }
 
-  /** A failure is tried again while the old ticket lasts. After that, the next connection reports it. */
+  /** Retries a failed renewal while the old ticket is valid. After that, the next connection reports the failure. */
   async #renew(cache: string): Promise<void> {
     const isOwn = cache === this.#ownCache
-    // A keytab gives a ticket at any time, but that of a cache must be renewed before it ends.
+    // A keytab can obtain a ticket at any time, but a ticket from a cache must be renewed before it expires.
     const isWanted = this.#isUsed || !isOwn
     this.#isUsed = false
     if (isWanted) await (isOwn ? this.#logIn() : this.#renewCache(cache)).catch(() => {})
@@ -86,7 +86,7 @@ export class Tickets {
     try {
       if (isWanted) this.#use(scope, cache)
     } catch {
-      // The ticket has ended.
+      // The ticket has expired.
     }
   }
 

@@ -4,7 +4,7 @@ import { createTlsError } from '../../tls-error.ts'
 /** Maps TLS errors to one code; network errors (ECONNRESET, EAI_AGAIN) stay unchanged. */
 export function knownTlsError(error: Error): Error {
   const code = systemErrorCode(error) ?? 'ERR_UNKNOWN'
-  // Errors of certificates have names of their own (CERT_HAS_EXPIRED).
+  // Certificate errors have unprefixed codes, such as CERT_HAS_EXPIRED.
   const isOfTls = /^(ERR_SSL|ERR_TLS|EPROTO$)/.test(code) || !/^(E[A-Z]+$|EAI_|ERR_|ABORT_)/.test(code)
   return isOfTls ? createTlsError(error) : error
 }

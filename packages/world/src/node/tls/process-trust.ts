@@ -1,6 +1,5 @@
-// The trust store of the process: -Djavax.net.ssl.trustStore in KAFKA_OPTS. As in Java it replaces the public
-// authorities for every connection that names none of its own, and a file that does not exist is passed over.
-// NODE_EXTRA_CA_CERTS still adds to it.
+// The process-wide trust store: -Djavax.net.ssl.trustStore in KAFKA_OPTS. As in Java, it replaces the public CAs for
+// every connection that configures no CAs, and a missing file is ignored. NODE_EXTRA_CA_CERTS still adds to it.
 import { readFileSync, statSync } from 'node:fs'
 import * as tls from 'node:tls'
 import { errorText, isError } from '@odradek/base'

@@ -1,5 +1,4 @@
-// The certificates of an HTTPS server. New connections cause the reads of the stores, so that a server without visitors
-// has no timer.
+// Reloads the certificates of an HTTPS server. New connections trigger the reload, so an idle server needs no timer.
 import { setTimeout } from 'node:timers/promises'
 import type { Logger, TlsListenerOptions } from '../../ports.ts'
 import { serverContext } from './tls-server.ts'

@@ -1,4 +1,4 @@
-// Connections that a function of the application makes, as through a proxy or with its own checks of certificates.
+// Connections created by an application-supplied function, for example for a proxy or custom certificate checks.
 
 import type * as net from 'node:net'
 import type { ConnectOptions, Socket, World } from '../../ports.ts'
@@ -9,14 +9,14 @@ import { knownTlsError } from './known-tls-error.ts'
 /** Calls `onConnect` when its socket can carry requests, which is after a TLS handshake. */
 export type SocketFactory = (target: { host: string; port: number; onConnect: () => void }) => net.Socket
 
-/** The world has no heartbeat thread, whose connections would bypass the function. */
+/** The returned world has no heartbeat thread, because the thread's connections would bypass the factory. */
 export function withSocketFactory(world: World, factory: SocketFactory): World {
   const connect = async ({ host, port, timeoutMs }: ConnectOptions): Promise<Socket> => {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const socket = factory({ host, port, onConnect: resolve })
     const fail = (code: string) => () => reject(Object.assign(new Error(`connect ${code} ${host}:${port}`), { code }))
     socket.on('error', (error) => {
-      // The error of an application's own check has no code of TLS.
+      // An error from the application's certificate check has no TLS error code.
       if ('authorizationError' in socket && socket.authorizationError) reject(createTlsError(error))
       else reject('encrypted' in socket ? knownTlsError(error) : error)
     })

@@ -1,5 +1,5 @@
-// The server's side of TLS on accepted connections. Handshakes are bounded in number and time; those over the bound
-// wait unread.
+// Server-side TLS for accepted connections. Handshakes have a concurrency limit and a timeout. Connections over the
+// limit wait without being read.
 import { constants } from 'node:crypto'
 import type * as net from 'node:net'
 import * as tls from 'node:tls'
@@ -9,9 +9,7 @@ import { alertRecord, NO_CERTIFICATE, trafficSecretIn } from './tls-alert.ts'
 
 const HANDSHAKES_MAX = 64
 const WAITING_MAX = 1_000
-/**
- * A handshake counts as slow after this time and gives up its place, so that silent connections cannot shut others out.
- */
+/** After this time a handshake counts as slow and frees its slot, so that silent connections cannot lock out others. */
 const SLOW_MS = 100
 const SLOW_MAX = 1_000
 const HANDSHAKE_TIMEOUT_MS = 10_000
@@ -87,7 +85,7 @@ export function tlsAcceptor(current: () => TlsListenerOptions, options: Acceptor
   return {
     accept(socket) {
       socket.on('error', () => undefined)
-      // Reading the address keeps it for the time after the socket has closed.
+      // Reading `remoteAddress` caches it, so that it is still available after the socket closes.
       if (socket.remoteAddress !== undefined && waiting.length < WAITING_MAX) waiting.push(socket)
       else socket.destroy()
       beginWaiting()
@@ -98,9 +96,7 @@ export function tlsAcceptor(current: () => TlsListenerOptions, options: Acceptor
   }
 }
 
-/**
- * A new server also forgets the sessions of the old one, which clients could resume without showing their certificates.
- */
+/** A new server also discards the old server's TLS sessions, which clients could resume without a certificate. */
 function serverFor(
   options: TlsListenerOptions,
   onFailure: OnFailure,
@@ -114,7 +110,7 @@ function serverFor(
     // Node would drop the client without an alert, and report a hang-up.
     rejectUnauthorized: false
   })
-  // The context that a server makes itself leaves allowPartialTrustChain out.
+  // The context that the server creates itself omits allowPartialTrustChain.
   Object.assign(server, { _sharedCreds: serverContext(options) })
   server.on('tlsClientError', (error, secured) => {
     const socket = underlyingSocket(secured)
@@ -156,7 +152,7 @@ function certificateProblem(secured: tls.TLSSocket, clientAuth: TlsListenerOptio
 
 type OnFailure = (address: string, reason: string) => void
 
-/** A probe of the port hangs up without a handshake: it is not counted, and logged only once in a window. */
+/** Port probes disconnect without a handshake. They are not counted, and are logged only once per window. */
 function failureReporter({ logger, onTlsRefused }: AcceptorOptions): OnFailure {
   let window = { startMs: Number.NEGATIVE_INFINITY, failures: 0, hangUps: 0 }
   return (address, reason) => {

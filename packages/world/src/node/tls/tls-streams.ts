@@ -7,13 +7,13 @@ import type { ReadBuffers, ReadHook } from '../socket.ts'
 
 /** A slice stays in the processor's cache, and the peer decrypts it while the next one is encrypted. */
 const SLICE_BYTES = 256 * 1024
-/** Smaller buffers are joined, because a write costs more than their copy. */
+/** Smaller buffers are concatenated, because a separate write costs more than the copy. */
 const ALONE_BYTES = 64 * 1024
 
 /**
- * node:tls ignores `onread` for accepted connections, so its fields are set here; a runtime without them keeps the
- * events. Bytes that are decrypted already then arrive despite a pause. The switch is therefore made only for an owner
- * with a `target` handler, which must accept them.
+ * node:tls ignores `onread` for accepted connections, so this sets the private fields directly; a runtime without them
+ * keeps using `data` events. Already decrypted bytes then arrive even while the socket is paused, so this mode is only
+ * used for an owner with a `target` handler, which must accept them.
  */
 export function readInto(socket: TLSSocket, reads: ReadBuffers): void {
   const onChunk = (): void => {
@@ -36,8 +36,8 @@ export function readInto(socket: TLSSocket, reads: ReadBuffers): void {
 }
 
 /**
- * Reports the TLS records that fill one buffer of the owner together: librdkafka sends a TLS record for every kilobyte
- * or two.
+ * Coalesces the TLS records that fill one of the owner's buffers into one callback, because librdkafka sends a TLS
+ * record every one or two kilobytes.
  */
 class JoinedReads implements ReadHook {
   readonly #reads: ReadBuffers

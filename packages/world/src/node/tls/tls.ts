@@ -23,7 +23,7 @@ export function tlsContextOptions(options: TlsOptions): tls.ConnectionOptions {
   const checkServerIdentity = checksHostName ? tls.checkServerIdentity : () => undefined
   return {
     ca: ca === undefined ? undefined : [...ca],
-    // Java trusts each certificate of a trust store, also an intermediate authority or the peer's own.
+    // Java trusts every certificate in a trust store, including an intermediate CA or the peer's certificate.
     allowPartialTrustChain: ca !== undefined,
     cert,
     key,
@@ -37,8 +37,8 @@ export function tlsContextOptions(options: TlsOptions): tls.ConnectionOptions {
 }
 
 /**
- * Resolves when the peer's certificate is accepted. Rejects with an error for which `isTlsError` is true, or with that
- * of the connection.
+ * Resolves when the peer's certificate is accepted. Rejects with a TLS error (see `isTlsError`) or with the
+ * connection's error.
  */
 export function secure(socket: net.Socket, host: string, options: TlsOptions): Promise<tls.TLSSocket> {
   return new Promise((resolve, reject) => {
