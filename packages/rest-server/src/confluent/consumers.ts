@@ -27,7 +27,7 @@ type Handler = (instance: ConsumerInstance, call: ProxyCall) => Promise<ServedRe
 
 const INSTANCES_MAX = 200
 const INSTANCES_PER_CALLER_MAX = 100
-const UNCHECKED_PARTITIONS_MAX = 10_000
+const MISSING_PARTITIONS_MAX = 10_000
 const RESPONSE_BYTES_MAX = 2 ** 20
 const WAIT_MS_MAX = 60_000
 const OFFSET = { max: Number.MAX_SAFE_INTEGER - 1 }
@@ -178,19 +178,24 @@ async function readPartitions(call: ProxyCall): Promise<TopicPartition[]> {
 }
 
 /**
- * A consumer processes a list without yielding, and accepts partitions that do not exist yet. A long list may therefore
- * contain only existing partitions, and the last entry for each is kept. The cluster's size then bounds the work.
+ * A consumer processes a list without yielding, and accepts partitions that do not exist yet. Only the last entry
+ * for each partition of a long list is therefore kept, and the missing partitions are limited, so that the cluster's size
+ * bounds the work.
  */
 async function boundByCluster<T extends TopicPartition>({ work, principal }: ProxyCall, list: T[]): Promise<T[]> {
-  if (list.length <= UNCHECKED_PARTITIONS_MAX) return list
+  if (list.length <= MISSING_PARTITIONS_MAX) return list
   const distinct = new Map<string, T>()
-  await work.map(list, async (entry) => {
-    const key = partitionKey(entry.topic, entry.partition)
-    if (entry.partition >= (await principal.countPartitions(entry.topic, entry.partition + 1))) {
-      const message = `${key} does not exist. A list of more than ${UNCHECKED_PARTITIONS_MAX} entries may contain only existing partitions`
-      throw new ProxyError(ProxyCode.PARTITION_NOT_FOUND, message)
-    }
-    distinct.set(key, entry)
+  await work.map(list, (entry) => distinct.set(partitionKey(entry.topic, entry.partition), entry))
+  if (distinct.size <= MISSING_PARTITIONS_MAX) return [...distinct.values()]
+
+  const topics = await principal.admin.listTopics({ listInternal: true })
+  const counts = new Map<string, number>()
+  let missingCount = 0
+  await work.map(distinct.values(), async ({ topic, partition }) => {
+    if (topics.has(topic) && !counts.has(topic)) counts.set(topic, await principal.countPartitions(topic))
+    if (partition < (counts.get(topic) ?? 0) || ++missingCount <= MISSING_PARTITIONS_MAX) return
+    const message = `A request may list at most ${MISSING_PARTITIONS_MAX} topics or partitions that do not exist`
+    throw new ProxyError(ProxyCode.PARTITION_NOT_FOUND, message)
   })
   return [...distinct.values()]
 }
