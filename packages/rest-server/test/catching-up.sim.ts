@@ -3,6 +3,26 @@ import assert from 'node:assert/strict'
 import { Instance, keys } from './instance.ts'
 import { EVENTS, RECORDS, scenario, summarize, take } from './scenario.ts'
 
+/** Counts what the instance receives on the connections that it opens from now on. */
+function countReceivedBytes({ machine }: Instance): { bytes: number } {
+  const received = { bytes: 0 }
+  const { network } = machine.world
+  const connect = network.connect.bind(network)
+  network.connect = async (options) => {
+    const socket = await connect(options)
+    const setHandlers = socket.setHandlers.bind(socket)
+    socket.setHandlers = (handlers) => {
+      const onData = (chunk: Buffer): void => {
+        received.bytes += chunk.length
+        handlers.onData(chunk)
+      }
+      setHandlers({ ...handlers, onData })
+    }
+    return socket
+  }
+  return received
+}
+
 scenario('a backlog larger than the cache is fetched once for users who return one after another', async (cluster) => {
   const client = new Instance(cluster, { 'cache.max.bytes': 100_000 }).client()
   const { cursor } = await new Instance(cluster, {}, 'other').client().read('news')
@@ -22,6 +42,25 @@ scenario('a backlog larger than the cache is fetched once for users who return o
       Object.values(selection)
     )
   assert.ok(fetches.count < 30, `${fetches.count} fetches`)
+})
+
+scenario('users whose records are spread over an evicted backlog refetch only short ranges', async (cluster) => {
+  const http = new Instance(cluster, { 'cache.max.bytes': 1 << 20 })
+  const client = http.client()
+  const { cursor } = await new Instance(cluster, {}, 'other').client().read('news')
+  const users = Array.from({ length: 12 }, (_, index) => `user-${index}`)
+  const others = Array(20).fill({ key: 'other', value: 'x'.repeat(500) })
+  const producer = cluster.kafka.producer()
+  for (const key of users) {
+    for (let count = 0; count < 15; count++) await producer.sendBatch('news', others)
+    await producer.send('news', { key, value: key })
+  }
+  const topicBytes = users.length * 15 * others.length * 500
+
+  const received = countReceivedBytes(http)
+  for (const key of users.map((_, index) => users[(index * 5) % users.length]))
+    assert.deepEqual((await client.read('news', { cursor, key })).events.map(summarize), [key])
+  assert.ok(received.bytes > topicBytes && received.bytes < 2 * topicBytes, `${received.bytes} of ${topicBytes} bytes`)
 })
 
 scenario(

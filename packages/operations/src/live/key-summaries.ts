@@ -1,5 +1,7 @@
-// Remembers which keys an evicted span contained, so that one client's scan lets others skip that range unfetched.
+// Remembers which keys each short range of an evicted span contained, so that one client's scan lets others skip those
+// ranges without fetching them.
 // A summary may wrongly include a key, which costs a fetch. It never omits one.
+import { assert } from '@odradek/base'
 import type { KeyFilter } from './key-index.ts'
 
 const KEY_CHARS_MAX = 64
@@ -26,7 +28,7 @@ export class KeySummary {
   readonly to: OffsetRange['to']
   /** The sorted keys in one string, which takes far less memory than a string for each. */
   readonly #text: string
-  readonly #starts: Uint32Array
+  readonly #starts: Uint16Array
 
   constructor({ from, to }: OffsetRange, keys: Iterable<string>) {
     this.from = from
@@ -34,7 +36,8 @@ export class KeySummary {
     const sorted = Array.from(keys, (key) => key.slice(0, KEY_CHARS_MAX)).sort()
     // Copy the text, because a slice would keep a long key in memory.
     this.#text = Buffer.from(sorted.join(''), 'latin1').toString('latin1')
-    this.#starts = new Uint32Array(sorted.length + 1)
+    assert(this.#text.length < 2 ** 16, 'a summary covers a short range')
+    this.#starts = new Uint16Array(sorted.length + 1)
     for (const [index, key] of sorted.entries()) this.#starts[index + 1] = this.#starts[index] + key.length
   }
 
@@ -64,6 +67,12 @@ export function findSummary(summaries: readonly KeySummary[], offset: number): K
   return summary !== undefined && offset < summary.to.offset ? summary : undefined
 }
 
+function isSummarized(summaries: readonly KeySummary[], { from, to }: OffsetRange): boolean {
+  let summary = findSummary(summaries, from)
+  while (summary !== undefined && summary.to.offset < to.offset) summary = findSummary(summaries, summary.to.offset)
+  return summary !== undefined
+}
+
 /** One memory budget for the summaries of all partitions. */
 export class SummaryCache {
   readonly #bytesMax: number
@@ -76,7 +85,7 @@ export class SummaryCache {
   }
 
   add(list: KeySummary[], range: OffsetRange, keys: Iterable<string>): void {
-    if ((findSummary(list, range.from)?.to.offset ?? -1) >= range.to.offset) return
+    if (isSummarized(list, range)) return
     const at = bisect(list.length, (index) => list[index].from < range.from)
     while (at < list.length && list[at].to.offset <= range.to.offset) this.#drop(list, at)
 

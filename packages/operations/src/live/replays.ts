@@ -18,7 +18,7 @@ export const positionKey = (partition: number, { offset, epoch }: Position): str
 
 const IDLE_CONSUMERS_MAX = 16
 /** The wait is short because a prefetch at the end of one partition delays the consumer's next replay. */
-const FETCH_OPTIONS = { 'fetch.max.wait.ms': 10, 'max.partition.fetch.bytes': 256 * 1024 }
+const FETCH_WAIT_MS = 10
 const POLL_MS = 50
 /** A leader that may have been replaced is asked again after this time. */
 const RETRY_MS = 250
@@ -26,13 +26,15 @@ const RETRY_MS = 250
 export class Replays {
   readonly #source: Source
   readonly #topicId: string
+  readonly #fetchBytes: number
   readonly #onNewLeader: () => void
   /** Least recently used first. */
   readonly #idle: IdleConsumer[] = []
 
-  constructor(source: Source, topicId: string, onNewLeader: () => void) {
+  constructor(source: Source, topicId: string, fetchBytes: number, onNewLeader: () => void) {
     this.#source = source
     this.#topicId = topicId
+    this.#fetchBytes = fetchBytes
     this.#onNewLeader = onNewLeader
   }
 
@@ -80,7 +82,8 @@ export class Replays {
     if (prefetching !== undefined) return prefetching.consumer
 
     const reused = take(undefined) ?? (this.#idle.length >= IDLE_CONSUMERS_MAX ? this.#idle.shift() : undefined)
-    const consumer = reused?.consumer ?? this.#source.openConsumer(FETCH_OPTIONS)
+    const options = { 'fetch.max.wait.ms': FETCH_WAIT_MS, 'max.partition.fetch.bytes': this.#fetchBytes }
+    const consumer = reused?.consumer ?? this.#source.openConsumer(options)
     const target = { topic: this.#source.topic, partition }
     // Forget the lag of the previous assignment, which would confirm the position before the leader has seen it.
     consumer.assign([])

@@ -40,6 +40,13 @@ export class SharedPartition {
     }
   }
 
+  /** True if the summaries show that the filter needs only the short range at this offset, and not the next one. */
+  isIsolatedMatch(offset: number, filter: KeyFilter | undefined): boolean {
+    const summary = findSummary(this.#summaries, offset)
+    if (filter === undefined || summary === undefined) return false
+    return !findSummary(this.#summaries, summary.to.offset)?.mayMatch(filter)
+  }
+
   #findSkippable(offset: number, filter: KeyFilter | undefined): KeySummary | undefined {
     const summary = findSummary(this.#summaries, offset)
     return filter === undefined || summary?.mayMatch(filter) ? undefined : summary

@@ -34,6 +34,8 @@ interface SharedReplay {
 }
 
 const POLL_MS = 500
+const SCAN_FETCH_BYTES = 256 * 1024
+const LOOKUP_FETCH_BYTES = 16 * 1024
 /** Added partitions, another topic id and silent leaders are looked for this often. */
 const WATCH_MS = 2000
 /** A deleted topic may be created again within this time before its subscriptions fail. */
@@ -55,7 +57,9 @@ export class SharedReader {
   readonly #source: Source
   readonly #options: ReaderOptions
   readonly #listeners = new KeyIndex<Listener>()
-  readonly #replays: Replays
+  readonly #scans: Replays
+  /** Replays of a single summarized range. Their fetches are small, because the data after the range is not needed. */
+  readonly #lookups: Replays
   readonly #consumer: Consumer
   readonly #ended = new AbortController()
   #isReading = false
@@ -65,7 +69,8 @@ export class SharedReader {
     this.topicId = topicId
     this.#source = source
     this.#options = options
-    this.#replays = new Replays(source, topicId, () => this.end({}))
+    this.#scans = new Replays(source, topicId, SCAN_FETCH_BYTES, () => this.end({}))
+    this.#lookups = new Replays(source, topicId, LOOKUP_FETCH_BYTES, () => this.end({}))
     this.#consumer = source.openConsumer({ 'fetch.max.wait.ms': POLL_MS })
     this.grow(partitionCount)
     this.#watch().catch((error) => this.end({ error }))
@@ -90,7 +95,12 @@ export class SharedReader {
   }
 
   /** Loads the records at the position, once for all who wait there. Returns facts if the leader rejects the position. */
-  replay(partition: number, position: Position, isNeeded: () => boolean): Promise<PartitionFacts | undefined> {
+  replay(
+    partition: number,
+    position: Position,
+    filter: KeyFilter | undefined,
+    isNeeded: () => boolean
+  ): Promise<PartitionFacts | undefined> {
     const key = positionKey(partition, position)
     const pending = this.#pendingReplays.get(key)
     if (pending !== undefined) {
@@ -100,22 +110,27 @@ export class SharedReader {
 
     const waiters = [isNeeded]
     const result = this.#options.replayTurns
-      .run(async () => (waiters.some((needs) => needs()) ? this.#load(partition, position) : undefined))
+      .run(async () => (waiters.some((needs) => needs()) ? this.#load(partition, position, filter) : undefined))
       .finally(() => this.#pendingReplays.delete(key))
     this.#pendingReplays.set(key, { waiters, result })
     return result
   }
 
   isPrefetching(partition: number, position: Position): boolean {
-    return (
-      this.#pendingReplays.has(positionKey(partition, position)) || this.#replays.isPrefetching(partition, position)
-    )
+    if (this.#pendingReplays.has(positionKey(partition, position))) return true
+    return this.#scans.isPrefetching(partition, position) || this.#lookups.isPrefetching(partition, position)
   }
 
-  async #load(partition: number, position: Position): Promise<PartitionFacts | undefined> {
+  async #load(
+    partition: number,
+    position: Position,
+    filter: KeyFilter | undefined
+  ): Promise<PartitionFacts | undefined> {
     if (this.ending !== undefined) return undefined
+    const shared = this.partitions[partition]
+    const replays = shared.isIsolatedMatch(position.offset, filter) ? this.#lookups : this.#scans
     try {
-      const facts = await this.#replays.load(partition, this.partitions[partition], position)
+      const facts = await replays.load(partition, shared, position)
       return facts !== undefined && (await this.#confirmTopic()) ? facts : undefined
     } catch (error) {
       if (!OUTDATED.includes(errorCode(error))) throw error
@@ -144,8 +159,13 @@ export class SharedReader {
   }
 
   #release(): void {
-    this.#replays.closeIdle(Number.POSITIVE_INFINITY)
+    this.#closeIdleConsumers(Number.POSITIVE_INFINITY)
     for (const shared of this.partitions) shared.clear()
+  }
+
+  #closeIdleConsumers(beforeMs: number): void {
+    this.#scans.closeIdle(beforeMs)
+    this.#lookups.closeIdle(beforeMs)
   }
 
   #reportChange(): void {
@@ -161,7 +181,7 @@ export class SharedReader {
       await sleep(world, WATCH_MS, this.#ended.signal)
 
       const nowMs = world.clock.monotonicMs()
-      this.#replays.closeIdle(nowMs - WATCH_MS / 2)
+      this.#closeIdleConsumers(nowMs - WATCH_MS / 2)
       for (const shared of this.partitions) shared.evictOldSpans(nowMs)
       try {
         const { topicId, partitionCount } = await this.#source.describe(SILENCE_MS)

@@ -34,6 +34,8 @@ export interface Span {
 const OBJECT_BYTES = 300
 /** A record is held as bytes, and as the text that its subscriptions share. */
 const COPIES = 3
+/** A key summary covers records of this weight, about 200 small ones. A replay for one key refetches one such range. */
+const SUMMARY_WEIGHT = 128 * 1024
 
 export const toEntry = (record: ConsumerRecord): Entry => ({ record, key: record.rawKey?.toString('latin1') })
 
@@ -86,9 +88,23 @@ export class SpanCache {
     }
   }
 
-  /** Replaces the span with a summary of its keys. */
+  /** Replaces the span with summaries of its keys. */
   evict(span: Span): void {
-    this.summaries.add(span.summaries, span, span.lastOffsets.keys())
+    const keys = new Set<string>()
+    let from = span.from
+    let weight = 0
+    for (const { key, record } of span.entries) {
+      if (key !== undefined) keys.add(key)
+      weight += weigh(record)
+      if (weight < SUMMARY_WEIGHT) continue
+
+      const to = { offset: record.offset + 1, epoch: record.leaderEpoch ?? -1 }
+      this.summaries.add(span.summaries, { from, to }, keys)
+      keys.clear()
+      from = to.offset
+      weight = 0
+    }
+    if (from < span.to.offset) this.summaries.add(span.summaries, { from, to: span.to }, keys)
     this.drop(span)
   }
 

@@ -342,7 +342,7 @@ export class Subscription implements Listener, Disposable {
 
     const isCurrent = () => !this.#isClosed && this.#positions.get(partition) === position
     const isNeeded = () => isCurrent() && !reader.partitions[partition].serves(position, this.filter)
-    return reader.replay(partition, position, isNeeded).then(async (facts) => {
+    return reader.replay(partition, position, this.filter, isNeeded).then(async (facts) => {
       if (facts !== undefined && reader.ending === undefined && isCurrent())
         await this.#recheck({ ...facts, partition })
     })
