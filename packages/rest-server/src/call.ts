@@ -1,4 +1,4 @@
-// One request as a route sees it, and what an interface gives the service.
+// A request as a route handler sees it, and the interface between the service and an API (ours or Confluent's).
 import type { ServedRequest, ServedResponse, World } from '@odradek/world'
 import type { Caller } from './callers.ts'
 import type { Failure } from './failure.ts'
@@ -12,7 +12,7 @@ export interface Call {
   readonly params: Readonly<Record<string, string>>
   readonly query: URLSearchParams
   readonly caller: Caller
-  /** It stays open until the response has ended. */
+  /** The caller's Kafka clients, which stay open until the response has finished. */
   readonly principal: Principal
   readonly settings: RestSettings
   readonly world: World
@@ -21,9 +21,11 @@ export interface Call {
   chargeBytes(bytes: number): void
   /** Counts a further record of a streamed body as a request. Throws status 429. */
   chargeRequest(): void
-  /** The whole body, within `request.max.bytes`. It counts against the memory for requests until the response. */
+  /**
+   * Reads the whole body, up to `request.max.bytes`. It counts against the request memory budget until the response.
+   */
   readText(): Promise<string>
-  /** Throws when the credentials are no longer valid. For a response that takes long. */
+  /** Throws if the credentials are no longer valid. Long-running responses call it periodically. */
   checkAgain(): Promise<unknown>
 }
 
@@ -34,11 +36,11 @@ export interface Route {
   handle(call: Call): Promise<ServedResponse>
 }
 
-/** The routes of one interface. */
+/** The routes of one API. */
 export interface Api {
-  /** Throws an HttpError for a path or a method that the interface does not have. */
+  /** Throws an HttpError for an unknown path or method. */
   find(method: string, segments: readonly string[]): { readonly route: Route; readonly params: Call['params'] }
-  /** Only an interface whose routes check `caller.grants` may be called with a signed token. */
+  /** A signed token is accepted only by an API whose routes check `caller.grants`. */
   readonly checksGrants?: boolean
   /** `error` is what was thrown. */
   toResponse(failure: Failure, error: unknown, request: ServedRequest): ServedResponse

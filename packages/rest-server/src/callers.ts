@@ -1,6 +1,6 @@
-// Authenticates a user of the cluster with a password or an OAuth token, the holder of a token that an application has
-// signed, or nobody. The cluster itself checks passwords and OAuth tokens. Credentials that cannot be checked are
-// refused, unless the service has no login at all.
+// Authenticates a caller: a cluster user with a password or an OAuth token, the holder of a token that an application
+// has signed, or an anonymous client. The cluster checks passwords and OAuth tokens. Credentials that cannot be checked
+// are rejected, unless the service has no authentication at all.
 import type { KafkaOptions } from '@odradek/client'
 import { HttpError, parseBasicCredentials, readHeader } from '@odradek/http'
 import { Logins } from '@odradek/operations/logins'
@@ -11,14 +11,16 @@ import { TokenKeys } from './token-keys.ts'
 import { type Grant, readClaims, TOKEN_AUDIENCE, tokenExpired } from './tokens.ts'
 
 export interface Caller {
-  /** The same for all requests of one user, also with a new password or token. It owns what the user creates. */
+  /**
+   * Identifies the user across requests, even after a new password or token. Consumer instances belong to this name.
+   */
   readonly name: string
   /** The options of its Kafka clients. */
   readonly client: KafkaOptions
-  /** Only a signed token has them. They narrow the permissions of the principal. */
+  /** Present only for a signed token. Grants narrow the principal's permissions. */
   readonly grants?: readonly Grant[]
   readonly expiresAtMs?: number
-  /** The name of the key that has checked a signed token. */
+  /** The name of the key that verified the signed token. */
   readonly keyName?: string
   /** The `sub` claim of a signed token. */
   readonly subject?: string
@@ -64,7 +66,7 @@ export class Callers {
     this.#oauth = open(true)
   }
 
-  /** The header WWW-Authenticate of a response with status 401. After Basic, a browser asks its user for a password. */
+  /** The WWW-Authenticate header for status 401. `Basic` makes a browser prompt for a password. */
   challenge(request: ServedRequest): string {
     const hasToken = /^Bearer /i.test(readHeader(request, 'authorization') ?? '') || /[?&]token=/.test(request.url)
     return this.#methods.includes('BASIC') && !hasToken ? 'Basic realm="Kafka", charset="UTF-8"' : 'Bearer'

@@ -1,4 +1,4 @@
-// Decides which web pages may call the service. No response allows a browser's ambient credentials.
+// Decides which web pages may call the service. No response permits cookies or other ambient browser credentials.
 import { isIpAddress } from '@odradek/base'
 import { HttpError, OriginGuard, readHeader } from '@odradek/http'
 import type { ServedRequest, ServedResponse } from '@odradek/world'
@@ -9,7 +9,7 @@ const PREFLIGHT_SECONDS = '7200'
 export function createOriginGuard(settings: RestSettings): OriginGuard {
   const advertised = settings['advertised.listeners'].split(',').flatMap((url) => URL.parse(url)?.hostname ?? [])
   const names = new Set([...settings['host.names'], ...advertised, settings.address.host.toLowerCase()])
-  // Nobody can register a name without a dot, such as that of a container.
+  // An attacker cannot register a name without a dot, such as a container's host name.
   const isOwnName = (name: string) =>
     names.has(name) || !name.includes('.') || isIpAddress(name) || name.endsWith('.localhost')
   // DNS rebinding gains nothing where requests need credentials.
@@ -29,7 +29,7 @@ export function admitOrigin(guard: OriginGuard, request: ServedRequest): Record<
   throw new HttpError(403, `Pages of ${origin.slice(0, 200)} may not use this service: ${remedy}`)
 }
 
-/** The response to a browser that asks whether it may send a request. */
+/** The response to a CORS preflight request. */
 export function preflight(request: ServedRequest): ServedResponse {
   const names = readHeader(request, 'access-control-request-headers')?.match(/[\w-]+/g) ?? []
   const headers = {

@@ -1,4 +1,4 @@
-// Gives each error a status and a code. Each interface makes a body of its own from them.
+// Maps each error to an HTTP status and an error code. Each API formats its own response body from them.
 import { OdradekError } from '@odradek/base'
 import { HttpError } from '@odradek/http'
 
@@ -8,7 +8,7 @@ export interface Failure {
   readonly message: string
 }
 
-/** An error whose code says more than its status. */
+/** An HTTP error with a more specific code than its status implies. */
 export class Refused extends HttpError {
   override readonly code: string
 

@@ -1,5 +1,5 @@
-// The Kafka clients of each principal, so that the cluster's ACLs, quotas and audit log apply to a caller. Clients are
-// closed only while nobody holds them: after an idle minute, or to make room for another principal.
+// The Kafka clients of each principal, so that the cluster's ACLs, quotas and audit log apply to each caller. Clients
+// are closed only while no request or consumer holds them: after an idle minute, or to make room for another principal.
 import { Lru } from '@odradek/base'
 import {
   type Admin,
@@ -45,7 +45,7 @@ export interface ClientOptions {
 export type Release = () => void
 
 const IDLE_MS = 60_000
-/** A send trusts the number of partitions for this long. Until then, instances may partition a key differently. */
+/** How long a partition count is cached. After a change, instances may partition keys differently for this long. */
 const TOPIC_AGE_MS = 1000
 const TOPICS_MAX = 1000
 
@@ -73,29 +73,29 @@ export class Principal {
     return this.#admin
   }
 
-  /** Brokers may create a missing topic for it, as for any producer. */
+  /** A producer for which brokers may auto-create a missing topic. */
   get producer(): Producer {
     this.#producer ??= this.#openProducer({ createsTopics: true })
     return this.#producer
   }
 
-  /** Never recreates a topic that was deleted a moment ago. */
+  /** A producer that never auto-creates topics, so that it cannot recreate a topic that was just deleted. */
   get producerOfExisting(): Producer {
     this.#producerOfExisting ??= this.#openProducer({ createsTopics: false })
     return this.#producerOfExisting
   }
 
-  /** Infinity while somebody holds the clients. */
+  /** Infinity while the clients are held. */
   get idleSinceMs(): number {
     return this.#holds > 0 ? Number.POSITIVE_INFINITY : this.#usedAtMs
   }
 
-  /** The caller closes it, and holds this principal until then. */
+  /** The caller must close the consumer, and hold this principal until then. */
   openConsumer(own: ConsumerOptions = {}): Consumer {
     return this.kafka.consumer({ ...this.#options.consumer, 'allow.auto.create.topics': false, ...own })
   }
 
-  /** Keeps the clients open until the result is called. A request holds them by itself until its response has ended. */
+  /** Keeps the clients open until the returned function is called. The service already does this for each request. */
   hold(): Release {
     let isHeld = true
     this.#holds++
@@ -107,8 +107,8 @@ export class Principal {
   }
 
   /**
-   * Rejects at once for a missing topic, for which a producer would wait, or which it would create. The cluster is asked
-   * again if the known number is below `wanted`.
+   * Rejects immediately for a missing topic, which a producer would wait for or create. Bypasses the cache if the
+   * cached count is below `wanted`.
    */
   async countPartitions(topic: string, wanted = 1): Promise<number> {
     const nowMs = this.#options.world.clock.monotonicMs()

@@ -23,7 +23,7 @@ export type RestServiceOptions = ClientOptions
 const OTHER_CONNECTIONS = 2048
 
 export class RestService {
-  /** The limits for the server. One address may have all connections, because it may be a proxy. */
+  /** The limits for the HTTP server. There is no limit per address, because the peer may be a proxy. */
   readonly serverOptions: HttpServerOptions
   readonly #options: RestServiceOptions
   readonly #origins: OriginGuard
@@ -85,7 +85,7 @@ export class RestService {
       }
     } catch (error) {
       const failure = describeFailure(error)
-      // The query is left out, because it may hold a token.
+      // Do not log the query string, because it may contain a token.
       if (failure.code === 'UNEXPECTED' && !request.signal.aborted)
         this.#options.world.logger.log('ERROR', 'odradek.http', `${request.method} ${path} has failed`, error)
       if (failure.status === 401) headers['www-authenticate'] = this.#callers.challenge(request)
@@ -203,7 +203,7 @@ export class RestService {
   }
 }
 
-/** The holder of a token that allows a topic would not guess whose ACL is missing. */
+/** Reports whose ACL is missing, which the holder of a token that allows the topic could not guess. */
 function withAclHint(error: unknown, { keyName }: Caller): unknown {
   const failure = describeFailure(error)
   if (keyName === undefined || failure.code !== 'TOPIC_AUTHORIZATION_FAILED') return error

@@ -1,5 +1,5 @@
-// The settings of the HTTP service. Those that Confluent's REST proxy has keep its names. A combination that would open
-// the service to the public by accident fails at startup.
+// The settings of the HTTP service. Settings that also exist in Confluent's REST proxy have the same names. A
+// combination that would accidentally open the service to the public fails at startup.
 import { isLoopback, OdradekError } from '@odradek/base'
 import { defineSettings, type Setting, setting } from '@odradek/config/define'
 
@@ -53,7 +53,7 @@ export const restSettings = defineSettings(
   ({ name, expected, text }) => invalid(`${name} must be ${expected}, not ${text || 'empty'}`)
 )
 
-/** A key whose tokens are accepted. Without a user, its principal is that of the service's own client. */
+/** A public key whose tokens are accepted. Without `login`, its tokens use the service's own Kafka credentials. */
 export interface TokenKey {
   readonly name: string
   /** The file from which `publicKey` was read, and is reloaded. */
@@ -73,7 +73,7 @@ export type RestSettings = ReturnType<typeof restSettings.read> & {
 
 export const isRestSetting = (name: string): boolean => restSettings.has(name) || TOKEN_KEY.test(name)
 
-/** Throws CONFIG_INVALID. Names that `isRestSetting` does not know are left to the caller. */
+/** Throws CONFIG_INVALID. Ignores names that `isRestSetting` does not recognize; the caller must check those. */
 export function readRestSettings(source: Readonly<Record<string, unknown>>): RestSettings {
   const given = restSettings.read(source)
   const address = parseListener(given.listeners)

@@ -1,5 +1,5 @@
-// The tokens that an application signs for its browsers. A token has the permissions of its key's principal,
-// narrowed to its grants. A grant with an unknown field is refused, because it may be a restriction.
+// Verifies the tokens that an application signs for its browsers. A token has the permissions of its key's principal,
+// narrowed to its grants. A grant with an unknown field is rejected, because the field may be a restriction.
 import { createPublicKey, type KeyObject } from 'node:crypto'
 import { errorText, hasReason, isJsonObject, type JsonObject, Lru, OdradekError, tryParseJson } from '@odradek/base'
 import { checkToken } from '@odradek/security'
@@ -27,7 +27,7 @@ export interface Token {
 export const TOKEN_AUDIENCE = 'odradek-http'
 const TOKEN_CHARS_MAX = 8192
 const CHECKED_CHARS_MAX = 4 << 20
-/** The clock of the signer may be so far ahead. */
+/** How far the signer's clock may be ahead. */
 const CLOCK_SKEW_MS = 60_000
 const PEM_BLOCK = /-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----/g
 const RSA_BITS_MIN = 2048
@@ -43,7 +43,7 @@ const RULES = {
 export class Tokens {
   readonly #keys: readonly { readonly given: TokenKey; readonly key: KeyObject }[]
   readonly #lifetimeMsMax: number
-  /** A signature costs more than a send. */
+  /** Caches verified tokens, because verifying a signature costs more than a send. */
   readonly #checked = new Lru<string, Token>(CHECKED_CHARS_MAX)
 
   /** Throws CONFIG_INVALID. */
@@ -61,7 +61,7 @@ export class Tokens {
     }
   }
 
-  /** Throws a refusal with status 401, which does not contain the token. */
+  /** Throws an error with status 401, whose message does not contain the token. */
   check(text: string, nowMs: number): Token {
     const known = this.#checked.get(text)
     if (known !== undefined && nowMs < known.expiresAtMs) return known

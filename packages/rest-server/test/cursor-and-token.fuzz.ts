@@ -1,4 +1,5 @@
-// Damaged and made-up cursors and tokens. Each is refused with its status, or means exactly what was written or signed.
+// Corrupted and forged cursors and tokens. Each is either rejected with the right status, or decodes to exactly what
+// was written or signed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32c, createPrng, type Prng } from '@odradek/base'

@@ -1,10 +1,11 @@
-// A model-based test of a topic behind two instances, through the real routes and the real client. People send, follow, poll and
-// reload while instances and brokers are killed, connections break, tokens expire, records are deleted, partitions are
-// added, transactions abort, and the topic is created again.
+// A model-based test of a topic behind two instances, through the real routes and the real client. Users send, follow,
+// poll and reload while instances and brokers are killed, connections break, tokens expire, records are deleted,
+// partitions are added, transactions abort, and the topic is recreated.
 //
-// The model is the list of what was sent. Each reader must get exactly its records, once and in each partition's order,
-// except those that a gap names; and no gap may name records that exist. A refused record harms no other, a key has one
-// partition, a deleted topic stays deleted, and a group commits only what it has got. SEEDS=1-2000 is the sweep.
+// The model is the list of sent records. Each reader must receive exactly its records, once and in partition order,
+// except those that a gap covers, and no gap may cover existing records. A rejected record affects no other record, a
+// key has one partition, a deleted topic stays deleted, and a group commits only what it has received. SEEDS=1-2000 is
+// the sweep.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simulate, testSeeds } from '@odradek/testkit'
@@ -39,7 +40,7 @@ interface Reader {
   readonly selection: { readonly key?: string; readonly keyPrefix?: string }
   readonly from: 'earliest' | 'latest'
   readonly openedAtMs: number
-  /** When it got its first cursor, the topic of that cursor, and the starts of the logs then. */
+  /** The time of the reader's first cursor, that cursor's topic id, and the log start offsets at that time. */
   start?: { readonly atMs: number; readonly topicId: string; readonly logStarts: ReadonlyMap<string, number> }
   readonly events: (RecordEvent | GapEvent)[]
   cursor?: string
@@ -66,7 +67,7 @@ class Life {
   readonly instances: Instance[]
   readonly sent = new Map<string, Sent>()
   readonly readers: Reader[] = []
-  /** The last one is that of the present topic. */
+  /** The last entry is the id of the current topic. */
   readonly topicIds: string[] = []
   /** By topic id and partition. */
   readonly logStarts = new Map<string, number>()
@@ -151,7 +152,7 @@ class Life {
     this.topicIds.push(String(created.get(TOPIC)?.topicId))
   }
 
-  /** A reader begins between two steps, so that the model knows where. */
+  /** A reader starts between two steps, so that the model knows its starting position. */
   async addReader(): Promise<void> {
     const from = this.pick(['earliest', 'latest'] as const)
     const reader: Reader = { selection: this.pick(SELECTIONS), from, openedAtMs: this.cluster.sim.nowMs, events: [] }
@@ -412,7 +413,7 @@ const steps: Record<string, (life: Life) => Promise<void>> = {
   })
 }
 
-/** The records that the reader must have got by the end, unless a gap names them. */
+/** The records that the reader must have received by the end, unless a gap covers them. */
 function listOwed(life: Life, reader: Reader): Sent[] {
   const { from, start } = reader
   return [...life.sent.values()].filter((sent) => {
@@ -517,7 +518,7 @@ async function live(cluster: SimulatedCluster): Promise<void> {
   )
 }
 
-/** With 348, a replay asks about its position when the topic has just been created again. */
+/** With seed 348, a replay validates its position just after the topic was recreated. */
 const RARE_SEEDS = [348]
 
 const SETTINGS = {

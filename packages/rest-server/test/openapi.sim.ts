@@ -1,4 +1,4 @@
-// The OpenAPI description, held against the routes.
+// Checks the OpenAPI description against the routes.
 import assert from 'node:assert/strict'
 import { Ajv } from 'ajv'
 import { RECORD_FIELDS } from '../src/api/record-json.ts'

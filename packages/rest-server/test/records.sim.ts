@@ -1,4 +1,4 @@
-// What is sent is stored as it was meant, and comes back as it was stored.
+// Sent records are stored unchanged, and are read back as they were stored.
 import assert from 'node:assert/strict'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'
 import type { KafkaHttpError, NewRecord, RecordEvent } from 'odradek/http'

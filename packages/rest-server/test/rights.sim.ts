@@ -1,4 +1,4 @@
-// Who gets in, and that nobody has more than their own rights.
+// Authentication and authorization: no caller gets more than its own permissions.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'

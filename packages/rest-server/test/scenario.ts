@@ -1,4 +1,4 @@
-// A scenario on a simulated cluster with the topic `news`, and the things that scenarios do.
+// Runs a scenario on a simulated cluster with the topic `news`, and provides helpers for scenarios.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ClusterOptions, type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'

@@ -1,4 +1,4 @@
-// Asks the cluster for a subscription's first positions, and for the facts that `decideResume` needs.
+// Queries the cluster for a subscription's initial positions, and for the facts that `decideResume` needs.
 import {
   type Cursor,
   LOG_START,
@@ -19,7 +19,7 @@ export interface ReadPolicy extends ResumePolicy {
   readonly hasPlainCursor?: boolean | undefined
 }
 
-/** What a replay has found out about a position that the leader rejected. */
+/** What a replay has learned about a position that the leader rejected. */
 export interface Rejection extends PartitionFacts {
   readonly partition: number
 }

@@ -15,11 +15,11 @@ export interface FollowerLimits {
   readonly cacheBytesMax: number
   readonly replaysMax: number
   readonly readersMax: number
-  /** A reader stays for this long without subscriptions, for clients that come back. */
+  /** How long a shared reader stays open without subscriptions, for clients that reconnect. */
   readonly lingerMs: number
 }
 
-/** What the followers of all principals share. */
+/** The cache and limits that the followers of all principals share. */
 export class FollowerBudget {
   readonly limits: FollowerLimits
   readonly cache: SpanCache
@@ -45,7 +45,7 @@ export class Follower {
     this.#retentions = new Lru(budget.limits.readersMax)
   }
 
-  /** Rejects for a topic that is missing or forbidden. The caller disposes of the result. */
+  /** Rejects if the topic is missing or the principal may not read it. The caller must dispose of the subscription. */
   subscribe(
     topic: string,
     options: SubscriptionOptions & { readonly isCommittedOnly: boolean }

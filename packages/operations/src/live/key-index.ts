@@ -1,6 +1,6 @@
-// Finds the listeners of a record by its key, so that a record costs no time for the listeners of other keys.
+// Finds the listeners of a record by its key, so that listeners of other keys add no cost per record.
 
-/** Keys and prefixes have one character for each byte. A record without a key passes no filter. */
+/** Keys and prefixes are Latin-1 strings, with one character per byte. A record without a key matches no filter. */
 export interface KeyFilter {
   readonly keys: readonly string[]
   readonly prefixes: readonly string[]
@@ -33,12 +33,14 @@ export class KeyIndex<Listener extends { readonly filter: KeyFilter | undefined 
     })
   }
 
-  /** Those that want every record. */
+  /** The listeners without a filter, which receive every record. */
   get unfiltered(): ReadonlySet<Listener> {
     return this.#unfiltered
   }
 
-  /** Visits the listeners whose filter passes the key, some of them twice. */
+  /**
+   * Visits the listeners whose filter matches the key. A listener with several matching entries is visited repeatedly.
+   */
   forKey(key: string, visit: (listener: Listener) => void): void {
     this.#byKey.get(key)?.forEach(visit)
     for (const length of this.#byPrefixLength.keys()) this.#byPrefix.get(key.slice(0, length))?.forEach(visit)

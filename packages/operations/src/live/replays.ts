@@ -1,5 +1,6 @@
-// Reads old records into the cache. One replay is one poll, so that subscriptions take turns and a slow client holds no
-// consumer. Between replays a consumer stays at its position, so that the data it has prefetched is not fetched again.
+// Reads old records into the cache. One replay is one poll, so that subscriptions share the consumers fairly and a slow
+// client holds none. Between replays a consumer stays at its position, so that its prefetched data is not fetched
+// again.
 import type { Consumer } from '@odradek/client'
 import { sleep } from '@odradek/world'
 import type { PartitionFacts } from './resume.ts'
@@ -9,7 +10,7 @@ import { type Position, toEntry } from './spans.ts'
 
 interface IdleConsumer {
   readonly consumer: Consumer
-  /** The `positionKey` at which it is prefetching. Undefined if it has no assignment. */
+  /** The `positionKey` at which the consumer is prefetching. Undefined if it has no assignment. */
   readonly next: string | undefined
   readonly sinceMs: number
 }
@@ -20,7 +21,7 @@ const IDLE_CONSUMERS_MAX = 16
 /** The wait is short because a prefetch at the end of one partition delays the consumer's next replay. */
 const FETCH_WAIT_MS = 10
 const POLL_MS = 50
-/** A leader that may have been replaced is asked again after this time. */
+/** The delay before querying a leader again that may have been replaced. */
 const RETRY_MS = 250
 
 export class Replays {
@@ -92,7 +93,7 @@ export class Replays {
     return consumer
   }
 
-  /** Returns the position after the records that it has cached. */
+  /** Caches the next records, and returns the position after them. */
   async #fetch(
     consumer: Consumer,
     partition: number,
@@ -118,8 +119,9 @@ export class Replays {
   }
 
   /**
-   * False if the replay may have read from a leader that the shared reader has not reached. Its log may have other
-   * records at the same offsets, which a cursor of the former log would take from the cache without a gap.
+   * False if the replay may have read from a newer leader than the shared reader has. That leader's log may have
+   * different records at the same offsets, and a cursor from the old log would receive them from the cache without a
+   * gap.
    */
   async #isSameLog(partition: number, shared: SharedPartition, reached: Position): Promise<boolean> {
     const latest = await this.#find(partition, 'latest')

@@ -1,11 +1,11 @@
-// What the subscriptions of one partition share: how far it has been read, its cached records, and which positions are
-// known to be in its log.
+// The state that the subscriptions of one partition share: the shared reader's position, the cached records, and the
+// positions that are known to be in the log.
 import type { ConsumerRecord } from '@odradek/client'
 import type { KeyFilter } from './key-index.ts'
 import { findSummary, type KeySummary } from './key-summaries.ts'
 import { type Entry, findRecord, type Position, type Span, type SpanCache } from './spans.ts'
 
-/** A span of new records is closed at this weight, so that the cache can drop old ones. */
+/** A span stops growing at this weight, so that the cache can evict old records separately from new ones. */
 const SPAN_BYTES = 256 * 1024
 /** A record that was deleted from the log can be served from the cache for this long. */
 const SPAN_AGE_MS = 60_000
@@ -57,8 +57,8 @@ export class SharedPartition {
   }
 
   /**
-   * False if only the leader can tell whether the log still leads to this position. That holds for any position in an
-   * epoch that the shared reader has not reached, because the cache may have records that the leader of that epoch lacks.
+   * False if only the leader can confirm that the position is still in the log. That includes any position in an epoch
+   * that the shared reader has not reached, because the cache may contain records that the newer leader has lost.
    */
   knows({ offset, epoch }: Position): boolean {
     const reachedEpoch = this.end?.epoch ?? -1
@@ -76,8 +76,8 @@ export class SharedPartition {
   }
 
   /**
-   * Confirms a position that a leader has just reported, if that is the leader of the shared reader. The log of another
-   * one may have lost its end in between.
+   * Confirms a position that a leader has just reported, but only in the shared reader's epoch. Under another leader,
+   * the log may have been truncated in between.
    */
   confirmListed(position: Position): void {
     if (position.epoch === this.end?.epoch) this.confirm(position)
@@ -87,7 +87,7 @@ export class SharedPartition {
     for (const each of [epoch, -1]) this.#epochEnds.set(each, Math.max(offset, this.#epochEnds.get(each) ?? 0))
   }
 
-  /** Keeps the records that were read from the offset `from` up to `to`. */
+  /** Caches the records that were read from the offset `from` up to `to`. */
   store(from: number, entries: readonly Entry[], to: Position, nowMs: number): void {
     const last = this.#spans.at(-1)
     const continues = last?.to.offset === from && last.weight < SPAN_BYTES && nowMs - last.atMs < SPAN_AGE_MS / 4

@@ -1,6 +1,6 @@
-// Reads the new records of all partitions of a topic once, for all subscriptions of a principal, and wakes those whose
-// keys they have. It serves one topic id and one history of the log. When either changes it ends, and each subscription
-// starts again from its cursor, which is where gaps are found.
+// Reads the new records of a topic once for all subscriptions of a principal, and wakes the subscriptions whose keys
+// match. A reader serves one topic id and one history of the log. When either changes, the reader stops and each
+// subscription restarts from its cursor, which is where gaps are detected.
 import type { Semaphore } from '@odradek/base'
 import type { Consumer, ConsumerRecords } from '@odradek/client'
 import { sleep, type TimerHandle } from '@odradek/world'
@@ -15,14 +15,14 @@ export interface Listener {
   readonly filter: KeyFilter | undefined
   /** A record for this listener is at the position. */
   onRecord(partition: number, position: Position): void
-  /** Partitions were added, leaders have come or gone, or the reader has ended. */
+  /** Partitions were added, a leader became available or unavailable, or the reader has stopped. */
   onChange(): void
 }
 
 export interface ReaderOptions {
   readonly cache: SpanCache
   readonly replayTurns: Semaphore
-  /** The reader stays for this long without listeners. */
+  /** How long the reader stays open without listeners. */
   readonly lingerMs: number
   readonly onEnd: () => void
 }
@@ -36,17 +36,17 @@ interface SharedReplay {
 const POLL_MS = 500
 const SCAN_FETCH_BYTES = 256 * 1024
 const LOOKUP_FETCH_BYTES = 16 * 1024
-/** Added partitions, another topic id and silent leaders are looked for this often. */
+/** The interval of checks for added partitions, a changed topic id and unresponsive leaders. */
 const WATCH_MS = 2000
 /** A deleted topic may be created again within this time before its subscriptions fail. */
 const MISSING_MS = 30_000
-/** The errors of a consumer whose position is not in the log, or whose topic is another one. */
+/** The errors of a consumer whose position is not in the log, or whose topic was recreated. */
 const OUTDATED = ['OFFSET_OUT_OF_RANGE', 'LOG_TRUNCATED', 'NO_OFFSET_FOR_PARTITION']
 
 export class SharedReader {
   readonly topicId: string
   readonly partitions: SharedPartition[] = []
-  /** Set when the reader has ended. Without an error its subscriptions start again. */
+  /** Set when the reader has stopped. If there is no error, its subscriptions restart. */
   ending: { readonly error?: unknown } | undefined
   /** Every record that was readable at this time has been distributed. */
   syncedAtMs = 0
@@ -140,7 +140,7 @@ export class SharedReader {
     }
   }
 
-  /** Brokers check a position by the topic's name, so a log that seems truncated may be that of a new topic. */
+  /** Brokers validate a position by topic name, so an apparently truncated log may belong to a recreated topic. */
   async #confirmTopic(): Promise<boolean> {
     const state = await this.#source.describe(SILENCE_MS).catch(() => undefined)
     if (state !== undefined && state.topicId !== this.topicId) this.end({})
@@ -195,7 +195,7 @@ export class SharedReader {
     }
   }
 
-  /** Finds the silent partitions, and starts to read those whose end is new. */
+  /** Detects unresponsive leaders, and starts reading each partition whose end offset is known for the first time. */
   async #askLeaders(): Promise<void> {
     const { topic, brokerTimeMs: atMs } = this.#source
     const { positions } = await this.#source.list([...this.partitions.keys()], 'latest', SILENCE_MS)
@@ -247,7 +247,8 @@ export class SharedReader {
         if (this.ending === undefined) this.#distribute(records)
       }
     } catch (error) {
-      // After damage each subscription first gets the records before it, and then the error from its own replay.
+      // After a corrupt batch, each subscription first receives the preceding records, and then the error from its own
+      // replay.
       const startsAgain = OUTDATED.includes(errorCode(error)) || errorCode(error) === 'CORRUPT_MESSAGE'
       this.end(startsAgain ? {} : { error })
     }

@@ -1,4 +1,4 @@
-// The calls to the cluster for one topic with one isolation level.
+// The cluster requests for one topic at one isolation level.
 import { formatAddress, type Lru, OdradekError, topicPartitionKey } from '@odradek/base'
 import { type Consumer, type ConsumerOptions, KafkaError, type OffsetSpec } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
@@ -121,8 +121,8 @@ export class Source {
   }
 
   /**
-   * True if the end of the partition passes the test at the leader that each in-sync replica reports. One leader alone
-   * cannot tell, because it may not have heard of its successor, which is one of them.
+   * True if the partition's end position passes the test at the leader that each in-sync replica reports. Asking one
+   * leader is not enough: it may not know yet that one of those replicas has replaced it.
    */
   async confirmEnd(partition: number, passes: (end: Position) => boolean): Promise<boolean> {
     const { topic } = this
@@ -141,7 +141,9 @@ export class Source {
     return true
   }
 
-  /** It never moves its position by itself: a deleted record, a shorter log or another topic is an error of `poll`. */
+  /**
+   * The consumer never resets its position: `poll` throws for deleted records, a truncated log or a recreated topic.
+   */
   openConsumer(options: ConsumerOptions): Consumer {
     return this.#clients.openConsumer({
       'isolation.level': this.#isolationLevel,

@@ -1,5 +1,5 @@
-// The records that were read a moment ago, which all subscriptions share. A subscription keeps only its position, so a
-// slow one costs no memory: when its records have left this cache, it reads them from the broker again.
+// The cache of recently read records, which all subscriptions share. A subscription keeps only its position, so a slow
+// subscription costs no memory: once its records have been evicted, it fetches them from the broker again.
 import type { ConsumerRecord } from '@odradek/client'
 import { type KeyFilter, passes } from './key-index.ts'
 import { bisect, type KeySummary, SummaryCache } from './key-summaries.ts'
@@ -7,13 +7,13 @@ import { bisect, type KeySummary, SummaryCache } from './key-summaries.ts'
 export interface Position {
   /** The offset of the next record. */
   readonly offset: number
-  /** The leader epoch that has reached this offset, by which a truncated log is detected; -1 if it is unknown. */
+  /** The leader epoch in which this offset was reached, used to detect log truncation. -1 if unknown. */
   readonly epoch: number
 }
 
 export interface Entry {
   readonly record: ConsumerRecord
-  /** One character for each byte. */
+  /** A Latin-1 string, with one character per byte. */
   readonly key: string | undefined
 }
 
@@ -26,7 +26,7 @@ export interface Span {
   readonly lastOffsets: Map<string, number>
   weight: number
   readonly atMs: number
-  /** The spans of its partition. */
+  /** All cached spans of the same partition. */
   readonly siblings: Span[]
   readonly summaries: KeySummary[]
 }

@@ -1,7 +1,8 @@
-// One client's progress in a topic. `take` returns the next record or gap, and `cursor` is then the whole state after it.
+// One client's progress in a topic. `take` returns the next record or gap, and `cursor` is then the complete state
+// needed to resume after it.
 //
-// In a partition where nothing waits for it, a subscription is at the end of the shared reader and stores no position.
-// Otherwise it has one, and takes its records from the cache, which replays fill.
+// In a partition without pending records, a subscription is implicitly at the shared reader's position and stores none
+// of its own. Otherwise it stores a position and takes its records from the cache, which replays fill.
 import type { ConsumerRecord } from '@odradek/client'
 import { sleep } from '@odradek/world'
 import { collectFacts, findStart, type ReadPolicy, type Rejection, type Start } from './facts.ts'
@@ -29,16 +30,16 @@ export type Taken =
   | { readonly record: ConsumerRecord; readonly gap?: undefined }
   | { readonly gap: Gap; readonly record?: undefined }
 
-/** A broker may still describe the topic that another one has replaced. */
+/** The delay before confirming a different topic id, because a broker may still describe the deleted topic. */
 const CONFIRM_MS = 1000
 const RETRY_MS = 100
-/** A partition that needs a replay gets it after so many records of the others, which may never run out. */
+/** A partition that needs a replay gets it after this many records from other partitions, so that it cannot starve. */
 const TURN_RECORDS = 500
-/** With so many partitions ready, loading another would only evict unread records. */
+/** With this many partitions ready, loading another would only evict unread records. */
 const READY_PARTITIONS_MAX = 8
-/** Replays prefer prefetched data, but one in so many goes to the partition that has waited longest. */
+/** Replays prefer prefetched data, but every Nth replay goes to the partition that has waited longest. */
 const FAIR_TURN = 16
-/** A replay repeats the resume decision if that is older than this. */
+/** A replay repeats the resume decision at this interval. */
 const RECHECK_MS = 2000
 
 export class Subscription implements Listener, Disposable {
@@ -49,7 +50,7 @@ export class Subscription implements Listener, Disposable {
   #state!: TopicState
   #reader!: SharedReader
   #partitionCount = 0
-  /** The partitions take turns in this order. */
+  /** Partitions are served round-robin in the order of this map. */
   readonly #positions = new Map<number, Position>()
   /** The timestamp of the next matching record at a position. It outlives the cached record, so a merge always advances. */
   readonly #nextTimestamps = new Map<number, { readonly position: Position; readonly timestamp: number }>()
@@ -104,7 +105,7 @@ export class Subscription implements Listener, Disposable {
     return silent.length === 0 ? [] : this.#listReplayed().filter((partition) => silent.includes(partition))
   }
 
-  /** Asks for the ends of the partitions. The result tells whether everything before them has been taken. */
+  /** Lists the end offsets, and returns a function that reports whether all records before them have been taken. */
   async markEnds(timeoutMs: number): Promise<() => boolean> {
     const { topicId } = this.#reader
     const partitions = this.#listReplayed()
@@ -123,7 +124,9 @@ export class Subscription implements Listener, Disposable {
     return this.#isMerging && !this.#isBusy
   }
 
-  /** Undefined when nothing is ready; the caller then awaits `changed`. Throws what has ended the subscription. */
+  /**
+   * Returns undefined when nothing is ready; the caller then awaits `changed`. Throws if the subscription has failed.
+   */
   take(): Taken | undefined {
     const pending = this.#pending
     if (pending !== undefined) {
@@ -145,7 +148,7 @@ export class Subscription implements Listener, Disposable {
     return undefined
   }
 
-  /** Resolves when `take` may have something new, after the time, or after `wake`. */
+  /** Resolves when `take` may have something new, after the timeout, or after `wake`. */
   changed(timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
       const waitMs = this.#isMergeStalled ? Math.min(timeoutMs, RETRY_MS) : timeoutMs
@@ -362,7 +365,7 @@ export class Subscription implements Listener, Disposable {
   }
 }
 
-/** The first partition changes as a cursor moves, so that short reads reach all of them. */
+/** Rotates the partitions by an amount that changes as the cursor advances, so that short reads reach all of them. */
 function inTurn(positions: ReadonlyMap<number, Position>): [number, Position][] {
   const entries = [...positions]
   const first = entries.reduce((sum, [, { offset }]) => (sum + offset) % entries.length, 0)

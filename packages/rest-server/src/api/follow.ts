@@ -1,5 +1,5 @@
-// Follows a topic as server-sent events. The id of each event is the cursor after it. Its data is one line of JSON, so
-// that no record can end its event or begin another. A stream ends with its token, and says why it ends.
+// Streams a topic as server-sent events. The id of each event is the cursor after it. The data is one line of JSON, so
+// a record cannot inject event boundaries. A stream closes when its token expires, and its last event gives the reason.
 
 import { readHeader } from '@odradek/http'
 import type { Subscription } from '@odradek/operations/follower'
@@ -11,12 +11,12 @@ import { encodeCursor } from './cursor.ts'
 import { parseReadQuery } from './read-query.ts'
 import type { Readers } from './readers.ts'
 
-/** An idle stream gets its position this often, which also keeps proxies from closing it. */
+/** The interval of position events on an idle stream, which also keep proxies from closing it. */
 const HEARTBEAT_MS = 15_000
-/** A password is checked again this often. */
+/** The interval at which the caller's credentials are checked again. */
 const CHECK_MS = 60_000
 const PIECE_CHARS = 32 * 1024
-/** The last header keeps nginx from holding events back. */
+/** `x-accel-buffering` stops nginx from buffering events. */
 const HEADERS = {
   'content-type': 'text/event-stream',
   'cache-control': 'no-store, no-transform',
@@ -65,7 +65,7 @@ async function* stream(
         holdUnread(piece.length)
         yield piece
         holdUnread(0)
-        // A client that reads old records as fast as they come leaves the event loop to the others in between.
+        // Yield to the event loop, so that a fast client that replays a backlog does not starve others.
         if (piece.length >= PIECE_CHARS) await world.scheduler.turn('streams')
         piece = ''
         heartbeatAtMs = world.clock.monotonicMs() + HEARTBEAT_MS
@@ -86,7 +86,7 @@ async function* stream(
           if (piece.length >= PIECE_CHARS) break
         }
       } catch (error) {
-        // The records before a failure are delivered, and the next `take` meets it again.
+        // Deliver the records that precede a failure. The next `take` throws the error again.
         if (piece === '') throw error
       }
       if (piece !== '') continue

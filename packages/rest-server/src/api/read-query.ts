@@ -1,5 +1,5 @@
-// The parameters of the routes that read. An unknown or repeated one is refused, because a misspelt `key` or `cursor`
-// would give other records than were meant.
+// Parses the query parameters of the read routes. Unknown and repeated parameters are rejected, because ignoring a
+// misspelt `key` or `cursor` would return the wrong records.
 import { HttpError, readHeader } from '@odradek/http'
 import type { Cursor, KeyFilter, Start } from '@odradek/operations/follower'
 import type { Call } from '../call.ts'
@@ -24,7 +24,7 @@ export function parseReadQuery(call: Call): ReadQuery {
   if (isolation !== 'read_committed' && isolation !== 'read_uncommitted')
     throw new HttpError(400, 'isolation must be read_committed or read_uncommitted')
 
-  // An EventSource reconnects to its first address, with the id of its last event.
+  // An EventSource reconnects to its original URL, and sends the id of its last event in a header.
   const cursor = readHeader(call.request, 'last-event-id') || (call.query.get('cursor') ?? undefined)
   const start = parseStart(call.query.get('from') ?? 'latest')
   const from = cursor === undefined ? start : parseCursor(topic, cursor)
@@ -73,7 +73,7 @@ function parseStart(text: string): Start {
   throw new HttpError(400, 'from must be earliest, latest, or @ and a time in ms since 1970')
 }
 
-/** A parameter can narrow the keys of a token. Without one, the caller gets all that the token allows. */
+/** A query parameter can narrow the keys of a token. Without one, the caller reads all keys that the token allows. */
 function parseFilter(call: Call, topic: string): KeyFilter | undefined {
   const limits = findKeyLimits(call, topic, 'read')
   const [key, prefix] = [call.query.get('key'), call.query.get('keyPrefix')]

@@ -1,5 +1,6 @@
-// Reads from a cursor. The response has what the topic held at the request, up to the limits; if that is nothing, the
-// request waits for new records. Nothing is kept: the client continues with the cursor of the response.
+// Reads one page from a cursor. The response contains the records that existed when the request arrived, up to the
+// limits. If there are none, the request waits for new records. The service keeps no state: the client continues with
+// the response's cursor.
 import type { Subscription } from '@odradek/operations/follower'
 import type { ServedResponse } from '@odradek/world'
 import type { Call } from '../call.ts'
@@ -9,9 +10,9 @@ import type { Readers } from './readers.ts'
 
 export const WAIT_MS = { min: 0, max: 50_000, byDefault: 0 }
 export const LIMIT = { min: 1, max: 10_000, byDefault: 500 }
-/** A response ends with the record that reaches this size, so it has at least one. */
+/** A response stops after the record that reaches this size, so a larger record can still be read. */
 const RESPONSE_CHARS = 1 << 20
-/** The time for old records, and for leaders that do not respond. */
+/** How long a read waits for a replay, or for leaders that do not respond. */
 const CATCH_UP_MS = 5000
 const CATCH_UP_STEP_MS = 20
 
@@ -57,7 +58,7 @@ async function collect(
         continue
       }
     } catch (error) {
-      // The records before a failure are delivered, and the next request meets it.
+      // Deliver the records that precede a failure. The next request gets the error.
       if (events.length === 0) throw error
       break
     }
@@ -65,7 +66,7 @@ async function collect(
     const ownWaitMs = events.length > 0 ? 0 : waitMs
     const leftMs = startMs + Math.max(ownWaitMs, isAtEnd() ? 0 : CATCH_UP_MS) - world.clock.monotonicMs()
     if (leftMs <= 0) break
-    // Records with other keys bring the subscription to the end without waking it.
+    // Poll, because records with other keys advance the subscription to the end without waking it.
     await subscription.changed(Math.min(leftMs, validMs, isAtEnd() ? leftMs : CATCH_UP_STEP_MS))
   }
   holdUnread(chars)

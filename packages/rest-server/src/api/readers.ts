@@ -1,5 +1,5 @@
-// What the routes that read have in common: the followers of the principals, and the limits for streams and for the
-// memory of responses that their clients have not read yet.
+// The state that the read routes share: one follower per principal, the limits on streams, and the memory budget for
+// response data that clients have not read yet.
 import { isUtf8 } from 'node:buffer'
 import { FairShare, RESPONSES, Shares } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
@@ -12,7 +12,7 @@ import type { RestSettings } from '../settings.ts'
 import type { ReadQuery } from './read-query.ts'
 
 const LINGER_MS = 10_000
-/** A piece up to this size is sent without a look at the budget, so that small events flow whatever others do. */
+/** A chunk up to this size bypasses the memory budget, so that slow readers cannot block small events. */
 const SMALL_CHARS = 4096
 
 export class Readers {
@@ -23,7 +23,7 @@ export class Readers {
   readonly #subjects: Shares
   readonly #open = new Set<Subscription>()
   readonly #unread = new FairShare(() => RESPONSES.bytesMax / 2)
-  /** A record for many streams is encoded once. */
+  /** Caches the JSON of a record, so that it is encoded once for all streams. */
   readonly #texts = new WeakMap<ConsumerRecord, string>()
   #count = 0
   #isClosed = false
@@ -40,7 +40,7 @@ export class Readers {
     })
   }
 
-  /** The subscription ends with the response. */
+  /** The subscription is disposed when the response finishes. */
   async subscribe(call: Call, { topic, ...options }: ReadQuery): Promise<Subscription> {
     const release = this.#admit(call)
     const subscription = await this.#findFollower(call)
@@ -66,8 +66,8 @@ export class Readers {
   }
 
   /**
-   * Returns the function that sets how much of its response a request holds, which throws if there is no room for it.
-   * The end of the response sets it to nothing.
+   * Returns a function that sets how many unread characters this response holds, and that throws if the budget has no
+   * room for them. The reservation is released when the response finishes.
    */
   countUnread({ caller, request }: Call): (chars: number) => void {
     let held = 0
@@ -84,7 +84,7 @@ export class Readers {
     return hold
   }
 
-  /** One line of JSON, whatever bytes the record has. */
+  /** Returns one line of JSON, whatever bytes the record contains. */
   encode({ record, gap }: Taken): string {
     if (record === undefined) return JSON.stringify({ type: 'gap', ...gap })
     const known = this.#texts.get(record)
@@ -110,7 +110,7 @@ export class Readers {
     this.requireOpen()
     if (this.#count >= this.#settings['streams.max'])
       throw new HttpError(503, `${this.#count} streams and reads are open, which is streams.max: try again`)
-    // A user of the cluster may be a server that reads for many people.
+    // Only token subjects are limited, because a cluster user may be a server that reads for many end users.
     const releaseSubject = caller.grants === undefined ? () => {} : this.#subjects.take(caller.name)
     if (releaseSubject === undefined)
       throw new HttpError(

@@ -25,7 +25,7 @@ export const RECORD_FIELDS = [
 ]
 const HEADER_FIELDS = ['key', 'value', 'valueBase64']
 
-/** Throws for the first invalid record, so that a request with one stores nothing. */
+/** Throws for the first invalid record, so that such a request stores nothing. */
 export async function parseRecords(text: string, work: Work): Promise<{ records: NewRecord[]; isList: boolean }> {
   const body = await work.parse(text, ['valueJson', 'value', 'key'])
   const isList = isMembers(body) && body.has('records')
@@ -91,7 +91,7 @@ function parseBytes(text: unknown, base64: unknown, name: string): string | Buff
   }
   if (text !== undefined) throw invalid(`The ${name} is given twice: as text and as Base64`)
 
-  // Node skips what is not Base64, which would store other bytes than were meant.
+  // Node ignores invalid Base64 characters, which would silently store the wrong bytes.
   const bytes = typeof base64 === 'string' ? Buffer.from(base64, 'base64') : undefined
   if (bytes === undefined || bytes.toString('base64') !== base64)
     throw invalid(`The ${name} is not Base64 with padding and without line breaks`)

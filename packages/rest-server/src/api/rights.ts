@@ -10,7 +10,10 @@ export function readTopic({ params }: Call): string {
   throw new HttpError(400, 'The name of a topic has up to 249 letters, digits, dots, hyphens and underscores')
 }
 
-/** The grants that limit the caller to some keys of the topic. Undefined if it may use all. Throws if it may use none. */
+/**
+ * Returns the grants that limit the caller to some keys of the topic, or undefined if it may use all keys. Throws if it
+ * may use none.
+ */
 export function findKeyLimits({ caller, query }: Call, topic: string, verb: Verb): readonly Grant[] | undefined {
   const matching = caller.grants?.filter((grant) => grant.topic === topic && grant.verbs.includes(verb))
   if (matching?.length === 0) throw new HttpError(403, `The token does not allow the verb ${verb} for ${topic}`)

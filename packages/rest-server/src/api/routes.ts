@@ -1,4 +1,4 @@
-// Our own routes. They keep no session, so any instance answers any request.
+// Odradek's own routes, below /api. They keep no session, so any instance can serve any request.
 import { HttpError, Router, readHeader } from '@odradek/http'
 import { type Api, jsonResponse, type Route } from '../call.ts'
 import type { ClientOptions } from '../principals.ts'
@@ -38,7 +38,7 @@ export function createOwnApi({ settings, world, brokerClock }: ClientOptions): A
         return { status: 200, headers: { 'content-type': 'text/event-stream' }, body }
       }
 
-      // A gateway gives these statuses too, but cannot know that nothing is stored.
+      // A gateway returns these statuses too, but only the service can guarantee that nothing was stored.
       const stored = request.method === 'POST' && status > 500 ? 'no' : undefined
       return jsonResponse(status, { code, message, stored })
     },
@@ -46,7 +46,7 @@ export function createOwnApi({ settings, world, brokerClock }: ClientOptions): A
   }
 }
 
-/** A route takes the parameters that its description has, and no others. */
+/** Rejects query parameters that the route's OpenAPI description does not list. */
 function withDescribedParameters(route: Route): Route {
   const known = listParameters(route)
   return {

@@ -12,7 +12,7 @@ export interface SendIdentity {
   readonly caller: string
   readonly topic: string
   readonly id: string
-  /** Differs between bodies. */
+  /** A hash of the request, which detects an id that is reused with a different body. */
   readonly digest: string
 }
 

@@ -1,4 +1,4 @@
-// The interface of Confluent's REST proxy: all paths outside /api. Those of v3 are served below /kafka too.
+// The API of Confluent's REST proxy, which serves all paths outside /api. The v3 routes also exist below /kafka.
 import { FairShare, REQUESTS } from '@odradek/base'
 import type { KafkaOptions } from '@odradek/client'
 import { HttpError, Router, readHeader } from '@odradek/http'
@@ -90,7 +90,7 @@ function refuse(router: Router<ProxyRoute>, method: string, segments: readonly s
   throw new HttpError(405, `HTTP 405 Method Not Allowed: use ${methods.join(' or ')}`, router.allowHeader(segments))
 }
 
-/** Without advertised.listeners, links lead to the address that the client has used. */
+/** Without advertised.listeners, links use the address from the client's request. */
 function findBaseUrl({ settings, request }: Call): string {
   const [advertised] = settings['advertised.listeners'].split(',')
   if (advertised !== '') return advertised.trim().replace(/\/$/, '')

@@ -1,4 +1,4 @@
-// A request to a route of Confluent's REST proxy, and the forms of its responses.
+// A request to a route of Confluent's REST proxy, and helpers for its responses.
 
 import { readHeader } from '@odradek/http'
 import type { ServedResponse } from '@odradek/world'
@@ -11,7 +11,7 @@ import type { Schemas } from './schemas.ts'
 export interface ProxyCall extends Call {
   /** Aborted when the response is sent or the client has disconnected. */
   readonly signal: AbortSignal
-  /** The start of the links in a response. */
+  /** The URL prefix for links in a response. */
   readonly baseUrl: string
   /** Rejects when the service has no schema registry. */
   schemas(): Promise<Schemas>

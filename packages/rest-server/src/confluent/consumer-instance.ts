@@ -1,5 +1,5 @@
-// A consumer of v2. It polls all the time, so that its group can rebalance while its client is silent. Records wait
-// here until a response with them has been written whole, and no commit passes a record that waits.
+// A v2 consumer instance. It polls continuously, so that its group can rebalance while the HTTP client is idle. Records
+// stay buffered until a response containing them has been written completely, and no commit passes a buffered record.
 // In Confluent's proxy: KafkaConsumerState.
 import { SerialQueue } from '@odradek/base'
 import {
@@ -16,7 +16,7 @@ import type { V2Format } from './formats.ts'
 export interface InstanceSettings {
   readonly format: V2Format
   readonly commitsAutomatically: boolean
-  /** A read ends early when it has more than this. */
+  /** A read returns early once more than this many bytes are available. */
   readonly bytesMin: number
   readonly waitMs: number
 }
@@ -35,7 +35,7 @@ const CHECK_MS = 20
 /** Committed offsets can expire, so unchanged ones are committed again at Kafka's default interval. */
 const RECOMMIT_MS = 5000
 const RETRY_MS = 500
-/** A member of a group may have to wait for the next heartbeats of two members, and may get no partition at all. */
+/** How long a read waits for an assignment, which may take the next heartbeats of two members and may be empty. */
 const ASSIGNMENT_MS = 12_000
 export const CALL_LIMITS = { timeoutMs: 15_000 }
 
@@ -50,22 +50,22 @@ export class ConsumerInstance {
   readonly consumer: Consumer
   readonly settings: InstanceSettings
   readonly #world: Pick<World, 'clock' | 'timers'>
-  /** Changes of the subscription and of positions run one after the other, and so do reads. */
+  /** Serializes reads, subscription changes and seeks. */
   readonly #queue = new SerialQueue()
-  /** The records that are polled and not delivered, in their order, with their sizes. */
+  /** The records that were polled but not yet delivered, in order, with their sizes. */
   readonly #waiting = new Map<ConsumerRecord, number>()
   #waitingBytes = 0
-  /** By partition, the id of the topic of the last record that was delivered. */
+  /** For each partition, the topic id of the last delivered record. */
   readonly #deliveredTopicIds = new Map<string, string | undefined>()
   /** Above 0 during a read. */
   #wantedBytes = 0
   #subscription: string | undefined
   #polling: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined
-  /** Of a poll; the next read reports it. */
+  /** The error of a failed poll, which the next read reports. */
   #failure: unknown
-  /** Until this time a read waits for the partitions and their first records, unless one has done so. */
+  /** The deadline until which the first read waits for the assignment and its first records. */
   #startingUntilMs = 0
-  /** The offsets of the last automatic commit at a read, as JSON. */
+  /** The offsets that a read last committed automatically, as JSON. */
   #lastCommit: string | undefined
   #recommitAtMs = 0
   #isClosed = false
@@ -80,11 +80,11 @@ export class ConsumerInstance {
     return this.#change(async () => {
       const subscription = JSON.stringify(to)
       if (subscription === this.#subscription) return
-      // Otherwise records of the former topics would be delivered until the group has rebalanced.
+      // Leave first, or records of the previous topics would be delivered until the group has rebalanced.
       if (this.#subscription !== undefined) await this.#leave()
 
       this.consumer.subscribe(to, {
-        // After a failed commit the next member delivers those records again.
+        // If the commit fails, the partition's next owner delivers those records again.
         onRevoked: async (partitions) => {
           await this.#commitIfAutomatic(partitions).catch(() => {})
           this.#drop(partitions)
@@ -116,7 +116,7 @@ export class ConsumerInstance {
     return this.#change(() => this.#leave())
   }
 
-  /** Changes all positions or none. `choose` gets the assigned partitions. */
+  /** Changes all positions or none. `choose` receives the assigned partitions. */
   seek(choose: (assigned: TopicPartition[]) => readonly Seek[], signal: AbortSignal): Promise<void> {
     return this.#change(async () => {
       const { consumer } = this
@@ -137,14 +137,14 @@ export class ConsumerInstance {
       }
       this.#drop(seeks)
       this.#start()
-      // The end is the one of this moment, and a commit that follows finds the new position.
+      // Resolve the positions now, so that "end" means the current end and a following commit uses the new position.
       await Promise.all(seeks.map((each) => consumer.position(each, { ...CALL_LIMITS, signal })))
     })
   }
 
   /**
-   * Resolves to the next records, and to at least one if there is any. They come again unless `markDelivered` gets them
-   * before `signal` aborts, and the next read waits for that.
+   * Resolves to the next records, at least one if any is available. They are redelivered unless they are passed to
+   * `markDelivered` before `signal` aborts. The next read waits for that outcome.
    */
   read(limits: ReadLimits): Promise<ConsumerRecord[]> {
     const { signal } = limits
@@ -161,7 +161,7 @@ export class ConsumerInstance {
     this.#remove(records)
   }
 
-  /** Undefined when no record of the partition was delivered, or the brokers have no ids. */
+  /** Undefined if no record of the partition was delivered, or if the brokers do not support topic ids. */
   deliveredTopicId(partition: TopicPartition): string | undefined {
     return this.#deliveredTopicIds.get(keyOfPartition(partition))
   }
@@ -172,7 +172,7 @@ export class ConsumerInstance {
     if (offsets.length > 0) await this.consumer.commitSync(offsets, CALL_LIMITS)
   }
 
-  /** Rejects when the last commit has failed; the instance is closed nevertheless. */
+  /** Rejects if the final commit fails. The instance is closed anyway. */
   close(): Promise<void> {
     this.#isClosed = true
     return this.#queue.run(() => this.#leave().finally(() => this.consumer.close(CALL_LIMITS)))
@@ -195,7 +195,7 @@ export class ConsumerInstance {
     if (this.#polling === undefined)
       throw new ProxyError(ProxyCode.ILLEGAL_STATE, 'This instance has neither a subscription nor assignments')
 
-    // As with Kafka's poll, asking for more shows that the client has dealt with the previous records.
+    // As with Kafka's poll, a new read implies that the client has processed the previous records.
     this.#commitChangedPositions()
 
     this.#want(bytesMax)
@@ -209,7 +209,7 @@ export class ConsumerInstance {
       this.#want(0)
     }
 
-    // A failure is reported first, or steady records of one topic would hide that another cannot be read.
+    // Report a failure first, or a steady flow from one topic would hide that another topic cannot be read.
     this.#ensureOpen()
     // The starting positions may have become known during this read.
     this.#commitChangedPositions()
@@ -217,7 +217,8 @@ export class ConsumerInstance {
     this.#failure = undefined
     if (failure !== undefined) throw failure
 
-    // A response has no records of both a deleted topic and its successor, whose offsets a commit could not tell apart.
+    // Never mix records of a deleted topic and its recreated successor, because a commit could not distinguish their
+    // offsets.
     const records: ConsumerRecord[] = []
     const topicIds = new Map<string, string | undefined>()
     let bytes = 0
@@ -302,7 +303,7 @@ export class ConsumerInstance {
     return this.consumer.consumedOffsets().flatMap((position) => {
       const key = keyOfPartition(position)
       if (!wanted.has(key)) return []
-      // The first record need not have the lowest offset: it may be of a topic that has since been created again.
+      // The first buffered record may not have the lowest offset, because the topic may have been recreated since.
       const offset = (waiting.get(key) ?? []).reduce((lowest, each) => Math.min(lowest, each.offset), position.offset)
       return offset === position.offset ? position : { topic: position.topic, partition: position.partition, offset }
     })
@@ -331,7 +332,7 @@ export class ConsumerInstance {
     return count >= RECORDS_MAX || (count > 0 && this.#waitingBytes >= this.#wantedBytes)
   }
 
-  /** Between reads at most the records of one poll are added. */
+  /** Pauses the consumer while the buffer is full, so that at most one poll's records are added between reads. */
   #regulate(): void {
     if (this.#isClosed) return
     const { consumer } = this
@@ -339,7 +340,7 @@ export class ConsumerInstance {
     else consumer.resume(consumer.paused())
   }
 
-  /** A poll that has just returned records has added them before a timer fires. */
+  /** Waits for a timer, so that a poll that has just returned has added its records to the buffer. */
   #betweenPolls(): Promise<void> {
     return sleep(this.#world, 0)
   }

@@ -1,5 +1,5 @@
-// The routes below /consumers. An instance lives in this process, only its creator finds it, and it ends when it has
-// had no request for a while.
+// The routes below /consumers. A consumer instance lives in this process, is visible only to its creator, and expires
+// after a period without requests.
 import { errorText, Shares } from '@odradek/base'
 import { type ConsumerOptions, type ConsumerRecord, partitionKey, type TopicPartition } from '@odradek/client'
 import type { ServedResponse, TimerHandle, World } from '@odradek/world'
@@ -94,7 +94,7 @@ export class Consumers {
     const fields = (await readOptionalFields(call, INSTANCE_FIELDS)) ?? new Fields({}, 'The request', [])
     const name = fields.text('id') || fields.text('name') || `rest-consumer-${world.random.bytes(16).toString('hex')}`
     const settings = readSettings(fields, waitMs)
-    // The client checks the value.
+    // The Kafka client validates the value.
     const reset = fields.text('auto.offset.reset') as ConsumerOptions['auto.offset.reset']
     if (hasSchema(settings.format)) await call.schemas()
 
@@ -133,7 +133,7 @@ export class Consumers {
     if (entry === undefined) throw new ProxyError(ProxyCode.INSTANCE_NOT_FOUND, 'Consumer instance not found.')
 
     entry.idleTimer?.cancel()
-    // Nobody is left to learn of a failed commit, whose records are delivered again.
+    // There is no client to report a failed commit to. Its records will be redelivered.
     const expire = (): void => void this.#end(key).catch(() => {})
     entry.idleTimer = world.timers.schedule(idleMs + entry.instance.settings.waitMs, expire)
     return entry.instance
@@ -217,7 +217,7 @@ const subscribe: Handler = async (instance, call) => {
   return NO_CONTENT
 }
 
-/** The offsets of a request are those of the last records that were handled, and Kafka stores the next ones. */
+/** A request gives the offset of the last processed record, whereas Kafka stores the next offset. */
 const commit: Handler = async (instance, call) => {
   const request = await readOptionalFields(call, ['offsets'])
   const given = request?.list('offsets')
@@ -236,7 +236,7 @@ const commit: Handler = async (instance, call) => {
   return respondV2([])
 }
 
-/** The offsets of a deleted topic would skip the first records of a new one with its name. */
+/** Committing the offsets of a deleted topic would skip the first records of a new topic with the same name. */
 async function requireSameTopics(instance: ConsumerInstance, call: ProxyCall, partitions: readonly TopicPartition[]) {
   const read = partitions.filter((each) => instance.deliveredTopicId(each) !== undefined)
   if (read.length === 0) return
@@ -258,7 +258,7 @@ const listCommitted: Handler = async ({ consumer }, call) => {
   return respondV2({ offsets })
 }
 
-/** A time after the last record leads to the end of the partition. */
+/** A timestamp after the last record seeks to the end of the partition. */
 const seek: Handler = async (instance, call) => {
   const request = await readFields(call, ['offsets', 'timestamps'])
   const listed = (name: string) =>
@@ -306,7 +306,7 @@ const readRecords: Handler = async (instance, call) => {
     signal: call.signal
   })
 
-  // The records before one that cannot be decoded are delivered, and the next read names it.
+  // Deliver the records that precede an undecodable one. The next read reports the error.
   const texts: string[] = []
   try {
     for (const record of records) {
@@ -324,7 +324,7 @@ const readRecords: Handler = async (instance, call) => {
   return { status: 200, headers: { 'content-type': mediaType(accepted.find(fits) ?? format) }, body: body() }
 }
 
-/** A parameter can only lower its limit. */
+/** A query parameter can lower the limit, but not raise it. */
 function readLimit({ query }: ProxyCall, name: string, max: number): number {
   const text = query.get(name) || '0'
   if (!/^-?\d+$/.test(text)) throw new ProxyError(ProxyCode.BAD_REQUEST, `${name} must be a whole number`)

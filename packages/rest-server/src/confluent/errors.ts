@@ -1,4 +1,4 @@
-// The errors of Confluent's REST proxy: a status, and a code of five digits that begins with it.
+// The errors of Confluent's REST proxy: an HTTP status, and a five-digit code that starts with that status.
 import { errorText, OdradekError } from '@odradek/base'
 import { HttpError } from '@odradek/http'
 

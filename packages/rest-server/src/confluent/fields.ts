@@ -1,5 +1,5 @@
-// Reads the JSON of requests. Like the original, it takes a number in quotes and null for a missing field, and refuses
-// a field that it does not know.
+// Reads the fields of JSON requests. Like Confluent's proxy, it accepts quoted numbers, treats null as a missing field,
+// and rejects unknown fields.
 import type { Header, TopicPartition } from '@odradek/client'
 import { isMembers, type JsonMembers, readDigits } from '../json/values.ts'
 import type { Work } from '../limits/work.ts'
@@ -65,7 +65,7 @@ export class Fields {
     }
   }
 
-  /** Other bridges call the name of a header `key`. */
+  /** Also accepts `key` for a header's name, as other HTTP bridges do. */
   headers(work: Work): Promise<Header[]> {
     return work.map(this.list('headers') ?? [], (each) => {
       const header = new Fields(each, 'A header', ['name', 'key', 'value'])
@@ -80,10 +80,10 @@ export class Fields {
   }
 }
 
-/** `Date.parse` would take 30 February for a day in March. */
+/** `Date.parse` would accept 30 February as a day in March. */
 const isDay = (day: string): boolean => new Date(day).toJSON()?.startsWith(day) === true
 
-/** Node's decoder would skip what is not base64. The padding may be left out. */
+/** Node's decoder would ignore invalid characters. Padding is optional. */
 export function decodeBase64(data: unknown, what: string): Buffer {
   const isValid = typeof data === 'string' && /^[A-Za-z0-9+/]*={0,2}$/.test(data)
   if (isValid && data.replace(/=+$/, '').length % 4 !== 1) return Buffer.from(data, 'base64')

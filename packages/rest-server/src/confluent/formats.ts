@@ -17,7 +17,7 @@ export const hasSchema = (format: string): format is SchemaFormat => Object.hasO
 
 export const mediaType = (format: V2Format): string => `application/vnd.kafka.${format}.v2+json`
 
-/** The formats that a Content-Type or an Accept header names. */
+/** The formats listed in a Content-Type or Accept header. */
 export function namedFormats(header: unknown): V2Format[] {
   const text = String(header).toLowerCase()
   return V2_FORMATS.filter((format) => text.includes(mediaType(format)))
@@ -31,7 +31,7 @@ export function encodePlain(format: PlainFormat, data: unknown, part: Part): Buf
   throw new ProxyError(ProxyCode.BAD_REQUEST, `The ${part} is not a string`)
 }
 
-/** Returns JSON. Stored JSON is only checked, so that each digit stays. */
+/** Returns JSON. Stored JSON is validated but not reformatted, so that numbers keep all their digits. */
 export function printPlain(format: 'binary' | 'json', bytes: Buffer): string {
   if (format === 'binary') return `"${bytes.toString('base64')}"`
   const text = decodeUtf8(bytes)

@@ -1,11 +1,11 @@
-// Finds where the objects of a stream end, which follow each other with or without white space. It does not parse them.
+// Splits a stream of concatenated JSON objects, with optional whitespace between them, without parsing the objects.
 import { ProxyCode, ProxyError } from './errors.ts'
 
 const [OPEN, CLOSE, QUOTE, BACKSLASH, SPACE] = Buffer.from('{}"\\ ')
 
 /**
- * Throws when the stream has something else, ends within an object, or has one of more than `bytesMax`. `reserve` is
- * called for all bytes of the objects, before they are kept.
+ * Throws if the stream contains anything but objects, ends inside an object, or has an object larger than `bytesMax`.
+ * Calls `reserve` before buffering any bytes.
  */
 export async function* splitObjects(
   pieces: AsyncIterable<Buffer>,

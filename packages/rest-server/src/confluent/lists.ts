@@ -1,4 +1,4 @@
-// What v2 and v3 tell of the cluster, its brokers, topics and partitions. Each caller sees what its ACLs allow.
+// The v2 and v3 routes that describe the cluster, brokers, topics and partitions. Each caller sees what its ACLs allow.
 import type { Node, TopicDescription, TopicPartitionInfo } from '@odradek/client'
 import { jsonResponse } from '../call.ts'
 import { type ProxyCall, type ProxyRoute, readPartition, respondV2 } from './call.ts'
@@ -18,7 +18,7 @@ async function describeTopics(call: ProxyCall, names: readonly string[]): Promis
   return names.flatMap((name) => values.get(name) ?? [])
 }
 
-/** Internal topics are left out, as in the original. */
+/** Omits internal topics, as Confluent's proxy does. */
 async function listTopics(call: ProxyCall): Promise<string[]> {
   return [...(await call.principal.admin.listTopics(limits(call))).keys()].sort()
 }

@@ -1,5 +1,5 @@
-// Keys and values with a schema, for one caller. Their JSON is that of Confluent's tools. This module is loaded at its
-// first use, with the libraries of the formats.
+// Encodes and decodes keys and values with a schema, for one caller, using the JSON encoding of Confluent's tools. This
+// module and the format libraries are loaded lazily.
 import { errorText, Lru, OdradekError, SerialQueue } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import {
@@ -17,7 +17,7 @@ import type { ClientOptions, EncodingJob } from '../principals.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { type Part, SCHEMA_TYPES, type SchemaFormat } from './formats.ts'
 
-/** Without an id, a version or a text it means the latest version of the subject. */
+/** Without an id, a version or a schema string, this selects the subject's latest version. */
 export interface SchemaChoice {
   readonly topic: string
   readonly part: Part
@@ -48,7 +48,7 @@ export class Schemas {
   readonly #writers = new Lru<string, { readonly writer: SchemaWriter; readonly untilMs: number }>(CACHED_MAX)
   readonly #decode: ReturnType<typeof jsonDecoder>
   readonly #encodeInThread: ClientOptions['encodeInThread']
-  /** Callers take turns in the thread, because each has one job there at a time. */
+  /** Limits each caller to one job in the encoder thread at a time, so that callers share the thread fairly. */
   readonly #threadJobs = new SerialQueue()
 
   constructor(options: SchemaRegistryOptions, clock: Clock, encodeInThread: ClientOptions['encodeInThread']) {
@@ -74,7 +74,7 @@ export class Schemas {
     }
   }
 
-  /** Returns the JSON of bytes, which are the key or the value of the record. */
+  /** Decodes the record's key or value to JSON. */
   async print(bytes: Buffer, { topic, headers }: ConsumerRecord, part: Part): Promise<string> {
     return (await this.#decode(withSchemaIdHeader(bytes, headers, part), `${topic}-${part}`)).text
   }
@@ -118,7 +118,7 @@ export class Schemas {
     }
     if (given === undefined) return await registry.getVersion(subjectName(choice), version)
 
-    // A schema that cannot be used is not registered, and a known one needs no permission to write.
+    // Compile first, so that an unusable schema is not registered. Using a known schema needs no write permission.
     const schema = { schemaType: SCHEMA_TYPES[given.format], schema: given.text, imports: [] }
     compileSchema(schema)
     const subject = subjectName(choice, schema)

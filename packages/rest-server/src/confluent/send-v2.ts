@@ -51,7 +51,7 @@ export async function sendV2(call: ProxyCall): Promise<ServedResponse> {
   return { ...respondV2(body), status: refusal === undefined ? 200 : Math.floor(refusal / 100) }
 }
 
-/** A record of v2 has one of four codes. */
+/** v2 reports one of only four error codes for a record. */
 function failure(error: unknown) {
   const { errorCode, message } = toProxyError(error)
   const isRetriable =

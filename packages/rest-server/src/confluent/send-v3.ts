@@ -1,5 +1,5 @@
-// POST /v3/clusters/ID/topics/T/records. The body is one record or a stream of them. The response has the status 200
-// and a report for each record, in their order, while the request still arrives.
+// POST /v3/clusters/ID/topics/T/records. The body is one record or a stream of records. The response has status 200 and
+// streams one report per record, in order, while the request is still arriving.
 import { isUtf8 } from 'node:buffer'
 import type { FairShare } from '@odradek/base'
 import type { ServedResponse } from '@odradek/world'
@@ -24,7 +24,7 @@ interface Sending {
 const RECORD_FIELDS = ['partition_id', 'headers', 'key', 'value', 'timestamp']
 const SCHEMA_FIELDS = ['subject', 'subject_name_strategy', 'schema_id', 'schema_version', 'schema']
 const STRATEGIES = ['TOPIC_NAME', 'RECORD_NAME', 'TOPIC_RECORD_NAME']
-/** A stream is not read further while this much of it waits for the brokers. */
+/** Reading the stream pauses while this much of it awaits acknowledgement from the brokers. */
 const SENDING_MAX = { records: 1000, bytes: 256 * 1024 }
 
 const badRequest = (message: string): ProxyError => new ProxyError(ProxyCode.BAD_REQUEST, message)
@@ -64,7 +64,7 @@ async function* report(first: Sending, rest: AsyncGenerator<Sending>): AsyncGene
       }
     }
   } finally {
-    // It ends with the connection, which is not awaited here.
+    // Not awaited, because the generator finishes only when the connection closes.
     void rest.return(undefined)
   }
 }
@@ -84,7 +84,7 @@ async function* sendEach(call: ProxyCall, memory: FairShare): AsyncGenerator<Sen
     memory.add(owner, bytes)
     reserved += bytes
   }
-  // A record that is sent counts against the memory of the producer.
+  // Once sent, a record counts against the producer's memory instead.
   const release = (): void => {
     if (reserved > 0) memory.add(owner, -reserved)
     reserved = 0

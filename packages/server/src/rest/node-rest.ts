@@ -1,5 +1,6 @@
-// The HTTP service beside a node. It is an ordinary client of the node and never has the node's own login: where the
-// node authenticates its clients, callers log in as its users. This module is loaded only when the service is on.
+// Runs the HTTP service beside a node. The service is an ordinary client and never has the node's own credentials: if
+// the node authenticates clients, callers log in as cluster users. This module is loaded only when the service is
+// enabled.
 import { errorText, formatAddress, isWildcard, OdradekError } from '@odradek/base'
 import type { BrokerConfig, HostPort } from '@odradek/config'
 import { isRestSetting } from '@odradek/rest-server/settings'
@@ -19,7 +20,7 @@ const PASSWORD_WARNING =
 interface NodeRestOptions {
   readonly listener: HostPort
   readonly registry: RegistryAccess | undefined
-  /** A service within a user's program starts no process. */
+  /** Runs the service without a child process, for a node that is embedded in a user's program. */
   readonly isInProcess?: boolean
   readonly brokerClock?: RestServerOptions['brokerClock']
 }

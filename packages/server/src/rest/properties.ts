@@ -1,5 +1,5 @@
-// The properties of the HTTP service, which are those of Confluent's REST proxy and our own. A setting that is not
-// understood fails at startup, because it might protect something.
+// Parses the properties of the HTTP service: those of Confluent's REST proxy, and Odradek's own. An unknown setting
+// fails at startup, because it might be a security setting.
 import { readFile } from 'node:fs/promises'
 import { errorText, OdradekError } from '@odradek/base'
 import type { KafkaOptions } from '@odradek/client'
@@ -21,12 +21,15 @@ type Sections = Record<Section, Record<string, string>>
 
 const KEY_STORE = /^ssl\.(keystore\.(location|type|password|key|certificate\.chain)|key\.password)$/
 const REGISTRY = /^(?:client\.)?(?:schema\.registry\.(url|ssl\..+)|(?:schema\.registry\.)?(basic\.auth\..+))$/
-/** One kind of client with these would give each caller another login or cluster than that which was checked. */
+/**
+ * These cannot be set for only producers or only consumers, which would then use another login or cluster than the one
+ * that authenticated the caller.
+ */
 const CONNECTION_SETTINGS = /^(bootstrap|sasl|security|ssl)\./
 /** The service chooses these for each request. */
 const MANAGED_SETTINGS =
   /^(group\.(instance\.)?id|transactional\.id|enable\.auto\.commit|(key|value)\.(de)?serializer)$/
-/** These concern Java and its threads, or are what this service always does. */
+/** Settings that are ignored, because they are specific to Java or describe what this service always does. */
 const WITHOUT_EFFECT = [
   /^(id|debug|host\.name|zookeeper\.connect|(consumer|producer)\.threads|(consumer\.iterator|simpleconsumer|metrics)\..+)=/,
   /^access\.control\.(allow\.(methods|headers)|skip\.options)=/,
@@ -34,7 +37,10 @@ const WITHOUT_EFFECT = [
   /^kafka\.rest\.extension\.classes=io\.confluent\.kafkarest\.KafkaRestResourceExtension$/
 ]
 const VARIABLE_PREFIX = 'KAFKA_REST_'
-/** These are for Java and the scripts of Confluent's image, for clients, or what Kubernetes sets for a service. */
+/**
+ * Environment variables that are not settings: they belong to Java, the scripts of Confluent's image, clients or
+ * Kubernetes.
+ */
 const OTHER_VARIABLES =
   /^((\w+_)?OPTS=|(JMX|(TOOLS_)?LOG4J2?|C?UB)_|((PROXY_)?URL|HOST|HOME|VERSION)=|(\w+_)?(SERVICE_(HOST|PORT)|PORT_\d|PORT=\w+:))/
 
@@ -42,7 +48,7 @@ function invalid(message: string): never {
   throw new OdradekError('CONFIG_INVALID', message)
 }
 
-/** The settings in variables, as Confluent's image names them. */
+/** Reads settings from environment variables, with the naming scheme of Confluent's image. */
 export function readRestVariables(env: Readonly<Record<string, string | undefined>>): Properties {
   const entries = Object.entries(env).flatMap(([variable, value]) => {
     const rest = variable.slice(VARIABLE_PREFIX.length)
@@ -100,7 +106,7 @@ async function readKeyFiles(service: Properties): Promise<Properties> {
 function sort(properties: Properties): Sections {
   const sections: Sections = { service: {}, client: {}, producer: {}, consumer: {}, tls: {}, registry: {} }
   const unsupported: string[] = []
-  // The setting of one kind of client takes precedence over that of all.
+  // A `producer.` or `consumer.` setting takes precedence over the `client.` setting.
   const entries = Object.entries(properties).sort(([a], [b]) => (a < b ? -1 : 1))
   for (const [name, value] of entries) {
     const targets = findTargets(name)
@@ -130,7 +136,7 @@ function findTargets(name: string): [Section, string][] {
     .map((each) => [each, key])
 }
 
-/** The clients are created at the first request, which is too late to refuse a value. */
+/** Validates at startup, because the clients are created only at the first request. */
 function checkValues(given: Properties, definitions: typeof producerConfigDefinitions): void {
   for (const [name, text] of Object.entries(given)) {
     const definition = definitions.get(name)

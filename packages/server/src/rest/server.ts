@@ -1,4 +1,4 @@
-// The HTTP service on the HTTP server of `world`, and `kafka-rest-start`.
+// Connects the HTTP service to the HTTP server of `world`, for a node and for `kafka-rest-start`.
 import { RestService, type RestSettings } from '@odradek/rest-server'
 import { createHttpServer } from '@odradek/world/http-server'
 import { createNodeLogger, createNodeWorld } from '@odradek/world/node'
