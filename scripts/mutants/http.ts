@@ -1,7 +1,7 @@
 import type { MutantsBySimulation } from './mutant.ts'
 
 export const httpMutants: MutantsBySimulation = {
-  'packages/rest-server/test/life.sim.ts': [
+  'packages/rest-server/test/topic-model.sim.ts': [
     {
       name: 'a follower passes deleted records without a gap',
       breaks: 'R2',

@@ -9,7 +9,7 @@ export interface Failure {
 }
 
 /** An HTTP error with a more specific code than its status implies. */
-export class Refused extends HttpError {
+export class ServiceError extends HttpError {
   override readonly code: string
 
   constructor({ status, code, message }: Failure) {

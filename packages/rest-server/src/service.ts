@@ -10,7 +10,7 @@ import { type Api, type Call, jsonResponse } from './call.ts'
 import { ANONYMOUS, type Caller, Callers } from './callers.ts'
 import { createConfluentApi } from './confluent/api.ts'
 import { admitOrigin, createOriginGuard, preflight } from './cors.ts'
-import { describeFailure, Refused } from './failure.ts'
+import { describeFailure, ServiceError } from './failure.ts'
 import { Body } from './limits/body.ts'
 import { RateLimits } from './limits/rate-limit.ts'
 import { WorkShares } from './limits/work.ts'
@@ -208,7 +208,7 @@ function withAclHint(error: unknown, { keyName }: Caller): unknown {
   const failure = describeFailure(error)
   if (keyName === undefined || failure.code !== 'TOPIC_AUTHORIZATION_FAILED') return error
   const message = `The user of token.key.${keyName} needs an ACL for this topic: Read to read it, and Write to send`
-  return new Refused({ ...failure, message })
+  return new ServiceError({ ...failure, message })
 }
 
 function releaseAfter(signal: AbortSignal, release: Release): void {

@@ -3,7 +3,7 @@
 import { createPublicKey, type KeyObject } from 'node:crypto'
 import { errorText, hasReason, isJsonObject, type JsonObject, Lru, OdradekError, tryParseJson } from '@odradek/base'
 import { checkToken } from '@odradek/security'
-import { Refused } from './failure.ts'
+import { ServiceError } from './failure.ts'
 import type { RestSettings, TokenKey } from './settings.ts'
 
 export type Verb = 'read' | 'send'
@@ -67,16 +67,16 @@ export class Tokens {
     if (known !== undefined && nowMs < known.expiresAtMs) return known
 
     if (text.length > TOKEN_CHARS_MAX)
-      throw refused(
+      throw invalidToken(
         `it has ${text.length} characters, and the limit is ${TOKEN_CHARS_MAX}. Use fewer grants, or a keyPrefix`
       )
     const claims = readClaims(text)
-    if (claims === undefined) throw refused('it is not a JSON Web Token')
+    if (claims === undefined) throw invalidToken('it is not a JSON Web Token')
     if (typeof claims.exp === 'number' && claims.exp * 1000 <= nowMs) throw tokenExpired()
 
     const token = { ...this.#verify(text, nowMs), grants: readGrants(claims.allow) }
     if (token.expiresAtMs - nowMs > this.#lifetimeMsMax + CLOCK_SKEW_MS)
-      throw refused(`it is valid for longer than token.lifetime.max.ms (${this.#lifetimeMsMax} ms)`)
+      throw invalidToken(`it is valid for longer than token.lifetime.max.ms (${this.#lifetimeMsMax} ms)`)
     this.#checked.set(text, token, text.length)
     return token
   }
@@ -88,15 +88,15 @@ export class Tokens {
         return { ...checkToken(text, { ...RULES, keys: [{ id, key }] }, nowMs), key: given }
       } catch (error) {
         if (hasReason(error, 'TOKEN_SIGNATURE_INVALID')) continue
-        throw new Refused({ status: 401, code: 'TOKEN_INVALID', message: errorText(error) })
+        throw new ServiceError({ status: 401, code: 'TOKEN_INVALID', message: errorText(error) })
       }
     }
-    throw refused('no token.key.NAME of this service matches its signature')
+    throw invalidToken('no token.key.NAME of this service matches its signature')
   }
 }
 
-export const tokenExpired = (): Refused =>
-  new Refused({ status: 401, code: 'TOKEN_EXPIRED', message: 'The token has expired: continue with a new one' })
+export const tokenExpired = (): ServiceError =>
+  new ServiceError({ status: 401, code: 'TOKEN_EXPIRED', message: 'The token has expired: continue with a new one' })
 
 /** The unverified claims. */
 export function readClaims(text: string, charsMax = TOKEN_CHARS_MAX): JsonObject | undefined {
@@ -110,23 +110,23 @@ function readPart(part: string): JsonObject | undefined {
 }
 
 function readGrants(allow: unknown): Grant[] {
-  if (!Array.isArray(allow)) throw refused('its claim allow is not a list')
+  if (!Array.isArray(allow)) throw invalidToken('its claim allow is not a list')
   return allow.map((grant: unknown) => {
-    if (!isJsonObject(grant)) throw refused('a grant is not an object')
+    if (!isJsonObject(grant)) throw invalidToken('a grant is not an object')
     const { topic, verbs, key, keyPrefix, isolation, ...rest } = grant
     const [unknown] = Object.keys(rest)
-    if (unknown !== undefined) throw refused(`a grant has the unknown field ${unknown}`)
-    if (typeof topic !== 'string') throw refused('a grant has no topic')
+    if (unknown !== undefined) throw invalidToken(`a grant has the unknown field ${unknown}`)
+    if (typeof topic !== 'string') throw invalidToken('a grant has no topic')
     if (!Array.isArray(verbs) || !verbs.every((verb) => verb === 'read' || verb === 'send'))
-      throw refused('the verbs of a grant must be a list of read and send')
+      throw invalidToken('the verbs of a grant must be a list of read and send')
     if (isolation !== undefined && isolation !== 'read_committed')
-      throw refused('the isolation of a grant must be read_committed')
+      throw invalidToken('the isolation of a grant must be read_committed')
 
     const base: Grant = isolation === undefined ? { topic, verbs } : { topic, verbs, isolation }
     if (key === undefined && keyPrefix === undefined) return base
     if (isWellFormed(key) && keyPrefix === undefined) return { ...base, key }
     if (isWellFormed(keyPrefix) && keyPrefix !== '' && key === undefined) return { ...base, keyPrefix }
-    throw refused('a grant may have a string as key, or a non-empty string as keyPrefix')
+    throw invalidToken('a grant may have a string as key, or a non-empty string as keyPrefix')
   })
 }
 
@@ -148,6 +148,6 @@ function readPublicKey({ name, publicKey }: TokenKey): KeyObject {
   return key
 }
 
-function refused(why: string): Refused {
-  return new Refused({ status: 401, code: 'TOKEN_INVALID', message: `The token is refused: ${why}` })
+function invalidToken(why: string): ServiceError {
+  return new ServiceError({ status: 401, code: 'TOKEN_INVALID', message: `The token is refused: ${why}` })
 }

@@ -6,7 +6,7 @@ import { crc32c, createPrng, type Prng } from '@odradek/base'
 import { testSeeds } from '@odradek/testkit'
 import { generateTokenKeys, signToken } from 'odradek/http'
 import { encodeCursor, parseCursor } from '../src/api/cursor.ts'
-import { Refused } from '../src/failure.ts'
+import { ServiceError } from '../src/failure.ts'
 import { readRestSettings } from '../src/index.ts'
 import { Tokens } from '../src/tokens.ts'
 import { keys, signClaims } from './instance.ts'
@@ -34,7 +34,7 @@ function attempt<T>(status: number, parse: () => T): T | undefined {
   try {
     return parse()
   } catch (error) {
-    if (error instanceof Refused && error.status === status) return undefined
+    if (error instanceof ServiceError && error.status === status) return undefined
     throw error
   }
 }

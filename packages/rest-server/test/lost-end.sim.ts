@@ -42,7 +42,7 @@ interface Reader {
 
 const counts = { delivered: 0, powerLosses: 0, elections: 0, gaps: 0, gapsAboveStart: 0, lossesWithoutGap: 0 }
 
-class Life {
+class Model {
   readonly cluster: SimulatedCluster
   readonly instances: Instance[]
   /** By value. */
@@ -139,65 +139,65 @@ class Life {
 }
 
 /** Some readers get the last records before `fault`, and some meet the log while it is still shorter. */
-async function loseEnd(life: Life, fault: () => Promise<void>): Promise<void> {
-  const { cluster } = life
-  await life.send()
-  await cluster.sleep(life.pick([0, 200, 2000]))
+async function loseEnd(model: Model, fault: () => Promise<void>): Promise<void> {
+  const { cluster } = model
+  await model.send()
+  await cluster.sleep(model.pick([0, 200, 2000]))
 
   // One instance may learn of the loss later than the other.
-  if (life.below(2) === 0) void cluster.before('OffsetForLeaderEpoch', () => cluster.sleep(life.below(10_000)))
+  if (model.below(2) === 0) void cluster.before('OffsetForLeaderEpoch', () => cluster.sleep(model.below(10_000)))
   await fault()
-  await cluster.sleep(life.pick([0, 0, 8000]))
-  await life.send()
-  await life.waitForIsr()
+  await cluster.sleep(model.pick([0, 0, 8000]))
+  await model.send()
+  await model.waitForIsr()
 }
 
-async function losePower(life: Life): Promise<void> {
+async function losePower(model: Model): Promise<void> {
   counts.powerLosses++
-  await loseEnd(life, () => life.cluster.losePower())
+  await loseEnd(model, () => model.cluster.losePower())
 }
 
 /** A replica that has missed the last records becomes the leader. The other has caught up before the next step. */
-async function electUncleanly(life: Life): Promise<void> {
-  const { cluster, replicas } = life
-  if (replicas.length === 1) return losePower(life)
+async function electUncleanly(model: Model): Promise<void> {
+  const { cluster, replicas } = model
+  if (replicas.length === 1) return losePower(model)
   counts.elections++
-  const [behind, ahead] = life.pick([replicas, replicas.toReversed()])
+  const [behind, ahead] = model.pick([replicas, replicas.toReversed()])
   await cluster.stopBroker(behind)
-  await life.waitForIsr(1)
+  await model.waitForIsr(1)
 
-  await loseEnd(life, async () => {
+  await loseEnd(model, async () => {
     await cluster.stopBroker(ahead)
     await cluster.restartBroker(behind)
-    await life.waitForIsr(1)
+    await model.waitForIsr(1)
     await cluster.restartBroker(ahead)
   })
 }
 
-const steps: Record<string, (life: Life) => Promise<void>> = {
-  send: (life) => life.send(),
-  addReader: (life) => life.addReader(),
-  wait: (life) => life.cluster.sleep(life.below(5000)),
+const steps: Record<string, (model: Model) => Promise<void>> = {
+  send: (model) => model.send(),
+  addReader: (model) => model.addReader(),
+  wait: (model) => model.cluster.sleep(model.below(5000)),
   losePower,
   electUncleanly,
   /** The leader epoch rises without a loss, and the records so far are on the disk. */
-  async restartBroker(life) {
-    const id = life.pick(life.replicas)
-    await life.cluster.stopBroker(id)
-    await life.cluster.restartBroker(id)
-    await life.waitForIsr()
+  async restartBroker(model) {
+    const id = model.pick(model.replicas)
+    await model.cluster.stopBroker(id)
+    await model.cluster.restartBroker(id)
+    await model.waitForIsr()
   },
-  async killInstance(life) {
-    const index = life.below(2)
-    life.instances[index].kill()
-    life.instances[index] = life.startInstance(index)
+  async killInstance(model) {
+    const index = model.below(2)
+    model.instances[index].kill()
+    model.instances[index] = model.startInstance(index)
   }
 }
 
-function check(life: Life, reader: Reader, partition: number): void {
+function check(model: Model, reader: Reader, partition: number): void {
   const select = (log: readonly Sent[]) => log.filter(({ key }) => key === (reader.key ?? key))
   const events = reader.events.filter((event) => !('partition' in event) || event.partition === partition)
-  const losses = new Set(life.losses.filter((loss) => loss.partition === partition))
+  const losses = new Set(model.losses.filter((loss) => loss.partition === partition))
   const story = `${reader.key ?? 'all'} of ${partition} after ${JSON.stringify([...losses])}: ${events.map(summarize)}`
   const requireHeld = (log: readonly Sent[], where: string): void => {
     const [got, owed] = [held, select(log)].map((list) => list.map(({ value }) => value))
@@ -208,7 +208,7 @@ function check(life: Life, reader: Reader, partition: number): void {
   for (const event of events) {
     if (event.type === 'record') {
       counts.delivered++
-      const sent = life.sent.get(String(event.value)) ?? assert.fail('a record that nobody has sent')
+      const sent = model.sent.get(String(event.value)) ?? assert.fail('a record that nobody has sent')
       assert.deepEqual([event.offset, event.key], [sent.offset, reader.key ?? sent.key])
       requireHeld(sent.before, sent.value)
       held.push(sent)
@@ -223,45 +223,45 @@ function check(life: Life, reader: Reader, partition: number): void {
     // A cursor with a key has also passed records that its reader has not seen.
     const next = (held.at(-1)?.offset ?? -1) + 1
     const hasPassed = from > to && (reader.key === undefined ? from === next : from >= next)
-    const isLost = held.every((sent) => sent.offset < to || !life.logs[partition].includes(sent))
+    const isLost = held.every((sent) => sent.offset < to || !model.logs[partition].includes(sent))
     assert.ok(hasPassed && isLost, `${summarize(event)} names no lost records that were passed; ${story}`)
     held = held.filter(({ offset }) => offset < to)
     counts.gaps++
     if (to > 0) counts.gapsAboveStart++
   }
 
-  requireHeld(life.logs[partition], 'the end')
+  requireHeld(model.logs[partition], 'the end')
   counts.lossesWithoutGap += losses.size
 }
 
 async function live(cluster: SimulatedCluster): Promise<void> {
-  const life = new Life(cluster)
-  const replicasAssignments = { 0: life.replicas, 1: life.replicas.toReversed() }
+  const model = new Model(cluster)
+  const replicasAssignments = { 0: model.replicas, 1: model.replicas.toReversed() }
   await cluster.admin.createTopics([{ name: TOPIC, replicasAssignments }])
-  await life.send()
-  for (let count = 0; count < 4; count++) await life.addReader()
-  for (let count = 0; count < 7; count++) await life.pick(Object.values(steps))(life)
+  await model.send()
+  for (let count = 0; count < 4; count++) await model.addReader()
+  for (let count = 0; count < 7; count++) await model.pick(Object.values(steps))(model)
 
   // A last record of each key in each partition shows when a reader has reached the end.
-  await life.send(KEYS)
-  const last = life.logs.flatMap((log) => log.slice(-KEYS.length))
+  await model.send(KEYS)
+  const last = model.logs.flatMap((log) => log.slice(-KEYS.length))
   const hasEnded = ({ key, events }: Reader) =>
     last.every((sent) => sent.key !== (key ?? sent.key) || events.some((event) => summarize(event) === sent.value))
   const endMs = cluster.sim.nowMs + 600_000
-  while (!life.readers.every(hasEnded) && cluster.sim.nowMs < endMs) await cluster.sleep(100)
-  life.stopping.abort()
-  await Promise.all(life.running)
+  while (!model.readers.every(hasEnded) && cluster.sim.nowMs < endMs) await cluster.sleep(100)
+  model.stopping.abort()
+  await Promise.all(model.running)
 
   assert.deepEqual(
     await cluster.values(TOPIC),
-    life.logs.flat().map(({ value }) => value),
+    model.logs.flat().map(({ value }) => value),
     'the model is not the log'
   )
-  for (const reader of life.readers) {
-    for (const partition of PARTITIONS) check(life, reader, partition)
+  for (const reader of model.readers) {
+    for (const partition of PARTITIONS) check(model, reader, partition)
   }
   assert.deepEqual(
-    life.instances.flatMap(({ machine }) => machine.errors),
+    model.instances.flatMap(({ machine }) => machine.errors),
     []
   )
 }

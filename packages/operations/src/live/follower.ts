@@ -23,13 +23,13 @@ export interface FollowerLimits {
 export class FollowerBudget {
   readonly limits: FollowerLimits
   readonly cache: SpanCache
-  readonly replayTurns: Semaphore
+  readonly replaySlots: Semaphore
   readonly readers = new Set<SharedReader>()
 
   constructor(limits: FollowerLimits) {
     this.limits = limits
     this.cache = new SpanCache(limits.cacheBytesMax)
-    this.replayTurns = new Semaphore(() => limits.replaysMax)
+    this.replaySlots = new Semaphore(() => limits.replaysMax)
   }
 }
 
@@ -63,7 +63,7 @@ export class Follower {
     }
     known?.end({})
 
-    const { cache, replayTurns, readers, limits } = this.#budget
+    const { cache, replaySlots, readers, limits } = this.#budget
     if (readers.size >= limits.readersMax) {
       const message = `${readers.size} topics are being followed, which is the limit: try again`
       throw new OdradekError('CONSOLE_BUSY', message, { retriable: true })
@@ -72,7 +72,7 @@ export class Follower {
       this.#readers.delete(name)
       readers.delete(reader)
     }
-    const reader = new SharedReader(source, state, { cache, replayTurns, lingerMs: limits.lingerMs, onEnd })
+    const reader = new SharedReader(source, state, { cache, replaySlots, lingerMs: limits.lingerMs, onEnd })
     this.#readers.set(name, reader)
     readers.add(reader)
     return reader

@@ -6,7 +6,7 @@ export interface KeyFilter {
   readonly prefixes: readonly string[]
 }
 
-export function passes(filter: KeyFilter | undefined, key: string | undefined): boolean {
+export function matchesFilter(filter: KeyFilter | undefined, key: string | undefined): boolean {
   if (filter === undefined) return true
   return key !== undefined && (filter.keys.includes(key) || filter.prefixes.some((prefix) => key.startsWith(prefix)))
 }

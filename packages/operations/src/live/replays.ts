@@ -48,7 +48,7 @@ export class Replays {
     const epoch = shared.end?.epoch ?? -1
     try {
       const to = await this.#fetch(consumer, partition, shared, position)
-      const next = to === undefined || shared.serves(to, undefined) ? undefined : positionKey(partition, to)
+      const next = to === undefined || shared.canServe(to, undefined) ? undefined : positionKey(partition, to)
       if (next === undefined) consumer.assign([])
       this.#idle.push({ consumer, next, sinceMs: this.#source.world.clock.monotonicMs() })
       return undefined

@@ -60,16 +60,16 @@ export class SharedPartition {
    * False if only the leader can confirm that the position is still in the log. That includes any position in an epoch
    * that the shared reader has not reached, because the cache may contain records that the newer leader has lost.
    */
-  knows({ offset, epoch }: Position): boolean {
+  isConfirmed({ offset, epoch }: Position): boolean {
     const reachedEpoch = this.end?.epoch ?? -1
     const isOfLaterLeader = reachedEpoch >= 0 && epoch > reachedEpoch
     return !isOfLaterLeader && offset >= 0 && offset <= (this.#epochEnds.get(epoch) ?? 0)
   }
 
   /** True if the position needs no replay: it is known, and its records are cached or still to come. */
-  serves(position: Position, filter: KeyFilter | undefined): boolean {
+  canServe(position: Position, filter: KeyFilter | undefined): boolean {
     const { offset } = position
-    if (!this.knows(position)) return false
+    if (!this.isConfirmed(position)) return false
     return (
       offset >= (this.end?.offset ?? 0) || (this.#findSpan(offset) ?? this.#findSkippable(offset, filter)) !== undefined
     )

@@ -21,7 +21,7 @@ export interface Listener {
 
 export interface ReaderOptions {
   readonly cache: SpanCache
-  readonly replayTurns: Semaphore
+  readonly replaySlots: Semaphore
   /** How long the reader stays open without listeners. */
   readonly lingerMs: number
   readonly onEnd: () => void
@@ -41,7 +41,7 @@ const WATCH_MS = 2000
 /** A deleted topic may be created again within this time before its subscriptions fail. */
 const MISSING_MS = 30_000
 /** The errors of a consumer whose position is not in the log, or whose topic was recreated. */
-const OUTDATED = ['OFFSET_OUT_OF_RANGE', 'LOG_TRUNCATED', 'NO_OFFSET_FOR_PARTITION']
+const STALE_POSITION_CODES = ['OFFSET_OUT_OF_RANGE', 'LOG_TRUNCATED', 'NO_OFFSET_FOR_PARTITION']
 
 export class SharedReader {
   readonly topicId: string
@@ -109,7 +109,7 @@ export class SharedReader {
     }
 
     const waiters = [isNeeded]
-    const result = this.#options.replayTurns
+    const result = this.#options.replaySlots
       .run(async () => (waiters.some((needs) => needs()) ? this.#load(partition, position, filter) : undefined))
       .finally(() => this.#pendingReplays.delete(key))
     this.#pendingReplays.set(key, { waiters, result })
@@ -133,7 +133,7 @@ export class SharedReader {
       const facts = await replays.load(partition, shared, position)
       return facts !== undefined && (await this.#confirmTopic()) ? facts : undefined
     } catch (error) {
-      if (!OUTDATED.includes(errorCode(error))) throw error
+      if (!STALE_POSITION_CODES.includes(errorCode(error))) throw error
       return void this.end({})
     } finally {
       if (this.ending !== undefined) this.#release()
@@ -177,7 +177,7 @@ export class SharedReader {
     const { world } = this.#source
     let seenAtMs = world.clock.monotonicMs()
     for (;;) {
-      await this.#askLeaders()
+      await this.#checkLeaders()
       await sleep(world, WATCH_MS, this.#ended.signal)
 
       const nowMs = world.clock.monotonicMs()
@@ -196,7 +196,7 @@ export class SharedReader {
   }
 
   /** Detects unresponsive leaders, and starts reading each partition whose end offset is known for the first time. */
-  async #askLeaders(): Promise<void> {
+  async #checkLeaders(): Promise<void> {
     const { topic, brokerTimeMs: atMs } = this.#source
     const { positions } = await this.#source.list([...this.partitions.keys()], 'latest', SILENCE_MS)
     if (this.ending !== undefined) return
@@ -249,8 +249,8 @@ export class SharedReader {
     } catch (error) {
       // After a corrupt batch, each subscription first receives the preceding records, and then the error from its own
       // replay.
-      const startsAgain = OUTDATED.includes(errorCode(error)) || errorCode(error) === 'CORRUPT_MESSAGE'
-      this.end(startsAgain ? {} : { error })
+      const canRestart = STALE_POSITION_CODES.includes(errorCode(error)) || errorCode(error) === 'CORRUPT_MESSAGE'
+      this.end(canRestart ? {} : { error })
     }
   }
 

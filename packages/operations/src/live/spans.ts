@@ -1,7 +1,7 @@
 // The cache of recently read records, which all subscriptions share. A subscription keeps only its position, so a slow
 // subscription costs no memory: once its records have been evicted, it fetches them from the broker again.
 import type { ConsumerRecord } from '@odradek/client'
-import { type KeyFilter, passes } from './key-index.ts'
+import { type KeyFilter, matchesFilter } from './key-index.ts'
 import { bisect, type KeySummary, SummaryCache } from './key-summaries.ts'
 
 export interface Position {
@@ -48,7 +48,7 @@ export function findRecord(
   if (filter?.prefixes.length === 0 && filter.keys.every((key) => (lastOffsets.get(key) ?? -1) < offset))
     return undefined
   for (let at = bisect(entries.length, (index) => entries[index].record.offset < offset); at < entries.length; at++) {
-    if (passes(filter, entries[at].key)) return entries[at].record
+    if (matchesFilter(filter, entries[at].key)) return entries[at].record
   }
   return undefined
 }

@@ -34,11 +34,11 @@ export type Taken =
 const CONFIRM_MS = 1000
 const RETRY_MS = 100
 /** A partition that needs a replay gets it after this many records from other partitions, so that it cannot starve. */
-const TURN_RECORDS = 500
+const RECORDS_BETWEEN_REPLAYS = 500
 /** With this many partitions ready, loading another would only evict unread records. */
 const READY_PARTITIONS_MAX = 8
 /** Replays prefer prefetched data, but every Nth replay goes to the partition that has waited longest. */
-const FAIR_TURN = 16
+const FAIR_REPLAY_INTERVAL = 16
 /** A replay repeats the resume decision at this interval. */
 const RECHECK_MS = 2000
 
@@ -114,7 +114,9 @@ export class Subscription implements Listener, Disposable {
     const hasReached = (partition: number): boolean => {
       const shared = this.#reader.partitions[partition]
       const position = this.#positions.get(partition) ?? shared.end ?? LOG_START
-      return shared.knows(position) && position.offset >= (ends.get(partition)?.offset ?? Number.POSITIVE_INFINITY)
+      return (
+        shared.isConfirmed(position) && position.offset >= (ends.get(partition)?.offset ?? Number.POSITIVE_INFINITY)
+      )
     }
     return () => this.#pending === undefined && this.#reader.topicId === topicId && partitions.every(hasReached)
   }
@@ -222,7 +224,7 @@ export class Subscription implements Listener, Disposable {
     this.#nextTimestamps.clear()
     this.#syncedAtMs = cursor.syncedAtMs
     // The cursor may include partitions that the responding broker does not know yet.
-    for (const [partition, position] of isSameTopic(cursor, state) ? inTurn(cursor.positions) : []) {
+    for (const [partition, position] of isSameTopic(cursor, state) ? rotatePartitions(cursor.positions) : []) {
       if (this.#reads(partition)) this.#positions.set(partition, position)
       if (!isResumed) this.#reader.partitions[partition].confirmListed(position)
     }
@@ -287,7 +289,7 @@ export class Subscription implements Listener, Disposable {
   #peek(partition: number): ConsumerRecord | undefined {
     const shared = this.#reader.partitions[partition]
     const start = this.#positions.get(partition)
-    if (start === undefined || !shared?.knows(start)) return undefined
+    if (start === undefined || !shared?.isConfirmed(start)) return undefined
 
     const { position, record } = shared.scan(start, this.filter)
     if (record === undefined && position.offset === shared.end?.offset) this.#positions.delete(partition)
@@ -324,16 +326,16 @@ export class Subscription implements Listener, Disposable {
     for (const partition of this.#isMerging ? this.#listMergeHeads() : this.#positions.keys()) {
       const [shared, position] = [reader.partitions[partition], this.#positions.get(partition)]
       if (position === undefined || shared?.end === undefined || shared.isSilent) continue
-      if (!shared.serves(position, this.filter)) waiting.push([partition, position])
+      if (!shared.canServe(position, this.filter)) waiting.push([partition, position])
       else if (position.offset < shared.end.offset) readyCount++
     }
     if (waiting.length === 0 || readyCount >= READY_PARTITIONS_MAX) return undefined
-    if (++this.#replayCount % FAIR_TURN === 0) return waiting[0]
+    if (++this.#replayCount % FAIR_REPLAY_INTERVAL === 0) return waiting[0]
     return waiting.find(([partition, position]) => reader.isPrefetching(partition, position)) ?? waiting[0]
   }
 
   #replay(): Promise<void> | undefined {
-    this.#recordsUntilReplay = TURN_RECORDS
+    this.#recordsUntilReplay = RECORDS_BETWEEN_REPLAYS
     const chosen = this.#chooseReplay()
     if (chosen === undefined) return undefined
     const [reader, [partition, position], { world }] = [this.#reader, chosen, this.#source]
@@ -344,7 +346,7 @@ export class Subscription implements Listener, Disposable {
     if (position.offset < 0) return sleep(world, RETRY_MS).then(() => this.#recheck())
 
     const isCurrent = () => !this.#isClosed && this.#positions.get(partition) === position
-    const isNeeded = () => isCurrent() && !reader.partitions[partition].serves(position, this.filter)
+    const isNeeded = () => isCurrent() && !reader.partitions[partition].canServe(position, this.filter)
     return reader.replay(partition, position, this.filter, isNeeded).then(async (facts) => {
       if (facts !== undefined && reader.ending === undefined && isCurrent())
         await this.#recheck({ ...facts, partition })
@@ -366,7 +368,7 @@ export class Subscription implements Listener, Disposable {
 }
 
 /** Rotates the partitions by an amount that changes as the cursor advances, so that short reads reach all of them. */
-function inTurn(positions: ReadonlyMap<number, Position>): [number, Position][] {
+function rotatePartitions(positions: ReadonlyMap<number, Position>): [number, Position][] {
   const entries = [...positions]
   const first = entries.reduce((sum, [, { offset }]) => (sum + offset) % entries.length, 0)
   return [...entries.slice(first), ...entries.slice(0, first)]

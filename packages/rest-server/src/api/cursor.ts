@@ -8,7 +8,7 @@
 // grants nothing, so it is not signed.
 import { assert, crc32c } from '@odradek/base'
 import type { Cursor, Position } from '@odradek/operations/follower'
-import { Refused } from '../failure.ts'
+import { ServiceError } from '../failure.ts'
 
 const ID_BYTES = 16
 const CHECKSUM_BYTES = 4
@@ -42,11 +42,11 @@ export function encodeCursor(
 export function parseCursor(topic: string, text: string): Cursor {
   const bytes = Buffer.from(text.slice(0, CURSOR_CHARS_MAX), 'base64url')
   const end = bytes.length - CHECKSUM_BYTES
-  if (end < 1 + ID_BYTES || bytes.toString('base64url') !== text) throw refused('is damaged')
+  if (end < 1 + ID_BYTES || bytes.toString('base64url') !== text) throw invalidCursor('is damaged')
   const checksum = crc32c(Buffer.concat([Buffer.from(topic, 'latin1'), bytes.subarray(0, end)])) >>> 0
-  if (checksum !== bytes.readUInt32BE(end)) throw refused(`is damaged, or is not one of ${topic}`)
+  if (checksum !== bytes.readUInt32BE(end)) throw invalidCursor(`is damaged, or is not one of ${topic}`)
   const isExtended = bytes[0] === 2
-  if (bytes[0] !== 1 && !isExtended) throw refused(`has version ${bytes[0]}, which this service does not know`)
+  if (bytes[0] !== 1 && !isExtended) throw invalidCursor(`has version ${bytes[0]}, which this service does not know`)
 
   let at = 1 + ID_BYTES
   const readNumber = (max: number): number => {
@@ -55,7 +55,7 @@ export function parseCursor(topic: string, text: string): Cursor {
       value += (byte & 127) * scale
       if (byte < 128 && value <= max) return value
     }
-    throw refused('is damaged')
+    throw invalidCursor('is damaged')
   }
   const extension = isExtended && {
     syncedAtMs: readNumber(Number.MAX_SAFE_INTEGER) || undefined,
@@ -77,5 +77,5 @@ function writeNumber(bytes: Buffer, start: number, value: number): number {
   return at + 1
 }
 
-const refused = (why: string): Refused =>
-  new Refused({ status: 400, code: 'CURSOR_INVALID', message: `The cursor ${why}` })
+const invalidCursor = (why: string): ServiceError =>
+  new ServiceError({ status: 400, code: 'CURSOR_INVALID', message: `The cursor ${why}` })

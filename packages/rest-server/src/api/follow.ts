@@ -15,7 +15,7 @@ import type { Readers } from './readers.ts'
 const HEARTBEAT_MS = 15_000
 /** The interval at which the caller's credentials are checked again. */
 const CHECK_MS = 60_000
-const PIECE_CHARS = 32 * 1024
+const CHUNK_CHARS = 32 * 1024
 /** `x-accel-buffering` stops nginx from buffering events. */
 const HEADERS = {
   'content-type': 'text/event-stream',
@@ -57,17 +57,17 @@ async function* stream(
   const holdUnread = readers.countUnread(call)
   let heartbeatAtMs = 0
   let checkAtMs = world.clock.monotonicMs() + CHECK_MS
-  let piece = positionEvent()
+  let chunk = positionEvent()
 
   try {
     while (!request.signal.aborted) {
-      if (piece !== '') {
-        holdUnread(piece.length)
-        yield piece
+      if (chunk !== '') {
+        holdUnread(chunk.length)
+        yield chunk
         holdUnread(0)
         // Yield to the event loop, so that a fast client that replays a backlog does not starve others.
-        if (piece.length >= PIECE_CHARS) await world.scheduler.turn('streams')
-        piece = ''
+        if (chunk.length >= CHUNK_CHARS) await world.scheduler.turn('streams')
+        chunk = ''
         heartbeatAtMs = world.clock.monotonicMs() + HEARTBEAT_MS
       }
 
@@ -82,19 +82,19 @@ async function* stream(
 
       try {
         for (let taken = subscription.take(); taken !== undefined; taken = subscription.take()) {
-          piece += event(taken.gap === undefined ? '' : 'event: gap\n', readers.encode(taken))
-          if (piece.length >= PIECE_CHARS) break
+          chunk += event(taken.gap === undefined ? '' : 'event: gap\n', readers.encode(taken))
+          if (chunk.length >= CHUNK_CHARS) break
         }
       } catch (error) {
         // Deliver the records that precede a failure. The next `take` throws the error again.
-        if (piece === '') throw error
+        if (chunk === '') throw error
       }
-      if (piece !== '') continue
+      if (chunk !== '') continue
 
       const idleMs = heartbeatAtMs - world.clock.monotonicMs()
       if (idleMs > 0 && String(subscription.silent) === String(unavailable))
         await subscription.changed(Math.min(idleMs, validMs))
-      else piece = positionEvent()
+      else chunk = positionEvent()
     }
   } catch (error) {
     if (describeFailure(error).status === 500)

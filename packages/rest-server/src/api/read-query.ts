@@ -4,7 +4,7 @@ import { HttpError, readHeader } from '@odradek/http'
 import type { Cursor, KeyFilter, Start } from '@odradek/operations/follower'
 import type { Call } from '../call.ts'
 import { parseCursor } from './cursor.ts'
-import { allowsKey, findKeyLimits, readTopic } from './rights.ts'
+import { allowsKey, findKeyLimits, readTopic } from './grants.ts'
 
 export interface ReadQuery {
   readonly topic: string

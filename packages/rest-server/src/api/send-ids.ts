@@ -2,7 +2,7 @@
 // record that is known to be stored is not produced again. A running attempt is never forgotten; its request bounds
 // it. A caller that exceeds its share of the memory evicts only its own ids.
 import type { Clock } from '@odradek/world'
-import { type Failure, Refused } from '../failure.ts'
+import { type Failure, ServiceError } from '../failure.ts'
 
 export type Outcome =
   | { readonly stored: 'yes'; readonly partition: number; readonly offset: number; readonly timestamp: number }
@@ -52,7 +52,7 @@ export class SendIds {
     const [running, finished] = [this.#running.get(key), this.#finished.get(key)]
     if (((running ?? finished)?.digest ?? digest) !== digest) {
       const message = 'This send id was already used with a different body. Give each send its own id'
-      throw new Refused({ status: 422, code: 'SEND_ID_REUSED', message })
+      throw new ServiceError({ status: 422, code: 'SEND_ID_REUSED', message })
     }
     if (running !== undefined) return running.outcomes
     if (finished?.outcomes.every(({ stored }) => stored === 'yes')) return finished.outcomes

@@ -6,13 +6,13 @@ import { isAfterRetry } from '@odradek/client/world'
 import { HttpError, readHeader } from '@odradek/http'
 import type { Clock, ServedRequest, ServedResponse } from '@odradek/world'
 import { type Call, jsonResponse } from '../call.ts'
-import { describeFailure, Refused } from '../failure.ts'
+import { describeFailure, ServiceError } from '../failure.ts'
 import { SendWindows } from '../limits/send-windows.ts'
 import { SEND_ID_HEADER } from '../record-headers.ts'
 import type { RestSettings } from '../settings.ts'
 import type { Grant } from '../tokens.ts'
+import { allowsKey, findKeyLimits, readTopic } from './grants.ts'
 import { type NewRecord, parseRecords } from './record-json.ts'
-import { allowsKey, findKeyLimits, readTopic } from './rights.ts'
 import { type Outcome, type SendIdentity, SendIds } from './send-ids.ts'
 
 const ID_CHARS_MAX = 255
@@ -141,7 +141,7 @@ async function requirePartitions({ principal }: Call, topic: string, records: re
   const count = await principal.countPartitions(topic, highest + 1)
   if (highest < count) return
   const message = `${topic} has no partition ${highest}: its last one is ${count - 1}`
-  throw new Refused({ status: 404, code: 'UNKNOWN_TOPIC_OR_PARTITION', message })
+  throw new ServiceError({ status: 404, code: 'UNKNOWN_TOPIC_OR_PARTITION', message })
 }
 
 function requireGranted({ key, partition, timestamp }: NewRecord, limits: readonly Grant[]): void {

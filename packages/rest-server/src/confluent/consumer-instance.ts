@@ -268,7 +268,7 @@ export class ConsumerInstance {
           this.#waiting.set(record, size)
           this.#waitingBytes += size
         }
-        this.#regulate()
+        this.#applyBackpressure()
       } catch (error) {
         this.#failure = error
         await sleep(this.#world, RETRY_MS, signal).catch(() => {})
@@ -319,12 +319,12 @@ export class ConsumerInstance {
       this.#waitingBytes -= this.#waiting.get(record) ?? 0
       this.#waiting.delete(record)
     }
-    this.#regulate()
+    this.#applyBackpressure()
   }
 
   #want(bytes: number): void {
     this.#wantedBytes = bytes
-    this.#regulate()
+    this.#applyBackpressure()
   }
 
   #isFull(): boolean {
@@ -333,7 +333,7 @@ export class ConsumerInstance {
   }
 
   /** Pauses the consumer while the buffer is full, so that at most one poll's records are added between reads. */
-  #regulate(): void {
+  #applyBackpressure(): void {
     if (this.#isClosed) return
     const { consumer } = this
     if (this.#isFull()) consumer.pause(consumer.assignment())

@@ -62,7 +62,7 @@ const hex = (bytes: Bytes): string | null => (bytes === null ? null : Buffer.fro
 const wants = ({ selection: { key, keyPrefix } }: Reader, sent: Sent): boolean =>
   key === undefined ? keyPrefix === undefined || sent.key?.startsWith(keyPrefix) === true : sent.key === key
 
-class Life {
+class Model {
   readonly cluster: SimulatedCluster
   readonly instances: Instance[]
   readonly sent = new Map<string, Sent>()
@@ -210,11 +210,11 @@ const toRecord = ({ id, key, value, timestamp }: Sent) => ({
 })
 
 async function send(
-  life: Life,
-  list = Array.from({ length: 1 + life.below(8) }, () => life.draw()),
+  model: Model,
+  list = Array.from({ length: 1 + model.below(8) }, () => model.draw()),
   instance?: Instance
 ): Promise<void> {
-  const results = await life
+  const results = await model
     .connect({ verbs: ['send'] }, instance)
     .sendBatch(TOPIC, list.map(toRecord))
     .catch((error: unknown) => {
@@ -222,97 +222,98 @@ async function send(
       return (error instanceof KafkaHttpError && error.records) || assert.fail(error as Error)
     })
   for (const [index, result] of results.entries()) {
-    if (result.stored === 'yes') life.confirm(list[index], result)
+    if (result.stored === 'yes') model.confirm(list[index], result)
     else list[index].stored = result.stored
   }
 }
 
 /** The fault comes while a send is under way. */
-const during = (fault: (life: Life) => unknown) => async (life: Life) => {
-  await Promise.all([send(life), life.cluster.sleep(life.below(15)).then(() => fault(life))])
+const during = (fault: (model: Model) => unknown) => async (model: Model) => {
+  await Promise.all([send(model), model.cluster.sleep(model.below(15)).then(() => fault(model))])
 }
 
-const drawKeys = (life: Life): Sent[] => ['ann', 'bob', 'team/a', 'team/b'].map((key) => life.draw({ key, value: key }))
+const drawKeys = (model: Model): Sent[] =>
+  ['ann', 'bob', 'team/a', 'team/b'].map((key) => model.draw({ key, value: key }))
 
 /** Returns an instance that knows the topic and its leaders. */
-async function warmUp(life: Life): Promise<Instance> {
-  const instance = life.pick(life.instances)
-  await life.cluster.until(async () => {
-    const list = drawKeys(life)
-    await send(life, list, instance)
+async function warmUp(model: Model): Promise<Instance> {
+  const instance = model.pick(model.instances)
+  await model.cluster.until(async () => {
+    const list = drawKeys(model)
+    await send(model, list, instance)
     return list.every(({ stored }) => stored === 'yes')
   })
   return instance
 }
 
 /** One caller sends records that the broker refuses, among good ones, while another caller sends. */
-async function sendInvalid(life: Life): Promise<void> {
-  const instance = await warmUp(life)
+async function sendInvalid(model: Model): Promise<void> {
+  const instance = await warmUp(model)
   const timestamp = 2 ** 52
-  const mixed = Array.from({ length: 40 }, (_, at) => life.draw({ value: 'tea', ...(at % 13 > 0 && { timestamp }) }))
-  const others = drawKeys(life)
+  const mixed = Array.from({ length: 40 }, (_, at) => model.draw({ value: 'tea', ...(at % 13 > 0 && { timestamp }) }))
+  const others = drawKeys(model)
   await Promise.all([
-    send(life, mixed, instance),
-    life.cluster.sleep(life.below(3)).then(() => send(life, others, instance))
+    send(model, mixed, instance),
+    model.cluster.sleep(model.below(3)).then(() => send(model, others, instance))
   ])
 
   for (const sent of [...mixed, ...others]) {
     // A former leader causes a retry, and a record that is refused at a retry is unknown.
-    const ofInvalid = life.hasKilledBroker && sent.stored === 'unknown' ? 'unknown' : 'no'
+    const ofInvalid = model.hasKilledBroker && sent.stored === 'unknown' ? 'unknown' : 'no'
     assert.equal(sent.stored, sent.timestamp === undefined ? 'yes' : ofInvalid, `${sent.id} beside invalid records`)
     assert.ok((sent.at?.ackedAtMs ?? 0) < sent.sentAtMs + 1000, `invalid records have delayed ${sent.id}`)
     if (sent.stored === 'no') counts.refused++
   }
 }
 
-async function addPartition(life: Life): Promise<void> {
-  await life.cluster.admin.createPartitions({ [TOPIC]: { totalCount: ++life.partitionCount } })
-  await life.cluster.sleep(100)
-  const sent = life.draw()
-  await using producer = life.cluster.kafka.producer()
-  life.confirm(sent, await producer.send(TOPIC, { ...toRecord(sent), partition: life.partitionCount - 1 }))
+async function addPartition(model: Model): Promise<void> {
+  await model.cluster.admin.createPartitions({ [TOPIC]: { totalCount: ++model.partitionCount } })
+  await model.cluster.sleep(100)
+  const sent = model.draw()
+  await using producer = model.cluster.kafka.producer()
+  model.confirm(sent, await producer.send(TOPIC, { ...toRecord(sent), partition: model.partitionCount - 1 }))
 }
 
 /** `late` sends while the topic is missing. */
-async function recreate(life: Life, late?: Instance): Promise<void> {
-  const { admin } = life.cluster
+async function recreate(model: Model, late?: Instance): Promise<void> {
+  const { admin } = model.cluster
   await admin.deleteTopics([TOPIC])
-  await (late === undefined ? life.cluster.sleep(life.pick([0, 3000])) : send(life, [life.draw()], late))
+  await (late === undefined ? model.cluster.sleep(model.pick([0, 3000])) : send(model, [model.draw()], late))
   if (late !== undefined) {
     // Each broker needs a moment to learn of the deletion.
-    await life.cluster.sleep(100)
+    await model.cluster.sleep(100)
     assert.ok(!(await admin.listTopics()).has(TOPIC), 'the deleted topic is back')
   }
-  await life.createTopic()
-  await life.cluster.sleep(100)
+  await model.createTopic()
+  await model.cluster.sleep(100)
 }
 
 /** The topic changes under an instance that has sent to it, and under a consumer of v2 that has got one record. */
-async function changeInUse(life: Life): Promise<void> {
-  const instance = await warmUp(life)
-  const finishConsuming = await startConsuming(life, instance)
-  await life.pick([addPartition, recreate, (_: Life) => recreate(life, instance)])(life)
-  await life.cluster.sleep(1500)
+async function changeInUse(model: Model): Promise<void> {
+  const instance = await warmUp(model)
+  const finishConsuming = await startConsuming(model, instance)
+  await model.pick([addPartition, recreate, (_: Model) => recreate(model, instance)])(model)
+  await model.cluster.sleep(1500)
 
-  const [overHttp, direct] = [drawKeys(life), drawKeys(life)]
-  await send(life, overHttp, instance)
-  await using producer = life.cluster.kafka.producer()
+  const [overHttp, direct] = [drawKeys(model), drawKeys(model)]
+  await send(model, overHttp, instance)
+  await using producer = model.cluster.kafka.producer()
   for (const [index, result] of (await producer.sendBatch(TOPIC, direct.map(toRecord))).entries()) {
-    life.confirm(direct[index], result)
+    model.confirm(direct[index], result)
     assert.equal(overHttp[index].at?.partition, result.partition, `the partition of ${direct[index].key}`)
   }
   await finishConsuming()
 }
 
 /** The returned function commits in both ways, and checks that the group would skip no record. */
-async function startConsuming(life: Life, instance: Instance): Promise<() => Promise<void>> {
-  const { cluster } = life
-  const group = `g${life.sent.size}`
+async function startConsuming(model: Model, instance: Instance): Promise<() => Promise<void>> {
+  const { cluster } = model
+  const group = `g${model.sent.size}`
   const path = `/consumers/${group}/instances/c`
   const post = (to: string, body?: object) =>
     instance.ask(to, { method: 'POST', body: body && JSON.stringify(body) }).then(({ status }) => status)
   await post(`/consumers/${group}`, { name: 'c', 'auto.offset.reset': 'earliest', 'auto.commit.enable': 'false' })
-  const partitions = Array.from({ length: life.partitionCount }, (_, partition) => ({ topic: TOPIC, partition }))
+  const partitions = Array.from({ length: model.partitionCount }, (_, partition) => ({ topic: TOPIC, partition }))
   await post(`${path}/assignments`, { partitions })
 
   const handled = new Set<string>()
@@ -327,9 +328,9 @@ async function startConsuming(life: Life, instance: Instance): Promise<() => Pro
 
   const requireNoneSkipped = async (): Promise<void> => {
     const committed = (await cluster.admin.listConsumerGroupOffsets([group])).get(group)?.offsets
-    const skipped = [...life.sent.values()].filter(({ id, at }) => {
-      if (at?.topicId !== life.topicId || handled.has(id)) return false
-      const logStart = life.logStarts.get(`${at.topicId} ${at.partition}`) ?? 0
+    const skipped = [...model.sent.values()].filter(({ id, at }) => {
+      if (at?.topicId !== model.topicId || handled.has(id)) return false
+      const logStart = model.logStarts.get(`${at.topicId} ${at.partition}`) ?? 0
       return logStart <= at.offset && at.offset < (committed?.get(`${TOPIC}-${at.partition}`)?.offset ?? 0)
     })
     assert.deepEqual(
@@ -339,16 +340,16 @@ async function startConsuming(life: Life, instance: Instance): Promise<() => Pro
     )
   }
 
-  const readTopicId = life.topicId
+  const readTopicId = model.topicId
   return async () => {
     // The commit of a partition that no longer exists is refused.
-    if (life.partitionCount < partitions.length)
-      await post(`${path}/assignments`, { partitions: partitions.slice(0, life.partitionCount) })
+    if (model.partitionCount < partitions.length)
+      await post(`${path}/assignments`, { partitions: partitions.slice(0, model.partitionCount) })
     await cluster.until(async () => (await post(`${path}/offsets`)) === 200)
     await requireNoneSkipped()
     const status = await post(`${path}/offsets`, first)
     await requireNoneSkipped()
-    assert.equal(status, life.topicId === readTopicId ? 200 : 409)
+    assert.equal(status, model.topicId === readTopicId ? 200 : 409)
 
     // The client reads on, and ends after the first record of the response, which may be one of the deleted topic.
     await post(`${path}/offsets`, await handleFirst(''))
@@ -358,52 +359,52 @@ async function startConsuming(life: Life, instance: Instance): Promise<() => Pro
   }
 }
 
-const steps: Record<string, (life: Life) => Promise<void>> = {
+const steps: Record<string, (model: Model) => Promise<void>> = {
   send,
   sendAgain: send,
   sendOnceMore: send,
   sendInvalid,
   changeInUse,
-  wait: (life) => life.cluster.sleep(life.below(5000)),
-  addReader: (life) => life.addReader(),
-  async transact(life) {
-    await using producer = life.cluster.kafka.producer({ transactionalId: `t${life.sent.size}` })
+  wait: (model) => model.cluster.sleep(model.below(5000)),
+  addReader: (model) => model.addReader(),
+  async transact(model) {
+    await using producer = model.cluster.kafka.producer({ transactionalId: `t${model.sent.size}` })
     await producer.initTransactions()
     producer.beginTransaction()
-    const list = [life.draw(), life.draw(), life.draw()]
+    const list = [model.draw(), model.draw(), model.draw()]
     const results = await producer.sendBatch(TOPIC, list.map(toRecord))
-    await send(life)
+    await send(model)
 
-    const commits = life.below(2) === 0
+    const commits = model.below(2) === 0
     await (commits ? producer.commitTransaction() : producer.abortTransaction())
     for (const [index, sent] of list.entries()) {
-      if (commits) life.confirm(sent, results[index])
+      if (commits) model.confirm(sent, results[index])
       else sent.stored = 'no'
     }
     // The markers follow the response. Until then, the end for a new reader is before the transaction.
-    await life.cluster.sleep(500)
+    await model.cluster.sleep(500)
   },
-  async deleteRecords(life) {
-    const partition = life.below(life.partitionCount)
+  async deleteRecords(model) {
+    const partition = model.below(model.partitionCount)
     const [{ lowWatermark }] = (
-      await life.cluster.admin.deleteRecords([{ topic: TOPIC, partition, beforeOffset: -1 }])
+      await model.cluster.admin.deleteRecords([{ topic: TOPIC, partition, beforeOffset: -1 }])
     ).values()
-    life.logStarts.set(`${life.topicId} ${partition}`, lowWatermark)
+    model.logStarts.set(`${model.topicId} ${partition}`, lowWatermark)
   },
   addPartition,
   recreate,
-  breakConnections: during((life) => {
-    for (const cut of life.pick(life.instances).connections) cut()
+  breakConnections: during((model) => {
+    for (const cut of model.pick(model.instances).connections) cut()
   }),
-  killInstance: during(async (life) => {
-    const index = life.below(2)
-    life.instances[index].kill()
-    await life.cluster.sleep(life.below(2000))
-    life.instances[index] = life.startInstance(index)
+  killInstance: during(async (model) => {
+    const index = model.below(2)
+    model.instances[index].kill()
+    await model.cluster.sleep(model.below(2000))
+    model.instances[index] = model.startInstance(index)
   }),
-  killBroker: during(async (life) => {
-    const { cluster } = life
-    life.hasKilledBroker = true
+  killBroker: during(async (model) => {
+    const { cluster } = model
+    model.hasKilledBroker = true
     const { random } = cluster.sim.node('client').world
     await cluster.killBroker(1 + random.below(cluster.brokers.length), random.below(4000))
     await cluster.until(async () => {
@@ -414,9 +415,9 @@ const steps: Record<string, (life: Life) => Promise<void>> = {
 }
 
 /** The records that the reader must have received by the end, unless a gap covers them. */
-function listOwed(life: Life, reader: Reader): Sent[] {
+function listOwed(model: Model, reader: Reader): Sent[] {
   const { from, start } = reader
-  return [...life.sent.values()].filter((sent) => {
+  return [...model.sent.values()].filter((sent) => {
     if (sent.at === undefined || start === undefined || !wants(reader, sent)) return false
     const { topicId, partition, offset } = sent.at
     const wasThere = topicId === start.topicId && offset >= (start.logStarts.get(`${topicId} ${partition}`) ?? 0)
@@ -424,7 +425,7 @@ function listOwed(life: Life, reader: Reader): Sent[] {
   })
 }
 
-function check(life: Life, reader: Reader): void {
+function check(model: Model, reader: Reader): void {
   const got = new Set<string>()
   let nextOffsets = new Map<number, number>()
   let gaps: { partition: number; from: number; to: number }[] = []
@@ -447,14 +448,14 @@ function check(life: Life, reader: Reader): void {
     nextOffsets.set(event.partition, event.type === 'gap' ? event.to : event.offset + 1)
     if (event.type === 'gap') {
       counts.deleted++
-      const isTrue = life.topicIds.some((id) => event.to <= (life.logStarts.get(`${id} ${event.partition}`) ?? 0))
+      const isTrue = model.topicIds.some((id) => event.to <= (model.logStarts.get(`${id} ${event.partition}`) ?? 0))
       assert.ok(event.reason === 'deleted' && isTrue, `a gap names records that exist: ${JSON.stringify(event)}`)
       gaps.push(event)
       continue
     }
 
     counts.delivered++
-    const sent = life.sent.get(readId(event)) ?? assert.fail('a record that nobody has sent')
+    const sent = model.sent.get(readId(event)) ?? assert.fail('a record that nobody has sent')
     assert.deepEqual([event.key, hex(event.value)], [sent.key, hex(sent.value)])
     assert.ok(wants(reader, sent), `${sent.id} has another reader's key`)
     assert.notEqual(sent.stored, 'no', `${sent.id} was refused or aborted`)
@@ -467,39 +468,39 @@ function check(life: Life, reader: Reader): void {
   }
 
   // Records of a deleted topic are excused by the gap that must have announced its end.
-  const later = life.topicIds.length - 1 - life.topicIds.indexOf(String(reader.start?.topicId))
+  const later = model.topicIds.length - 1 - model.topicIds.indexOf(String(reader.start?.topicId))
   assert.ok(recreations <= later && recreations >= Math.min(later, 1), `${recreations} gaps for ${later} recreations`)
-  assert.deepEqual(listMissing(life, reader, got, gaps), [], 'records were skipped without a gap')
+  assert.deepEqual(listMissing(model, reader, got, gaps), [], 'records were skipped without a gap')
 }
 
 function listMissing(
-  life: Life,
+  model: Model,
   reader: Reader,
   got: ReadonlySet<string>,
   gaps: readonly { partition: number; from: number; to: number }[]
 ): string[] {
   const isInGap = ({ partition, offset }: NonNullable<Sent['at']>) =>
     gaps.some((gap) => gap.partition === partition && (offset < 0 || (gap.from <= offset && offset < gap.to)))
-  return listOwed(life, reader)
-    .filter(({ id, at }) => at?.topicId === life.topicId && !got.has(id) && !isInGap(at))
+  return listOwed(model, reader)
+    .filter(({ id, at }) => at?.topicId === model.topicId && !got.has(id) && !isInGap(at))
     .map(({ id }) => id)
 }
 
 async function live(cluster: SimulatedCluster): Promise<void> {
-  const life = new Life(cluster)
-  await life.createTopic()
-  await life.addReader()
-  await life.addReader()
-  for (let count = 0; count < 12; count++) await life.pick(Object.values(steps))(life)
+  const model = new Model(cluster)
+  await model.createTopic()
+  await model.addReader()
+  await model.addReader()
+  for (let count = 0; count < 12; count++) await model.pick(Object.values(steps))(model)
 
   // A last record of each key in each partition shows when a reader has reached the end.
   await using producer = cluster.kafka.producer()
-  const last = Array.from({ length: life.partitionCount }, (_, partition) =>
-    ['ann', 'bob', 'team/a'].map((key) => ({ sent: life.draw({ key, value: 'last' }), partition }))
+  const last = Array.from({ length: model.partitionCount }, (_, partition) =>
+    ['ann', 'bob', 'team/a'].map((key) => ({ sent: model.draw({ key, value: 'last' }), partition }))
   ).flat()
   await Promise.all(
     last.map(async ({ sent, partition }) =>
-      life.confirm(sent, await producer.send(TOPIC, { ...toRecord(sent), partition }))
+      model.confirm(sent, await producer.send(TOPIC, { ...toRecord(sent), partition }))
     )
   )
   const hasEnded = (reader: Reader) =>
@@ -507,13 +508,13 @@ async function live(cluster: SimulatedCluster): Promise<void> {
       ({ sent }) =>
         !wants(reader, sent) || reader.events.some((event) => event.type === 'record' && readId(event) === sent.id)
     )
-  await cluster.until(() => life.readers.every(hasEnded), 900_000)
+  await cluster.until(() => model.readers.every(hasEnded), 900_000)
 
-  life.stopping.abort()
-  await Promise.all(life.running)
-  for (const reader of life.readers) check(life, reader)
+  model.stopping.abort()
+  await Promise.all(model.running)
+  for (const reader of model.readers) check(model, reader)
   assert.deepEqual(
-    life.instances.flatMap(({ machine }) => machine.errors),
+    model.instances.flatMap(({ machine }) => machine.errors),
     []
   )
 }
