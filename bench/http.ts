@@ -122,15 +122,18 @@ async function measureFollowers(kafka: Kafka, nodePid: number, port: number): Pr
   for (const socket of sockets) socket.destroy()
 }
 
-/** Sends the bodies that cost most to parse and to store, back to back. */
-async function sendLargeBodies(port: number, signal: AbortSignal): Promise<{ bytes: number; statuses: number[] }> {
-  const token = await sign('bulk', { topic: 'sent', verbs: ['send'] })
-  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
-  const bodies = [
+/** The bodies that cost most to parse and to store. Building them blocks this process, so it precedes the measurement. */
+function createLargeBodies(): Buffer<ArrayBuffer>[] {
+  return [
     `{"valueJson":[${'1,'.repeat(BODY_BYTES_MAX / 2 - 10)}1]}`,
     JSON.stringify({ records: Array(10_000).fill({ value: 'x'.repeat(400) }) })
   ].map((text) => Buffer.from(text))
+}
 
+/** Sends the bodies in rotation, back to back. */
+async function sendLargeBodies(port: number, bodies: readonly Buffer<ArrayBuffer>[], signal: AbortSignal) {
+  const token = await sign('bulk', { topic: 'sent', verbs: ['send'] })
+  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
   const statuses: number[] = []
   let bytes = 0
   while (!signal.aborted) {
@@ -143,7 +146,10 @@ async function sendLargeBodies(port: number, signal: AbortSignal): Promise<{ byt
   return { bytes, statuses }
 }
 
-/** Connects the online users. The result sends each a record per second until the signal, and returns the latencies. */
+/**
+ * Connects the online users. The returned function sends each a record per second until the signal aborts. It returns
+ * the latencies until delivery, and until the broker's acknowledgement, which excludes the service.
+ */
 async function followOnline(running: AsyncDisposableStack, kafka: Kafka, port: number) {
   const latenciesMs: number[] = []
   await atMost(20, [...Array(ONLINE_USERS).keys()], async (user) => {
@@ -154,15 +160,19 @@ async function followOnline(running: AsyncDisposableStack, kafka: Kafka, port: n
   })
 
   const producer = kafka.producer()
-  return async (signal: AbortSignal): Promise<number[]> => {
+  return async (signal: AbortSignal) => {
+    const acknowledgedMs: number[] = []
     let sent = 0
+    const send = async (dueMs: number): Promise<void> => {
+      await producer.send('followed', { key: `online-${sent++ % ONLINE_USERS}`, value: String(dueMs) })
+      acknowledgedMs.push(performance.now() - dueMs)
+    }
     for (let dueMs = performance.now(); !signal.aborted; await setTimeout(1)) {
-      for (; dueMs <= performance.now(); dueMs += 1000 / ONLINE_USERS)
-        void producer.send('followed', { key: `online-${sent++ % ONLINE_USERS}`, value: String(dueMs) })
+      for (; dueMs <= performance.now(); dueMs += 1000 / ONLINE_USERS) void send(dueMs)
     }
     for (let round = 0; round < 100 && latenciesMs.length < sent; round++) await setTimeout(50)
     assert.equal(latenciesMs.length, sent)
-    return latenciesMs.splice(0)
+    return { deliveredMs: latenciesMs.splice(0), acknowledgedMs }
   }
 }
 
@@ -195,12 +205,13 @@ async function measureReturns(
     users.map((key) => ({ key, value: 'last' }))
   )
 
+  const bodies = createLargeBodies()
   const sendOnline = await followOnline(running, kafka, port)
   await sendOnline(AbortSignal.timeout(2000))
   const service = findService(nodePid)
   for (const query of options.replay) {
     const [done, bytesBefore, startMs] = [new AbortController(), countReadBytes(service), performance.now()]
-    const load = Promise.all([sendOnline(done.signal), sendLargeBodies(port, done.signal)])
+    const load = Promise.all([sendOnline(done.signal), sendLargeBodies(port, bodies, done.signal)])
     const comeBack = (token: string, index: number) =>
       setTimeout((index * RETURN_SECONDS * 1000) / users.length).then(() =>
         catchUp(running, port, token, `cursor=${cursor}&${query}`)
@@ -209,15 +220,16 @@ async function measureReturns(
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
     done.abort()
 
-    const [latenciesMs, { bytes, statuses }] = await load
+    const [{ deliveredMs, acknowledgedMs }, { bytes, statuses }] = await load
     const [read, size] = [countReadBytes(service) - bytesBefore - bytes, topicBytes].map((each) =>
       (each / 1e6).toFixed(0)
     )
     console.log(`${query}: ${users.length} users returned in ${seconds} s, ${gaps} with a gap`)
     console.log(`  read ${read} MB for ${size} MB of keys and values, peak ${readPeakMegabytes(service)} MB`)
     console.log(
-      `  online: ${formatLatencies(latenciesMs)}, beside ${statuses.length} large bodies (${[...new Set(statuses)]})`
+      `  online: ${formatLatencies(deliveredMs)}, beside ${statuses.length} large bodies (${[...new Set(statuses)]})`
     )
+    console.log(`  until the broker's acknowledgement: ${formatLatencies(acknowledgedMs)}`)
   }
 }
 
