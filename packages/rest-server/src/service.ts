@@ -54,7 +54,7 @@ export class RestService {
     this.#options = options
     this.#origins = createOriginGuard(options.settings)
     this.#rates = new RateLimits(options.settings, options.world.clock)
-    this.#work = new WorkShares(options.world.scheduler)
+    this.#work = new WorkShares(options.world)
     this.#callers = new Callers(options)
     this.#principals = new Principals(options)
     this.#confluent = createConfluentApi(options)

@@ -1,8 +1,8 @@
 // Shares the event loop between callers. A request works in time slices in its caller's scheduler lane, so more
 // connections give a caller no more time. A parsed body needs far more memory than its bytes, so callers also take
 // turns with their large bodies. The memory budget for bodies bounds the number that wait.
-import { Semaphore, SerialQueue } from '@odradek/base'
-import type { Pause, Scheduler } from '@odradek/world'
+import { LOOP, Semaphore, SerialQueue } from '@odradek/base'
+import { LaneScheduler, type Pause, type Scheduler, type World } from '@odradek/world'
 import { parseJson } from '../json/parse.ts'
 
 /** The CPU-bound work of one request. */
@@ -19,14 +19,18 @@ export interface Work {
 const SMALL_CHARS = 2048
 const LARGE_CHARS = 128 * 1024
 const LARGE_PARSES_MAX = 2
+/** The time that callers divide in each event loop iteration. A live record waits for about two iterations. */
+const ITERATION_BUDGET_MS = 2
 
 export class WorkShares {
   readonly #scheduler: Scheduler
   readonly #byCaller = new SerialQueue()
   readonly #largeParses = new Semaphore(() => LARGE_PARSES_MAX)
 
-  constructor(scheduler: Scheduler) {
-    this.#scheduler = scheduler
+  constructor({ clock, timers }: Pick<World, 'clock' | 'timers'>) {
+    // A scheduler divides LOOP.turnMs of its clock, so a faster clock gives shorter slices.
+    const speed = LOOP.turnMs / ITERATION_BUDGET_MS
+    this.#scheduler = new LaneScheduler({ monotonicMs: () => clock.monotonicMs() * speed }, timers)
   }
 
   open(caller: string): Work {
