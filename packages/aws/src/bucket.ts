@@ -1,8 +1,8 @@
-// The objects of one bucket, for tiered storage, backups and the sinks.
+// Object operations on one bucket, for tiered storage, backups and the sinks.
 //
-// A status of success is not enough. A listing must be whole, a range must be the one that was asked for, and an object
-// is missing only when S3 says NoSuchKey. A proxy's page or a cut response would otherwise pass for an empty folder or
-// a deleted object. The owner decides how often a request is repeated, and which type its errors have.
+// A success status is not enough. A listing must be complete, a range must match the request, and an object is missing
+// only if S3 returns NoSuchKey. Otherwise a proxy's error page or a truncated response could look like an empty folder
+// or a deleted object. The `BucketOwner` chooses the retry policy and the error types.
 import { hash } from 'node:crypto'
 import type { HttpResponse } from '@odradek/world'
 import { isS3Success, S3Client, type S3ClientOptions, type S3Request } from './s3-client.ts'
@@ -16,9 +16,9 @@ const RANGE_NOT_SATISFIABLE = 416
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 
 export interface BucketRequest extends S3Request {
-  /** Statuses that are returned like those of success. */
+  /** Error statuses to return as responses instead of throwing. */
   readonly accepts?: readonly number[]
-  /** The code of an error that is returned like success. */
+  /** An S3 error code to return as a response instead of throwing. */
   readonly acceptsCode?: string
 }
 
@@ -26,9 +26,9 @@ type RequestOptions = Omit<BucketRequest, 'method' | 'key' | 'body'>
 
 export interface BucketOwner {
   readonly wording: S3Wording
-  /** Calls `attempt` as often as it sees fit. That throws a BucketRefusal, or the error of the network. */
+  /** Calls `attempt`, with any retries. `attempt` throws a BucketRefusal or a network error. */
   perform(request: BucketRequest, attempt: (request: BucketRequest) => Promise<HttpResponse>): Promise<HttpResponse>
-  /** The error for a response of success that cannot be right. `problem` continues a sentence about the bucket. */
+  /** Creates the error for a malformed success response. `problem` continues a sentence about the bucket. */
   malformedError(problem: string): Error
 }
 
@@ -60,7 +60,7 @@ export class Bucket {
     this.#owner = owner
   }
 
-  /** Resolves to a response of success, or to one that the request accepts. */
+  /** Resolves to a success response, or to an error response that the request accepts. */
   send(request: BucketRequest): Promise<HttpResponse> {
     return this.#owner.perform(request, async ({ accepts = [], acceptsCode, ...sent }) => {
       const response = await this.#client.send(sent)

@@ -1,6 +1,6 @@
-// Credentials for AWS, for Amazon MSK and S3. AWS's own package finds them (files, SSO, web identities, containers,
-// instances) and makes its own requests for that. It is an optional peer, loaded on first use; keys in the environment
-// need no package.
+// AWS credentials for Amazon MSK and S3. AWS's provider package resolves them (files, SSO, web identities, containers,
+// instances) and makes its own network requests. It is an optional peer dependency, loaded on first use. Keys in the
+// environment work without it.
 import { errorText, OdradekError } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { createNodeProviderSources, processTrust } from '@odradek/world/node'
@@ -13,7 +13,7 @@ export interface AwsCredentials {
 }
 
 export interface AwsCredentialsOptions {
-  /** Used instead of a search. */
+  /** Static keys, used instead of the provider chain. */
   readonly keys?: AwsCredentials
   /** A profile of ~/.aws/credentials or ~/.aws/config. Default: AWS's chain of providers. */
   readonly profile?: string
@@ -37,8 +37,8 @@ interface CredentialProviders {
 
 const PACKAGE = '@aws-sdk/credential-providers'
 /**
- * Credentials are renewed this long before they expire. Those without an expiry are read again as often, because files
- * get replaced.
+ * Credentials are renewed this long before they expire. Credentials without an expiry are reloaded at this interval,
+ * because their files may be replaced.
  */
 const RENEWAL_MS = 300_000
 const SEARCH_MS = 30_000
@@ -76,7 +76,7 @@ export class AwsCredentialsSource {
     }
   }
 
-  /** Searches now. If that fails, the known credentials stay in use. */
+  /** Resolves the credentials again now. If that fails, the cached credentials stay in use. */
   renew(): Promise<AwsCredentials> {
     this.#searching ??= this.#search().finally(() => {
       this.#searching = undefined
@@ -84,7 +84,7 @@ export class AwsCredentialsSource {
     return this.#searching
   }
 
-  /** AWS has refused the credentials, so the next call searches again. */
+  /** Drops credentials that AWS has rejected, so that the next call resolves them again. */
   forget(): void {
     this.#known = undefined
   }

@@ -1,6 +1,6 @@
-// Signed requests to one bucket of S3, or of a store that speaks its protocol. Redirects are not followed, so that data
-// reaches no other host. A request is sent again at once when another time, region or key cures its refusal. Waiting
-// out a busy store is left to the caller.
+// Signed requests to one bucket of S3 or a compatible store. Redirects are not followed, so that no data reaches
+// another host. A rejected request is retried immediately if correcting the clock skew, region or credentials can fix
+// it. The caller handles backoff for a busy store.
 import { hash } from 'node:crypto'
 import type { Clock, HttpRequest, HttpResponse } from '@odradek/world'
 import type { AwsCredentials } from './credentials.ts'
@@ -10,7 +10,7 @@ import { AwsSigner, encodeComponent, encodeQuery, SIGNATURE_ALGORITHM } from './
 export interface S3Bucket {
   readonly name: string
   readonly region: string
-  /** The region is only a guess, and the bucket may name another. */
+  /** Treats `region` as a guess, and switches to the region that the bucket reports. */
   readonly adoptsRegion?: boolean
   /** Default: that of Amazon S3 in the region. */
   readonly endpoint?: string | undefined
@@ -20,7 +20,7 @@ export interface S3Bucket {
 
 export interface S3Credentials {
   get(): Promise<AwsCredentials>
-  /** S3 has refused them, so their source is asked again. */
+  /** Reloads the credentials after S3 has rejected them. */
   renew(): Promise<AwsCredentials>
 }
 
@@ -28,13 +28,13 @@ export interface S3Request extends Pick<HttpRequest, 'method' | 'signal' | 'tls'
   /** Empty for the bucket itself. */
   readonly key: string
   readonly query?: Readonly<Record<string, string>>
-  /** By their names in lower case. */
+  /** Keyed by lowercase header name. */
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: Buffer | undefined
   /** Saves hashing the body again where a signed Content-MD5 protects it. */
   readonly isPayloadUnsigned?: boolean
   readonly bodyBytesMax?: number
-  /** The size of a large response. Its limit says nothing about the time that it should take. */
+  /** The expected size of a large response, used for the timeout. `bodyBytesMax` is only an upper limit. */
   readonly expectedBytes?: number
   /** Default: by the size of the transfer. */
   readonly timeoutMs?: number | undefined
@@ -46,9 +46,9 @@ const RESPONSE_BYTES_MAX = 1024 * 1024
 const TIMEOUT_MS = 30_000
 /** A transfer that is slower than 250 KB/s is started again. */
 const BYTES_PER_MS_MIN = 250
-/** S3 allows 15 minutes, so a smaller difference does not explain a refusal that names no cause. */
+/** S3 allows 15 minutes of clock skew, so a smaller skew cannot explain a rejection without an error code. */
 const SKEW_MS_MIN = 240_000
-/** The time, the region and the keys. */
+/** One correction each for the clock skew, the region and the credentials. */
 const CURES_MAX = 3
 
 function s3BucketUrl({ name, region, endpoint, usesPathStyle }: S3Bucket): string {
@@ -59,7 +59,7 @@ function s3BucketUrl({ name, region, endpoint, usesPathStyle }: S3Bucket): strin
   return usesPathStyle || isAddress ? `${url.origin}${path}/${name}` : `${url.protocol}//${name}.${url.host}${path}`
 }
 
-/** The end of a multipart upload sends its status before it knows the result. */
+/** CompleteMultipartUpload sends its status before it knows the result, so a POST's body is checked too. */
 export function isS3Success({ method }: Pick<S3Request, 'method'>, response: HttpResponse): boolean {
   return response.status >= 200 && response.status < 300 && (method !== 'POST' || s3ErrorCode(response) === undefined)
 }

@@ -1,5 +1,5 @@
-// The meaning of S3's errors. The code in the body decides, because 400 and 403 each stand for causes with different
-// cures. The status counts only where there is no known code, as in the response to a HEAD or that of a proxy.
+// Classifies S3 errors. The error code in the body takes precedence, because 400 and 403 each cover causes with
+// different remedies. The status is used only without a known code, as in a HEAD response or a proxy's response.
 import type { HttpResponse } from '@odradek/world'
 
 const KINDS = {
@@ -30,7 +30,7 @@ const KINDS = {
 
 type ErrorKind = keyof typeof KINDS
 
-/** Messages may show this code, and nothing else of a response: the rest can repeat the session token. */
+/** The only part of a response that messages may include, because the rest can echo the session token. */
 export function s3ErrorCode({ body }: HttpResponse): string | undefined {
   return /<Code>([\w.]+)</.exec(body.toString('utf8', 0, 4096))?.[1]
 }
@@ -54,7 +54,7 @@ export function serverTimeMs({ headers, body }: HttpResponse): number {
   return Date.parse(/<ServerTime>(.*?)</.exec(body.toString('utf8', 0, 4096))?.[1] ?? String(headers?.date))
 }
 
-/** What a caller calls its settings, and the permissions that it needs. */
+/** The caller's setting names and required permissions, for error messages. */
 export interface S3Wording {
   readonly regionSetting: string
   readonly bucketSetting: string

@@ -10,7 +10,7 @@ export interface SignedRequest {
   readonly path: string
   /** Encoded, in the order of the names. */
   readonly query: string
-  /** By their names in lower case. */
+  /** Keyed by lowercase header name. */
   readonly headers: Readonly<Record<string, string>>
   readonly payloadHash: string
 }

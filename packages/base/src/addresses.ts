@@ -1,4 +1,4 @@
-// Hosts as settings and metadata name them, and whether another machine can use them.
+// Parses host addresses from settings and metadata, and checks whether other machines can reach them.
 
 interface Address {
   readonly host: string
@@ -10,7 +10,7 @@ export const isLoopback = (host: string): boolean => /^(localhost|127\.\d+\.\d+\
 /** A listener with this host accepts connections on every interface. */
 export const isWildcard = (host: string): boolean => /^[0.:]*$/.test(host)
 
-/** Every machine that dials this host reaches itself. */
+/** True if every machine that connects to this host reaches itself. */
 export const isLocalOnly = (host: string): boolean => isLoopback(host) || isWildcard(host)
 
 export const isIpAddress = (host: string): boolean => /^[\d.]+$|:/.test(host)
@@ -26,8 +26,8 @@ export function splitAddress(address: string): Address {
 }
 
 /**
- * Of members that dial each other, those whose address cannot lead all others to them: an address that two members
- * have, and a local one beside the name of a machine.
+ * Returns the members whose address the other members cannot use to reach them: an address that two members share, or a
+ * local-only address when another member has a non-local address.
  */
 export function withUnusableAddress<T extends Address>(members: readonly T[]): T[] {
   const hasMachines = members.some(({ host }) => !isLocalOnly(host))

@@ -1,12 +1,12 @@
-// Reused buffers: a new MiB costs more in page faults than its copy, and garbage outside of V8's heap triggers
-// collections. The holder of a buffer calls `release` at most once, when nothing refers to it any more, including
-// sockets. A buffer that is never released is collected as garbage. `keepBytes` limits the unused buffers, and
-// `trim` lets them go after a load.
+// A buffer pool. Allocating 1 MiB costs more in page faults than copying it, and off-heap garbage triggers V8
+// collections. The holder of a buffer calls `release` at most once, when nothing references the buffer any more,
+// including sockets. A buffer that is never released is garbage collected. `keepBytes` limits the idle buffers, and
+// `trim` frees them after the load drops.
 
 const SMALLEST = 16 * 1024
-/** A response may hold thousands of buffers below this size, so they grow in steps of a quarter. Others double. */
+/** A response may hold thousands of buffers below this size, so their size classes are finer. Larger classes double. */
 const FINE_STEPS_BELOW = 128 * 1024
-/** Memory that was not needed for this long belongs to a load that has ended. */
+/** Pooled memory that is unused for this long is freed. */
 export const UNUSED_MEMORY_MS = 30_000
 
 /** The unused buffers of one size. The last one is taken first, so those at the start have waited longest. */
@@ -58,8 +58,7 @@ export class BufferPool {
   }
 
   /**
-   * Drops the buffers that have been unused for {@link UNUSED_MEMORY_MS}. The owner calls this from a timer that it has
-   * anyway.
+   * Frees the buffers that have been unused for {@link UNUSED_MEMORY_MS}. The owner calls this from an existing timer.
    */
   trim(nowMs: number): void {
     for (const [size, { buffers, sinceMs }] of this.#free) {
@@ -85,7 +84,9 @@ export class BufferPool {
     return buffer
   }
 
-  /** Buffers of other sizes give way, because those of an earlier load would otherwise fill the pool for good. */
+  /**
+   * Evicts buffers of other sizes, because the buffers of an earlier workload would otherwise fill the pool forever.
+   */
   #makeRoom(length: number): boolean {
     if (length > this.#keepBytes) return false
     for (const [size, list] of this.#free) {

@@ -10,8 +10,8 @@ const POLYNOMIAL = 0x82f63b78
  */
 const NATIVE_BYTES_MIN = 224
 /**
- * Loading the native package takes milliseconds and a megabyte. The tables take large ranges of this total size, such
- * as those of a start.
+ * Loading the native package costs milliseconds and a megabyte, so the tables handle large ranges up to this total,
+ * which covers startup.
  */
 const BYTES_BEFORE_NATIVE = 8192
 

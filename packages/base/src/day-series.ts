@@ -1,6 +1,6 @@
-// A figure of the last day, one point a minute: a total, and its parts by name (topics or groups). The memory is
-// bounded: each series is a ring of 5.8 kB, and a part gets one only while it was other than 0 within the day. NaN
-// stands for an unknown value.
+// A metric over the last day, with one point per minute: a total, and its parts by name (topics or groups). Memory is
+// bounded: each series is a 5.8 kB ring buffer, and a part has a series only if it was nonzero within the day. NaN
+// represents an unknown value.
 
 export const MINUTE_MS = 60_000
 export const DAY_MINUTES = 1440
@@ -15,7 +15,7 @@ export interface MinuteMetrics {
 
 export class DaySeries {
   readonly #total = new Float32Array(DAY_MINUTES)
-  /** The series of every part without its own: 0, or NaN in the minutes in which a part found no room. */
+  /** The shared series of all untracked parts: 0, or NaN in minutes in which a part exceeded the limit on parts. */
   readonly #others = new Float32Array(DAY_MINUTES)
   readonly #parts = new Map<string, { readonly points: Float32Array; activeMinute: number }>()
   #length = 0

@@ -1,5 +1,5 @@
-// The rule for every deletion of records: each offset is either unwanted by its owner, or was just seen in another
-// copy. Metadata that lists a copy is no evidence, and neither is a check that was made hours ago.
+// The rule for every deletion of records: each offset is either no longer wanted, or was recently verified to exist in
+// another copy. Metadata that lists a copy is not evidence, and neither is a check from hours ago.
 import { assert } from './assert.ts'
 
 export interface OffsetSpan {
@@ -16,8 +16,8 @@ export interface SeenCopy extends OffsetSpan {
 
 export interface DeletionGrounds {
   /**
-   * Given up by retention, compaction, DeleteRecords, the deletion of the topic or an unclean election, or never
-   * acknowledged.
+   * Offsets that were never acknowledged, or were discarded by retention, compaction, DeleteRecords, topic deletion or
+   * an unclean election.
    */
   readonly unwanted?: readonly OffsetSpan[]
   readonly copies?: readonly SeenCopy[]
@@ -40,7 +40,7 @@ export function deletableEnd(span: OffsetSpan, { unwanted = [], copies = [], now
   return Math.min(offset, span.endOffset)
 }
 
-/** Stands right before the step that cannot be undone. */
+/** Call this immediately before the irreversible step. */
 export function assertDeletable(span: OffsetSpan, grounds: DeletionGrounds): void {
   assert(deletableEnd(span, grounds) === span.endOffset, 'deleted offsets are unwanted, or were just seen in a copy')
 }

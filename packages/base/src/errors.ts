@@ -50,8 +50,8 @@ export function copyReason(source: unknown): ReasonOptions {
 }
 
 /**
- * Bytes that cannot be decoded: a truncated frame, a wrong length, an endless varint. The sender is at fault, never
- * this code.
+ * Bytes that cannot be decoded, such as a truncated frame, an invalid length or an overlong varint. It always indicates
+ * a fault of the sender.
  */
 export class DecodeError extends OdradekError {
   override readonly name = 'DecodeError'
@@ -60,9 +60,7 @@ export class DecodeError extends OdradekError {
   }
 }
 
-/**
- * Unlike `instanceof Error`, this also holds for Node's own errors within Jest, whose tests have another class `Error`.
- */
+/** Unlike `instanceof Error`, this also recognizes Node's errors in Jest, whose tests have a separate `Error` class. */
 export function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
 }
@@ -70,7 +68,7 @@ export function isError(value: unknown): value is Error {
 /** The message of whatever was thrown. */
 export function errorText(error: unknown): string {
   if (!isError(error)) return String(error)
-  // Node reports a name whose addresses all fail by an AggregateError without a message.
+  // If all addresses of a host fail, Node throws an AggregateError without a message.
   const isList = error.name === 'AggregateError' && error.message === ''
   return isList ? (error as AggregateError).errors.map(errorText).join(', ') : error.message
 }

@@ -1,5 +1,5 @@
-// JSON whose numbers keep their digits, because a double would round an int64 or a decimal.
-// The console's script uses this file too. An old browser lacks raw JSON, and rounds them.
+// JSON that preserves the digits of numbers, because a double would round an int64 or a decimal. The console's script
+// also uses this file. Old browsers without `JSON.rawJSON` round the numbers.
 
 export type JsonObject = Record<string, unknown>
 
@@ -14,14 +14,14 @@ export const isExactNumber = (value: unknown): boolean => exact.isRawJSON?.(valu
 
 const keepDigits = (digits: string, value: number): unknown => (digits === String(value) ? value : rawJson(digits))
 
-/** `readNumber` makes the value of each number. By default `JSON.stringify` writes each as it is in the text. */
+/** `readNumber` converts each number. By default, numbers round-trip through `JSON.stringify` unchanged. */
 export function parseExactJson(text: string, readNumber = keepDigits): unknown {
   return JSON.parse(text, (_, value: unknown, context?: { source: string }) =>
     typeof value === 'number' && context !== undefined ? readNumber(context.source, value) : value
   )
 }
 
-/** Keeps every number as its text, also those that a double holds. */
+/** Keeps every number as raw JSON, even if a double could represent it. */
 export const parseExactly = (text: string): unknown => parseExactJson(text, rawJson)
 
 /** The digits of a number of `parseExactJson`; undefined for other values. */

@@ -1,5 +1,4 @@
-// Text files as editors and shells of any system save them. Windows PowerShell writes UTF-16, Notepad a byte order
-// mark.
+// Decodes text files from any editor or shell. Windows PowerShell writes UTF-16, and Notepad adds a byte order mark.
 
 const utf8 = new TextDecoder('utf-8', { fatal: true })
 
@@ -29,7 +28,7 @@ export function fileText(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** UTF-16 without a mark: text never begins with NUL, and a NUL at the second place is half of a UTF-16 character. */
+/** Detects UTF-16 without a byte order mark: a NUL in the first two bytes can only be half of a UTF-16 character. */
 function unmarkedEncoding([first, second]: Uint8Array): TextEncoding {
   if (second === 0 && first !== 0) return 'utf-16le'
   return first === 0 && second !== 0 && second !== undefined ? 'utf-16be' : 'utf-8'

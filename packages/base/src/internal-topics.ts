@@ -12,14 +12,14 @@ export function isInternalTopic(name: string): boolean {
   return name === GROUP_METADATA_TOPIC || name === TRANSACTION_STATE_TOPIC || name === SHARE_STATE_TOPIC
 }
 
-/** True for the topics whose state is lost with their records, or with another number of partitions. */
+/** True for topics whose broker state is lost if their records are deleted or their partition count changes. */
 export function holdsBrokerState(name: string): boolean {
   return isInternalTopic(name) || name === REMOTE_LOG_METADATA_TOPIC
 }
 
 export const SCHEMAS_TOPIC = '_schemas'
 
-/** The topic where the workers of share groups keep unfinished jobs of `topic` that the broker counts as finished. */
+/** The topic in which share group workers park unfinished jobs of `topic` that the broker considers finished. */
 export function setAsideTopic(topic: string): string {
   return `${topic}.set-aside`
 }
@@ -29,13 +29,13 @@ export function findJobsTopic(name: string): string | undefined {
   return /^(.+)\.set-aside$/.exec(name)?.[1]
 }
 
-/** The first header of a job that is set aside. It has JSON with the job's origin and owner. */
+/** The first header of a parked job. It contains JSON with the job's origin and owner. */
 export const SET_ASIDE_STATE_HEADER = 'aside.state'
 
 /**
- * The retention.ms with which the built-in registry marks the topic that it creates. Any Kafka accepts it, and
- * compaction ignores it. An ordinary topic may well have the largest safe integer, so other names have a number that
- * nobody chooses.
+ * The sentinel retention.ms that identifies a topic created by the built-in registry. Any Kafka accepts the value, and
+ * compaction ignores it. An ordinary topic might use the largest safe integer, so topics with other names get a value
+ * that nobody would choose.
  */
 export function registryRetentionMs(name: string): string {
   return name === SCHEMAS_TOPIC ? '9007199254740991' : '9007199254708081'

@@ -1,4 +1,4 @@
-// JSON that other programs wrote, where invalid text is no failure.
+// Parses JSON written by other programs, without throwing on invalid input.
 
 /** undefined for text that is not JSON. */
 export function tryParseJson(text: string): unknown {

@@ -94,7 +94,7 @@ class Sfc32 implements Prng {
   }
 }
 
-/** Hashes a text to 32 bits: FNV-1a over its UTF-16 units, with the finalizer of MurmurHash3. */
+/** Hashes a string to 32 bits: FNV-1a over its UTF-16 units, with the finalizer of MurmurHash3. */
 function hash(text: string, basis: number): number {
   let value = basis
   for (let index = 0; index < text.length; index++) value = Math.imul(value ^ text.charCodeAt(index), 0x01000193)

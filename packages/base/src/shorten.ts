@@ -1,8 +1,8 @@
 const HASH_LENGTH = 12
 
 /**
- * A name from a peer for a label, a key or a log line. A longer name ends in a part of its hash, so that different
- * names stay different. The result shares no memory with a name that was shortened.
+ * Shortens a peer-supplied name for a label, a key or a log line. A long name is truncated and suffixed with part of
+ * its hash, so that distinct names stay distinct. A shortened result shares no memory with the original.
  */
 export function shorten(name: string, lengthMax = 255): string {
   if (name.length <= lengthMax) return name

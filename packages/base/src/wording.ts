@@ -1,11 +1,11 @@
-// Parts of messages for people.
+// Helpers for user-facing messages.
 import { isInternalTopic } from './internal-topics.ts'
 
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
 /**
- * At most `max` of these names (`orders-0`), in their order. Topics take turns, and internal ones give way, so that the
- * many partitions of one topic do not hide that others are affected too.
+ * Returns at most `max` of the partition names (`orders-0`), in their original order. It samples topics round-robin and
+ * internal topics last, so that one topic's many partitions do not hide other affected topics.
  */
 export function samplePartitions(names: readonly string[], max: number): string[] {
   const topics = Map.groupBy(names, (name) => name.slice(0, name.lastIndexOf('-')))

@@ -14,7 +14,7 @@ export const executionException = (cause: unknown): ToolError =>
 export const runtimeException = (cause: unknown): ToolError =>
   new ToolError(javaError(cause), 'java.lang.RuntimeException', cause instanceof ToolError ? cause.cause : undefined)
 
-/** The commands about groups print an unreadable settings file within an exception. */
+/** The group commands wrap the error for an unreadable settings file in a RuntimeException. */
 export const settingsUnread = (error: OdradekError): OdradekError =>
   /^java\.n?io\./.test((error as Partial<ToolError>).javaClass ?? '') ? runtimeException(error) : error
 

@@ -1,4 +1,4 @@
-// kafka-server-stop: asks the brokers of this machine to shut down in order, as Kafka's script does.
+// kafka-server-stop: signals the brokers on this machine to shut down cleanly, as Kafka's script does.
 import { runningServers, stopServer } from '@odradek/server/running-servers'
 
 const usage = 'usage: kafka-server-stop [--process-role broker|controller] [--node-id N]'

@@ -155,7 +155,7 @@ function failure(message: string): OdradekError {
 
 interface Node {
   readonly config: BrokerConfig
-  /** The file names ZooKeeper, and the node runs without it. */
+  /** True if the file configures ZooKeeper, but the node will run without it. */
   readonly leavesZooKeeper: boolean
 }
 
@@ -181,7 +181,7 @@ function readConfig(args: Arguments): Node {
   return { config, leavesZooKeeper }
 }
 
-/** A copy of a sample file that names other controllers must not become a cluster of its own. */
+/** A copy of a sample file that lists other controllers must not form a separate cluster. */
 function isStandaloneByDefault(config: BrokerConfig, args: Arguments): boolean {
   if (!config.get('odradek.format.standalone') || !config.isController || config.quorumVoters.length > 0) return false
   if (args.has('--no-initial-controllers') || args.has('--initial-controllers')) return false
@@ -242,7 +242,7 @@ async function format({ config, leavesZooKeeper }: Node, args: Arguments, io: To
       throw failure(`Can't parse feature=level string ${text}: unable to parse ${level} as a short.`)
     featureLevels.set(text.slice(0, equals).trim(), Number(level))
   }
-  // A directory that exists may belong to a cluster in ZooKeeper, and stays in it.
+  // An already formatted directory may belong to a ZooKeeper cluster, and stays in that cluster.
   const isNew = !existsSync(`${config.metadataLogDir}/${META_PROPERTIES}`)
   await formatStorage(createNodeWorld({ logLevel: 'OFF' }), {
     config,

@@ -1,4 +1,4 @@
-// The schema registry that a command names: its address and credentials, by the settings of Confluent's clients.
+// Configures a command's schema registry client (address and credentials) from Confluent's client settings.
 import { OdradekError } from '@odradek/base'
 import type { RegistryAuth, SchemaRegistry, SchemaRegistryOptions } from '@odradek/schema-registry'
 import { clientSettings, readBytes, type ToolIo } from './tool/tool.ts'
@@ -28,7 +28,7 @@ export async function connectRegistry(url: string, settings: Settings, io: ToolI
 
 export const isDefaultCluster = (brokers: string): boolean => /^(localhost|127\.0\.0\.1):9092$/.test(brokers)
 
-/** For a registry that the user has not named: in another cluster its ids stand for other schemas. */
+/** Checks a registry that the user did not specify, because another cluster's registry maps ids to other schemas. */
 export async function checkSameCluster(registry: SchemaRegistry, client: Settings, io: ToolIo): Promise<void> {
   const brokers = client['bootstrap.servers']
   const advice = `name the registry of ${brokers} in schema.registry.url`
@@ -82,7 +82,7 @@ async function credentials(settings: Settings): Promise<RegistryAuth | undefined
   return { username, password: password.join(':') }
 }
 
-/** Without stores of its own a registry may have a certificate of the cluster's authority, or of a public one. */
+/** Without registry-specific stores, trusts the cluster's certificate authority and the public ones. */
 async function stores(settings: Settings, io: ToolIo): Promise<SchemaRegistryOptions['tls']> {
   const entries = Object.entries(settings)
   const own = entries.filter(([name]) => name.startsWith(`${PREFIX}ssl.`))

@@ -1,21 +1,21 @@
-// Loads a broker of the built package from its scripts (scripts/build/bundle.mjs), with the bytecode of an earlier
-// start.
+// Loads the built package's broker from its scripts (scripts/build/bundle.mjs), using bytecode cached by an earlier
+// run.
 //
-// Node's compile cache is taken before a module runs, so it lacks nearly all functions. The cache of this file is taken
-// after a node has started. It is in the folder of Node's cache, whose settings apply. A missing or unusable cache only
-// makes the start slower. A startup snapshot of Node is no alternative: it needs more CPU time and more memory.
+// Node's compile cache is created before a module runs, so it lacks nearly all functions. This cache is created after a
+// node has started. It is stored in Node's compile cache directory, and follows the same settings. A missing or
+// unusable cache only slows down startup. A Node startup snapshot would need more CPU time and more memory.
 import { closeSync, fstatSync, openSync, readFileSync, readSync, statSync } from 'node:fs'
 import module from 'node:module'
 import { basename, join } from 'node:path'
 import { Script } from 'node:vm'
 
-/** The event of `process` after which the scripts have compiled the code of a start. */
+/** The `process` event that signals that the startup code has been compiled. */
 const STARTED_EVENT = 'odradek:started'
 
-/** The first requests are answered before the cache is taken, and their code becomes a part of it. */
+/** Delays saving the cache, so that it includes the code that handles the first requests. */
 const SAVE_DELAY_MS = 50
 
-/** Most starts need few of these modules, which take megabytes and milliseconds. */
+/** Loaded lazily, because they cost megabytes and milliseconds, and most runs need few of them. */
 const LAZY_MODULES = new Set(['node:crypto', 'node:dns/promises', 'node:perf_hooks', 'node:sqlite', 'node:zlib'])
 
 type Exports = Record<string, unknown>
@@ -52,12 +52,12 @@ function compile(path: string): Script {
   const source = readFileSync(path, 'utf8')
   const caches = module.getCompileCacheDir()
   if (caches === undefined) return new Script(source, { filename: path })
-  // V8 compares only the length of a source. The name of a script has the hash of its content, and its time shows a
-  // later edit.
+  // V8 validates a cache only by the source's length. The script's name contains a content hash, and its modification
+  // time detects later edits.
   const cache = join(caches, `odradek-${basename(path, '.js')}-${statSync(path).mtimeMs}`)
   const cachedData = readCache(cache)
   const script = new Script(source, { filename: path, cachedData })
-  // The memory returns to the system now, and not at a collection that an idle node may never have.
+  // Free the memory now, because an idle node may never run a garbage collection.
   cachedData?.buffer.transfer(0)
   if (cachedData === undefined || script.cachedDataRejected) saveAfterStart(cache, script)
   return script
@@ -83,13 +83,13 @@ function saveAfterStart(cache: string, script: Script): void {
   if (unsaved.size === 0) {
     const { cachedDataVersionTag } = process.getBuiltinModule('node:v8')
     const tag = cachedDataVersionTag()
-    // A cache that is taken after a flag of V8 has changed would be refused by the next start.
+    // A cache that is created after a V8 flag has changed would be rejected at the next startup.
     process.once(STARTED_EVENT, () => setTimeout(() => cachedDataVersionTag() === tag && save(), SAVE_DELAY_MS))
   }
   unsaved.set(cache, script)
 }
 
-/** V8 trusts the content of a cache, so the file gets its name only when it is whole and on the disk. */
+/** V8 trusts a cache's content, so the file is renamed into place only once it is complete and synced. */
 async function save(): Promise<void> {
   const { rename, rm, writeFile } = process.getBuiltinModule('node:fs/promises')
   for (const [cache, bytes] of [...unsaved].map(([cache, script]) => [cache, script.createCachedData()] as const)) {

@@ -125,7 +125,7 @@ function checkClasses(name: string, key: string, text: string): void {
   }
 }
 
-/** The advice to remove the setting would cut a tiered topic off from its remote records. */
+/** Does not advise removing the setting, which would disconnect a tiered topic from its remote records. */
 function otherPlugin(allowed: readonly string[]): string {
   const known = allowed.length === 0 ? '' : ` Known here: ${allowed.join(', ')}.`
   return `Java plug-ins cannot be loaded.${known} Keep Apache Kafka on nodes with topics that another plug-in has tiered`

@@ -28,7 +28,7 @@ export function missingSetting(setting: string, hint = ''): OdradekError {
   })
 }
 
-/** Runs a check that throws and returns its message, for callers that answer a client instead of failing. */
+/** Runs a check that throws and returns its message, for callers that respond to a client instead of failing. */
 export function validationMessage(check: () => void): string | undefined {
   try {
     check()

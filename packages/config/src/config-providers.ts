@@ -46,7 +46,7 @@ const kinds: ReadonlyMap<string, ProviderKind> = new Map([
 ])
 
 const SETTING = 'config.providers'
-/** Also matches an unclosed `${`, which the search would otherwise pass again for each `${` in it. */
+/** Also matches an unclosed `${`, whose tail the search would otherwise rescan for each `${` in it. */
 const reference = /\$\{([^}]*)(\}?)/g
 
 /**
@@ -184,8 +184,8 @@ function directoryProvider(allowedPaths: string | undefined, parameter: string, 
 }
 
 /**
- * The path to read, or the reason for a refusal. Links are followed, as in Kafka: a user that can write there can
- * choose the file that is read.
+ * The returned function gives the path to read, or the reason for rejecting it. Symbolic links are followed, as in
+ * Kafka, so a user with write access to an allowed directory can choose the file that is read.
  */
 function pathsAllowed(
   list: string | undefined,

@@ -19,9 +19,9 @@ export interface Setting<T> extends Omit<SettingDescription, 'default'> {
   readonly expected: string
   /** What the description leaves out, such as a default that depends on other settings. */
   readonly hides?: readonly (keyof SettingDescription)[]
-  /** Surrounding blanks belong to the value. */
+  /** Keeps leading and trailing whitespace in the value. */
   readonly isVerbatim?: boolean
-  /** Gets a text without surrounding blanks. Undefined means that it is invalid. */
+  /** Receives the trimmed string. Returns undefined if it is invalid. */
   parse(text: string): T | undefined
 }
 
@@ -34,7 +34,7 @@ export interface InvalidSetting {
   readonly isMissing?: boolean
 }
 
-/** Texts, or the values of a program's options. Null and undefined mean the default. */
+/** Strings, or the values of a program's options. Null and undefined select the default. */
 type Source = Readonly<Record<string, unknown>>
 
 export interface SettingsDefinition<Values> {
@@ -48,7 +48,7 @@ export interface SettingsDefinition<Values> {
   read(source: Source): Values
 }
 
-/** `invalid` creates the error, because each program reports it in the words of the one that it replaces. */
+/** `invalid` creates the error, because each program mirrors the message of the program that it replaces. */
 export function defineSettings<Values>(
   settings: { readonly [Name in keyof Values]: Setting<Values[Name]> },
   invalid: (problem: InvalidSetting) => Error

@@ -201,7 +201,7 @@ function textInForce(broker: BrokerConfig, name: string): string | undefined {
   return dynamic ?? (isPushedAside ? undefined : broker.staticTexts.get(name))
 }
 
-/** The dynamic settings of all brokers together (the resource with the empty name). */
+/** The dynamic cluster-wide defaults (the resource with the empty name). */
 export function describeClusterConfig(broker: BrokerConfig, names?: ConfigNames): ConfigEntry[] {
   return [...broker.dynamic.clusterWide]
     .filter(([name]) => isAsked(names, name))

@@ -73,7 +73,7 @@ function alterList(text: string, op: 'APPEND' | 'SUBTRACT', change: string): str
 }
 
 /**
- * A setting that can be changed while the broker runs. Listener-prefixed names are settings of their own and read-only
+ * A setting that can be changed while the broker runs. Listener-prefixed names are separate settings, and read-only
  * in listings.
  */
 export function isDynamicBrokerConfig(name: string): boolean {

@@ -1,6 +1,6 @@
-// The settings without which the internal topics lose committed offsets, transactions or the state of share groups. A
-// broker applies them whatever the metadata says, because another controller or a default of the brokers may have set
-// others.
+// The settings that internal topics need to avoid losing committed offsets, transactions or share group state. A broker
+// applies them regardless of the metadata, because another controller or a cluster-wide default may have set other
+// values.
 import {
   GROUP_METADATA_TOPIC,
   REMOTE_LOG_METADATA_TOPIC,
@@ -12,7 +12,7 @@ import type { BrokerConfig } from './broker/broker-config.ts'
 type Texts = ReadonlyMap<string, string>
 
 const COMPACTED: Texts = new Map([['cleanup.policy', 'compact']])
-/** Their records are updates of earlier ones, and are read from the local log. */
+/** For topics whose records are incremental updates to earlier records, and are read from the local log. */
 const KEPT_WHOLE: Texts = new Map([
   ['cleanup.policy', 'delete'],
   ['retention.ms', '-1'],

@@ -1,6 +1,6 @@
 import { invalidValue, missingSetting } from './config-error.ts'
 
-/** The settings of a plug-in, without their prefix. It remembers which were read, so that the others can be refused. */
+/** A plug-in's settings, without their prefix. Tracks which settings were read, so that the rest can be rejected. */
 export class PrefixedSettings {
   readonly #prefix: string
   readonly #texts: ReadonlyMap<string, string>

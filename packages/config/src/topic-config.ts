@@ -46,9 +46,7 @@ export class TopicConfig {
   }
 }
 
-/**
- * The values for overrides that cannot be parsed. The broker's default might delete records that the override keeps.
- */
+/** Fallbacks for overrides that cannot be parsed. The broker's default might delete records that the override keeps. */
 const KEEP_EVERYTHING = new Map<string, ConfigValue>([
   ['cleanup.policy', []],
   ['retention.ms', -1],

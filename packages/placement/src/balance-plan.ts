@@ -1,7 +1,8 @@
-// The one planner of moves, for the controller, a broker's disks, the command and the console. It needs no cluster.
+// The single planner of replica moves, used by the controller, a broker's disk balancing, the CLI and the console. It
+// is pure, and needs no running cluster.
 //
-// First it replaces the replicas that leave. It then spreads replicas over machines and racks. To balance, it also
-// relieves filling disks and levels the loads. No plan changes the number of a partition's replicas.
+// It first replaces leaving replicas, and then spreads replicas over machines and racks. When balancing, it also
+// relieves nearly full disks and evens out the load. A plan never changes a partition's replica count.
 import { assert, OdradekError } from '@odradek/base'
 import {
   type BalancedBroker,
@@ -19,15 +20,15 @@ import { type Disk, isNegligible, USED, usedShare } from './space.ts'
 export interface Plan {
   /** The most urgent first. */
   readonly moves: Move[]
-  /** Partitions with a leaving replica that no broker can take, and what is lacking. */
+  /** Partitions with a leaving replica that no broker can take, and the missing resource. */
   readonly blocked: { readonly partition: BalancedPartition; readonly lack: 'broker' | 'space' }[]
 }
 
 interface PlanOptions {
   readonly balances: boolean
-  /** Parts replicas that share a machine or a rack. Default: when it balances. */
+  /** Separates replicas that share a machine or a rack. Default: the value of `balances`. */
   readonly spreads?: boolean
-  /** Blocks a leaving replica that could only join another one on its machine. */
+  /** Blocks a leaving replica whose only possible target is on the same machine as another replica. */
   readonly keepsMachines?: boolean
 }
 
@@ -154,7 +155,7 @@ function replaceLeaving(layout: Layout, placed: Placed, keepsMachines: boolean):
   return undefined
 }
 
-/** The best broker for the replica on `from`, or what is lacking. */
+/** Returns the best broker for the replica on `from`, or the missing resource. */
 function findTarget(
   layout: Layout,
   { source, replicas }: Placed,
@@ -174,7 +175,7 @@ function findTarget(
   const staysAloneOnMachine = (id: number): boolean =>
     machineId(id) === machineId(from) && countBeside(id, others) === 0
 
-  // The lowest value wins, and each further line decides among the winners.
+  // The lowest value wins, and each following line breaks ties.
   const preferences: ((holder: Holder) => number | boolean)[] = [
     ({ id }) => !staysAloneOnMachine(id),
     ({ id }) => layout.spread.crowding(id, others),

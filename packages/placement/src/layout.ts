@@ -5,34 +5,34 @@ import { type FailureDomain, Spread } from './spread.ts'
 export interface BalancedBroker {
   readonly id: number
   readonly rack?: string | undefined
-  /** The disks that accept replicas. Without any, space is no limit. */
+  /** The disks that accept replicas. Without any, space is unlimited. */
   readonly disks?: readonly Disk[] | undefined
-  /** It gets no replicas, and gives some away only to relieve its disks. */
+  /** The broker receives no replicas, and gives replicas away only to relieve its disks. */
   readonly isClosed?: boolean
   /** Its disks still hold logs that have moved away, so they look fuller than they will be. */
   readonly isShedding?: boolean
-  /** The number of copies to it that may begin. Default: any. */
+  /** The number of new replica copies to this broker that may start. Default: unlimited. */
   readonly slots?: number
 }
 
 export interface BalancedPartition {
   readonly topic: string
   readonly partition: number
-  /** The target, while the partition is moving. */
+  /** For a partition that is being reassigned, the target replicas. */
   readonly replicas: readonly number[]
   readonly bytes: number
-  /** Bytes a second from producers, and to consumers. */
+  /** Bytes per second from producers, and to consumers. */
   readonly writeRate?: number | undefined
   readonly readRate?: number | undefined
   /** Replicas that need another broker. */
   readonly leaving?: readonly number[]
-  /** Brokers that must not get it. */
+  /** Brokers that must not receive this partition. */
   readonly barred?: readonly number[]
   /** The number of replicas in sync. Partitions with the fewest go first. */
   readonly inSync?: number
-  /** It counts as load, but only its leaving replicas move. */
+  /** The partition counts as load, but only its leaving replicas move. */
   readonly isPinned?: boolean
-  /** Replicas that share a machine or a rack may be parted. Default: unless it is pinned. */
+  /** Replicas that share a machine or a rack may be separated. Default: true unless `isPinned`. */
   readonly maySpread?: boolean
 }
 
@@ -107,7 +107,7 @@ export class Layout {
     this.#count(placed, 1)
   }
 
-  /** Replicas are never spread less for the sake of balance. */
+  /** Balancing never makes the spread of a partition's replicas worse. */
   mayMove({ source, replicas }: Placed, from: number, to: number): boolean {
     if (source.isPinned || replicas.includes(to)) return false
 

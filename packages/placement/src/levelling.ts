@@ -1,14 +1,15 @@
-// Evens out bytes, traffic, replicas and leaders. Each measure has a band around its mean, and the imbalance is the
-// weighted sum of the squared distances from the bands. Every step lowers that one sum, so steps never form a circle,
-// however often a plan is cut short and made again. The step that lowers it most goes first, which keeps the moves few.
+// Evens out bytes, traffic, replicas and leaders. Each measure has a tolerance band around its mean, and the imbalance
+// is the weighted sum of the squared distances from the bands. Every step lowers that sum, so steps never form a cycle,
+// however often a plan is interrupted and recomputed. The step that lowers it most goes first, which keeps the moves
+// few.
 import { type Holder, type Layout, leaderTraffic, MEASURES, type Placed, type Steps } from './layout.ts'
 import { isNegligible, USED, usedShare } from './space.ts'
 
 const [BYTES, TRAFFIC, REPLICAS, LEADERS] = MEASURES.keys()
-/** Lower means count as these, so that a nearly empty or idle cluster is balanced by counts. */
+/** Lower bounds for the means, so that a nearly empty or idle cluster is balanced by counts. */
 const MEAN_BYTES_MIN = 10_000_000
 const MEAN_TRAFFIC_MIN = 500_000
-/** A copy must gain more than this share of its own weight, or a large log would move for a slight gain. */
+/** A move must gain more than this share of the replica's weight, or a large log would move for a slight gain. */
 const COPY_COST = 0.02
 const CANDIDATES_MAX = 128
 const PASSES_MAX = 20
@@ -78,7 +79,7 @@ export class Levelling {
     return Math.abs(before - after) <= before * 1e-9 ? 0 : (before - after) * band.weight
   }
 
-  /** The first replica is the preferred leader: another order copies nothing. */
+  /** The first replica is the preferred leader, so reordering replicas moves leadership without copying data. */
   *#changeLeaders(measure: number): Steps {
     const { holders, placed: all } = this.#layout
     for (const [index, placed] of all.entries()) {
@@ -99,7 +100,7 @@ export class Levelling {
     }
   }
 
-  /** False when the next move has to wait for a slot: a worse one in its place would be one more in the end. */
+  /** Returns false if the best move must wait for a slot, because a worse substitute would cost an extra move. */
   *#moveReplicas(measure: number): Steps<boolean> {
     const exhausted = new Map(this.#layout.open.map((holder) => [holder, new Set<Holder>()]))
     const byLoad = [...this.#layout.open]
@@ -119,7 +120,7 @@ export class Levelling {
     }
   }
 
-  /** With a replica in each rack nothing can change racks. That is found out once a pass, not for each pair. */
+  /** Whether any replica can move to that rack. Cached per pass, because often every rack already has a replica. */
   #reachesRack(from: Holder, to: Holder): boolean {
     if (from.broker.rack === to.broker.rack) return true
     const key = `${from.id} ${to.broker.rack}`
@@ -155,7 +156,7 @@ export class Levelling {
       const traffic = writeRate + leads * leaderTraffic(placed.source)
       let gain = countGain + this.#gain(BYTES, from, to, bytes) + this.#gain(TRAFFIC, from, to, traffic)
       if (gain + Math.min(0, leads * leaderGain) <= COPY_COST * bytes ** 2 * this.#bands[BYTES].weight) continue
-      // A move that overfills its destination calls for another one.
+      // A move that overfills its destination makes another move necessary.
       if (to.loads[BYTES] + bytes > this.#bands[BYTES].high) gain /= 2
       if (best !== undefined && gain < best.gain) continue
       const skew = (from.byTopic.get(topic) ?? 0) - (to.byTopic.get(topic) ?? 0) + (leads * Math.sign(leaderGain)) / 4

@@ -1,9 +1,9 @@
-// The brokers of a node with several cores are known by their ids: those of node 3 are 3, 1003002, 1003003 and so on.
-// Controllers and clients thus see the machine of any broker, also of one that is down or behind a shared address, and
-// the metadata log needs no record that Apache Kafka lacks.
+// The brokers of a multi-core node are identified by their ids: node 3 runs brokers 3, 1003002, 1003003 and so on.
+// Controllers and clients can therefore derive any broker's machine, even if the broker is down or behind a shared
+// address, and the metadata log needs no record type that Apache Kafka lacks.
 
 export const CORES_MAX = 128
-/** Ids of seven digits leave the larger ones alone, which operators often derive from addresses. */
+/** Keeps broker ids to seven digits, because operators often derive larger ids from addresses. */
 export const CORES_NODE_ID_MAX = 8999
 const FIRST_ID = 1_000_000
 const IDS_PER_NODE = 1000

@@ -1,7 +1,7 @@
 // Places the replicas of new partitions: evenly over racks, then evenly over the brokers of a rack, with each partition
 // starting one rack and one broker further. Fenced brokers are used last and never lead. The starting positions are
-// random; everything else follows from them. The brokers of one machine count as one in this, and then take turns. The
-// result meets the rule of spread.ts.
+// random; everything else follows from them. The brokers of one machine count as a single broker, and that machine's
+// replicas are then distributed among them. The result satisfies the rule in spread.ts.
 import { machineId } from './machines.ts'
 import { Spread } from './spread.ts'
 
@@ -76,7 +76,7 @@ export function placeReplicas(request: PlacementRequest): { replicas: number[][]
     const chosen = indexes.map((index) => machines[index])
     for (const machine of chosen) machine.addReplica(ids)
 
-    // Only a partition with more replicas than there are machines comes to a machine again.
+    // A machine is used twice only if the partition has more replicas than there are machines.
     while (ids.length < replicationFactor) {
       const [best] = chosen
         .filter(({ brokerIds }) => brokerIds.some((id) => !ids.includes(id)))

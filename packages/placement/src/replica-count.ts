@@ -1,4 +1,4 @@
-// Gives partitions another number of replicas. Only the replicas that are added are copied.
+// Changes the replication factor of partitions. Only the added replicas are copied.
 import { assert } from '@odradek/base'
 import type { BalancedBroker, BalancedPartition } from './layout.ts'
 import { Spread } from './spread.ts'

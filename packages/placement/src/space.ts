@@ -1,4 +1,4 @@
-// How full a move may make a disk. The limits lie apart, so that no move is the reason for the opposite one.
+// How full a move may make a disk. The thresholds are spaced apart, so that no move triggers the reverse move.
 
 export interface Disk {
   readonly id: string
@@ -7,7 +7,9 @@ export interface Disk {
   readonly freeBytes: number
 }
 
-/** The used shares up to which balancing fills a disk, from which it relieves one, and so on. */
+/**
+ * Disk usage thresholds: the limit for balancing, the start of relief, and the limits for healing and running copies.
+ */
 export const USED = { balancing: 0.75, relief: 0.8, healing: 0.9, copying: 0.95 } as const
 
 export function usedShare(disks: readonly Disk[], moreBytes = 0): number {
@@ -22,6 +24,6 @@ export function usedShare(disks: readonly Disk[], moreBytes = 0): number {
 /** A large disk that other programs have nearly filled still has room for small logs. */
 export const isNegligible = (disk: Disk, bytes: number): boolean => bytes <= disk.freeBytes / 100
 
-/** True when a running copy with `bytesLeft` has to end. */
+/** True if a running copy with `bytesLeft` must be cancelled. */
 export const isOverfilled = (disk: Disk, bytesLeft: number): boolean =>
   usedShare([disk]) > USED.copying && !isNegligible(disk, bytesLeft / 2)

@@ -1,5 +1,5 @@
-// The one rule of placement: the replicas of a partition share as few machines as possible, and then as few racks.
-// Creation, healing, balance, removal and the doctor all ask it, so that none of them undoes the work of another.
+// The placement rule: a partition's replicas share as few machines as possible, and then as few racks. Creation,
+// healing, balancing, removal and the doctor all use this rule, so that none of them undoes another's work.
 import { countBeside, machineId } from './machines.ts'
 
 /** Brokers that fail together. */
@@ -10,15 +10,15 @@ export interface LocatedBroker {
   readonly rack?: string | null | undefined
 }
 
-/** More than a partition can have replicas, so that one shared machine outweighs any number of shared racks. */
+/** Exceeds any replica count, so that one shared machine outweighs any number of shared racks. */
 const MACHINE_WEIGHT = 2 ** 15
 
 export class Spread {
-  /** False when all brokers are alike to the rule: each has its own machine, and there are no two racks. */
+  /** False if the rule treats all brokers alike: each is on a separate machine, and there is at most one rack. */
   readonly hasDomains: boolean
   readonly #racks = new Map<number, string>()
 
-  /** Takes brokers that are down too, because their replicas still occupy their racks. */
+  /** Include brokers that are down, because their replicas still occupy their racks. */
   constructor(brokers: readonly LocatedBroker[]) {
     for (const { id, rack } of brokers) {
       if (rack) this.#racks.set(id, rack)
@@ -37,7 +37,7 @@ export class Spread {
     return replicas.filter((id) => this.#racks.get(id) === rack).length
   }
 
-  /** What the replicas share less after one of them has moved; undefined when the move makes them no safer. */
+  /** Returns the failure domain whose spread the move improves, or undefined if it makes the replicas no safer. */
   gain(replicas: readonly number[], { from, to }: { from: number; to: number }): FailureDomain | undefined {
     if (replicas.includes(to)) return undefined
 
@@ -45,12 +45,11 @@ export class Spread {
     if (this.crowding(to, others) >= this.crowding(from, others)) return undefined
     if (countBeside(to, others) < countBeside(from, others)) return 'machine'
 
-    // A broker without a rack may be anywhere. Otherwise the first broker to be given one would attract every
-    // partition.
+    // A broker without a rack may be anywhere. Otherwise, the first broker with a rack would attract every partition.
     return this.#racks.has(from) && this.#racks.has(to) ? 'rack' : undefined
   }
 
-  /** What the replicas share although one of the `candidates` could take a replica and part them. */
+  /** Returns the failure domain that replicas share even though a move to one of the `candidates` would avoid it. */
   findNeedlessSharing(replicas: readonly number[], candidates: readonly LocatedBroker[]): FailureDomain | undefined {
     const gains = this.findSharing(replicas).flatMap((from) =>
       candidates.flatMap(({ id: to }) => this.gain(replicas, { from, to }) ?? [])

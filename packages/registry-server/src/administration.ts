@@ -1,4 +1,5 @@
-// Decides on deletions, configs and modes. The functions only read the state, and return records for it.
+// Decides deletions and changes to configs and modes. The functions only read the state, and return the records to
+// write.
 import { type Config, contextKey, NOOP_KEY, type RegistryRecord, schemaKey, scopeKey, type Version } from './records.ts'
 import { Code, refuse } from './refusal.ts'
 import { requireWritable } from './registration.ts'

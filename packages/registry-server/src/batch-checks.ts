@@ -1,6 +1,6 @@
-// Judges the records of a batch for a broker: each must carry a schema id of its subject, and may have to decode by
-// that schema. It asks a registry through the REST interface, so that it works with any. A verdict needs the registry's
-// word: all other failures reject.
+// Validates a batch's records for a broker: each must carry a schema id of its subject, and may also have to decode
+// with that schema. It uses the REST API, so it works with any registry. A record is only reported as invalid on a
+// definite response from the registry; all other failures reject the promise.
 import { Lru } from '@odradek/base'
 import type { SchemaRule } from '@odradek/config'
 import { forEachRecord, RecordBatch, type RecordError } from '@odradek/protocol'
@@ -19,7 +19,7 @@ import { splitSubject } from './subjects.ts'
 export interface BatchChecksOptions {
   readonly registry: Pick<SchemaRegistry, 'alias' | 'idsByGuid' | 'subjectsById' | 'getById' | 'resolve'>
   readonly monotonicMs: () => number
-  /** Runs work on schemas, which may never end. Returns false if it had to be stopped. */
+  /** Runs schema work, which might never terminate, under a limit. Returns false if it had to be stopped. */
   readonly runLimited: (work: () => void, topic: string) => boolean
 }
 
@@ -36,7 +36,7 @@ interface Part {
   readonly bytes: Buffer
 }
 
-/** A schema that the subject has, and the bytes that name it in a record. */
+/** A schema that is registered under the subject, and the id bytes that identify it in a record. */
 interface Accepted {
   readonly id: Buffer
   readonly schema?: CompiledSchema
@@ -48,7 +48,7 @@ const RECORD_ERRORS_MAX = 100
 const REASON_LENGTH_MAX = 500
 const IDS_PER_BATCH_MAX = 1000
 const CACHED_MAX = 1000
-/** Topics that decode ask for every batch, and a refusal is never kept. */
+/** How long an accepted id is cached, because topics that decode check every batch. Rejections are never cached. */
 const ACCEPTED_MS = 5000
 
 export class BatchChecks {

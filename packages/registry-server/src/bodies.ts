@@ -1,5 +1,5 @@
-// The bodies of requests, checked and in the form in which they are stored. An unknown field is left out, as
-// Confluent's registry does, unless it is a misspelling of one that is missing.
+// Validates request bodies and converts them to their stored form. As in Confluent's registry, an unknown field is
+// ignored, unless it is a misspelling of a missing field.
 import { closest } from '@odradek/base'
 import { isObject, type JsonObject, sortKeys, withoutNulls } from './json.ts'
 import {

@@ -16,7 +16,7 @@ interface Services {
 
 export interface Call extends Services {
   readonly rights: Rights
-  /** The segments of the path that the route leaves open. */
+  /** The path segments that match the route's wildcards. */
   readonly segments: readonly string[]
   readonly query: URLSearchParams
   readonly body: unknown
@@ -53,14 +53,14 @@ export function page<T>({ query }: Call, items: readonly T[]): readonly T[] {
   return items.slice(offset, limit < 0 ? undefined : offset + limit)
 }
 
-/** A subject or a context on which the user has the right; empty for the default context. */
+/** Returns the path's subject or context (empty for the default context), after checking the user's permission. */
 export function scopeName({ segments, parent, rights }: Call, operation: Operation): string {
   const scope = qualify(segments[0] ?? '', { parent })
   requireRight(rights, operation, scope)
   return scope
 }
 
-/** The subject of the path or its alias, on which the user has the right. */
+/** Returns the path's subject with any alias resolved, after checking the user's permission. */
 export function subjectName(call: Call, state: State, operation: Operation): string {
   const subject = resolveAlias(call, state)
   requireRight(call.rights, operation, subject)

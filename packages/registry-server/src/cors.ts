@@ -2,7 +2,7 @@
 import type { OriginGuard } from '@odradek/http'
 
 export interface CorsOptions {
-  /** A `*` in an origin stands for any text. */
+  /** A `*` in an origin matches any string. */
   readonly origins: readonly string[]
   readonly methods: readonly string[]
   readonly headers: readonly string[]

@@ -1,4 +1,4 @@
-// All work on the texts of schemas. A job and its outcome are plain data, so another process can do it.
+// All processing of schema source. A job and its outcome are plain data, so another process can run the job.
 import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { errorText } from '@odradek/base'
@@ -44,7 +44,7 @@ export interface Outcome {
 
 export class Jobs {
   readonly #parsers = new Map<string, Parse>()
-  /** The steps of a registration follow each other, and need the same few schemas. */
+  /** Recently parsed schemas, because the consecutive steps of a registration need the same few schemas. */
   #recent: { readonly texts: Texts; readonly parsed: Parsed }[] = []
 
   /** Loads the library of a format. False if there is no such format. */

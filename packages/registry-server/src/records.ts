@@ -33,7 +33,7 @@ export type RuleSet = { readonly [List in (typeof RULE_LISTS)[number]]?: readonl
   readonly enableAt?: string
 }
 
-/** What an id stands for. */
+/** The content that a schema id identifies. */
 export interface Content {
   /** Absent for Avro. */
   readonly schemaType?: string
@@ -55,7 +55,7 @@ export interface Version extends Content {
 export interface Config {
   readonly alias?: string
   readonly normalize?: boolean
-  /** False lets in any Avro namespace and default. */
+  /** If false, any Avro namespace and default is accepted. */
   readonly validateNewSchemas?: boolean
   readonly compatibilityLevel?: Level
   readonly compatibilityGroup?: string
@@ -72,7 +72,7 @@ export interface Key {
   readonly tenant?: string
   readonly context?: string
   readonly magic: number
-  /** Redpanda's: the offset that the writer expected. */
+  /** Written by Redpanda: the offset at which the writer expected the record. */
   readonly seq?: number
 }
 
@@ -98,12 +98,12 @@ export const scopeKey = (keytype: 'CONFIG' | 'MODE', subject: string): Key => ({
 export const contextKey = (context: string): Key => ({ keytype: 'CONTEXT', tenant: 'default', context, magic: 0 })
 
 /**
- * Other registries ignore the value of this key. Here it keeps the highest ids, which compaction would forget after a
- * deletion.
+ * Other registries ignore this key's value. This registry stores the highest ids in it, which compaction would
+ * otherwise lose after a deletion.
  */
 export const NOOP_KEY: Key = { keytype: 'NOOP', magic: 0 }
 
-/** The spelling of a key that this registry writes. Redpanda and Karapace have others. */
+/** The form of a key that this registry writes. Redpanda and Karapace format keys differently. */
 export function canonicalKey(key: Key): Key {
   if (key.keytype === 'SCHEMA') return schemaKey(key as Key & Version)
   return key.keytype === 'CONFIG' || key.keytype === 'MODE' ? scopeKey(key.keytype, key.subject ?? '') : key
@@ -126,7 +126,7 @@ export const isSameContent = (a: Content, b: Content): boolean =>
 
 const RULE_FIELDS = ['name', 'doc', 'kind', 'mode', 'type', 'tags', 'params', 'expr', 'onSuccess', 'onFailure']
 
-/** Confluent's GUID: the MD5 of the texts of a schema, one after the other. */
+/** Confluent's GUID: the MD5 of the schema's concatenated strings. */
 export function computeGuid({ schema, references, metadata, ruleSet, md5 }: Content & Pick<Version, 'md5'>): string {
   if (md5) return formatGuid(Buffer.from(md5, 'base64').toString('hex'))
   const parts: Buffer[] = []

@@ -44,7 +44,7 @@ export class Refusal extends HttpError {
   }
 }
 
-/** Ends a decision that is to begin again after `wait`. */
+/** Aborts a decision, which restarts after `wait` resolves. */
 export class Interruption extends Error {
   readonly wait: () => Promise<void>
 

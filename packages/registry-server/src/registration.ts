@@ -1,5 +1,5 @@
-// Decides on registrations, look-ups and checks of compatibility. The functions only read the state, and return records
-// for it.
+// Decides registrations, lookups and compatibility checks. The functions only read the state, and return the records to
+// write.
 import { assert } from '@odradek/base'
 import { INT_MAX, type SchemaRequest } from './bodies.ts'
 import { compareTexts, isSameJson, sortKeys } from './json.ts'
@@ -51,7 +51,7 @@ export function register(candidate: Candidate): Decision<Version> {
     content,
     (request.version === -1 ? live.slice(-1) : live).filter((each) => isWanted(request, each))
   )
-  // Serializers register their schema at each start, also while the registry is read-only.
+  // Serializers register their schema at every startup, even while the registry is read-only.
   if (known !== undefined) return { records: [], response: known }
   requireWritable(state, subject)
   if (isImport !== (request.id !== undefined) || state.mode(subject) === 'FORWARD')
@@ -98,7 +98,7 @@ export function register(candidate: Candidate): Decision<Version> {
 const isWanted = ({ id, version = -1 }: SchemaRequest, stored: Version): boolean =>
   (id ?? stored.id) === stored.id && (version === -1 || version === stored.version)
 
-/** An import keeps the spelling of its text, because the GUID follows from it. An id keeps the spelling that it has. */
+/** An import keeps its exact source, from which the GUID is derived. An existing id keeps its stored source. */
 function imported({ state, schemas, subject, request, normalize }: Candidate, content: Located): Located {
   const [owner] = state.byId(splitSubject(subject).context, request.id ?? 0)
   if (owner === undefined) return normalize || !request.schema.trim() ? content : { ...content, schema: request.schema }
@@ -122,7 +122,7 @@ export function lookUp(candidate: Candidate, { deleted }: { deleted: boolean }):
   return find(candidate.foldsMaps) ?? find(!candidate.foldsMaps)
 }
 
-/** The reasons why the schema could not follow the versions. */
+/** Returns the reasons why the schema is incompatible with the `previous` versions. */
 export function testCompatibility(candidate: Candidate, previous: readonly Version[]): string[] {
   return check(candidate, inherit(candidate.state, prepare(candidate)), previous)
 }
@@ -146,8 +146,8 @@ function check(
 }
 
 /**
- * The schema of the request as it would be stored. Without a text it is the latest one, for a change of metadata or
- * rules.
+ * Returns the request's schema as it would be stored. A request with an empty schema only changes metadata or rules,
+ * and uses the latest schema.
  */
 function prepare({ state, schemas, subject, request, normalize: isAsked, foldsMaps }: Candidate): Located {
   if (request.schema.trim() === '') {
@@ -166,7 +166,7 @@ function prepare({ state, schemas, subject, request, normalize: isAsked, foldsMa
     const schema = schemas.ask(state, content, { kind: 'canonical', normalize, foldsMaps })
     return { ...content, schema }
   } catch (error) {
-    // Another registry may have stored a text that this one cannot parse.
+    // Another registry may have stored a schema that this one cannot parse.
     const isStored = (each: Version) =>
       each.schema === content.schema && isSameJson(each.references ?? [], references ?? [])
     if (error instanceof Refusal && state.versions(subject, { deleted: true }).some(isStored)) return content
@@ -175,8 +175,8 @@ function prepare({ state, schemas, subject, request, normalize: isAsked, foldsMa
 }
 
 /**
- * Metadata and rules that are not given are those of the latest version, between the defaults and the overrides of the
- * config.
+ * Omitted metadata and rules are inherited from the latest version. They override the config's defaults, and the
+ * config's overrides take precedence over them.
  */
 function inherit(state: State, content: Located): Located {
   const config = state.config(content.subject)
@@ -214,9 +214,9 @@ function findMatch(candidate: Candidate, content: Located, versions: readonly Ve
   const { state, schemas, subject } = candidate
   const normalize = candidate.normalize || state.config(subject).normalize === true
   const identity = (each: Located) => schemas.identity(state, each, { normalize })
-  // A class that Java generates has its schema in one piece.
+  // A generated Java class embeds its schema with all references inlined.
   const isWhole = schemaTypeName(content) === 'AVRO' && !content.references?.length
-  // The registry itself sets the property with the version, so it does not tell schemas apart.
+  // The registry sets the version property itself, so that property does not distinguish schemas.
   const attributes = (each: Content) => ({
     ...pickContent(each),
     schema: undefined,

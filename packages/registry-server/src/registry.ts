@@ -12,7 +12,7 @@ import { joinSubject } from './subjects.ts'
 
 export interface RegistryOptions extends StoreOptions, Pick<SchemasOptions, 'runElsewhere'> {
   readonly cors?: CorsOptions
-  /** True on a loopback address: public host names are refused, because a web page can point its own name there. */
+  /** True on a loopback address. Public host names are then rejected, to prevent DNS rebinding. */
   readonly isLocal?: boolean
   /** False refuses changes of modes. */
   readonly canChangeMode?: boolean
@@ -36,7 +36,7 @@ export interface HttpResponse {
 const CONTENT_TYPE = 'application/vnd.schemaregistry.v1+json'
 const BODY_TYPES = /^application\/(json|octet-stream|vnd\.schemaregistry(\.v1)?\+json)\s*(;|,|$)/i
 const LOCAL_HOSTS = /^([^.]*|[\d.]+|\[.*\]|.*\.(localhost|internal))$/
-/** These would change a result. Other parameters that a route lacks are ignored, as Confluent's registry does. */
+/** Unimplemented parameters that would change a result. As in Confluent's registry, other unknown ones are ignored. */
 const UNBUILT = /^(force|recursive|aliases|ruleType|findTags|referenceFormat)$/
 const router = new Router(routes.map(([method, path, parameters, handle]) => ({ method, path, parameters, handle })))
 
@@ -104,7 +104,7 @@ export class Registry {
     const parts = hasContext ? all.slice(2) : all
     const { route, wildcards } = router.require(method, parts)
     const { parameters, handle } = route
-    // Clients send them with the values that turn them off.
+    // Clients often send these parameters with values that disable them, which is allowed.
     for (const [name, value] of query) {
       if (UNBUILT.test(name) && !parameters.split(' ').includes(name) && !/^(false)?$/i.test(value)) {
         refuse(Code.BAD_REQUEST, `The parameter ${name} is not supported here`)

@@ -1,4 +1,4 @@
-// What a user may do: the rights on a subject are those on its topic.
+// Authorization: a user's permissions on a subject are the permissions on the subject's topic.
 import type { Version } from './records.ts'
 import { Code, refuse } from './refusal.ts'
 import type { State } from './state.ts'
@@ -6,13 +6,13 @@ import { splitSubject } from './subjects.ts'
 
 export type Operation = 'DESCRIBE' | 'WRITE' | 'DELETE' | 'ALTER_CONFIGS'
 
-/** Without a topic it is about the cluster. */
+/** Without a topic, checks the permission on the cluster. */
 export type Rights = (operation: Operation, topic?: string) => boolean
 
 export const ALL_RIGHTS: Rights = () => true
 
 /**
- * A subject that is not named after a topic has the ACLs of a topic with its own name. A context as a whole has no
+ * A subject that is not named after a topic uses the ACLs of a topic with the subject's name. A whole context has no
  * topic.
  */
 function subjectTopic(subject: string): string | undefined {

@@ -97,7 +97,7 @@ async function findAllById(call: Call, { mayBeStale = false } = {}): Promise<rea
     versions.some((each) => name === '' || splitSubject(each.subject).name === name)
   const stale = locate(call.store.state)
   const known = call.store.state.byId(stale.context, id)
-  // The schema of an id never changes, so consumers get it also while Kafka is away.
+  // The schema for an id never changes, so it can be served even while Kafka is unavailable.
   const mayServe = mayBeStale && !call.store.isReplaced && known.length > 0
   if (mayServe && uses(stale.name)(known)) {
     call.store.refresh()
@@ -145,7 +145,7 @@ async function findByGuid(call: Call): Promise<readonly Version[]> {
   return readable(call, found)
 }
 
-/** The subject names the context of the references. */
+/** Includes the subject, which identifies the context of the references. */
 async function getByGuid(call: Call) {
   const [stored] = await findByGuid(call)
   return { subject: stored.subject, ...(await presentContent(call, stored)) }
@@ -227,7 +227,8 @@ async function readCandidate(call: Call, operation: Operation): Promise<(state: 
   const { schemas } = call
   const request = readSchemaRequest(call.body)
   const normalize = flag(call, 'normalize')
-  // Python and JavaScript send the same descriptor and count differently. A client without a name keeps its indexes.
+  // Python and JavaScript clients send the same descriptor but count messages differently. A client without a user
+  // agent keeps its indexes.
   const countsEntries = !request.schema.includes('{') && /^(python|$)/i.test(call.userAgent)
   await Promise.all(
     (request.schema.trim() ? [schemaTypeName(request)] : SCHEMA_TYPES).map((type) => schemas.load(type))
@@ -244,7 +245,7 @@ async function readCandidate(call: Call, operation: Operation): Promise<(state: 
 }
 
 async function postVersion(call: Call) {
-  // A wrong format must be refused before the write.
+  // Reject an invalid format before the write.
   readFormat(call)
   const candidate = await readCandidate(call, 'WRITE')
   const version = await call.schemas.decide(() => call.store.write((state) => register(candidate(state))))

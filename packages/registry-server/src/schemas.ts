@@ -1,8 +1,9 @@
-// The questions of one request about schemas and their references. A reference is always a version in the registry:
-// nothing is read from the network or the disk.
+// One request's operations on schemas and their references. A reference is always a version in the registry: nothing is
+// read from the network or the disk.
 //
-// Decisions are synchronous, but must not hold up other requests. So a job that is large, or that follows many small
-// ones, interrupts its decision. `decide` waits and begins again on the current state, with the outcomes so far.
+// Decisions are synchronous, but must not block other requests. A job that is large, or that follows many small jobs,
+// therefore interrupts its decision. `decide` waits, and then restarts the decision on the current state, reusing the
+// outcomes so far.
 
 import type { World } from '@odradek/world'
 import { type Import, REASONS_MAX, type Reason } from './formats/format.ts'
@@ -23,7 +24,7 @@ export type Located = Content & { readonly subject: string; readonly version?: n
 
 export interface SchemasOptions {
   readonly world: Pick<World, 'clock' | 'timers'>
-  /** Does a large job away from the event loop. */
+  /** Runs a large job off the event loop. */
   readonly runElsewhere?: (job: Job) => Promise<Outcome>
 }
 
@@ -72,7 +73,7 @@ export class Schemas {
     return refuse(Code.INVALID_SCHEMA, `Invalid schema of type ${schemaTypeName(schema)}: ${failure}`)
   }
 
-  /** The same for all spellings of a schema. One that another registry stored may have only its text. */
+  /** A canonical string for the schema. Falls back to the source if it cannot be parsed, as from another registry. */
   identity(state: State, schema: Located, { normalize }: { normalize: boolean }): string {
     const known = this.#caches.identities[normalize ? 'normal' : 'plain']
     const identity = known.get(schema) ?? this.#outcome(state, [schema], { kind: 'identity', normalize }).result
@@ -81,7 +82,7 @@ export class Schemas {
     return identity
   }
 
-  /** The reasons against the newest of `previous` that has any. */
+  /** Returns the incompatibilities with the newest version in `previous` that has any. */
   incompatibilities(state: State, schema: Located, level: Level, previous: readonly Version[]): string[] {
     if (level === 'NONE') return []
     for (const old of level.endsWith('TRANSITIVE') ? previous.toReversed() : previous.slice(-1)) {

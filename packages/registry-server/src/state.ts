@@ -46,7 +46,7 @@ class Index<K = string> {
   }
 }
 
-/** A number needs no memory of its own. */
+/** Uses a number where possible, because it needs no heap allocation. */
 const idKey = (context: string, id: number): string | number => (context === DEFAULT_CONTEXT ? id : `${id}${context}`)
 
 export class State {
@@ -86,7 +86,7 @@ export class State {
         else this.#contexts.add(String(key.context))
         return undefined
       case 'DELETE_SUBJECT':
-        // Redpanda names no version.
+        // Redpanda's record has no version.
         for (const each of this.versions(subject)) {
           if (each.version <= (value === null ? 0 : Number(value.version ?? Infinity))) {
             this.#replace(each, { ...each, deleted: true })

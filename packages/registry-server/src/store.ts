@@ -1,9 +1,9 @@
-// The topic of a registry, as an ordinary client reads and writes it. Several instances may share it.
+// Reads and writes the registry's topic as an ordinary client. Several instances may share the topic.
 //
-// A writer takes the one transactional id, which fences all other writers, reads to the end, decides, and commits. So a
-// committed record was decided on all records before it. Confluent's registry also reads aborted records, and therefore
-// each transaction first restores the keys of the aborted records before it. A write is confirmed after its replay, so
-// a reader that has reached the last stable offset has all confirmed writes.
+// A writer acquires the single transactional id, which fences all other writers, reads to the end, decides, and
+// commits. Each committed record is therefore based on all earlier records. Confluent's registry also reads aborted
+// records, so each transaction first rewrites the keys of preceding aborted records with their committed values. A
+// write is confirmed after it is replayed, so a reader at the last stable offset has all confirmed writes.
 import { assert, registryRetentionMs, SCHEMAS_TOPIC, SerialQueue } from '@odradek/base'
 import type { Admin, Consumer, Kafka, Producer, TopicDescription } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
@@ -43,7 +43,7 @@ export class Store {
   readonly #options: StoreOptions
   readonly #partition: { readonly topic: string; readonly partition: number }
   readonly #admin: Admin
-  /** Other spellings of a key. A deletion needs a tombstone for each, or compaction would bring the old value back. */
+  /** Other serializations of a key. A deletion needs a tombstone for each, or compaction would resurrect the value. */
   readonly #spellings = new Map<string, Set<string>>()
   readonly #state: State
   readonly #reads = new SerialQueue()
@@ -72,7 +72,7 @@ export class Store {
     return this.#state
   }
 
-  /** The last read found another topic under the name, in which the ids of the state may stand for other schemas. */
+  /** True if the last read found the topic recreated, so that the state's ids may now identify other schemas. */
   get isReplaced(): boolean {
     return this.#isReplaced
   }
@@ -164,7 +164,7 @@ export class Store {
     const policy = [...configs.values()][0]?.entries.get('cleanup.policy')?.value
     if (policy !== 'compact')
       refuse(Code.STORE_ERROR, `${topic} has cleanup.policy=${policy}, which loses schemas: set it to compact`)
-    // Those registries do not take the transactional id, so nothing would fence them.
+    // Those registries do not use the transactional id, so nothing would fence them.
     const { values: groups } = await this.#admin.describeClassicGroups([groupId], CALL).outcomes()
     if (groups.get(groupId)?.members.length)
       refuse(Code.STORE_ERROR, `Another registry is running in the group ${groupId}: stop it before writing here`)
@@ -215,7 +215,9 @@ export class Store {
     refuse(Code.STORE_ERROR, `${topic} was deleted with its schemas: ${remedy}. Then restart the registries`)
   }
 
-  /** All records after the last committed one are aborted, and all before it are repaired. */
+  /**
+   * Returns records that overwrite the aborted records after the last committed one. Earlier ones are already fixed.
+   */
   async #repairs(): Promise<RegistryRecord[]> {
     const start = this.#lastRecordOffset + 1
     const end = this.#position
@@ -263,8 +265,8 @@ export class Store {
     this.#topicId ??= topicId
     this.#isReplaced = topicId !== this.#topicId
     if (this.#isReplaced) refuse(Code.STORE_ERROR, `${topic} was deleted and created again: restart the registry`)
-    // Partitions cannot be taken away again. Registries write only to the first, but a copy by keys fills the others
-    // too.
+    // The partition count cannot be reduced. Registries write only to partition 0, but a copy that partitions by key
+    // also fills the others.
     if (partitions.length === 1) return
     const others = partitions.slice(1).map((_, index) => ({ topic, partition: index + 1, spec: 'latest' as const }))
     const ends = await this.#admin.listOffsets(others, CALL)

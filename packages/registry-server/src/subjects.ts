@@ -1,5 +1,5 @@
-// Names of subjects. `:.orders:name` is the subject `name` in the context `.orders`; a name without a prefix is in the
-// context `.`. Each context has ids of its own.
+// Subject names. `:.orders:name` is the subject `name` in the context `.orders`; a name without a prefix is in the
+// default context `.`. Each context has separate schema ids.
 import { Code, refuse } from './refusal.ts'
 
 export const DEFAULT_CONTEXT = '.'
@@ -14,7 +14,7 @@ export function splitSubject(subject: string): { context: string; name: string }
 export const joinSubject = (context: string, name: string): string =>
   context === DEFAULT_CONTEXT ? name : `:${context}:${name}`
 
-/** A name without a context is in that of `parent`. */
+/** A name without a context prefix inherits the context of `parent`. */
 export function qualify(subject: string, { parent = '' } = {}): string {
   const { context, name } = splitSubject(subject)
   return joinSubject(name === subject ? splitSubject(parent).context : context, name)

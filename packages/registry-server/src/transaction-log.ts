@@ -1,5 +1,5 @@
-// The registry writes in transactions, whose log wants three brokers by default. Confluent's registry needs only a
-// group, so the files of small clusters often lower only the replicas of the offsets.
+// The registry writes in transactions, and the transaction log needs three brokers by default. Confluent's registry
+// needs only a group, so small clusters often lower only the replication factor of the offsets topic.
 import { TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 
@@ -8,8 +8,8 @@ const OFFSETS_FACTOR = 'offsets.topic.replication.factor'
 const DEFAULT_FACTOR = 3
 
 /**
- * Creates the log with as many replicas as the offsets have, if the brokers cannot create it and nobody chose its
- * factor.
+ * Creates the transaction log with the offsets topic's replication factor, if there are too few brokers for the default
+ * and no factor was configured.
  */
 export async function ensureTransactionLog(admin: Admin, call: { readonly timeoutMs: number }): Promise<void> {
   const { nodes } = await admin.describeCluster(call)

@@ -1,9 +1,9 @@
-// The remote segments of one topic partition, as its records in `__remote_log_metadata` describe them. Only `replay`
-// changes it, after a `restore`.
+// The remote segments of one topic partition, according to its records in `__remote_log_metadata`. After the initial
+// `restore`, only `replay` changes the state.
 //
-// States change as in Apache Kafka, and a record that Kafka drops is dropped. Kafka's look-up sees one segment for each
-// start offset; this one sees every finished copy, so that a short copy of a former leader hides nothing of a longer
-// one. Records of one leader epoch and offset are the same in all copies.
+// State transitions match Apache Kafka, including the records that it drops. Kafka's lookup sees one segment per start
+// offset. This lookup sees every finished copy, so a former leader's short copy cannot hide part of a longer one. All
+// copies have the same record for a given leader epoch and offset.
 
 import type { OffsetSpan, Uuid } from '@odradek/base'
 import { assert } from '@odradek/base'
@@ -37,7 +37,7 @@ const isDeleted = (entry: Entry): boolean => entry.segment.state === 'DELETE_SEG
 class SegmentList {
   #entries: Entry[] = []
   #deletedCount = 0
-  /** No segment has more offsets, which bounds the search for those that reach an offset. */
+  /** The largest offset span of any segment, which bounds the search for segments that contain an offset. */
   #spanMax = 0
 
   add(entry: Entry): void {
@@ -98,7 +98,7 @@ export class RemoteLogMetadataCache {
     return this.#byId.size
   }
 
-  /** Of the segments in COPY_SEGMENT_FINISHED. */
+  /** The total size of the segments in COPY_SEGMENT_FINISHED. */
   get finishedBytes(): number {
     return this.#finishedBytes
   }

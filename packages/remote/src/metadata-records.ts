@@ -60,8 +60,8 @@ export function encodeRemoteLogMetadata(record: RemoteLogMetadata): Buffer {
 }
 
 /**
- * Throws DecodeError for bytes that are no such record, or one of an unknown type, version or state. The result does
- * not refer to `value`.
+ * Throws DecodeError for malformed bytes, or for an unknown type, version or state. The result shares no memory with
+ * `value`.
  */
 export function decodeRemoteLogMetadata(value: Buffer): RemoteLogMetadata {
   const { apiKey, version, body } = decodeMetadataRecordFrame(value)

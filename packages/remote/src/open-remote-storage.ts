@@ -2,9 +2,7 @@ import { type BrokerConfig, remoteStoreSettings } from '@odradek/config'
 import type { World } from '@odradek/world'
 import type { RemoteStorage } from './remote-storage.ts'
 
-/**
- * The store that the settings name. Nothing is read or written yet, so that a broker starts while its store is away.
- */
+/** Creates the configured store. It performs no I/O yet, so that a broker can start while its store is unavailable. */
 export async function openRemoteStorage(config: BrokerConfig, world: World): Promise<RemoteStorage> {
   const settings = remoteStoreSettings(config)
   const store =

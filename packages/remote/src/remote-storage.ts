@@ -35,7 +35,9 @@ export interface RemoteStorage {
   copySegment(segment: RemoteSegment, data: LogSegmentData, signal: AbortSignal): Promise<Buffer | null>
   /** Exactly the bytes of `range` that lie within `segment.sizeInBytes`. The caller checks the CRCs of the batches. */
   fetchSegment(segment: RemoteSegment, range: ByteRange, signal: AbortSignal): Promise<Buffer>
-  /** The transaction index of a segment that has none is empty. `findOpen` helps to tell that from a lost index. */
+  /**
+   * Returns an empty transaction index if the segment has none. `findOpen` helps distinguish that from a lost index.
+   */
   fetchIndex(
     segment: RemoteSegment,
     type: IndexType,
@@ -45,13 +47,13 @@ export interface RemoteStorage {
   /** Removes all that any copy of the segment has written. Succeeds when nothing is there. */
   deleteSegment(segment: RemoteSegment, signal: AbortSignal): Promise<void>
   /**
-   * The whole copies in the store that are not `known`, in COPY_SEGMENT_STARTED. Rejects when one of them cannot be
-   * described.
+   * Returns the complete copies in the store that are not `known`, in state COPY_SEGMENT_STARTED. Rejects if the
+   * metadata of any copy cannot be read.
    */
   findSegments(partition: TopicIdPartition, known: ReadonlySet<Uuid>, signal: AbortSignal): Promise<RemoteSegment[]>
   /** Writes, reads and deletes a small object of this broker. */
   checkAccess(nodeId: number, signal: AbortSignal): Promise<void>
-  /** A short text beside the segments; undefined when there is none. */
+  /** Reads a short marker string that is stored next to the segments. Returns undefined if there is none. */
   readMark(name: string, signal: AbortSignal): Promise<string | undefined>
   /** Undefined deletes it. */
   writeMark(name: string, mark: string | undefined, signal: AbortSignal): Promise<void>
@@ -64,12 +66,12 @@ export function remoteNotFound(what: string): OdradekError {
   return new OdradekError('REMOTE_NOT_FOUND', `The remote store does not have ${what}`)
 }
 
-/** The store is away, slow or full, or refuses the request. */
+/** The store is unavailable, slow or full, or rejects the request. */
 export function remoteUnavailable(message: string, cause?: unknown): OdradekError {
   return new OdradekError('REMOTE_UNAVAILABLE', message, { cause, retriable: true })
 }
 
-/** The store returns or has stored other bytes than it should. */
+/** The store returned or stored incorrect bytes. */
 export function remoteCorrupt(message: string, cause?: unknown): OdradekError {
   return new OdradekError('REMOTE_CORRUPT', message, { cause, retriable: true })
 }
@@ -78,7 +80,7 @@ export function isRemoteNotFound(error: unknown): boolean {
   return error instanceof OdradekError && error.code === 'REMOTE_NOT_FOUND'
 }
 
-/** The store responds, and lacks the object or has other bytes. */
+/** True if the store responded, but the object is missing or corrupt. */
 export function isRemoteLoss(error: unknown): boolean {
   return isRemoteNotFound(error) || (error instanceof OdradekError && error.code === 'REMOTE_CORRUPT')
 }

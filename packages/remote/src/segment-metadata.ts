@@ -56,7 +56,7 @@ export interface RemoteSegment extends RemoteLogEvent {
 export interface RemoteSegmentUpdate extends RemoteLogEvent {
   readonly type: 'update'
   readonly segmentId: Uuid
-  /** Replaces that of the segment, so each update repeats it. */
+  /** Replaces the segment's custom metadata, so each update repeats it. */
   readonly customMetadata: Buffer | null
   readonly state: RemoteSegmentState
 }

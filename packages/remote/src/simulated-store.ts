@@ -1,5 +1,5 @@
-// A remote store in memory that fails as real ones do. All nodes of a simulation share one, and each connects with its
-// own timers: a call of a node that crashes stops where it is, and leaves what it has written so far.
+// An in-memory remote store with realistic failures. All nodes of a simulation share one store, and each connects with
+// its own timers: if a node crashes, its calls stop midway and leave partial writes behind.
 import type { Prng, Uuid } from '@odradek/base'
 import { sleep, type Timers } from '@odradek/world'
 import {
@@ -27,8 +27,8 @@ export interface StoreConditions {
   /** The chance of a copy or a deletion to succeed and report a failure. */
   lostResponseChance: number
   /**
-   * The chance of a fetch to arrive damaged. One of records returns a flipped bit; one of an index is REMOTE_CORRUPT,
-   * as by a checksum.
+   * The chance that a fetch is corrupted. A segment fetch returns a flipped bit; an index fetch fails with
+   * REMOTE_CORRUPT, like a checksum failure.
    */
   wrongBytesChance: number
 }

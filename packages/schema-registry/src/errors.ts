@@ -8,7 +8,7 @@ import { errorText, OdradekError } from '@odradek/base'
 export class RegistryError extends OdradekError {
   readonly status: number
   readonly errorCode: number
-  /** What the registry said, without the request and the status. */
+  /** The registry's error message, without the request and the status. */
   override readonly reason: string
 
   constructor(message: string, { status, errorCode, reason }: { status: number; errorCode: number; reason?: string }) {
@@ -40,7 +40,7 @@ export function schemaInvalid(message: string, cause?: unknown): OdradekError {
   return new OdradekError('SCHEMA_INVALID', message, { cause })
 }
 
-/** `format` is such as `an Avro schema`. */
+/** `format` describes the expected input, such as `an Avro schema`. */
 export function parsing<T>(format: string, parse: () => T): T {
   try {
     return parse()
@@ -51,7 +51,7 @@ export function parsing<T>(format: string, parse: () => T): T {
   }
 }
 
-/** Names the reference in which a model finds a mistake. The schema itself has no name. */
+/** Adds the reference's name to a parse error. The root schema has an empty name. */
 export function inReference<T>(name: string, parse: () => T): T {
   try {
     return parse()

@@ -1,5 +1,5 @@
-// A record that shows the fields of a schema, for people to edit. A type within itself is left out, and so is all
-// beyond a number of values. Of a JSON Schema's conditions, patterns and the rarer ones are not followed.
+// Generates an example record for a schema, for users to edit. Recursive types are omitted, and the number of values is
+// limited. JSON Schema patterns and rarely used constraints are ignored.
 import { isJsonObject, type JsonObject, parseExactJson } from '@odradek/base'
 import protobufjs from 'protobufjs'
 import { bytesMeaning, integerMeaning } from './avro/logical-types.ts'

@@ -1,4 +1,4 @@
-// Keys and values of any format to and from JSON, for people.
+// Converts keys and values of any format to and from human-readable JSON.
 import { Lru, type OdradekError } from '@odradek/base'
 import { avroMapping } from './avro/json.ts'
 import { compileSchema } from './compiled-schema.ts'
@@ -13,7 +13,7 @@ import { frame, type SchemaId, unframe } from './wire-format.ts'
 const FORMATS = { AVRO: 'Avro', PROTOBUF: 'Protobuf', JSON: 'JSON Schema' }
 const FAILURE_MS = 10_000
 const CACHED_MAX = 1000
-/** Stands for the schemas of a registry that does not respond. */
+/** The failure cache key that covers all schemas when the registry does not respond. */
 const EVERY_ID = ''
 
 const MAPPINGS = { AVRO: avroMapping, PROTOBUF: protobufMapping, JSON: jsonSchemaMapping }
@@ -30,13 +30,13 @@ export function jsonMapping(schema: ResolvedSchema, options: MappingOptions = {}
 
 interface EncoderOptions extends MappingOptions {
   readonly id: number
-  /** Each text is an object with the cells of a table's row, which get their types from the schema. */
+  /** Each input is an object with the cells of a table row. The schema determines their types. */
   readonly isRow?: boolean
   /** A string needs no quotes. */
   readonly isKey?: boolean
 }
 
-/** Returns a function from a JSON text to the bytes of a record, which throws for a text that does not fit. */
+/** Returns a function that encodes JSON as a record's bytes, and throws if the JSON does not match the schema. */
 export function jsonEncoder(
   schema: ResolvedSchema,
   { id, isRow, isKey, ...options }: EncoderOptions
@@ -57,11 +57,11 @@ export function jsonEncoder(
 interface Decoded {
   readonly format: string
   readonly text: string
-  /** Only for a search, and only where the schema knows more than the text. */
+  /** Present only for searches, and only if the schema has information that the JSON lacks. */
   readonly find?: (path: readonly string[]) => FoundValue[]
 }
 
-/** The function rejects with the reason why the bytes are not decoded. The subject decides the context of their id. */
+/** The returned function rejects if the bytes cannot be decoded. The subject selects the context of the schema id. */
 export function jsonDecoder(
   registry: SchemaRegistry,
   monotonicMs: () => number,
@@ -69,7 +69,7 @@ export function jsonDecoder(
 ): (bytes: Buffer, subject?: string, use?: { readonly isSearched?: boolean }) => Promise<Decoded> {
   const schemas = new Lru<string, NamedMapping>(CACHED_MAX)
   const failures = new Lru<string, { readonly error: Error; readonly untilMs: number }>(CACHED_MAX)
-  // Without this memory each record of a list would cost a request or a timeout.
+  // Cache failures, or each record in a list would cost a request or a timeout.
   const load = async (id: SchemaId, subject?: string): Promise<NamedMapping> => {
     const key = `${id} ${subject}`
     const known = schemas.get(key)

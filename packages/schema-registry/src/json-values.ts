@@ -1,10 +1,10 @@
-// The JSON that people see and type, in the parts that all formats share. What is printed can be sent again.
+// The format-independent parts of the JSON that users read and write. Any printed value is accepted as input.
 import { numberDigits, parseExactJson, rawJson } from '@odradek/base'
 import { doubleToString, floatToString } from '@odradek/java'
 
 /**
- * `logical` has values by their meaning. `raw` has them as the serdes do: a decimal is bytes, a time a number, and each
- * message its fields. `java` is the JSON of Confluent's console tools.
+ * `logical` formats values by their logical type. `raw` shows them as the serdes do: a decimal as bytes, a time as a
+ * number, and each message as its fields. `java` is the JSON of Confluent's console tools.
  */
 export type JsonForm = 'logical' | 'raw' | 'java'
 
@@ -13,36 +13,36 @@ export interface MappingOptions {
   readonly form?: JsonForm | undefined
   /** The Protobuf message that is written. */
   readonly message?: string | undefined
-  /** Protobuf's fields are printed with the names of their file. */
+  /** Prints Protobuf fields with their names from the .proto file. */
   readonly keepsNames?: boolean
 }
 
-/** A part of a record that a search has named. */
+/** A value that a search path selected in a record. */
 export interface FoundValue {
   /** Its JSON. */
   readonly shown: unknown
-  /** The steps of the path that lead further into `shown`, of which the schema says nothing. */
+  /** The remaining path steps within `shown`, which the schema does not describe. */
   readonly rest?: readonly string[]
-  /** The number for which a text stands: that of an enum's value, a time, a decimal or a long. */
+  /** The numeric form of a string value: an enum value, a time, a decimal or a long. */
   readonly number?: string
-  /** It has 32 bits, so a number must be rounded like it before a comparison. */
+  /** True for a 32-bit float, so that a number is rounded to that precision before a comparison. */
   readonly isFloat?: boolean
 }
 
-/** The bytes are those after the schema id. Each function throws for input that does not fit. */
+/** `payload` is the bytes after the schema id. Each function throws for input that does not match the schema. */
 export interface JsonMapping {
   print(payload: Buffer): string
   /** The parts at a path, whose steps may be any name or number that the schema has for a field, or `*`. */
   find?(payload: Buffer, path: readonly string[]): FoundValue[]
   encode(text: string): readonly Uint8Array[]
-  /** The JSON value that a cell of a table stands for in a field. */
+  /** Converts a table cell to the JSON value for a field. */
   readCell(field: string, cell: string): unknown
 }
 
 const NUMBER = /^([+-]?\d{1,2000})(?:\.(\d{1,2000}))?(?:e([+-]?\d{1,3}))?$/i
 const NOT_FINITE = /^(NaN|-?Infinity)$/
 
-/** A number, or a text of one, times 10^scale; undefined unless that is whole. */
+/** Multiplies a number or numeric string by 10^scale. Returns undefined unless the result is an integer. */
 export function readScaled(value: unknown, scale = 0): bigint | undefined {
   const text = typeof value === 'string' ? value : numberDigits(value)
   const [, whole, fraction = '', exponent = 0] = NUMBER.exec(text ?? '') ?? []
@@ -66,7 +66,7 @@ export const readBase64 = (value: unknown): Buffer | undefined =>
     ? Buffer.from(value, 'base64')
     : undefined
 
-/** A long beyond 2^53 is a text, because most readers of JSON would round it. */
+/** A long beyond 2^53 becomes a string, because most JSON parsers would round it. */
 export function showScalar(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('base64')
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
@@ -89,7 +89,7 @@ export function printRaw(value: unknown): string {
   })
 }
 
-/** For a field that is no text. Spreadsheets write TRUE and FALSE. */
+/** Parses a cell for a non-string field. Spreadsheets write TRUE and FALSE. */
 export function parseCell(cell: string): unknown {
   try {
     return parseExactJson(/^(true|false)$/i.test(cell) ? cell.toLowerCase() : cell || 'null')

@@ -1,4 +1,4 @@
-// For commands and the console, which show and take records as JSON.
+// For commands and the console, which display and accept records as JSON.
 
 export { exampleRecord } from './example-record.ts'
 export { jsonDecoder, jsonEncoder, jsonMapping } from './json-records.ts'

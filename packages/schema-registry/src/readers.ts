@@ -1,5 +1,5 @@
-// The compiled schemas of a serde, by their ids. Each context of a registry has its own ids, so a serde that knows no
-// subject or context keeps them for each topic.
+// A serde's compiled schemas, by id. Each registry context has separate ids, so a serde without a subject or context
+// caches them per topic.
 import { Lru } from '@odradek/base'
 import { schemaNotLoaded } from './errors.ts'
 import type { SchemaRegistry } from './schema-registry.ts'
@@ -39,7 +39,7 @@ export class Readers<T> {
     this.#options = options
   }
 
-  /** Throws unless the schema is loaded, and then begins to load it. */
+  /** Returns the reader if the schema is loaded. Otherwise starts loading it, and throws. */
   require(id: SchemaId, topic: string): Reader<T> {
     const ofTopic = this.#options.subjectOfTopic && this.#byTopic.get(topic)?.get(id)
     const reader = ofTopic === undefined ? this.#common.get(id) : ofTopic
@@ -83,7 +83,7 @@ export class Readers<T> {
     const reader = this.#byText.get(text) ?? compile(schema)
     this.#byText.set(text, reader)
     if (ofTopic?.has(id)) ofTopic.set(id, reader)
-    // Only a schema of another context than the default one names its subject.
+    // Only a schema outside the default context includes its subject.
     if (ofTopic === undefined || (found.subject === undefined && !this.#common.get(id))) this.#common.set(id, reader)
   }
 

@@ -1,6 +1,6 @@
-// Requests to a registry with one or several addresses. A request is sent to the address that answered last, then to
-// the others, and after a pause to all of them again; a refusal ends it. An attempt, the whole request and the size of
-// a response are limited.
+// Sends requests to a registry with one or more addresses. A request goes to the address that responded last, then to
+// the others, and after a backoff to all of them again. A non-retriable error response fails it immediately. Each
+// attempt and the whole request have a timeout, and the response size is limited.
 import { tryParseJson } from '@odradek/base'
 import {
   backoffMs,
@@ -35,11 +35,11 @@ export interface ConnectionOptions {
   readonly requestTimeoutMs?: number
   /** The timeout of a call with all its attempts, ms. Default 30 000. */
   readonly timeoutMs?: number
-  /** Rounds over all addresses after the first. Default 3. */
+  /** The number of additional rounds over all addresses. Default 3. */
   readonly retries?: number
-  /** Pause before the second round, ms, doubled up to 1 000. Default 100. */
+  /** The initial backoff between rounds, ms. It doubles up to 1 000. Default 100. */
   readonly retryBackoffMs?: number
-  /** Private authorities, and a certificate of the client, as PEM. */
+  /** Private certificate authorities and a client certificate, as PEM. */
   readonly tls?: Pick<TlsOptions, 'ca' | 'cert' | 'key' | 'servername' | 'rejectUnauthorized'>
   /** The URL of a proxy. Default: that of `KAFKA_OPTS`, or of `HTTPS_PROXY` with `NODE_USE_ENV_PROXY=1`. */
   readonly proxy?: string
@@ -106,9 +106,9 @@ export class RegistryConnection {
     const deadline = AbortSignal.timeout(this.#timeoutMs)
     const ends = signal === undefined ? deadline : AbortSignal.any([signal, deadline])
     const call = { method, path, body: body === undefined ? undefined : JSON.stringify(body), signal: ends }
-    // A deletion is sent to an address only once: after a lost response, a repetition would find nothing to delete.
+    // Send a DELETE to each address only once: after a lost response, a retry would find nothing to delete.
     const rounds = method === 'DELETE' ? 1 : this.#retries + 1
-    // A repetition at the next address would even delete the version before.
+    // A retry at the next address could even delete the previous version.
     const deletesLatest = method === 'DELETE' && path.includes('/versions/latest')
     let last: unknown
     for (let round = 0; round < rounds && !ends.aborted; round++) {
@@ -152,7 +152,7 @@ export class RegistryConnection {
       timeoutMs: this.#requestTimeoutMs,
       bodyBytesMax: responseBytesMax,
       followsRedirects: true,
-      // A request on a kept connection may arrive twice.
+      // A request on a keep-alive connection may arrive twice.
       keepsConnection: method !== 'DELETE'
     })
     const reply = tryParseJson(response.body.toString())

@@ -14,7 +14,7 @@ function checkDepth(value: unknown, depth: number): void {
   for (const child of Object.values(value)) checkDepth(child, depth + 1)
 }
 
-/** One spelling of a decimal number: `1000`, `1e3` and `1000.00` all give `1e3`. Undefined for another text. */
+/** Normalizes a decimal number: `1000`, `1e3` and `1000.00` all give `1e3`. Undefined for any other string. */
 export function canonicalNumber(text: string): string | undefined {
   const [, sign, whole, fraction = '', exponent = '0'] =
     /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d{1,15}))?$/i.exec(text) ?? []

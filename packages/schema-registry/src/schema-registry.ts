@@ -41,7 +41,7 @@ export interface RegisterOptions extends RequestOptions {
 
 export interface Compatibility {
   readonly isCompatible: boolean
-  /** The reasons of the registry. */
+  /** The registry's reasons for an incompatibility. */
   readonly messages: readonly string[]
 }
 
@@ -71,7 +71,7 @@ export class SchemaRegistry {
     return parseId(await this.#connection.request('POST', path, requestBody(schema), options))
   }
 
-  /** A text is a GUID. Each context has its own ids, so the registry looks first where the subject has this one. */
+  /** A string id is a GUID. Each context has separate ids, so the registry first looks in the subject's context. */
   async getById(id: number | string, options: SubjectOptions = {}): Promise<Schema> {
     if (typeof id === 'string') {
       const path = `/schemas/guids/${encodeURIComponent(id)}`
@@ -93,7 +93,7 @@ export class SchemaRegistry {
     if (context !== '') return await load(context, bySubject)
     if (!subject) return await load('', '')
     return await load(subject, bySubject).catch((error) => {
-      // A copied topic has ids that its subject lacks, which some registries refuse.
+      // A copied topic has ids that are not registered under its subject, which some registries reject.
       if (!(error instanceof RegistryError) || error.retriable) throw error
       return load('', '')
     })
@@ -112,14 +112,14 @@ export class SchemaRegistry {
     return new Map(entries.map((each) => [String(each.context), parseId(each)]))
   }
 
-  /** The subject that this one stands for, if it is an alias. */
+  /** Returns the target subject, if this subject is an alias. */
   async alias(subject: string, options?: RequestOptions): Promise<string | undefined> {
     const config = await this.#getUnlessAbsent(`/config/${encodeURIComponent(subject)}`, options)
     const { alias } = (config ?? {}) as { alias?: unknown }
     return typeof alias === 'string' && alias !== '' ? alias : undefined
   }
 
-  /** The level that applies to the subject, such as BACKWARD. With `defaultToGlobal: false`, only its own. */
+  /** The subject's compatibility level, such as BACKWARD. With `defaultToGlobal: false`, only a subject-level value. */
   async compatibilityLevel(
     subject: string,
     options?: RequestOptions & { readonly defaultToGlobal?: boolean }
@@ -195,7 +195,7 @@ export class SchemaRegistry {
     return { id, ...found }
   }
 
-  /** Ascending. `deleted` includes those that are deleted and not yet removed. */
+  /** In ascending order. `deleted` includes soft-deleted versions. */
   async versions(subject: string, options?: RequestOptions & { readonly deleted?: boolean }): Promise<number[]> {
     const path = `/subjects/${encodeURIComponent(subject)}/versions${query({ deleted: options?.deleted })}`
     return parseList(await this.#connection.request('GET', path, undefined, options), isVersion).sort((a, b) => a - b)
@@ -285,7 +285,7 @@ export class SchemaRegistry {
     })
   }
 
-  /** Several callers may wait for one request: each signal ends only its own wait, and the request continues. */
+  /** Callers share one cached request. Each signal aborts only that caller's wait, and the request continues. */
   #kept(key: string, load: () => Promise<Schema>, { signal }: RequestOptions = {}): Promise<Schema> {
     let found = this.#schemas.get(key)
     if (found === undefined) {

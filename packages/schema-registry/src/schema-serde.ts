@@ -1,5 +1,5 @@
 // A client's serde is synchronous, while a registry is not. The schema for writing is registered before the serde
-// exists. Data to read may have any schema id: the newest versions of the subject are loaded at the start, and others
+// exists. Data to read may have any schema id: the newest versions of the subject are preloaded, and others
 // by `load`, which consumers await before they return a record. Without that, reading the record throws
 // SCHEMA_NOT_LOADED, which is retriable because the schema is being loaded.
 
@@ -41,7 +41,7 @@ export interface SerdeOptions extends RequestOptions {
   readonly normalizeSchemas?: boolean
   /** Registers and requests nothing, and cannot write: for consumers. Default false. */
   readonly readOnly?: boolean
-  /** The number of newest versions of the subject that are loaded at the start, 0 to 100. Default 16. */
+  /** The number of newest versions of the subject that are preloaded, 0 to 100. Default 16. */
   readonly preloadVersions?: number
 }
 
@@ -69,8 +69,8 @@ export interface SchemaSerde<T, In = T> extends Serde<T, In> {
    */
   load(bytes: Buffer, topic?: string, part?: 'key' | 'value'): Promise<void> | undefined
   /**
-   * Lets the serde write to a further topic; undefined when it can already. Kafka Streams calls it for its sinks and
-   * stores.
+   * Prepares the serde to write to another topic. Returns undefined if it already can. Kafka Streams calls this for its
+   * sinks and stores.
    */
   prepareWriting(target: WriteTarget): Promise<void> | undefined
 }
@@ -79,7 +79,7 @@ export interface WriteTarget {
   /** The topic that `serialize` gets. */
   readonly topic: string
   readonly isKey: boolean
-  /** For a store or an internal topic: the topic after which a subject of the application may be named. */
+  /** For a store or an internal topic: the topic from which the application's subject name may be derived. */
   readonly internalTopic?: string
 }
 
@@ -255,8 +255,8 @@ function qualify(subject: string, { context = '' }: SerdeOptions): string {
 }
 
 /**
- * Another topic has its own subject. For the internal topics of a serde that only reads, a schema that is registered
- * already will do.
+ * Another topic uses a separate subject. For the internal topics of a read-only serde, an already registered schema is
+ * sufficient.
  */
 async function findWriter<T, In>(
   format: SchemaFormat<T, In>,

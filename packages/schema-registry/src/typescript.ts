@@ -1,5 +1,5 @@
-// Writes the TypeScript types of the values that the serdes read. Texts of a schema reach the source only as quoted
-// literals.
+// Generates TypeScript types for the values that the serdes read. Strings from a schema appear in the generated source
+// only as quoted literals.
 
 import type avsc from 'avsc'
 import protobufjs from 'protobufjs'

@@ -1,7 +1,7 @@
-// Confluent's wire format: a zero, the id of the schema in four bytes, the payload. A Protobuf payload is preceded by
-// the path of its message in the file: the number of indexes and the indexes as zigzag varints, or a single zero for
-// the first message. A one and a GUID may replace the zero and the id, and all that precedes the payload may stand in a
-// header of the record instead.
+// Confluent's wire format: a zero byte, the four-byte schema id, and the payload. A Protobuf payload is preceded by the
+// path of its message in the file: the number of indexes and the indexes as zigzag varints, or a single zero for the
+// first message. A byte 1 and a GUID may replace the zero and the id. Everything before the payload may be in a record
+// header instead.
 import { readVarint, sizeOfVarint, writeVarint } from '@odradek/base'
 import { serializationFailed } from './errors.ts'
 
@@ -38,15 +38,15 @@ export function unframe(bytes: Buffer): { id: SchemaId; payload: Buffer } {
   return { id: readSchemaId(bytes), payload: bytes.subarray(bytes[0] === 0 ? headerBytes : guidHeaderBytes) }
 }
 
-/** For bytes that have one. */
+/** The bytes must have a schema id (see `hasSchemaId`). */
 export function readSchemaId(bytes: Buffer): SchemaId {
   if (bytes[0] === 0) return bytes.readInt32BE(1)
   return bytes.toString('hex', 1, guidHeaderBytes).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
 /**
- * Puts the schema id of a record's header in front of its key or value. A header without an id makes the result have
- * none.
+ * Prepends the schema id from a record header to the key or value. If the header has no valid id, neither does the
+ * result.
  */
 export function withSchemaIdHeader(
   bytes: Buffer,

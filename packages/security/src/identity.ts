@@ -33,7 +33,7 @@ export class Identity {
   /** `User:alice` */
   readonly name: string
   readonly host: string
-  /** The holder of the client's shares of memory and time: its principal, with the address if it is anonymous. */
+  /** The key for the client's fair share of memory and time: its principal, plus the address if it is anonymous. */
   readonly owner: string
   readonly proof: Proof
   readonly isByToken: boolean

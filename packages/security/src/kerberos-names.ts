@@ -1,6 +1,6 @@
 // sasl.kerberos.principal.to.local.rules. In Apache Kafka: KerberosShortNamer.
 // `DEFAULT` takes the first part of a principal of the default realm. `RULE:[parts:format](filter)s/from/to/g/L` builds
-// a text from the realm ($0) and the parts ($1, $2), and edits it if the filter matches.
+// a string from the realm ($0) and the parts ($1, $2), and edits it if the filter matches.
 import { errorText, OdradekError } from '@odradek/base'
 import { Pattern } from '@odradek/java'
 import { authenticationFailed } from './sasl/mechanism.ts'
@@ -11,7 +11,7 @@ type Rule = (parts: readonly string[], defaultRealm: string) => string | undefin
 const SETTING = 'sasl.kerberos.principal.to.local.rules'
 const RULE = /^RULE:\[(\d+):([^\]]*)\](?:\(([^)]*)\))?(?:s\/([^/]*)\/([^/]*)\/(g?))?\/?([LU]?)$/
 const PRINCIPAL = /^([^/@]*)(?:\/([^/@]*))?@([^/@]*)$/
-/** With an escaped separator or with bytes that are not UTF-8, two principals could get one name. */
+/** With an escaped separator or invalid UTF-8, two principals could map to the same name. */
 const AMBIGUOUS = /[\\\ufffd]/
 
 /**
@@ -60,7 +60,7 @@ function compileRule(text: string): Rule {
       throw authenticationFailed(`${SETTING}: ${text} has no part ${reference}`)
     })
     if (wanted?.test(built) === false) return undefined
-    // As in Java, a wrong replacement fails only the principals that it is used for.
+    // As in Java, an invalid replacement fails only for the principals that it is applied to.
     const isEdited = edited !== undefined && built.search(edited.anywhere) >= 0
     const name = isEdited ? edited.replacer(to)[isGlobal ? 'all' : 'first'](built) : built
     return letters === 'L' ? name.toLowerCase() : letters === 'U' ? name.toUpperCase() : name

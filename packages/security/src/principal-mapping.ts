@@ -43,8 +43,8 @@ function compileRule(text: string, { replacement, to }: { replacement: string; t
 
 function apply({ whole, replacer, to }: Rule, name: string): string | undefined {
   if (!whole.test(name)) return undefined
-  // Kafka replaces every match of a new search, and existing ACLs name the results: a pattern without anchors can match
-  // a part, or twice.
+  // Kafka searches again and replaces every match, so an unanchored pattern can match a substring, or match twice.
+  // Existing ACLs depend on those results.
   const mapped = replacer.all(name)
   return to === 'L' ? mapped.toLowerCase() : to === 'U' ? mapped.toUpperCase() : mapped
 }

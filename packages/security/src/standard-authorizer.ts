@@ -1,10 +1,10 @@
-// The rules of Apache Kafka's StandardAuthorizer. Super users may do everything. A denying entry overrides allowing
-// ones. A resource with entries is closed to clients that none of them allows. A resource without entries is closed
-// too, unless `allow.everyone.if.no.acl.found` is set.
+// The rules of Apache Kafka's StandardAuthorizer. Super users may do everything. A DENY entry overrides ALLOW entries.
+// A resource with entries denies any client that no entry allows. A resource without entries denies everyone, unless
+// `allow.everyone.if.no.acl.found` is set.
 //
-// Permissions are cached until an entry changes, because a producer needs the same ones for every request. All
-// connections of a principal from one address share a cache. Refusals and long names are not cached, so that a client
-// without rights keeps nothing.
+// Allowed decisions are cached until an entry changes, because a producer needs the same ones for every request. All
+// connections of a principal from one address share a cache. Denials and long names are not cached, so that an
+// unauthorized client cannot consume memory.
 import { AclOperation, AclPermissionType, PatternType } from '@odradek/protocol'
 import { type AclEntry, AclIndex, aclApplies, WILDCARD } from './acls.ts'
 import { type Identity, parsePrincipal } from './identity.ts'
@@ -34,11 +34,11 @@ interface DecisionCache {
   /** False once the cache is dropped. Identities may still refer to it. */
   isCurrent: boolean
   bytes: number
-  /** By resource name, then by type and operation: a lookup builds no text. */
+  /** Keyed by resource name, then by type and operation, so that a lookup builds no string. */
   readonly decisions: Map<string, Map<number, Decision>>
 }
 
-/** A cache that exceeds its limit, or all of them together theirs, starts empty again. */
+/** A cache is cleared when it exceeds its limit, and all caches are cleared when they exceed the total limit. */
 const CACHE_BYTES_MAX = 1024 * 1024
 const ALL_CACHES_BYTES_MAX = 8 * 1024 * 1024
 const CACHED_NAME_LENGTH_MAX = 255

@@ -1,7 +1,7 @@
 // Subnets in CIDR notation, as hosts of ACLs. A subnet of IPv4 contains no address of IPv6, and the reverse.
 
 export interface Subnet {
-  /** The leading bits that all its addresses have, as a text of 0 and 1. */
+  /** The leading bits that all its addresses have, as a string of 0 and 1. */
   readonly prefix: string
   /** 32 or 128. */
   readonly addressLength: number

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 
 /**
- * Compares only the fields that `expected` has, but lists as a whole. For `partialDeepStrictEqual` alone an empty list
- * equals any other, and a doubled record passes.
+ * Compares only the fields in `expected`, but requires lists to have the same length. With `partialDeepStrictEqual`
+ * alone, an empty list matches any list, and a duplicate record passes.
  */
 export function assertFields(actual: unknown, expected: unknown, message?: string): void {
   if (message === undefined) assert.partialDeepStrictEqual(actual, expected)

@@ -8,7 +8,7 @@ import { clientsOf, createConsoleServer, listenForConsole } from '@odradek/serve
 export const serveConsole = (shown: Console, port = 0) =>
   listenForConsole({ host: '127.0.0.1', port }, async () => createConsoleServer(shown))
 
-/** An admin client to which the brokers answer as those of Apache Kafka do: they ignore the names of metrics. */
+/** Makes an admin client see brokers that behave like Apache Kafka's, which ignore metric names in DescribeConfigs. */
 export function withoutClusterMetrics(admin: Admin): Admin {
   const describe = admin.describeConfigs.bind(admin)
   admin.describeConfigs = (resources, options) =>

@@ -21,7 +21,8 @@ export async function eventually<T>(check: Check<T>, timeoutMs = 30_000): Promis
       const nowMs = performance.now()
       if (nowMs - startMs > timeoutMs) throw error
 
-      // In a long wait, a slow check pauses for as long as it took. One that starts a command would use a whole core.
+      // During a long wait, pause for as long as the check took. A check that starts a command would otherwise use a
+      // core.
       const pauseMs = Math.min(nowMs - checkStartMs, (nowMs - startMs) / 4, PAUSE_MS_MAX)
       await setTimeout(Math.max(pauseMs, PAUSE_MS_MIN))
     }

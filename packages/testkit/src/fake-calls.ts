@@ -1,5 +1,5 @@
-// The calls of fake clients in virtual time. Each takes a millisecond and has its effect at its end, so a caller that
-// does not wait for one shows in the trace. A test can fail or hold each call by its name.
+// Fake client calls in virtual time. Each call takes one millisecond and takes effect when it completes, so a missing
+// `await` shows in the trace. A test can fail or block any call by name.
 import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
 import { sleep, unlessAborted, type World } from '@odradek/world'
@@ -10,13 +10,13 @@ const WAIT_MS_MAX = 600_000
 interface Call {
   readonly name: string
   readonly args: readonly unknown[]
-  /** The calls that were under way when this one began. */
+  /** The calls that were in flight when this call started. */
   readonly beside: readonly Call[]
 }
 
 type Effect = (...args: never[]) => unknown
 
-/** Chains of promises of any length end before the time goes on. */
+/** Lets promise chains of any length settle before the time advances. */
 class PatientWorld extends VirtualWorld {
   constructor() {
     super()
@@ -107,7 +107,7 @@ export class FakeCalls {
       assert.ok(this.nowMs - startMs < WAIT_MS_MAX, `never: ${isReached}`)
   }
 
-  /** Lets time pass until the promise settles, and notes that as `done`. */
+  /** Advances time until the promise settles, and records that in the trace as `done`. */
   async complete<T>(promise: Promise<T>): Promise<T> {
     let done: Call | undefined
     const onSettled = (): void => {

@@ -1,5 +1,5 @@
-// For a test that needs a few members of a large type. Unlike with a cast, the type checker reports a member that was
-// renamed. A real part, or a fake of a narrow interface, is better: a member that the code begins to use is still
+// For tests that need only a few members of a large type. Unlike a cast, this lets the type checker report a renamed
+// member. Prefer the real object or a fake of a narrow interface, because a member that the code starts to use is still
 // missing here.
 
 /** Some members of `T`, at any depth. A function may take and return less than the real one. */

@@ -1,11 +1,11 @@
 // Ports for servers whose address a test needs before they start, or again after a restart.
 //
-// A port that `listen(0)` gave and that was closed again is not safe: the system hands it to the next outgoing
-// connection of any process. These ports lie below the range of the system. Each belongs to a block whose last port
-// stays bound until this process ends, so that test files that run at the same time never get the same block.
+// A port from `listen(0)` is not safe after it is closed, because the system may assign it to any outgoing connection.
+// These ports are below the ephemeral range. Each belongs to a block whose last port stays bound until this process
+// exits, so that concurrent test files never get the same block.
 import { createServer, type Server } from 'node:net'
 
-/** Above the ports that a broker chooses for itself, which knows nothing of these blocks. */
+/** Above the ports that a broker chooses automatically, because a broker does not know about these blocks. */
 const FIRST_PORT = 20_400
 const BLOCK_PORTS = 8
 const BLOCKS = 1_500

@@ -1,5 +1,5 @@
-// For code whose crash safety rests on the order of its disk calls. Each call takes a turn of the event loop, so one
-// that is not awaited overlaps the next, or outlasts the work.
+// For code whose crash safety depends on the order of its disk calls. Each call takes one event loop iteration, so a
+// call that is not awaited overlaps the next call or outlives the work.
 import assert from 'node:assert/strict'
 import type { Disk } from '@odradek/world'
 

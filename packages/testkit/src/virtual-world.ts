@@ -67,7 +67,7 @@ export class VirtualWorld {
     return this.#timers.filter(({ isCancelled }) => !isCancelled).length
   }
 
-  /** Ends the turn of the event loop: deferred work runs, and the work that it defers; promises take their course. */
+  /** Completes the event loop iteration: runs deferred work, including nested work, and lets promises settle. */
   async settle(): Promise<void> {
     for (;;) {
       for (const callback of this.#deferred.splice(0)) callback()

@@ -1,5 +1,5 @@
-// A limit that owners share. One owner may use all of it, but at most three quarters of that count against the
-// others, so that it cannot shut them out. The total therefore exceeds the limit by at most a quarter.
+// A limit shared by several owners. One owner may use all of it, but at most three quarters of the limit count against
+// the others, so that one owner cannot lock them out. The total can therefore exceed the limit by up to a quarter.
 export const COUNTED_SHARE = 0.75
 
 export class FairShare {

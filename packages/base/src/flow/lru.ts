@@ -1,4 +1,4 @@
-/** A map whose weights add up to at most `limit`: the entries that were unused for the longest time leave first. */
+/** A map whose entry weights add up to at most `limit`. The least recently used entries are evicted first. */
 export class Lru<K, V> {
   readonly #entries = new Map<K, { readonly value: V; readonly weight: number }>()
   readonly #limit: number

@@ -1,4 +1,4 @@
-/** First in, first out, in constant time: the `shift` of a long array copies it. */
+/** A FIFO queue with amortized constant-time operations. `shift` on a long array would copy the array. */
 export class Queue<T> {
   #newest: T[] = []
   /** In reverse order. */

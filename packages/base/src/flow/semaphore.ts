@@ -1,5 +1,5 @@
 import { Queue } from './queue.ts'
-/** Limits the tasks that run at a time; the others wait in their order. Callers bound the number that wait. */
+/** Limits the number of concurrent tasks; the others wait in order. Callers must bound the number of waiting tasks. */
 export class Semaphore {
   readonly #limit: () => number
   readonly #waiting = new Queue<() => void>()

@@ -1,10 +1,10 @@
-/** Runs the tasks of one key one after the other, and those of different keys side by side. */
+/** Runs tasks with the same key sequentially, and tasks with different keys concurrently. */
 export class SerialQueue {
   readonly #last = new Map<string, Promise<unknown>>()
 
   /**
-   * Runs `task` after the previous ones, whether they succeeded or failed. It never starts within this call: a task
-   * that requests another one would not be known as running yet, and both would run at once.
+   * Runs `task` after the previous tasks, whether they succeeded or failed. It never starts synchronously: a task that
+   * queues another task would not be registered as running yet, and both would run at once.
    */
   run<T>(task: () => Promise<T>, key = ''): Promise<T> {
     const start = (): Promise<T> => task()

@@ -1,6 +1,4 @@
-/**
- * A limited number of things in use, of which each visitor gets only a part, so that one cannot lock out the others.
- */
+/** A fixed number of slots with a limit per owner, so that one owner cannot lock out the others. */
 export class Shares {
   readonly #totalMax: number
   readonly #shareMax: number
@@ -12,7 +10,7 @@ export class Shares {
     this.#shareMax = shareMax
   }
 
-  /** Returns the function that gives it back, or undefined when none is left for this owner. */
+  /** Takes a slot and returns a function that releases it, or returns undefined if this owner cannot have one. */
   take(owner: string): (() => void) | undefined {
     const count = this.#counts.get(owner) ?? 0
     if (this.#total >= this.#totalMax || count >= this.#shareMax) return undefined

@@ -1,4 +1,4 @@
-// Java's key stores. They are an entry point of their own, because most programs never read one.
+// Java key stores. This is a separate entry point, because most programs never read a key store.
 import { JCEKS_MAGIC, JKS_MAGIC, readJks } from './jks.ts'
 import type { KeyStore } from './key-store.ts'
 import { readPkcs12 } from './pkcs12.ts'

@@ -12,7 +12,7 @@ const SHROUDED_KEY_BAG = '1.2.840.113549.1.12.10.1.2'
 const CERT_BAG = '1.2.840.113549.1.12.10.1.3'
 const FRIENDLY_NAME = '1.2.840.113549.1.9.20'
 const LOCAL_KEY_ID = '1.2.840.113549.1.9.21'
-/** Java's mark of a trusted entry. */
+/** The attribute with which Java marks a trusted entry. */
 const TRUSTED_KEY_USAGE = '2.16.840.1.113894.746875.1.1'
 
 interface Bag {
@@ -37,9 +37,9 @@ export function readPkcs12(bytes: Buffer, password: string | undefined, keyPassw
     .filter(({ type }) => type === CERT_BAG)
     .map((bag) => ({ ...bag, certificate: new X509Certificate(readCertificate(bag.value)) }))
   const marked = certificates.filter(({ attributes }) => attributes.has(TRUSTED_KEY_USAGE))
-  // Java ignores certificates without its mark. OpenSSL's stores of nothing else can only be meant as trusted.
+  // Java ignores certificates without that attribute. An OpenSSL store with only certificates must be a trust store.
   const trusted = keys.length === 0 && marked.length === 0 ? certificates : marked
-  // A trusted entry may be an older certificate of the same issuer, so those of the chains come first.
+  // A trusted entry may be an older certificate of the same issuer, so prefer the chain certificates.
   const candidates = [...certificates.filter((bag) => !marked.includes(bag)), ...marked]
   const keyEntries: KeyEntry[] = []
   for (const bag of keys) {

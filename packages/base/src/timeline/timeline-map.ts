@@ -24,9 +24,9 @@ class MapDelta<K, V> implements Delta {
 }
 
 /**
- * A Map that can be read at a snapshot of its registry, and is reverted with it. Reads without an epoch are those of
- * the newest state. Values must not be changed in place: `set` a new one, or nest timeline collections. Iteration is by
- * insertion at the newest state; a revert may move restored keys to the end.
+ * A Map that can be read at a snapshot of its registry, and is reverted with it. Reads without an epoch return the
+ * latest state. Values must not be mutated: `set` a new value, or nest timeline collections. The latest state iterates
+ * in insertion order; a revert may move restored keys to the end.
  */
 export class TimelineMap<K, V> {
   readonly #registry: SnapshotRegistry

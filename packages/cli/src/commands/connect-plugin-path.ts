@@ -63,7 +63,7 @@ const COLUMNS = [
   'pluginLocation'
 ]
 const NONE = 'N/A'
-/** Apache Kafka's tool has this exit code too: its parser counts help as an error. */
+/** Apache Kafka's tool has this exit code too: its parser treats --help as an error. */
 const USAGE_EXIT_CODE = 1
 const FAILURE_EXIT_CODE = 2
 
@@ -85,7 +85,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
   }
 }
 
-/** The places to search, from the command line. */
+/** The plugin locations from the command line. */
 function pluginLocations(args: Arguments, { cwd }: ToolIo): string[] {
   if (locations.every(({ long }) => !args.has(long))) {
     throw programUsageError(

@@ -1,4 +1,4 @@
-// The common parts of the reading and the changing side of kafka-configs: the options, and errors of the admin.
+// Shared by kafka-configs --describe and --alter: the options, and the handling of admin client errors.
 import type { Admin } from '@odradek/client'
 import { executionException, wrapped } from '../java.ts'
 import type { Options } from '../tool/options.ts'

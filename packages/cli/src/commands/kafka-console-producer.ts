@@ -116,7 +116,7 @@ async function producerSettings(
   }
   settings['client.id'] ??= 'console-producer'
   for (const [setting, flag] of Object.entries(flags)) options.mergeInto(settings, setting, flag)
-  // The default of the flag would end the kernel's tuning.
+  // Applying the flag's default would disable the kernel's automatic buffer tuning.
   if (options.has('socket-buffer-size')) options.mergeInto(settings, 'send.buffer.bytes', 'socket-buffer-size')
   options.mergeInto(settings, 'batch.size', 'max-partition-memory-bytes')
   return settings

@@ -31,7 +31,7 @@ export async function re2Problem(regex: string): Promise<string | undefined> {
     return undefined
   } catch (error) {
     if (!(error instanceof RE2JSSyntaxException)) throw error
-    // RE2/J, which Apache Kafka's tool uses, has no message of its own for this mistake.
+    // RE2/J, which Apache Kafka's tool uses, has no specific message for this error.
     // Foreign text: the JavaScript and Java ports of RE2 describe this error differently.
     return error.getDescription().replace('unexpected )', 'regexp/syntax: internal error')
   }

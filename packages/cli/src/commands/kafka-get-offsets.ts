@@ -173,7 +173,7 @@ async function printOffsets(admin: Admin, io: ToolIo, { spec, matches, excludesI
     }
   }
   if (found.length === 0) throw new ToolError('Could not match any topic-partitions with the specified filters')
-  // Kafka's tool sorts texts: 10 comes before 2.
+  // Kafka's tool sorts these as strings: 10 comes before 2.
   const sorted = found
     .map((one) => ({ ...one, key: `${one.topic}-${one.partition}` }))
     .sort((a, b) => (a.key < b.key ? -1 : 1))

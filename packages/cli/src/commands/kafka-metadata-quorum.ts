@@ -254,7 +254,7 @@ async function addController(
   const directoryId = directoryIdIn(metadataDirectory(settings), parseProperties, io)
   const endpoints = controllerEndpoints(settings)
   if (!isDryRun) {
-    // The file also contains settings for the controller, which are no error here.
+    // The file also contains controller settings, which are ignored here.
     const defaults = Object.fromEntries([...settings].filter(([name]) => adminConfigDefinitions.has(name)))
     await withAdmin({ ...target, commandConfig: undefined, defaults }, io, (admin) =>
       wrapped(call('addRaftVoter', admin.addRaftVoter(id, directoryId, endpoints)), executionException)

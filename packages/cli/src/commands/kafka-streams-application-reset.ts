@@ -66,7 +66,7 @@ async function resetApplication(context: Context): Promise<number> {
   const topics = stringOrder([...(await wrapped(call('listTopics', admin.listTopics()), executionException)).keys()])
   if (options.has('dry-run'))
     io.out('----Dry run displays the actions which will be performed when running Streams Reset Tool----\n')
-  // A failure to determine the owners must not leave reset offsets beside the old state.
+  // Determine topic ownership first, so that a failure cannot leave the offsets reset and the old state in place.
   const doubts = await findDoubtfulTopics(context, topics)
   const exitCode = await resetOffsets(context, topics)
   await deleteInternalTopics(context, topics, doubts)

@@ -96,7 +96,7 @@ function printMembers(io: ToolIo, group: StreamsGroupDescription, isVerbose: boo
 function printState(io: ToolIo, group: StreamsGroupDescription, isVerbose: boolean): void {
   reportState(io, group)
   const coordinator = coordinatorText(group.coordinator, ' ')
-  // Brokers before Kafka 4.4 name no assignor, and their tool has no such column.
+  // Brokers before Kafka 4.4 report no assignor, and their tool has no such column.
   const assignors = group.assignorName === undefined ? [] : [group.assignorName]
   const columns: (readonly [name: string, value: string | number, width: number])[] = [
     ['GROUP', group.groupId, columnWidth([group.groupId])],

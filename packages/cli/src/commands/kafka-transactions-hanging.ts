@@ -1,4 +1,4 @@
-// Transactions that no coordinator will end: they are open in a partition for longer than allowed, and the coordinator
+// Finds hanging transactions: they have been open in a partition for longer than allowed, and the coordinator either
 // does not know the producer or has no open transaction in that partition.
 
 import type { Admin, ProducerState, TopicPartition, TransactionDescription } from '@odradek/client'

@@ -14,7 +14,7 @@ export async function main(argv: readonly string[]): Promise<number> {
     )
     return 1
   }
-  // The load of a large topic would leave the young generation at its largest size.
+  // Otherwise, loading a large topic would leave V8's young generation at its maximum size.
   process.getBuiltinModule('node:v8').setFlagsFromString('--semi-space-growth-factor=1')
   return await untilStopped(async (signal) => {
     const { properties, notes } = readRegistryVariables(

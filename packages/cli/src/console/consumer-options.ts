@@ -40,7 +40,7 @@ export async function createFormatter(
     }
     return await formatterNamed(options.value('formatter') as string, config, io, client)
   } catch (error) {
-    // The table of options would hide why a registry cannot be used.
+    // Not a UsageError, because the options table would bury the reason why the registry cannot be used.
     if (findSchemaType(options.value('formatter') as string, 'Formatter')) throw new ToolError(messageOf(error))
     throw new UsageError(messageOf(error))
   }

@@ -8,7 +8,7 @@ import { findSchemaType } from './schema-classes.ts'
 export type FormatterConfig = Readonly<Record<string, string>>
 
 const PACKAGE = 'org.apache.kafka.tools.consumer.'
-/** The names in Kafka 2 and 3, which books print. A shell needs the `$` quoted. */
+/** The class names in Kafka 2 and 3, which still appear in books. The `$` must be quoted in a shell. */
 const OLDER_NAMES = new Map([
   ['kafka.tools.DefaultMessageFormatter', 'DefaultMessageFormatter'],
   ['kafka.tools.LoggingMessageFormatter', 'LoggingMessageFormatter'],

@@ -1,5 +1,5 @@
-// Lines of a stream of UTF-8, ended by \n, \r or \r\n, as they come: the stream is read no faster than the lines are
-// used.
+// Splits a UTF-8 stream into lines at LF, CR or CRLF, with backpressure: the stream is read only as fast as the lines
+// are consumed.
 import { StringDecoder } from 'node:string_decoder'
 import { ToolError } from '../tool/tool.ts'
 

@@ -11,7 +11,9 @@ const className = (type: SchemaType, role: Role): string =>
 export const findSchemaType = (name: string, role: Role): SchemaType | undefined =>
   (Object.keys(PREFIXES) as SchemaType[]).find((type) => className(type, role) === name)
 
-/** Tutorials have `--broker-list`, which Kafka 4 has removed, and `--property`, for which it prints a warning. */
+/**
+ * Also translates two flags common in tutorials: `--broker-list` (removed in Kafka 4) and `--property` (deprecated).
+ */
 export function withSchemaClass(argv: readonly string[], type: SchemaType, role: Role): string[] {
   const given = argv.map((each) =>
     each

@@ -25,7 +25,7 @@ interface ReaderTask extends SchemaTask {
   readonly topic: string
 }
 
-/** Each of these would change what is written. */
+/** Unsupported settings that cannot be ignored, because each would change the written records. */
 const UNSUPPORTED =
   /^((key|value)\.(metadata|rule\.set|schema\.id\.serializer|serializer\..+)|rule\..+|use\.(latest\.with\.metadata|schema\.guid)|context\.name\.strategy)$/
 const INTEGER_BYTES: Readonly<Record<string, number>> = { Short: 2, Integer: 4, Long: 8 }
@@ -107,7 +107,7 @@ async function schemaEncoder(
   const encode = jsonEncoder(await registry.resolve(written, { subject }), { id: written.id, message, form: 'java' })
   return (text) => {
     const bytes = encode(text)
-    // Java's serializer makes a tombstone of the null that an Avro schema allows.
+    // Java's serializer writes a tombstone for a null that the Avro schema allows.
     return schemaType === 'AVRO' && text.trim() === 'null' ? null : bytes
   }
 }

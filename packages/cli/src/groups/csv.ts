@@ -26,8 +26,8 @@ export interface CsvRow {
 }
 
 /**
- * The rows of a file that a person or a spreadsheet may have saved: commas, semicolons or tabs between the cells,
- * blanks around them, and empty cells and lines at the end.
+ * Parses a file that may have been edited by hand or in a spreadsheet. It accepts commas, semicolons or tabs as
+ * separators, whitespace around cells, and trailing empty cells and lines.
  */
 export function csvRows(text: string): readonly CsvRow[] {
   const lines = text.split(/\r\n|\r|\n/)

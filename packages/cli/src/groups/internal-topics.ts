@@ -29,7 +29,7 @@ export function findOwnershipDoubt(
   const own = described.get(applicationId)
   if (own?.includes(topic)) return undefined
 
-  // Another id needs room for itself and for a store or operator name. Generated names follow the id directly.
+  // A longer application id needs a hyphen before the store or operator name. Generated names follow the id directly.
   const ending = endings.find((each) => topic.endsWith(each)) ?? ''
   const name = topic.slice(applicationId.length + 1, topic.length - ending.length)
   if (!name.includes('-') || /^(KSTREAM|KTABLE|COGROUPKSTREAM)-/.test(name)) return undefined

@@ -7,7 +7,7 @@ export function dateFormat(pattern: string): (ms: number) => string {
     format.format(Math.floor(ms), -60_000 * new Date(ms).getTimezoneOffset())
   try {
     const format = new SimpleDateFormat(pattern)
-    // The name of the local time zone is refused before the work starts.
+    // Format once now, so that a pattern with a time zone name is rejected before the test starts.
     inLocalTime(format, Date.now())
     return (ms) => inLocalTime(format, ms)
   } catch (error) {

@@ -1,4 +1,4 @@
-// Limits the rate of a sender, in records a second. A negative rate is no limit, and 0 stops it forever.
+// Limits a sender's rate in records per second. A negative rate means no limit, and 0 blocks forever.
 import { setImmediate, setTimeout } from 'node:timers/promises'
 
 /** Shorter waits are accumulated. */

@@ -3,7 +3,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 
 const CHANNEL = 'odradek:connection:error'
 
-/** A hint for an address that cannot be reached; undefined for one that the user has given. */
+/** Returns a hint for an unreachable address, or undefined if the user specified that address. */
 export function advertisedHint(address: string, bootstrapServers: string): string | undefined {
   const plain = (text: string): string => text.trim().replace(/^.*:\/\/|[[\]]/g, '')
   const isGiven = bootstrapServers.split(',').some((one) => plain(one) === plain(address))

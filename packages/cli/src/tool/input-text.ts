@@ -2,7 +2,7 @@
 import { byteOrderMark } from '@odradek/base'
 
 /**
- * Returns the same bytes, except for a text with a byte order mark: the mark is removed (and reported to `report`), and
+ * Returns the same bytes, except for input with a byte order mark: the mark is removed (and reported to `report`), and
  * UTF-16 becomes UTF-8.
  */
 export async function* withoutMark(

@@ -1,10 +1,10 @@
-// Credentials in a JAAS file that KAFKA_OPTS names for Java's programs: -Djava.security.auth.login.config=FILE.
+// Reads credentials from the JAAS file in KAFKA_OPTS: -Djava.security.auth.login.config=FILE.
 import { expandJaasFile, JAAS_PROPERTY, jaasFilePath, jaasSection, systemProperties } from '@odradek/config'
 import { readInput, ToolError, type ToolIo } from './tool-io.ts'
 
 const SECTION = 'KafkaClient'
 
-/** Adds the credentials of the file, for a client with SASL and without its own ones. */
+/** Adds the file's credentials to a client that uses SASL and has no sasl.jaas.config. */
 export function withJaasFile(settings: ReadonlyMap<string, string>, io: ToolIo): ReadonlyMap<string, string> {
   if (
     settings.has('sasl.jaas.config') ||

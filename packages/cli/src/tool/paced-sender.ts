@@ -1,5 +1,4 @@
-// Sends records to one topic one after the other, for a command with more records than memory: each call says when to
-// continue.
+// Sends records to one topic with backpressure, for commands whose input does not fit in memory.
 import type { Producer, ProducerRecord, SendCallback } from '@odradek/client'
 import { isHopeless } from './clients.ts'
 import { OpenRecords } from './open-records.ts'
@@ -11,7 +10,7 @@ export class PacedSender {
   readonly #open = new OpenRecords()
   #isKnown = false
 
-  /** `signal` aborts when the user ends the command, which also ends the waits for a missing topic and for room. */
+  /** `signal` aborts when the user interrupts the command. It cancels waits for a missing topic or buffer space. */
   constructor(producer: Producer, topic: string, signal?: AbortSignal) {
     this.#producer = producer
     this.#topic = topic
@@ -32,8 +31,8 @@ export class PacedSender {
   }
 
   /**
-   * Waits for all results, as Java's `close` does. Ours gives up after 9 s without one, and a quota can hold a record
-   * back for longer.
+   * Waits for all results, as Java's `close` does. Our producer's `close` gives up after 9 s without a result, and a
+   * quota can delay a record for longer.
    */
   flush(): Promise<void> {
     return this.#producer.flush({ signal: this.#signal })

@@ -15,7 +15,7 @@ export class StandardOutput {
   write(data: string | Uint8Array): void {
     if (this.#state !== 'open') return
     try {
-      // Node's stream ignores that a file has taken only a part of a write.
+      // Node's stream ignores partial writes to a file.
       if (this.#isFile) writeFileSync(STANDARD_OUTPUT, data)
       else process.stdout.write(data)
       if (process.stdout.errored) throw process.stdout.errored
@@ -25,8 +25,8 @@ export class StandardOutput {
   }
 
   /**
-   * Resolves when more may be written, to false without a reader. After a failure it ends the process at once, because
-   * a consumer that closes would commit the records that are missing in the output.
+   * Resolves when more output may be written, or to false if the reader is gone. After a write failure it exits the
+   * process immediately, because closing a consumer would commit records that are missing from the output.
    */
   async drained(): Promise<boolean> {
     const { stdout } = process

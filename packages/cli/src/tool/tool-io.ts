@@ -17,7 +17,7 @@ export interface ToolIo {
   readonly cwd: string
   /** Default: the environment of the process. */
   readonly env?: Readonly<Record<string, string | undefined>>
-  /** True when a person types the input and reads the output. */
+  /** True if the input and output are an interactive terminal. */
   readonly isTerminal?: boolean
   /** The clock and the network of the command's clients, for a simulated cluster. Default: those of the process. */
   readonly world?: World

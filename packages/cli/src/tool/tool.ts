@@ -36,7 +36,7 @@ export const processIo: ToolIo = {
   get input() {
     return addAbortSignal(this.signal, process.stdin)
   },
-  /** Created on first use: a command that never reads it is ended by the signal itself. */
+  /** Created lazily: a command that never reads this property is terminated by the signal's default action. */
   get signal() {
     interrupted ??= untilInterrupted()
     return interrupted

@@ -1,5 +1,5 @@
-// The options that books about Kafka 2 print and Kafka 4 no longer has. They are replaced by today's, with a warning,
-// so that a command which Kafka 4 accepts never changes its meaning.
+// Kafka 2 options that still appear in books, but that Kafka 4 has removed. They are replaced by their current
+// equivalents, with a warning. A command line that Kafka 4 accepts never changes its meaning.
 import type { OptionSpec } from '../tool/options.ts'
 import { ToolError, type ToolIo } from '../tool/tool.ts'
 
@@ -10,7 +10,7 @@ const successors: ReadonlyMap<string, string> = new Map([
   ['whitelist', 'include']
 ])
 
-/** Rejects with a ToolError when ZooKeeper names no broker. */
+/** Rejects with a ToolError if no broker is registered in ZooKeeper. */
 export async function withoutOldOptions(
   specs: readonly OptionSpec[],
   argv: readonly string[],

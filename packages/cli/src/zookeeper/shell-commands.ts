@@ -30,8 +30,8 @@ export interface ShellCommand {
   /** The number of required words. */
   readonly least: number
   /**
-   * The option that older shells took as a second word, as in `delete /a 3`. Apache's shell 3.8 deletes despite another
-   * version there.
+   * The option that older shells took as a second argument, as in `delete /a 3`. Apache's 3.8 shell deletes the znode
+   * even if that version does not match.
    */
   readonly oldSecondWord?: 'version' | 'watch'
   run(call: Call): Promise<void>

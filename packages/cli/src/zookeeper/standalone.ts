@@ -1,5 +1,5 @@
-// A server.properties of Kafka 3 serves the quickstart of Kafka 4 too: `kafka-storage format --standalone` makes its
-// broker a single KRaft node, and leaves a file in the log directory that tells later starts not to look for ZooKeeper.
+// Lets a Kafka 3 server.properties work with the Kafka 4 quickstart. `kafka-storage format --standalone` makes its
+// broker a single KRaft node, and leaves a marker file in the log directory so that later startups ignore ZooKeeper.
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OdradekError } from '@odradek/base'

@@ -28,9 +28,9 @@ export type ConfigTexts = ReadonlyMap<string, string>
 export type ConfigListener = (changed: ReadonlySet<string>) => void
 
 export interface DynamicConfigs {
-  /** Settings of this broker. */
+  /** Dynamic per-broker settings. */
   readonly perBroker: ConfigTexts
-  /** Settings of all brokers of the cluster. */
+  /** Dynamic cluster-wide defaults. */
   readonly clusterWide: ConfigTexts
 }
 
@@ -70,7 +70,7 @@ export class BrokerConfig {
     this.#usable = usable(dynamic)
   }
 
-  /** The node's own settings, over those that it has from a cluster that it has joined. */
+  /** The node's static settings, layered over the settings inherited from the cluster that it joined. */
   get staticTexts(): ConfigTexts {
     return this.#staticTexts
   }
@@ -81,7 +81,7 @@ export class BrokerConfig {
   }
 
   get<K extends BrokerConfigName>(name: K): BrokerSettings[K] {
-    // Requests read settings all the time, and a closure for `#memo` would be allocated with each call.
+    // A hot path: calling `#memo` directly would allocate a closure on each call.
     return (this.#values.get(name) ?? this.#getFirst(name)) as BrokerSettings[K]
   }
 
@@ -178,14 +178,14 @@ export class BrokerConfig {
     return true
   }
 
-  /** Whether the value is inherited, and the cluster may have left it. Nothing may be removed by such a value. */
+  /** True if the value is inherited and may be stale. No data may be deleted based on such a value. */
   mayBeOutdated(name: string): boolean {
     if (this.#isInheritanceCurrent) return false
     const certain = [this.#ownTexts, this.#usable.perBroker, this.#usable.clusterWide]
     return !brokerConfigSynonyms(name).some((synonym) => certain.some((texts) => texts.has(synonym)))
   }
 
-  /** Returns the function that ends the subscription. */
+  /** Returns a function that unsubscribes. */
   subscribe(listener: ConfigListener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -313,7 +313,9 @@ export class BrokerConfig {
     return /^off$/i.test(this.get('odradek.http.listener') ?? '') ? undefined : this.#address('odradek.http.listener')
   }
 
-  /** The settings of the HTTP service, without their prefix. Dynamic settings cannot open it to anybody. */
+  /**
+   * The HTTP service's settings, without their prefix. Only static settings count, so dynamic ones cannot grant access.
+   */
   get httpProperties(): Record<string, string> {
     const own = [...this.#ownTexts].filter(([name]) => name.startsWith(HTTP_PREFIX) && name !== 'odradek.http.listener')
     return Object.fromEntries(own.map(([name, text]) => [name.slice(HTTP_PREFIX.length), text]))

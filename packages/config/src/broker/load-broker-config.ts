@@ -77,7 +77,7 @@ export function loadBrokerConfig(sources: BrokerConfigSources): { config: Broker
   return { config, warnings }
 }
 
-/** Why the node could not start with these settings of its cluster. Undefined if it could. */
+/** Returns why the node could not start with these inherited settings, or undefined if it could. */
 export function findInheritanceProblem(config: BrokerConfig, inheritance: Inheritance): string | undefined {
   return validationMessage(() => {
     const next = config.withInheritance(inheritance)
@@ -87,7 +87,7 @@ export function findInheritanceProblem(config: BrokerConfig, inheritance: Inheri
   })
 }
 
-/** A broker of Apache Kafka may have values that this one does not serve. The node's own value then helps. */
+/** An Apache Kafka broker may have values that Odradek does not support. A local setting can override them. */
 function checkInheritedValues(config: BrokerConfig): void {
   for (const name of Object.keys(config.inheritance?.settings ?? {})) {
     const text = config.staticTexts.get(name)
@@ -125,7 +125,7 @@ function readJavaOptions(
   return { allowedUrls, trustStore, jaasFile }
 }
 
-/** Warnings for the settings of Java's TLS that a node can do without. */
+/** Warnings for Java-specific TLS settings that a node can safely ignore. */
 function ignoredTlsSettings(texts: ReadonlyMap<string, string>, system: ReadonlyMap<string, string>): string[] {
   const isOfJava = ([name, text]: [string, string]): boolean =>
     baseName(name) === 'ssl.keymanager.algorithm'

@@ -1,5 +1,5 @@
-// The settings of tiered storage that Kafka passes on to plug-ins: `rsm.config.*` for the store, `rlmm.config.*` for
-// the metadata topic. They are checked when a node loads its settings, so that an option that is not served stops it
+// The tiered storage settings that Kafka passes to plug-ins: `rsm.config.*` for the store, and `rlmm.config.*` for the
+// metadata topic. They are validated when a node loads its settings, so that an unsupported option stops the node
 // before anything is written.
 
 import { errorText } from '@odradek/base'
@@ -37,7 +37,7 @@ export function tierOptionProperties(url: string): Record<string, string> {
   return { ...tierProperties(url), 'odradek.remote.new.topics.enable': 'true' }
 }
 
-/** Throws CONFIG_INVALID with the name of a setting that is wrong or not served. */
+/** Throws CONFIG_INVALID with the name of an invalid or unsupported setting. */
 export function remoteStoreSettings(config: BrokerConfig): RemoteStoreSettings {
   const className = config.get(CLASS_NAME)
   const settings = new PrefixedSettings(config.staticTexts, config.get('remote.log.storage.manager.impl.prefix'))

@@ -5,7 +5,7 @@ import type { PrefixedSettings } from '../prefixed-settings.ts'
 export interface FolderSettings {
   readonly type: 'folder'
   readonly root: string
-  /** Otherwise a missing root is a volume that is not mounted. */
+  /** If false, a missing root is treated as an unmounted volume. */
   readonly createsRoot: boolean
 }
 
@@ -20,7 +20,7 @@ export interface S3Settings {
   readonly checksCertificate: boolean
   readonly partBytes: number
   readonly storageClass: string | undefined
-  /** Of one attempt, and of all attempts of a request. */
+  /** The timeouts for one attempt, and for all attempts of a request. */
   readonly attemptTimeoutMs: number | undefined
   readonly callTimeoutMs: number | undefined
 }
@@ -43,7 +43,7 @@ export type RemoteStoreSettings = ChunkedLayoutSettings | { readonly layout: 'fi
 const MIB = 1024 * 1024
 const S3_BACKEND = 'io.aiven.kafka.tieredstorage.storage.s3.S3Storage'
 const FOLDER_BACKEND = 'io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage'
-/** The providers of Java's SDK that are links of AWS's default chain. */
+/** The Java SDK's credentials providers that are part of AWS's default chain. */
 const CHAIN_PROVIDERS =
   /^software\.amazon\.awssdk\.auth\.credentials\.(Default|EnvironmentVariable|Profile|WebIdentityTokenFile|Container|InstanceProfile)CredentialsProvider$/
 
@@ -70,7 +70,7 @@ export function readAivenPlugin(settings: PrefixedSettings): RemoteStoreSettings
 
 export function readBuiltInStore(settings: PrefixedSettings): RemoteStoreSettings {
   const url = settings.required('url')
-  // Shells leave the ~ of --tier=~/archive, and nothing expands that of a properties file.
+  // Shells do not expand the ~ in --tier=~/archive, and nothing expands it in a properties file.
   if (url.startsWith('~')) settings.refuse('url', 'Write the path of the home folder in place of ~')
   if (!/^(s3:|[a-z][a-z0-9+.-]*:\/\/)/i.test(url))
     return readChunkedLayout(settings, { type: 'folder', root: url, createsRoot: true }, '')

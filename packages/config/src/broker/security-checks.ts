@@ -1,5 +1,5 @@
-// Security settings that a node cannot apply stop its start, because ignoring them would leave it more open than its
-// operator wants.
+// A security setting that a node cannot apply fails its startup, because ignoring the setting would leave the node less
+// protected than the operator intended.
 import { editDistance } from '@odradek/base'
 import { adminConfigDefinitions } from '../client-definitions.ts'
 import { configInvalid } from '../config-error.ts'
@@ -7,7 +7,7 @@ import { baseName, brokerConfigDefinitions } from '../definitions.ts'
 import type { BrokerConfig } from './broker-config.ts'
 
 const SECURITY_NAME = /^(ssl|sasl|authorizer|principal)\./
-/** Settings that keep clients out, and whose misspellings need not begin like the names above. */
+/** Access control settings, whose misspellings may not start with the prefixes above. */
 const GUARDS = [
   'authorizer.class.name',
   'ssl.client.auth',
@@ -26,7 +26,7 @@ const OF_IMAGES =
 const STANDARD_TRUST_MANAGER = /^(IbmX509|IbmPKIX|SunX509|NewSunX509|PKIX|SunPKIX|X\.?509|)$/i
 const REVOCATION_PROPERTIES = ['com.sun.net.ssl.checkRevocation', 'com.sun.security.enableCRLDP']
 
-/** Throws CONFIG_INVALID. `describeUnknown` says that a name is no setting, and which one may be meant. */
+/** Throws CONFIG_INVALID. `describeUnknown` returns the message for an unknown setting, with a suggestion. */
 export function checkSecuritySettings(
   config: BrokerConfig,
   { texts, system }: { texts: ReadonlyMap<string, string>; system: ReadonlyMap<string, string> },
@@ -58,7 +58,8 @@ function isUnknownSecuritySetting(key: string): boolean {
 }
 
 /**
- * For an unknown setting of TLS or SASL: true when it is a misspelling of a known one, or its name speaks of a check.
+ * For an unknown TLS or SASL setting: true if it is a misspelling of a known setting, or if its name suggests a
+ * security check.
  */
 export function mayAskForProtection(name: string, known: readonly string[]): boolean {
   return PROTECTION.test(name) || known.some((other) => editDistance(name, other) <= TYPING_ERRORS_MAX)

@@ -1,13 +1,14 @@
-// The rule by which a joined node finds the settings of its cluster. The functions are pure.
+// Pure functions that determine the settings that a joined node inherits from its cluster.
 //
-// The node follows the founders, the brokers that were the cluster before any node joined, as long as all of them
-// belong to it. Where they disagree, the safest value counts. Otherwise a value only ever gets safer, so that no node
-// can shorten a retention by leaving. The way down is then a dynamic setting, which hides the inherited one.
+// The founders are the brokers that formed the cluster before any node joined. While all founders are still members,
+// the node follows their settings, and uses the safest value where they disagree. Otherwise a value can only become
+// safer, so that no node can shorten retention by leaving. A less safe value then needs a dynamic setting, which
+// overrides the inherited one.
 import { applyPins, INHERITED_SETTING, type Inheritance, parseInheritance, type SettingTexts } from './inheritance.ts'
 import { safestSettings } from './safety.ts'
 import { clusterSettingNames } from './scope.ts'
 
-/** What a broker says about its static settings. */
+/** The static settings that a broker reports. */
 export interface SettingsReport {
   readonly settings: SettingTexts
   /** Undefined unless the broker has joined. */
@@ -27,7 +28,7 @@ interface DescribedSetting<Source> {
   readonly synonyms: readonly { readonly name: string; readonly value: string | null; readonly source: Source }[]
 }
 
-/** Reads a response to DescribeConfigs with synonyms, which show a static value also under a dynamic one. */
+/** Reads a DescribeConfigs response with synonyms, which include a static value even if a dynamic one overrides it. */
 export function toSettingsReport<Source>(
   entries: Iterable<DescribedSetting<Source>>,
   staticSource: Source
@@ -56,15 +57,15 @@ function chooseSources(founders: readonly number[], peers: readonly SettingsPeer
   return followed.length > 0 ? peers.filter(({ id }) => followed.includes(id)) : peers
 }
 
-/** Whether no broker whose settings count has restarted, come or left since they were read. */
+/** True if no relevant broker has restarted, joined or left since its settings were read. */
 export function isInheritanceCurrent({ founders, epochs }: Inheritance, peers: readonly SettingsPeer[]): boolean {
   const sources = chooseSources(founders, peers)
   return sources.length === Object.keys(epochs).length && sources.every(({ id, epoch }) => epochs[id] === epoch)
 }
 
 /**
- * The next inheritance of a node, and the brokers whose settings it would still have to know. `previous` is undefined
- * for a node that joins now, which needs the report of at least one peer. `peers` are sorted by id.
+ * Returns a node's next inheritance, and the brokers whose settings are still unknown. `previous` is undefined for a
+ * node that is joining now, which needs a report from at least one peer. `peers` must be sorted by id.
  */
 export function inherit(
   previous: Inheritance | undefined,
@@ -80,7 +81,7 @@ export function inherit(
   const epochs: Record<number, number> = {}
   const unknown: number[] = []
   for (const { id, epoch, report } of chooseSources(founders, peers)) {
-    // For a broker that is down, any copy serves that was made since its last start.
+    // For a broker that is down, use any inherited copy that was made since that broker last started.
     const known = report ?? copies.find((copy) => epoch !== undefined && copy.epochs[id] === epoch)
     if (known === undefined) {
       unknown.push(id)
@@ -93,11 +94,11 @@ export function inherit(
   // The first candidate gives the settings that have no safer direction.
   const haveFoundersSpoken = founders.length > 0 && unknown.length === 0
   const kept = copies.map(({ settings }) => settings)
-  // Without founders the safest value of any node spreads, and a pinned one must not give way to a less safe one.
+  // Without founders, the safest value of any node spreads, and a less safe value must not replace a pinned one.
   if (previous?.pins && founders.length === 0) kept.unshift(applyPins(previous))
   const everyValue = previous === undefined ? [...reported, ...kept] : [...kept, ...reported]
 
-  // Neither deletion nor compaction is safer. A new node takes the one that the others all use, if they agree.
+  // Neither deletion nor compaction is safer. A new node adopts the cleanup policy of the others if they agree.
   const isNew = previous === undefined && reported.length > 0
   const usual = isNew ? safestSettings(reported, kept.at(0)) : kept.at(0)
   const settings = safestSettings(haveFoundersSpoken ? reported : everyValue, usual)

@@ -1,5 +1,5 @@
-// What a node that has joined a cluster knows about the cluster's settings. It is the value of one static setting, so
-// that it reaches the node's further cores, and other nodes read it with DescribeConfigs.
+// The cluster's settings as known to a node that joined it. They are stored as the value of one static setting, so that
+// the node's other cores receive them and other nodes can read them with DescribeConfigs.
 import { configInvalid } from '../config-error.ts'
 import { brokerConfigSynonyms } from '../definitions.ts'
 
@@ -16,7 +16,7 @@ export interface Pin {
 }
 
 export interface Inheritance {
-  /** The cluster's settings, also those that the node overrides. */
+  /** The cluster's settings, including those that the node overrides. */
   readonly settings: SettingTexts
   /** The brokers that made up the cluster before a node joined it. Empty once one of them has left. */
   readonly founders: readonly number[]
@@ -37,7 +37,7 @@ export function parseInheritance(text: string): Inheritance {
     const hasValidPins = Object.values<Pin>(pins ?? {}).every(({ texts }) => hasOnly(texts, 'string'))
     if (isValid && hasValidPins) return { settings, founders, epochs, ...(pins && { pins }) }
   } catch {
-    // Text that is no JSON gets the same error as JSON of another shape.
+    // Invalid JSON gets the same error as JSON with an invalid structure.
   }
   throw configInvalid(`${INHERITED_SETTING} is written by odradek start --join: remove it from the settings`)
 }
@@ -50,8 +50,8 @@ export function applyPins({ settings, pins = {} }: Inheritance): SettingTexts {
 }
 
 /**
- * Lays the inherited settings under a node's own. An own log.retention.hours also hides an inherited log.retention.ms,
- * unless that is pinned: in release 0.4 the finer unit took precedence.
+ * Merges the inherited settings beneath a node's local settings. A local log.retention.hours also hides an inherited
+ * log.retention.ms, unless that setting is pinned: in release 0.4, the finer unit took precedence.
  */
 export function withInherited(own: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const text = own.get(INHERITED_SETTING)

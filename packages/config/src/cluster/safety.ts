@@ -69,8 +69,8 @@ export function safestSettings(candidates: readonly SettingTexts[], usual = cand
 }
 
 /**
- * The policies that all have: deletion and compaction each remove records that the other keeps. Undefined if that
- * leaves none although nobody wants none, because the disks would then fill.
+ * Returns the policies that all candidates share, because deletion and compaction each remove records that the other
+ * keeps. Returns undefined if they share none and no candidate is empty, because the disks would then fill up.
  */
 function safestPolicy(policies: readonly (readonly string[])[]): readonly string[] | undefined {
   const common = policies[0].filter((policy) => policies.every((list) => list.includes(policy)))

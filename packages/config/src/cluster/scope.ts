@@ -1,12 +1,11 @@
-// Which broker settings describe the cluster, so that a joined node takes them over, and which describe one node.
-// The table of settings decides where it can, and the family of a name decides the rest. A setting that neither covers
-// has no scope, which fails a test.
+// Classifies broker settings as cluster-scoped, which a joined node inherits, or node-scoped. The settings table
+// decides where it can, and the name's prefix decides otherwise. A test fails for any setting without a scope.
 import { brokerConfigDefinitions, topicConfigDefinitions } from '../definitions.ts'
 import { brokerEffects } from '../effects.ts'
 
 type Scope = 'cluster' | 'node'
 
-/** The first words of names. The longest match counts. */
+/** Name prefixes by scope. The longest match wins. */
 const FAMILIES: Readonly<Record<Scope, readonly string[]>> = {
   cluster: [
     // Topics and their logs
@@ -25,7 +24,7 @@ const FAMILIES: Readonly<Record<Scope, readonly string[]>> = {
     ...['authorizer', 'config', 'delegation', 'sasl', 'security', 'ssl', 'odradek.audit', 'odradek.internal'],
     // Disks and stores
     ...['log.dir', 'log.dirs', 'metadata', 'remote', 'odradek.disk', 'odradek.lost', 'odradek.remote', 'odradek.scrub'],
-    // What the machine can bear
+    // Machine capacity
     ...['connection', 'connections', 'fetch', 'follower', 'max', 'num', 'queued', 'quota', 'replication', 'request'],
     ...['socket', 'log.cleaner.dedupe', 'log.cleaner.io', 'odradek.cores', 'odradek.frame', 'odradek.request'],
     // Services and features of the process

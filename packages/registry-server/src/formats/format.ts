@@ -1,4 +1,4 @@
-/** A referenced schema. It comes after those that it needs itself. */
+/** A referenced schema. It is listed after its dependencies. */
 export interface Import {
   readonly name: string
   readonly schema: string
@@ -13,11 +13,11 @@ export interface Reason {
 export interface Parsed {
   /** The text that is stored. */
   canonical(options: { normalize: boolean; foldsMaps?: boolean }): string
-  /** A text that two spellings of one schema share. */
+  /** A canonical string that equivalent schemas share. */
   identity(options: { normalize: boolean }): string
   /**
-   * Throws if a new schema may not be like this. Stored schemas are not validated, because another registry may have
-   * accepted them.
+   * Throws if the schema is not valid for a new registration. Stored schemas are not validated, because another
+   * registry may have accepted them.
    */
   validate(options?: { isLenient: boolean }): void
   /** The writer has the same format. */
@@ -26,7 +26,7 @@ export interface Parsed {
   formatted(format: string): string | undefined
 }
 
-/** Throws for a text that is not a schema. */
+/** Throws for a string that is not a schema. */
 export type Parse = (schema: string, imports: readonly Import[]) => Parsed
 
 const STEPS_MAX = 1_000_000

@@ -1,6 +1,6 @@
-// Whether a reader's JSON Schema accepts all that a writer's does. The question has no general answer, so each keyword
-// has a rule, and what no rule decides is incompatible. As in Confluent's registry, `oneOf` counts as `anyOf`, `format`
-// is an annotation, and a property with a default may become required.
+// Checks whether a reader's JSON Schema accepts every value that a writer's schema accepts. There is no general
+// algorithm, so each keyword has a rule, and anything that no rule covers is incompatible. As in Confluent's registry,
+// `oneOf` counts as `anyOf`, `format` is an annotation, and a property with a default may become required.
 import { RE2JS } from 're2js'
 import { isObject, isSameJson, type JsonObject, sortKeys } from '../json.ts'
 import { Pairs, type Reason } from './format.ts'

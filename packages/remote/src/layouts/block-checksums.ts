@@ -1,4 +1,4 @@
-// The CRC of a batch leaves out its offset, length and leader epoch, so a segment has checksums of its own.
+// A batch's CRC excludes its offset, length and leader epoch, so a remote segment has separate block checksums.
 
 import { crc32c } from '@odradek/base'
 import type { Timers } from '@odradek/world'
@@ -6,10 +6,10 @@ import type { Checksums } from './manifest.ts'
 
 /** A ranged read is widened to whole blocks. A segment of 1 GiB has 87 KB of checksums in its manifest. */
 export const BLOCK_BYTES = 64 * 1024
-/** Requests get a turn after this many bytes. */
+/** Yield to the event loop after this many bytes. */
 const SLICE_BYTES = 4 * BLOCK_BYTES
 
-/** Passes the pieces of a segment on, and writes the checksum of each block into `blocks`. */
+/** Passes a segment's chunks through, and writes the checksum of each block to `blocks`. */
 export async function* withChecksums(
   pieces: AsyncIterable<Buffer>,
   blocks: Buffer,

@@ -25,7 +25,7 @@ import { PIECE_BYTES, readPieces, segmentName, segmentsWithSuffix } from './segm
 const MANIFEST_CACHE_BYTES = 32 * 1024 * 1024
 /** Fetches that are smaller than a chunk would otherwise download and decompress it again and again. */
 const CHUNK_CACHE_BYTES = 32 * 1024 * 1024
-/** A compressed chunk is read whole, so larger ones of many partitions would leave the caches before they are sent. */
+/** A compressed chunk is read whole. With many partitions, larger chunks would be evicted before they are sent. */
 const COMPRESSED_CHUNK_BYTES_MAX = 128 * 1024
 const SHORT_READ_BLOCKS = 16
 const MANIFESTS_AT_ONCE = 16
@@ -34,7 +34,7 @@ const CODEC_POSITION = 22
 /** zstd makes a chunk at most this much larger. */
 const CHUNK_OVERHEAD_BYTES = 64
 
-/** Cached bytes have the `serial` of their manifest in their key, so that they are forgotten with it. */
+/** Cache keys include their manifest's `serial`, so that dropping the manifest invalidates the cached bytes. */
 type LoadedManifest = Manifest & { readonly serial: number }
 
 export class ChunkedLayout implements RemoteStorage {
@@ -173,7 +173,7 @@ export class ChunkedLayout implements RemoteStorage {
     const path = `${partitionPath(segment.topicIdPartition)}/${segmentName(segment)}`
     const custom = segment.customMetadata?.length ? decodeCustomMetadata(segment.customMetadata) : {}
     const key = { prefix: this.#settings.keyPrefix, path, ...custom }
-    // Whoever can write to the metadata topic must not reach other files or objects.
+    // Write access to the metadata topic must not give access to other files or objects.
     if (key.path !== path || /(^|[/\\])\.\.?[/\\]/.test(key.prefix))
       throw remoteCorrupt(`The custom metadata of segment ${segment.segmentId} names an object that is not its own`)
     return key
@@ -188,7 +188,7 @@ export class ChunkedLayout implements RemoteStorage {
     return (attributes[0] & 7) === 0
   }
 
-  /** Compresses when there is a list for the positions of the chunks, and keeps the rate limit of all uploads. */
+  /** Compresses the chunks if `chunkPositions` is given, and enforces the rate limit that all uploads share. */
   async *#transform(pieces: AsyncIterable<Buffer>, chunkPositions: number[] | undefined, signal: AbortSignal) {
     const { clock, timers, codecThreads } = this.#world
     const { uploadBytesPerSecond } = this.#settings
@@ -230,7 +230,7 @@ export class ChunkedLayout implements RemoteStorage {
     }
   }
 
-  /** Consecutive reads share a block, which is a large part of a short one. */
+  /** Caches the block that consecutive reads share, because it is a large part of a short read. */
   async #fetchBlocks(
     { key, manifest }: { key: string; manifest: LoadedManifest },
     range: ByteRange,

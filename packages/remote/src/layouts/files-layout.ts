@@ -73,7 +73,7 @@ export class FilesLayout implements RemoteStorage {
       return index
     } catch (error) {
       if (type !== 'transaction' || !isRemoteNotFound(error)) throw error
-      // Kafka before 4.0 calls no index empty, so only the batches show that one is lost.
+      // Kafka before 4.0 does not record that an index is empty, so only the batches show whether it was lost.
       if (!segment.isTxnIndexEmpty && (await this.#mayHaveAbortedRecords(segment, signal, findOpen))) throw error
       // The log is deleted first, so while it exists the segment has never had this index.
       return this.#store.getRange(fileKey(segment, 'log'), { position: 0, length: 0 }, signal)

@@ -1,7 +1,7 @@
-// The manifest of a segment in the layout of Aiven's plug-in: JSON that says where its chunks and indexes are.
+// A segment's manifest in the layout of Aiven's plug-in: JSON with the positions of the chunks and indexes.
 //
-// The plug-in refuses unknown fields, but never reads `remoteLogSegmentMetadata`, so the checksums that it lacks are
-// kept there.
+// The plug-in rejects unknown fields but never reads `remoteLogSegmentMetadata`, so Odradek stores its additional
+// checksums there.
 import { compress, decompress } from '@odradek/protocol'
 import { type ByteRange, type IndexType, indexTypes, remoteCorrupt } from '../remote-storage.ts'
 import type { RemoteSegment, TopicIdPartition } from '../segment-metadata.ts'
@@ -157,8 +157,8 @@ function wholeNumber(value: unknown, min: number): number {
   throw new Error(`${value} is not a size`)
 }
 
-// The sizes of compressed chunks are, in base64 of zstd: their count; if there are several, a base, a width in bytes,
-// and the difference from the base of each but the last; then the last.
+// The compressed chunk sizes are stored as base64 of zstd. The content is their count; then, if there are several, a
+// base, a width in bytes, and each size but the last as a difference from the base; and finally the last size.
 const SIZES_HEADER_BYTES = 9
 
 function encodeChunkSizes(positions: readonly number[]): string {

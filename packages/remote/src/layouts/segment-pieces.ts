@@ -2,12 +2,12 @@ import type { Uuid } from '@odradek/base'
 import type { LogSegmentData } from '../remote-storage.ts'
 import type { RemoteSegment } from '../segment-metadata.ts'
 
-/** Each piece costs two trips to a thread, which take a core from requests for a moment. */
+/** Each piece costs two thread pool calls, which briefly take a core away from requests. */
 export const PIECE_BYTES = 4 * 1024 * 1024
 
 /**
- * The segment file in pieces of `pieceBytes`. They share their memory, because garbage of this size causes full
- * collections.
+ * Reads the segment file in pieces of `pieceBytes`. All pieces share one buffer, because garbage of this size triggers
+ * full collections.
  */
 export async function* readPieces(
   { sizeInBytes }: RemoteSegment,

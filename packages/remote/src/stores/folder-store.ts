@@ -14,11 +14,11 @@ import {
 import { type ByteRange, remoteCorrupt, remoteNotFound, remoteUnavailable } from '../remote-storage.ts'
 import { type ObjectContent, type ObjectStore, objectName, WHOLE_BYTES_MAX } from './object-store.ts'
 
-/** One sync of a whole segment would hold up the other writers of the disk. */
+/** Sync after this many bytes, because one sync of a whole segment would stall the disk's other writers. */
 const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024
 const SYNCED_FOLDERS_MAX = 1000
 
-/** Folders have the id of their topic in their name, so only its start can be in the way, as in `aux.events`. */
+/** Directory names end with a topic id, so only their start can be a Windows device name, as in `aux.events`. */
 const isDeviceName = (name: string): boolean => !isPortableName(name) && isPortableName(`+${name}`)
 
 interface Privacy {
@@ -35,7 +35,7 @@ export class FolderStore implements ObjectStore {
   readonly #isSharedWithGroup: Privacy['isSharedWithGroup']
   #keepsGroup: Promise<boolean> | undefined
   readonly #disk: Disk
-  /** Whether this process has synced the name of a folder, up to the root. False after an attempt that has failed. */
+  /** Whether this process has synced a directory's entry and its ancestors. False after a failed attempt. */
   readonly #syncedFolders = new Map<string, boolean>()
 
   constructor(disk: Disk, { root, createsRoot, isPrivate = false, isSharedWithGroup }: FolderSettings & Privacy) {
@@ -87,7 +87,7 @@ export class FolderStore implements ObjectStore {
   async #write(key: string, content: ObjectContent, signal: AbortSignal): Promise<number> {
     const onDisk = <T>(operation: Promise<T>): Promise<T> => this.#onDisk(key, operation)
     if (!this.#createsRoot) await this.#checkRoot(key)
-    // A folder that this write creates must not influence the answer.
+    // Check first, so that a directory that this write creates cannot affect the result.
     this.#keepsGroup ??= this.#isSharedWithGroup?.(this.#disk)
     if (this.#keepsGroup !== undefined) await this.#keepsGroup
     const path = await onDisk(this.#findPath(key, { creates: true }))
@@ -115,7 +115,7 @@ export class FolderStore implements ObjectStore {
     return size
   }
 
-  /** The path of a key, with the substitutes of folders whose names the disk refuses. */
+  /** The path of a key, using substitute names for directories whose names the file system rejects. */
   async #findPath(key: string, { creates = false } = {}): Promise<string> {
     let path = this.location
     for (const name of key.split('/').slice(0, -1))
@@ -133,8 +133,8 @@ export class FolderStore implements ObjectStore {
   }
 
   /**
-   * Folders within the store are synced even if they exist, because the process that created them may have ended before
-   * it did that.
+   * Directories inside the store are synced even if they exist, because the process that created them may have exited
+   * before syncing.
    */
   async #makeFolder(path: string): Promise<void> {
     const isInside = path.startsWith(`${this.location}/`)

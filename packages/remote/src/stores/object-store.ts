@@ -1,9 +1,6 @@
 import { type ByteRange, isRemoteNotFound, remoteCorrupt } from '../remote-storage.ts'
 
-/**
- * Bytes in one piece, or in pieces that are made when the store asks for them. Each is valid until it asks for the
- * next.
- */
+/** A single buffer, or chunks that are produced on demand. Each chunk is valid until the store requests the next. */
 export type ObjectContent = Buffer | AsyncIterable<Buffer>
 
 /**
@@ -19,14 +16,15 @@ export interface ObjectStore {
   /** A whole object of at most WHOLE_BYTES_MAX. A store may read it into the buffer that `allocate` gives. */
   get(key: string, signal: AbortSignal, allocate?: ByteRange['allocate']): Promise<Buffer>
   /**
-   * Succeeds when the object does not exist. `bytesMax` says whether an interrupted `put` can have left parts of it.
+   * Succeeds if the object does not exist. `bytesMax` determines whether an interrupted `put` may have left multipart
+   * upload parts.
    */
   delete(key: string, signal: AbortSignal, options?: { bytesMax: number }): Promise<void>
   /** The names of the objects whose keys are `folder`, a slash and that name. */
   list(folder: string, signal: AbortSignal): Promise<string[]>
 }
 
-/** The key is the same at each start, so that interrupted checks leave one object at most. */
+/** The key is the same at every startup, so that interrupted checks leave at most one object. */
 export async function checkAccess(
   store: ObjectStore,
   { prefix, nodeId }: { prefix: string; nodeId: number },

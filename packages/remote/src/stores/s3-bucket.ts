@@ -1,4 +1,4 @@
-// The bucket of the remote store: its settings, a few retries, and the errors of a store.
+// Configures the remote store's S3 bucket: its settings, retries and error mapping.
 
 import {
   AwsCredentialsSource,
@@ -51,7 +51,7 @@ export function openBucket(world: World, settings: S3Settings): Bucket {
   )
 }
 
-/** Only an endpoint from the environment can fail here, because that of the settings was checked at the start. */
+/** Only an endpoint from the environment can fail here, because a configured endpoint was validated at startup. */
 function checkEndpoint(endpoint: string | undefined): void {
   if (endpoint === undefined || (/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint))) return
   throw remoteUnavailable('AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is not a URL that starts with http:// or https://')

@@ -105,7 +105,7 @@ export class S3Store implements ObjectStore {
     let size = 0
     const upload = (part: Part): void => {
       const etag = this.#putBody(part, { key, query: { partNumber: String(uploads.length + 1), uploadId }, signal })
-      // A failure is thrown when its turn comes.
+      // A failure is thrown later, when this promise is awaited.
       etag.catch(() => undefined)
       uploads.push(etag)
       size += part.body.length
@@ -152,7 +152,7 @@ export class S3Store implements ObjectStore {
     return this.#bucket.send({ method: 'DELETE', key, query: { uploadId }, signal, acceptsCode: 'NoSuchUpload' })
   }
 
-  /** Those of a broker that crashed. Deletion goes on where uploads may not or cannot be listed. */
+  /** Aborts uploads left by a crashed broker. Deletion continues if listing uploads is denied or unsupported. */
   async #abortUploads(key: string, signal: AbortSignal): Promise<void> {
     const query = { prefix: key, uploads: '' }
     const { status, body } = await this.#bucket.send({

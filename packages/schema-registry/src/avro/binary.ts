@@ -1,6 +1,6 @@
-// The parts of Avro's encoding, for code that maps bytes straight to values of its own.
+// The primitives of Avro's binary encoding, for code that maps bytes directly to its own value types.
 
-/** Items without bytes, such as empty records, cost memory that the size of their record does not limit. */
+/** Limits zero-byte items, such as empty records, whose memory is not bounded by the size of the input. */
 const EMPTY_ITEMS_MAX = 100_000
 const SAFE_BYTES = 7
 
@@ -41,14 +41,14 @@ export class AvroInput {
     return items
   }
 
-  /** Without a size, the data has it. */
+  /** Without `size`, reads a length prefix first. */
   take(size = Number(this.long())): Buffer {
     if (!(size >= 0 && this.#at + size <= this.#bytes.length)) throw new this.#Failure('Avro data ends too early')
     this.#at += size
     return this.#bytes.subarray(this.#at - size, this.#at)
   }
 
-  /** A number when that is exact. */
+  /** Returns a number if the value fits exactly, and otherwise a bigint. */
   long(): number | bigint {
     let end = this.#at
     while (this.#bytes[end] >= 0x80 && end - this.#at < 9) end++

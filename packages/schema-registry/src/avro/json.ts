@@ -1,4 +1,5 @@
-// Avro records as JSON. A union is its plain value, or `{"branch": value}` where that value would not name its branch.
+// Avro records as JSON. A union is written as its plain value, or as `{"branch": value}` if the value alone does not
+// identify the branch.
 import { isJsonObject, type JsonObject, parseExactJson } from '@odradek/base'
 import {
   type FoundValue,
@@ -235,7 +236,7 @@ function namedBranch({ inner }: AvroType, value: unknown): AvroType | undefined 
   return keys.length === 1 ? inner.find((each) => branchName(each) === keys[0]) : undefined
 }
 
-/** A text stays a string where the union has one. */
+/** Finds the union branch for a scalar. A JSON string prefers the `string` branch. */
 function scalarBranch({ inner }: AvroType, value: unknown, form: JsonForm, isDefault = false): AvroType | undefined {
   const fitting = inner.filter((each) => encodeScalar(each, value, form, isDefault) !== undefined)
   return fitting.find(({ kind }) => kind === 'string' && !isDefault) ?? fitting[0]

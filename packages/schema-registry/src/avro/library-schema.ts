@@ -1,12 +1,12 @@
-// The schema that avsc gets for a model. Registries accept what avsc refuses: a default of any branch of a union, and
-// names that are not identifiers. Such a schema is changed into one with the same bytes.
+// Converts a model to a schema for avsc. Registries accept schemas that avsc rejects: a default for any branch of a
+// union, and names that are not identifiers. Such a schema is rewritten to one with the same binary encoding.
 import { isJsonObject, numberDigits } from '@odradek/base'
 import { type AvroField, type AvroType, aliases, isDefault, strings } from './model.ts'
 import { escapeName } from './names.ts'
 
 /**
  * `written`: a record was written with the schema. `reader`: values are converted to it. `writer`: values are encoded
- * with it. `checked`: avsc judges its names.
+ * with it. `checked`: avsc validates its names.
  */
 export type SchemaRole = 'written' | 'reader' | 'writer' | 'checked'
 
@@ -46,7 +46,7 @@ export class LibrarySchema {
     let given = this.#role === 'reader' || this.#role === 'writer' ? properties.default : undefined
     let ordered = type
     const at = type.kind === 'union' && given !== undefined ? type.inner.findIndex((each) => isDefault(each, given)) : 0
-    // The order of branches decides the bytes of a writer, and nothing for a reader.
+    // The order of branches affects a writer's encoding, but does not matter to a reader.
     if (at > 0 && this.#role === 'writer') given = undefined
     else if (at > 0) ordered = { ...type, inner: [type.inner[at], ...type.inner.toSpliced(at, 1)] }
     return {
@@ -81,6 +81,6 @@ function libraryDefault({ kind, fields, inner: [first] }: AvroType, value: unkno
   if ((kind === 'float' || kind === 'double') && typeof value === 'string') return Number(value)
   const digits = numberDigits(value)
   if (digits === undefined) return value
-  // A long that is a bigint takes its default from digits.
+  // A bigint long needs its default as a string of digits.
   return kind === 'long' && !Number.isSafeInteger(Number(digits)) ? digits : Number(digits)
 }

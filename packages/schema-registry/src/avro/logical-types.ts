@@ -1,4 +1,4 @@
-// Avro's logical types in JSON. No digit is dropped: a value that its type cannot hold is not read.
+// Avro's logical types in JSON. Conversions are lossless: a value that its type cannot represent is rejected.
 import { rawJson } from '@odradek/base'
 import { type JsonForm, readBase64, readScaled, showScalar } from '../json-values.ts'
 import type { AvroType } from './model.ts'
@@ -17,7 +17,7 @@ const DAY_SECONDS = 86_400n
 const TEMPORAL =
   /^(?:int (date|time(?=-millis))|long (time(?=-micros)|(?:local-)?timestamp(?=-)))(?:-(millis|micros|nanos))?$/
 const INSTANT = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(?:(:\d\d)(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/
-/** The texts before and after a value that make an instant of it, and an example. */
+/** For each type: the prefix and suffix that turn a value into a full timestamp, and an example. */
 const FORMS: Readonly<Record<string, readonly [string, string, string]>> = {
   date: ['', 'T00:00:00Z', '2024-08-13'],
   time: ['1970-01-01T', 'Z', '09:42:00'],
@@ -25,7 +25,7 @@ const FORMS: Readonly<Record<string, readonly [string, string, string]>> = {
   'local-timestamp': ['', 'Z', '2024-08-13T09:42:00']
 }
 
-/** For an int or a long. A number is the count of days or ticks, also for a time that has no text. */
+/** For an int or a long. A JSON number is the raw count of days or ticks, also used for unformattable times. */
 export function integerMeaning(
   { kind, properties: { logicalType } }: AvroType,
   jsonForm: JsonForm = 'logical'
@@ -54,7 +54,7 @@ export function integerMeaning(
       const local = `${day}T${minute}${second}`
       const ms = Date.parse(local + zone)
       const fraction = readScaled(`0${rest}`, digits)
-      // Date takes the 30th of February for a day of March.
+      // Date parses February 30 as a day in March.
       if (Number.isNaN(ms) || fraction === undefined || !new Date(`${local}Z`).toJSON().startsWith(local))
         return undefined
       return (BigInt(ms / 1000) / step) * perSecond + fraction

@@ -9,7 +9,7 @@ import type { SchemaTexts } from '../types.ts'
 export interface AvroType {
   /** A primitive, `record`, `enum`, `fixed`, `array`, `map` or `union`. */
   readonly kind: string
-  /** As they were written. A union and the bare name of a primitive have none. */
+  /** The properties as written. Empty for a union and for a bare primitive name. */
   readonly properties: JsonObject
   readonly fullName?: string
   readonly fields: AvroField[]
@@ -27,7 +27,7 @@ const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes'
 const TYPE_KEYS = ['type', 'name', 'namespace', 'doc', 'fields', 'items', 'values', 'symbols', 'size', 'aliases']
 const FIELD_KEYS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
 const DEFAULT_STEPS_MAX = 1_000_000
-/** Every choice matches up to the end of a text that does not close it, so the time is linear. */
+/** Each alternative matches to the end of the input if it is unterminated, so matching takes linear time. */
 const STRING_OR_COMMENT = /"[^"\\]*(?:\\.[^"\\]*)*"?|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)/g
 const STRING_OR_ZERO_FRACTION = /("[^"\\]*(?:\\.[^"\\]*)*"?)|(?<=\d)\.0+(?![\deE])/g
 
@@ -50,11 +50,11 @@ export class AvroModel {
   readonly named = new Map<string, AvroType>()
   /** The named types of the references. */
   readonly imported: ReadonlySet<AvroType>
-  /** Two different types have one name, so equal texts no longer prove equal types. */
+  /** True if two different types share a name, so that equal schema strings no longer imply equal types. */
   #hasConflict = false
   readonly #isLenient: boolean
 
-  /** `isLenient` takes types without names, and 1.0 as an integer, as avsc does. */
+  /** `isLenient` accepts unnamed types, and 1.0 as an integer, as avsc does. */
   constructor({ schema, imports }: SchemaTexts, { isLenient = false } = {}) {
     this.#isLenient = isLenient
     for (const [text, name] of new Map(imports.map((each) => [each.schema, each.name])))
@@ -110,7 +110,7 @@ interface Printing {
   readonly isKnown: (type: AvroType) => boolean
   /** Puts properties and aliases in order. */
   readonly sortKeys?: (properties: JsonObject) => JsonObject
-  /** Gives each default one spelling. */
+  /** Normalizes each default value. */
   readonly spellDefault?: (type: AvroType, value: unknown) => unknown
 }
 
@@ -120,13 +120,15 @@ export function printAvro(root: AvroType, known: Iterable<AvroType>, sortKeys?: 
   return JSON.stringify(print(root, '', { isKnown: (type) => seen.has(type) || !seen.add(type), sortKeys }))
 }
 
-/** A text that all spellings of a schema share. Libraries print their own digits for the numbers of a file. */
+/**
+ * A canonical string that equivalent schemas share. Numbers are normalized, because libraries format them differently.
+ */
 export function avroIdentity(root: AvroType, sortKeys?: Printing['sortKeys']): string {
   const seen = new Set<AvroType>()
   return printIdentity(root, { isKnown: (type) => seen.has(type) || !seen.add(type), sortKeys })
 }
 
-/** The definition of one type, with only the names of those in it. */
+/** The definition of one type, with nested named types printed as their names. */
 function ownText(type: AvroType): string {
   let count = 0
   return printIdentity(type, { isKnown: () => count++ > 0 })
@@ -141,8 +143,8 @@ function printIdentity(root: AvroType, printing: Printing): string {
 }
 
 /**
- * A floating-point number counts with the precision of its type, also in quotes. The entries of an object have no
- * order.
+ * Rounds a floating-point default, even a quoted one, to the precision of its type, and ignores the order of an
+ * object's entries.
  */
 function canonicalDefault(type: AvroType | undefined, value: unknown, budget: { steps: number }): unknown {
   if (type?.kind === 'union') {
@@ -207,7 +209,7 @@ function print(type: AvroType, namespace: string, printing: Printing): unknown {
   }
 }
 
-/** Whether Java takes the JSON as a default of the type. */
+/** Whether Java accepts the JSON value as a default for the type. */
 export function isDefault(type: AvroType, value: unknown, budget = { steps: 0 }): boolean {
   if (++budget.steps > DEFAULT_STEPS_MAX) throw new Error('its defaults are too complex')
   const { kind, inner } = type

@@ -1,5 +1,5 @@
-// Confluent's readers accept any text as the name of a field or as a symbol, and avsc only identifiers, because it
-// generates code with them. Such names are escaped in the schema, and values are translated between both spellings.
+// Confluent's readers accept any string as a field name or enum symbol, but avsc accepts only identifiers because it
+// generates code from them. Other names are escaped in the schema, and values are translated between the two forms.
 import type { Type, types } from 'avsc'
 import { isFields } from '../fields.ts'
 
@@ -14,7 +14,7 @@ export function restoreName(name: string): string {
   return name.startsWith(PREFIX) ? Buffer.from(name.slice(PREFIX.length), 'hex').toString('utf16le') : name
 }
 
-/** `type` has escaped names. A value that does not fit is left as it is, for avsc to refuse. */
+/** `type` has escaped names. A value that does not match is left unchanged, so that avsc rejects it. */
 export function translateNames(type: Type, value: unknown, to: 'escaped' | 'original'): unknown {
   const { typeName, fields, types: branches, itemsType, valuesType } = type as Composite
   const translate = (inner: unknown, innerValue: unknown) => translateNames(inner as Type, innerValue, to)

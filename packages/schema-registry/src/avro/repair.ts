@@ -1,5 +1,5 @@
-// For programs that use avsc themselves: a schema that a registry accepts, as one with the same bytes that avsc
-// accepts.
+// For programs that use avsc directly: rewrites a schema that a registry accepts to one that avsc accepts, with the
+// same binary encoding.
 import { LibrarySchema, type SchemaRole } from './library-schema.ts'
 import { AvroModel } from './model.ts'
 

@@ -83,7 +83,7 @@ function recursive(writer: Type, reader: Type, known: Known, make: () => Convert
     made = make()
     return made
   } catch (error) {
-    // Other uses of the pair have the entry above, and fail for the values that reach it.
+    // Other references to this pair already use the entry above, and must fail for the values that reach it.
     made = () => {
       throw error
     }

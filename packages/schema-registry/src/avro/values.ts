@@ -1,6 +1,6 @@
-// Mends types of avsc that would change a value without an error. Its floating arithmetic turns a long below -2^52 into
-// a positive one, and it writes any object without own fields, such as a Map, as an empty map or as a record of
-// defaults.
+// Patches avsc types that would silently corrupt a value. avsc's floating-point arithmetic turns a long below -2^52
+// into a positive number, and it writes any object without own properties, such as a Map, as an empty map or a record
+// of defaults.
 import avsc from 'avsc'
 import { isFields } from '../fields.ts'
 
@@ -96,7 +96,7 @@ function fieldsMethods(type: Internals, name: string): Partial<Internals> {
   }
 }
 
-/** A number when that is exact. */
+/** Returns a number if the value fits exactly, and otherwise a bigint. */
 function readLong(tap: Tap): number | bigint {
   const start = tap.pos
   const rounded = tap.readLong()

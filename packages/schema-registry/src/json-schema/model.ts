@@ -6,7 +6,7 @@ import { parseSchemaJson, withCanonicalNumbers } from '../schema-json.ts'
 import type { SchemaTexts } from '../types.ts'
 
 const BASE = 'https://schema.invalid/root/main'
-/** The keywords that have a schema or a list of schemas, and those that have schemas by name. */
+/** The keywords whose value is a schema or a list of schemas, and the keywords whose value maps names to schemas. */
 const NESTING =
   /^((additional|unevaluated)(Properties|Items)|items|prefixItems|contains|not|if|then|else|propertyNames|(all|any|one)Of)$/
 const NAMING = /^(properties|patternProperties|definitions|\$defs|dependencies|dependentSchemas)$/
@@ -27,7 +27,7 @@ export class JsonSchemaModel {
   readonly root: unknown
   /** The same, with the digits of its numbers. */
   readonly exact: unknown
-  /** Each part with the base of its `$ref`, and the document that it is in. */
+  /** Maps each subschema to the base URI for its `$ref`, and to its containing document. */
   readonly origins = new Map<JsonObject, { readonly base: string; readonly document: unknown }>()
   /** Documents and anchors by their absolute names. */
   readonly #named = new Map<string, unknown>()
@@ -48,7 +48,7 @@ export class JsonSchemaModel {
     this.#index(this.root, BASE, this.root)
   }
 
-  /** The schema with one spelling of each number. With `sortsSets`, the names in `required` are in order too. */
+  /** The schema with normalized numbers. With `sortsSets`, the names in `required` are also sorted. */
   comparable({ sortsSets }: { sortsSets: boolean }): unknown {
     const sort = (schema: unknown): unknown => {
       if (!isJsonObject(schema)) return schema
@@ -58,7 +58,7 @@ export class JsonSchemaModel {
     return withCanonicalNumbers(sortsSets ? sort(this.exact) : this.exact)
   }
 
-  /** 4, 6, 7, 2019 or 2020. A reference that names no known draft has that of the root. */
+  /** 4, 6, 7, 2019 or 2020. A referenced schema without a known draft uses the root's draft. */
   draft(schema: JsonObject): number {
     const [own, outer = 'draft-07'] = [this.origins.get(schema)?.document, this.root].map((each) =>
       isJsonObject(each) ? each.$schema : undefined
@@ -80,17 +80,17 @@ export class JsonSchemaModel {
     // Since draft-06 an `id` around the pointer means nothing.
     if (reference.startsWith('#/')) target ??= followPointer(this.origins.get(schema)?.document, fragment)
     if (target === undefined && DRAFT_URL.test(reference)) return { type: ['object', 'boolean'] }
-    // Ajv takes this pointer for the whole document.
+    // Ajv treats this pointer as the whole document.
     if (fragment === '/') target ??= document
     if (target === undefined && DRAFT_URL.test(base.replace(/meta\/[\w-]+$/, 'schema')))
       target = this.#metaSchemaPart(fragment)
     if (target === undefined) throw new Error(`its $ref ${reference} is neither in it nor among its references`)
-    // A pointer may lead to a place that is no keyword, such as `components`.
+    // A pointer may lead under a property that is not a keyword, such as `components`.
     if (isJsonObject(target) && !this.origins.has(target)) this.#index(target, ownBase, document)
     return target
   }
 
-  /** A schema, and all that it includes or offers for the same value. */
+  /** Returns the schema and everything that it reaches through `$ref`, `allOf`, `anyOf` and `oneOf`. */
   parts(schema: unknown): JsonObject[] {
     const found = new Set([schema].filter(isJsonObject))
     // The loop also visits the parts that it adds.
@@ -102,7 +102,7 @@ export class JsonSchemaModel {
     return [...found]
   }
 
-  /** Draft-07 stands for all drafts, which have almost the same parts under other names. */
+  /** Uses the draft-07 meta-schema for all drafts, which have almost the same definitions under other names. */
   #metaSchemaPart(pointer: string): unknown {
     if (!pointer.startsWith('/')) return undefined
     if (!this.origins.has(metaSchema)) this.#index(metaSchema, metaSchema.$id, metaSchema)

@@ -11,8 +11,8 @@ export interface JsonSchemaOptions extends SerdeOptions {
 }
 
 /**
- * Values are JSON, with a bigint for an integer whose digits a number would change. They are validated when written and
- * when read, with the given schema or the one of the writer.
+ * Values are JSON, with a bigint for any integer that a number cannot represent exactly. They are validated on write
+ * and on read, against the given schema or else the writer's schema.
  */
 export function jsonSchema<T, In = T>(options: JsonSchemaOptions): Promise<SchemaSerde<T, In>> {
   return createSerde(new JsonSchemaFormat<T, In>(options.validateOnRead ?? true), options)
@@ -70,7 +70,7 @@ const keepInteger = (digits: string, value: number): unknown =>
 
 const isDigit = (byte: number): boolean => byte >= 48 && byte <= 57
 
-/** An integer beyond 2^53 has 16 digits or more, so most bytes need no look. */
+/** A quick scan for 16 consecutive digits, which any integer beyond 2^53 has. It skips most bytes. */
 function hasLongDigits(bytes: Buffer): boolean {
   for (let last = 15; last < bytes.length; last += 16) {
     for (const first = last - 15; isDigit(bytes[last]); last--) {

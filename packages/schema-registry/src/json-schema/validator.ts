@@ -9,7 +9,7 @@ import { type JsonSchemaModel, mapSubschemas } from './model.ts'
 const LEFT_OUT = /^(\$(async|schema|id|anchor|defs)|id|definitions|nullable)$/
 const SINCE_2019 = /^(unevaluated|dependent|\$recursive|\$dynamic|m..Contains$)/
 
-/** The function throws for a value that does not fit. No draft has OpenAPI's `nullable`. */
+/** The returned function throws for an invalid value. `followsNullable` enables OpenAPI's nonstandard `nullable`. */
 export function compileValidator(model: JsonSchemaModel, { followsNullable = false } = {}): (value: unknown) => void {
   const targets = new Map<unknown, number>([[model.root, 0]])
   const translate = (given: unknown): unknown => {
@@ -30,7 +30,7 @@ export function compileValidator(model: JsonSchemaModel, { followsNullable = fal
   // The loop also visits the targets that it adds.
   for (const [target, index] of targets) $defs[index] = translate(target)
   const ajv = createAjv()
-  // Ajv would keep track for these keywords also where no schema has them.
+  // Ajv would do the bookkeeping for these keywords even if no schema uses them.
   if (!/"(unevaluated|\$dynamic|\$recursive)/.test(JSON.stringify($defs)))
     Object.assign(ajv.opts, { unevaluated: false, dynamicRef: false })
   const validate = ajv.compile({ $ref: '#/$defs/0', $defs })
@@ -64,7 +64,7 @@ function createAjv(): Ajv2020 {
   return ajv
 }
 
-/** In doubles, 19.99 is no multiple of 0.01. */
+/** Uses exact arithmetic, because in floating point 19.99 is not a multiple of 0.01. */
 function multipleTest(step: number): (value: number) => boolean {
   const [digits, exponent] = step.toExponential().split('e')
   const scale = digits.length - Number(exponent)
@@ -73,7 +73,7 @@ function multipleTest(step: number): (value: number) => boolean {
   return (value) => Number.isSafeInteger(value / step) || (readScaled(value, scale) ?? 1n) % unit === 0n
 }
 
-/** The drafts name JavaScript's patterns, and many schemas have Java's. */
+/** The drafts specify JavaScript regular expressions, but many schemas use Java's syntax. */
 function compilePattern(pattern: string): RegExp {
   try {
     return new RegExp(pattern, 'u')

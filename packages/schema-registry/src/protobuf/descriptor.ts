@@ -1,5 +1,6 @@
-// A File as its descriptor in base64, which the clients for Python, Go, .NET and JavaScript send and ask for. Options
-// are encoded by their declarations, because those clients apply rules to the fields that are tagged in them.
+// Converts a File to and from its base64 descriptor, which the Python, Go, .NET and JavaScript clients send and
+// request. Options are encoded according to their declarations, because those clients apply rules to fields that are
+// tagged in options.
 import protobufjs from 'protobufjs'
 import {
   DEPTH_MAX,
@@ -22,7 +23,7 @@ export interface Declarations {
   enumValues(name: string): Enum['value']
 }
 
-/** A descriptor has two options of a text as fields. */
+/** A descriptor stores the `default` and `json_name` options as fields. */
 type Described = Field & { defaultValue?: string; jsonName?: string }
 /** The reader and the writer of protobufjs have a method for each scalar type. */
 type Scalar = 'int64'
@@ -32,7 +33,7 @@ export const optionsMessage = (kind: string): string => `.google.protobuf.${kind
 const scalarName = (field: Field) => (field.type === 'TYPE_ENUM' ? 'int32' : typeText(field)) as Scalar
 const wireType = (field: Field): number => protobufjs.types.basic[scalarName(field)] ?? LENGTH_DELIMITED
 
-/** Its options are bytes. */
+/** The FileDescriptorProto type, with its options left as undecoded bytes. */
 const Descriptor = (() => {
   const root = new protobufjs.Root()
   addWellKnown(root, 'google/protobuf/descriptor.proto')
@@ -40,10 +41,10 @@ const Descriptor = (() => {
   return protobufjs.Root.fromJSON(JSON.parse(json)).lookupType('google.protobuf.FileDescriptorProto')
 })()
 
-/** The text of a .proto file always has other characters. */
+/** The source of a .proto file always contains characters that base64 does not. */
 export const isDescriptor = (schema: string): boolean => /^[A-Za-z0-9+/]+={0,2}$/.test(schema.trim())
 
-/** `readOptions` completes the file when all declarations are known. It returns whether a text can say all of it. */
+/** Call `readOptions` once all declarations are known. It returns whether .proto source can express the whole file. */
 export function decodeFile(schema: string): { file: File; readOptions(declarations: Declarations): boolean } {
   const bytes = Buffer.from(schema, 'base64')
   const file = Descriptor.toObject(Descriptor.decode(bytes), { enums: String, arrays: true }) as File

@@ -43,7 +43,7 @@ export interface Enum extends Declaration {
 
 export interface Message extends Declaration {
   field: Field[]
-  /** A record names its message by the index here. In a text, those that maps and groups generate come last. */
+  /** A record identifies its message by its index here. In source files, generated map and group types come last. */
   nestedType: Message[]
   enumType: Enum[]
   oneofDecl: Named[]
@@ -59,7 +59,7 @@ export interface Method extends Named {
 }
 
 export interface File {
-  /** Its text has misplaced parts, which change no record and are left out. */
+  /** True if the source has misplaced elements, which do not affect records and are omitted. */
   isPartial?: boolean
   syntax?: string
   edition?: string
@@ -98,7 +98,9 @@ export function listSymbols(file: File): [string, Message | Enum][] {
   return list(packagePrefix(file), [...file.messageType, ...file.enumType])
 }
 
-/** Visits all that has options. `kind` is the start of the name of their message, as in FieldOptions. */
+/**
+ * Visits every element that has options. `kind` is the prefix of its options message, such as Field for FieldOptions.
+ */
 export function forEachOwner(
   file: File,
   visit: (owner: { options: Option[] }, kind: string, scope: string) => void
@@ -124,7 +126,7 @@ export function forEachOwner(
     )
 }
 
-/** One spelling for equal options: `(a).b = 1, (a).c = 2` becomes `(a) = { b: 1, c: 2 }`. */
+/** Normalizes options: `(a).b = 1, (a).c = 2` becomes `(a) = { b: 1, c: 2 }`. */
 export function mergeOptions(options: readonly Option[]): Option[] {
   const merged: Option[] = []
   const messages = new Map<string, Option[]>()

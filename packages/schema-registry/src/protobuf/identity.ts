@@ -1,5 +1,5 @@
-// A text that all spellings of a .proto file share. A compiler keeps the values of literals and not their digits, so a
-// descriptor has other ones than its file.
+// Computes a canonical string that equivalent .proto files share. Literals are normalized, because a compiler keeps
+// their values but not their formatting, so a descriptor may format them differently than its source.
 import { canonicalNumber } from '../schema-json.ts'
 import { type Declarations, optionsMessage, parseLiteral } from './descriptor.ts'
 import {
@@ -39,7 +39,7 @@ export function protobufIdentity(file: File, declarations: Declarations, { isSor
   return printFile(copy, { isSorted })
 }
 
-/** An option that no file declares has no type, so only the look of its literal tells a number. */
+/** An undeclared option has no type, so only the syntax of its literal shows whether it is a number. */
 function canonicalLiteral(literal: string, field: Field | undefined, declarations: Declarations): string {
   const value = field && parseLiteral(literal, field, declarations)
   if (value === undefined) return canonicalNumber(String(parseInteger(literal) ?? literal)) ?? literal

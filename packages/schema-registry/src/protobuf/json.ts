@@ -1,5 +1,5 @@
-// Protobuf records in ProtoJSON. protobufjs maps the well-known types. Other messages are mapped here, because people
-// search for fields that have their default, and a refusal must name its path.
+// Protobuf records in ProtoJSON. protobufjs maps the well-known types. Other messages are mapped here, because users
+// search for fields with default values, and a validation error must include the field's path.
 import { isJsonObject, type JsonObject, parseExactJson } from '@odradek/base'
 import protobufjs from 'protobufjs'
 import protojson from 'protobufjs/ext/protojson.js'
@@ -74,7 +74,7 @@ function showMessage(type: protobufjs.Type, message: JsonObject, options: Mappin
   return WRAPPER.test(type.fullName) ? entries[0][1] : Object.fromEntries(entries)
 }
 
-/** The value with its default; undefined for a field that is not set, and can tell. */
+/** Returns the field's value or its default, or undefined for an unset field that tracks presence. */
 function fieldValue(type: protobufjs.Type, message: JsonObject, field: protobufjs.Field): unknown {
   const value = Object.hasOwn(message, field.name) ? message[field.name] : undefined
   if (field.map || field.repeated) return value ?? (field.map ? {} : [])
@@ -135,7 +135,7 @@ interface Origin {
   readonly isRaw: boolean
 }
 
-/** Only converts: the writer refuses what does not fit. A time and a wrapper may also be given by their fields. */
+/** Only converts; the writer validates. A time or a wrapper may also be given as an object of its fields. */
 function readMessage(type: protobufjs.Type, value: unknown, origin: Origin): unknown {
   const { path, isRaw } = origin
   const isFreeForm = FREE_FORM.test(type.fullName)
@@ -163,7 +163,7 @@ function readMessage(type: protobufjs.Type, value: unknown, origin: Origin): unk
     const read = (one: unknown, step: string | number) => readField(field, one, { path: `${at}[${step}]`, isRaw })
     const isList = field.map || field.repeated
     if (each === null && (isRaw || isList || !NULLABLE.test(field.resolvedType?.fullName ?? ''))) continue
-    // The serde would write a long of 0, which other writers leave out. A key must keep its bytes.
+    // The serde would write a long of 0, which other writers omit. A key's bytes must not change.
     if (field.long && !isList && !field.hasPresence && readScaled(each) === 0n) continue
     if (field.map) message.set(field.name, isJsonObject(each) && mapValues(each, read))
     else

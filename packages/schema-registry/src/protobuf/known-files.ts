@@ -1,4 +1,4 @@
-// The files that Confluent's registry knows by itself. Its serializers leave them out of a schema's references.
+// The files that are built into Confluent's registry. Its serializers omit them from a schema's references.
 import protobufjs from 'protobufjs'
 import apiFile from 'protobufjs/google/protobuf/api.json' with { type: 'json' }
 import descriptorFile from 'protobufjs/google/protobuf/descriptor.json' with { type: 'json' }
@@ -83,7 +83,7 @@ const TEXTS = new Map([
   ],
   ['confluent/type/variant.proto', `package confluent.type; ${message('Variant', 'bytes metadata, bytes value')}`]
 ])
-/** protobufjs has these in files of their own. */
+/** protobufjs has these in separate files. */
 const SEPARATE = new Map(
   Object.entries({ api: apiFile, descriptor: descriptorFile, source_context: contextFile, type: typeFile }).map(
     ([name, file]) => [`google/protobuf/${name}.proto`, file as protobufjs.INamespace]
@@ -107,7 +107,7 @@ function wellKnownTypes(name: string): Types | undefined {
   return name.endsWith('/api.proto') ? { ...types, ...wellKnownTypes('google/protobuf/type.proto') } : types
 }
 
-/** A text with the names, numbers and types in a file of `google/protobuf`. */
+/** .proto source with the names, numbers and types in a file of `google/protobuf`. */
 export function wellKnownOutline(name: string): string | undefined {
   const outline = (types: Types = {}): string[] =>
     Object.entries(types).flatMap(([own, json]) => {

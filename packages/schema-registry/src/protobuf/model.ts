@@ -26,16 +26,16 @@ const OPTION_FILES = ['google/protobuf/descriptor.proto', 'confluent/meta.proto'
 
 export class ProtobufModel implements Declarations {
   readonly file: File
-  /** By the names of their imports. That of the schema itself is empty. */
+  /** Keyed by import name. The root schema has the empty name. */
   readonly files = new Map<string, File>()
-  /** The files of Protobuf itself that are no references. Of these the model has only an outline. */
+  /** Imported `google/protobuf` files that are not registry references. The model has only their outline. */
   readonly wellKnown = new Set<string>()
   /** Confluent's registry stores a file without an import that only its options need. */
   readonly missingImports: string[] = []
   readonly symbols = new Map<string, Message | Enum>()
-  /** False if the schema has more than its printed text would say. */
+  /** False if printing the schema as .proto source would lose information. */
   readonly isPrintable: boolean
-  /** By their message with their name, and with their number. */
+  /** Keyed both by message and field name, and by message and field number. */
   readonly #fields = new Map<string, Field>()
   readonly #isLenient: boolean
   #byShortName: Map<string | undefined, string[]> | undefined
@@ -100,7 +100,7 @@ export class ProtobufModel implements Declarations {
 
   #linkField(field: Field, scope: string): void {
     if (field.typeName) {
-      // The entry of `map<string, LogEntry> log` has the name of its values.
+      // The entry type of `map<string, LogEntry> log` has the same name as its value type.
       const isUsable = (found: Message | Enum | undefined) =>
         found !== undefined && (!hasFlag(found, 'map_entry') || found.name === entryName(field.name))
       field.typeName =

@@ -1,5 +1,5 @@
-// The text of a .proto file as a File, with the names of types as they are written. The parser of protobufjs does not
-// serve: it loses parts of options, and its time grows with the square of a message's fields.
+// Parses .proto source into a File, leaving type names unresolved. The protobufjs parser is unsuitable: it loses parts
+// of options, and takes quadratic time in the number of a message's fields.
 import {
   DEPTH_MAX,
   type Declaration,
@@ -17,7 +17,7 @@ import {
   unquote
 } from './file.ts'
 
-/** Every choice matches up to the end of a text that does not close it, so the time is linear. */
+/** Each alternative matches to the end of the input if it is unterminated, so matching takes linear time. */
 const TOKEN = /\/\/[^\r\n]*|\/\*[\s\S]*?(?:\*\/|$)|"(?:[^"\\]|\\.)*"?|'(?:[^'\\]|\\.)*'?|[\w.+-]+|\S/g
 const STRING = /^(?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')$/
 const NAME = /^[A-Za-z_]\w*$/

@@ -19,7 +19,8 @@ import {
 export interface Layout {
   readonly isSorted?: boolean
   /**
-   * Otherwise the entry of a map that comes before another message is spelled out, so that the other keeps its index.
+   * Prints every map as `map<…>`. Otherwise, a map entry type that precedes another message is printed explicitly, so
+   * that the other message keeps its index.
    */
   readonly foldsAllMaps?: boolean
   readonly mergesOptions?: boolean

@@ -67,7 +67,7 @@ export function parseProtobufFile(schema: ResolvedSchema): ProtobufFile {
 
 const typeName = (type: protobufjs.Type): string => type.fullName.slice(1)
 
-/** The codecs of protobufjs for a model. It gets each file in one spelling, and the model has the message indexes. */
+/** The protobufjs codecs for a model. protobufjs parses normalized source, and the model supplies message indexes. */
 export class CompiledFile implements ProtobufFile {
   readonly #root = new protobufjs.Root()
   /** By their indexes, with commas between them. */
@@ -85,7 +85,7 @@ export class CompiledFile implements ProtobufFile {
       }
       for (const name of wellKnown) addWellKnown(this.#root, name)
       this.#root.resolveAll()
-      // A file that only passes another one on has the messages of that one.
+      // A file that only re-exports another file (`import public`) uses that file's messages.
       const main = (listSymbols(file).length === 0 && files.get(file.dependency[file.publicDependency[0]])) || file
       this.#index(main.messageType, packagePrefix(main), [])
     })

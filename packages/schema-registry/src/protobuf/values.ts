@@ -63,7 +63,7 @@ function encodableField(field: protobuf.Field, given: unknown, path: string): un
   return given.map((each, index) => encodableOne(field, each, `${path}[${index}]`))
 }
 
-/** Java registers a map as a list of these. */
+/** Java registers a map as a list of such key-value entries. */
 function isEntry(item: unknown): boolean {
   return isFields(item) && Object.keys(item).length === 2 && 'value' in item && KEY_TYPES.includes(typeof item.key)
 }

@@ -16,7 +16,7 @@ export interface VerificationKey {
 
 export interface TokenRules {
   readonly keys: readonly VerificationKey[]
-  /** Empty accepts only tokens without an audience, because the others were issued for another service. */
+  /** If empty, only tokens without an audience are accepted, because other tokens were issued for another service. */
   readonly audiences: readonly string[]
   /** With this, empty `audiences` accept every token. */
   readonly allowsUnverifiedAudience?: boolean

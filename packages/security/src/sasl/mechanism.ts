@@ -1,5 +1,4 @@
-// The client side of a SASL mechanism, and of one exchange with it. An exchange is a synchronous state machine from
-// challenges to answers.
+// The client side of a SASL mechanism. An exchange is a synchronous state machine that maps challenges to responses.
 import { OdradekError, type ReasonOptions } from '@odradek/base'
 
 export interface SaslExchange {

@@ -1,5 +1,5 @@
-// The broker's side of OAUTHBEARER (RFC 7628): a token in one message. A refused client gets the reason as JSON,
-// answers with one byte, and then gets the final error.
+// The broker side of OAUTHBEARER (RFC 7628), where the client sends a token in one message. A rejected client receives
+// the reason as JSON, responds with one byte, and then receives the final error.
 import type { CheckedToken } from './json-web-token.ts'
 import { authenticationFailed } from './mechanism.ts'
 import type { SaslProof, SaslServer } from './server.ts'
@@ -41,7 +41,7 @@ export function oauthBearerServer(check: (token: string) => CheckedToken): SaslS
   }
 }
 
-/** The message is split first, because one expression for all of it takes quadratic time for many pairs. */
+/** Splits the message first, because a single regular expression would take quadratic time for many pairs. */
 function parseClientMessage(message: string): { readonly authorizationId: string | undefined; readonly token: string } {
   const [first, ...pairs] = message.slice(0, -2).split(SEPARATOR, PAIRS_MAX + 2)
   const header = HEADER.exec(first)

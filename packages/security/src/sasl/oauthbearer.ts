@@ -1,5 +1,5 @@
-// OAUTHBEARER (RFC 7628, KIP-255): a token in one message. A server that refuses it sends the reason as JSON, expects
-// one byte as answer, and then fails the authentication.
+// OAUTHBEARER (RFC 7628, KIP-255), where the client sends a token in one message. A server that rejects the token sends
+// the reason as JSON, expects a one-byte response, and then fails the authentication.
 import { authenticationFailed, type SaslExchange, type SaslMechanism } from './mechanism.ts'
 
 export interface OAuthToken {

@@ -1,6 +1,6 @@
-// The broker's side of SCRAM (RFC 5802, RFC 7677), without channel binding. It has keys that verify a proof but cannot
-// create one. For an unknown user it sends a salt that is always the same, and refuses the client at the same step as
-// for a wrong password.
+// The broker side of SCRAM (RFC 5802, RFC 7677), without channel binding. Its stored keys can verify a proof but cannot
+// create one. For an unknown user it sends a stable decoy salt, and rejects the client at the same step as for an
+// incorrect password.
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto'
 import { authenticationFailed } from './mechanism.ts'
 import type { ScramMechanismName } from './scram.ts'
@@ -85,8 +85,7 @@ export class ScramServer implements SaslServer {
     const [, withoutProof, binding, finalNonce, proof64] = FINAL.exec(message) ?? []
     if (finalNonce === clientNonce + nonce)
       throw this.#refused(': the client repeats its nonce, as librdkafka does before version 2.6.1')
-    // The whole nonce is compared: if only its beginning had to match, others could continue with an overheard exchange
-    // (CVE-2024-56128).
+    // Compare the whole nonce: with only a prefix match, an eavesdropper could replay an exchange (CVE-2024-56128).
     if (
       withoutProof === undefined ||
       finalNonce !== nonce ||

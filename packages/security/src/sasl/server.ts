@@ -10,9 +10,7 @@ export interface SaslProof {
 }
 
 export interface SaslServer<Challenge = Buffer> {
-  /**
-   * Returns the response. After SASL_AUTHENTICATION_FAILED the exchange is over; a text as its `cause` is for the log.
-   */
+  /** Returns the next challenge. SASL_AUTHENTICATION_FAILED ends the exchange; a string `cause` is for the log. */
   step(response: Buffer): Challenge
   /** The identity of the client after successful authentication. */
   readonly proof: SaslProof | undefined

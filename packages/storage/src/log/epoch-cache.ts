@@ -64,7 +64,7 @@ export class EpochCache {
     return low
   }
 
-  /** The end of `epoch`: the greatest known epoch up to it, and the offset after the last record of that epoch. */
+  /** The end of `epoch`: the largest known epoch up to it, and the offset after the last record of that epoch. */
   endOffsetFor(epoch: number, logEndOffset: number): { epoch: number; endOffset: number } {
     const list = this.#list
     if (epoch === UNDEFINED_EPOCH || list.length === 0)

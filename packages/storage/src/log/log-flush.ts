@@ -86,7 +86,7 @@ async function synced(log: OpenLog, sync: Promise<void>): Promise<void> {
   }
 }
 
-/** Writes the final files of a closing log, so that the next start needs no scan. */
+/** Writes the final files of a closing log, so that the next startup needs no scan. */
 export async function closeLog(log: OpenLog): Promise<void> {
   const { disk } = log.directory.node.world
   const { producers, activeSegment: segment, epochs } = log.state

@@ -3,7 +3,7 @@
 // acknowledged. Reads below `writtenOffset` come from the tail cache as a plain value, or from the file as a promise.
 //
 // One owner: the event loop of the node. Maintenance that takes several turns (flush, truncation, deletion, cleaning,
-// close) runs one after the other in `runTask`. A log in a failed directory refuses everything until the next start.
+// close) runs one after the other in `runTask`. A log in a failed directory refuses everything until the next startup.
 
 import { OdradekError, SerialQueue, type Uuid } from '@odradek/base'
 import type { RecordBatch, RecordError, RecordsConfig, ValidatedRecords } from '@odradek/protocol'
@@ -408,7 +408,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     return findOffsetForTimestamp(this, timestamp)
   }
 
-  /** The first record with the greatest timestamp; undefined in an empty log. */
+  /** The first record with the largest timestamp; undefined in an empty log. */
   offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined> {
     return findOffsetOfMaxTimestamp(this)
   }
@@ -560,7 +560,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     await this.#completion
   }
 
-  /** Completes the files, so that the next start needs no recovery. */
+  /** Completes the files, so that the next startup needs no recovery. */
   async complete(): Promise<void> {
     if (this.status === 'truncating') await this.whenIdle()
     if (this.status !== 'open') throw this.#unusable()

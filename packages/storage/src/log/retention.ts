@@ -276,7 +276,7 @@ async function removeRenamed(log: PartitionLog, segment: Segment, paths: readonl
     await segment.file.close()
     for (const path of paths) await unlinkIfThere(log.node, path)
   } catch (error) {
-    // The next start removes files that another program keeps open.
+    // The next startup removes files that another program keeps open.
     if (!log.isClosed && !isFileInUse(error)) log.directory.fail(error, `removal of deleted segments in ${log.path}`)
   }
 }

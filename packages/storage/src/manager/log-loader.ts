@@ -174,7 +174,7 @@ class Loader {
     if (this.segments.length > 0 && foundOffset < this.logStartOffset) await this.#dropAll(foundOffset)
     if (this.segments.length > 0) return foundOffset
 
-    // An empty log gets a file unless it starts at 0, because the next start reads its offset from that name.
+    // An empty log gets a file unless it starts at 0, because the next startup reads its offset from that name.
     const logEndOffset = Math.max(foundOffset, this.logStartOffset)
     const segment = this.#newSegment(logEndOffset, now)
     this.segments.push(segment)

@@ -109,7 +109,7 @@ export class LogManager {
   #findOwner: FindOwner | undefined
   /** Unused duplicates: logs of partitions for which another log is in use. */
   readonly #duplicated = new Set<PartitionLog>()
-  /** Stray logs that still have their old name, because their disk is full. The next start finds them again. */
+  /** Stray logs that still have their old name, because their disk is full. The next startup finds them again. */
   readonly #unrenamed = new Set<PartitionLog>()
   readonly #strayBounds = new StrayBounds()
   #loading: 'before' | 'begun' | 'done' = 'before'
@@ -165,7 +165,7 @@ export class LogManager {
     return this.#knownConfigFor(topic) ?? this.#options.configFor(topic)
   }
 
-  /** Applies new settings immediately, except for `recoveryConcurrency`, which applies to the next start. */
+  /** Applies new settings immediately, except for `recoveryConcurrency`, which applies to the next startup. */
   updateSettings(settings: Partial<LogManagerSettings>): void {
     Object.assign(this.settings, settings)
     this.node.producerIdExpirationMs = this.settings.producerIdExpirationMs
@@ -199,7 +199,7 @@ export class LogManager {
     this.#loading = 'done'
   }
 
-  /** Called when the node has to stop: `load` resolves after the current logs, and the next start loads all again. */
+  /** Called when the node has to stop: `load` resolves after the current logs, and the next startup loads all again. */
   stopLoading(): void {
     this.#isLoadingStopped = true
   }
@@ -619,7 +619,7 @@ export class LogManager {
   }
 
   /**
-   * With `clean`, completes every log and writes the marker that makes recovery unnecessary at the next start. Logs
+   * With `clean`, completes every log and writes the marker that makes recovery unnecessary at the next startup. Logs
    * that were never loaded stay as the last process left them, so neither a marker nor a checkpoint is written for
    * them.
    */

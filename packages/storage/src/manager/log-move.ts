@@ -1,6 +1,6 @@
-// Moves a log to another directory (AlterReplicaLogDirs): a copy grows in `<topic>-<partition>.<uuid>-future`, and when
-// it is complete, the log takes over its files between two appends. After an interruption the next start continues with
-// the `-future` folder.
+// Moves a log to another directory (AlterReplicaLogDirs). A copy (the future log) grows in
+// `<topic>-<partition>.<uuid>-future`. When the copy has caught up, the log takes over its files between two appends.
+// After an interruption, the next startup resumes from the `-future` directory.
 
 import { assertDeletable } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
@@ -67,7 +67,7 @@ export class LogMove {
         `the move of ${log.name} to ${future.directory.path} failed`,
         error
       )
-      // The copy would keep a full disk full, and the next start would continue it beside the copy of a repeated
+      // The copy would keep a full disk full, and the next startup would continue it beside the copy of a repeated
       // request.
       await this.#options.discard()
     }

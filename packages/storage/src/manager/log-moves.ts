@@ -181,7 +181,7 @@ export class LogMoves {
     }
   }
 
-  /** Stops all moves; their directories close the copies, and the next start continues them. */
+  /** Stops all moves; their directories close the copies, and the next startup continues them. */
   async stop(): Promise<void> {
     await this.#changes.whenIdle()
     for (const move of this.#moves.values()) move.cancel()

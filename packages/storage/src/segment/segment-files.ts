@@ -121,7 +121,7 @@ export async function rebuildIndexes(home: SegmentHome, segment: Segment): Promi
 }
 
 /**
- * Reads the data after the last index entry, so that the segment can be appended to: greatest timestamp, distance to
+ * Reads the data after the last index entry, so that the segment can be appended to: largest timestamp, distance to
  * the next entry. Returns the offset after the last batch, or undefined when the file does not end with a whole batch.
  */
 export async function resumeSegment(home: SegmentHome, segment: Segment, size: number): Promise<number | undefined> {

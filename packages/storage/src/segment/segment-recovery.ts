@@ -46,7 +46,7 @@ export interface RecoveryHome extends SegmentHome, ProducerSource {
   readonly mayHaveGaps: boolean
   /** The last process may have written data that never reached the disk, although the log guarantees its durability. */
   readonly mustRewrite: boolean
-  /** The offset in the directory's checkpoint, below which the next start trusts the files. */
+  /** The offset in the directory's checkpoint, below which the next startup trusts the files. */
   readonly recoveryPoint: number
   /** All batches were synced and no other node has them, so damage fails the startup to preserve the later batches. */
   readonly refusesDamage: boolean

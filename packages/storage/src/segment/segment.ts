@@ -1,5 +1,5 @@
 // One segment: `<base>.log` with its indexes. The log reports every batch to it; the segment maintains the sparse
-// indexes, the greatest timestamp and the sizes. The log's writer writes the data, `saveIndexes` the index files. Only
+// indexes, the largest timestamp and the sizes. The log's writer writes the data, `saveIndexes` the index files. Only
 // the last segment of a log grows; older ones change only by deletion, cleaning or truncation.
 // In Apache Kafka: LogSegment.
 
@@ -63,7 +63,7 @@ export class Segment {
   offsetOfMaxTimestamp = -1
   /** True if `maxTimestamp` comes only from the time index, which has no checksum. */
   isTimeFromIndex = false
-  /** The greatest timestamp of the first batch: rolling by time counts from it. -1 when none or unknown. */
+  /** The largest timestamp of the first batch: rolling by time counts from it. -1 when none or unknown. */
   firstTimestamp = -1
   createdMs: number
   lastModifiedMs: number
@@ -187,7 +187,7 @@ export class Segment {
     return this.offsets.residentCount > RESIDENT_ENTRIES_MAX
   }
 
-  /** The greatest timestamp of the segment, which time-based retention uses. */
+  /** The largest timestamp of the segment, which time-based retention uses. */
   get largestTimestamp(): number {
     const known = this.maxTimestamp >= 0 ? this.maxTimestamp : this.lastModifiedMs
     return this.damage.length > 0 ? Math.max(known, this.damagedUntilMs) : known

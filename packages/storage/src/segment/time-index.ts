@@ -1,5 +1,5 @@
 // Timestamps to offsets, sparse: entry = timestamp int64, relative offset int32, meaning that no record up to that
-// offset has a greater timestamp. Timestamps strictly increase, so that an entry is written only when the greatest one
+// offset has a greater timestamp. Timestamps strictly increase, so that an entry is written only when the largest one
 // grew.
 
 import { readInt32, readInt64, writeInt32, writeInt64 } from './batch-walk.ts'

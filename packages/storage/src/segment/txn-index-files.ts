@@ -83,7 +83,7 @@ async function readAbortedTxns(
   if (segment.renaming !== undefined) await segment.renaming
   const bytes = await readIfThere(home, segment.path(home.path, TXN_INDEX_SUFFIX))
   if (bytes === undefined && (segment.isRemoved || home.isClosed === true)) return []
-  // The file was there at the start, and without it aborted records would count as committed.
+  // The file was there at startup, and without it aborted records would count as committed.
   const txns = (bytes && parseAbortedTxns(bytes, segment.baseOffset)) ?? (await rebuild(home, log, segment))
   if (txns.length <= RESIDENT_TXNS_MAX) segment.keepAbortedTxns(txns)
   else segment.txnBlocks ??= toTxnBlocks(txns)

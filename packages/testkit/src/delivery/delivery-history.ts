@@ -1,9 +1,9 @@
 // Records the events of a test between a producer and a consumer group, and checks them. Events are added in the order
 // in which they are observed; `violations` compares them with the final content of the log.
 //
-// Rules: no acknowledged record is missing in the log or in the group's work; an idempotent producer writes nothing
-// twice; an acknowledgement has the actual place of the record; records of a key are in the order of their sends, and
-// are handled in that order, one at a time; committed records are finished.
+// Rules: every acknowledged record is in the log and is processed by the group; an idempotent producer writes no
+// duplicates; an acknowledgement has the record's actual position; records with the same key are in send order, and are
+// processed in that order, one at a time; committed records have finished processing.
 
 export interface RecordPosition {
   readonly topic: string

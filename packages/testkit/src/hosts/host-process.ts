@@ -8,7 +8,7 @@ export class HostProcess {
   readonly child: ChildProcessWithoutNullStreams
   /** Resolves to the exit code, or to null after a signal. */
   readonly ended: Promise<number | null>
-  /** The end of what it has printed, to both streams. */
+  /** The tail of its combined standard output and standard error. */
   output = ''
   isRunning = true
 

@@ -1,5 +1,5 @@
-// Network and UTS namespaces of Linux. They end with the process that made them, also when it is killed, and so does
-// every program in them.
+// Linux network and UTS namespaces. They are destroyed, with every program in them, when the creating process exits,
+// even if it is killed.
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 

@@ -20,7 +20,7 @@ interface Parts {
   readonly address: string
   readonly folder: string
   readonly namespace: Namespace
-  /** The namespace of the bridge, and the name of this host's cable in it. */
+  /** The bridge's namespace, and the name of this host's veth interface in it. */
   readonly bridge: Namespace
   readonly cable: string
 }
@@ -51,7 +51,7 @@ export class TestHost {
     configure(namespace, `hostname ${name}`, `ip address add ${subnet} dev eth0`, 'ip link set eth0 up')
   }
 
-  /** The words that run `command` on this host, under the id of the started process. */
+  /** The command line that runs `command` on this host, keeping the pid of the started process. */
   command(command: readonly string[]): string[] {
     return [...enter(this.#parts.namespace), 'unshare', '--mount', 'sh', '-c', OWN_FILES, this.folder, ...command]
   }
@@ -77,7 +77,7 @@ export class TestHost {
     configure(this.#parts.namespace, `ip neigh ${change} dev eth0`)
   }
 
-  /** Delays each packet from and to this host, for good. Some kernels lack netem, so this takes VDE's wirefilter. */
+  /** Permanently delays all packets to and from this host. Uses VDE's wirefilter, because some kernels lack netem. */
   delay(ms: number): void {
     const { bridge, cable } = this.#parts
     const [near, far, own] = ['near', 'far', 'bridge'].map((part) => `${cable}-${part}`)

@@ -1,4 +1,4 @@
-// Hosts on a bridge that leads nowhere else. The test itself stays outside, and runs its clients on one of the hosts.
+// Hosts on an isolated bridge. The test process stays outside, and runs its clients on one of the hosts.
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -32,7 +32,7 @@ export class TestNetwork implements AsyncDisposable {
     return `${this.#prefix}${++this.#addressCount}`
   }
 
-  /** Other hosts know the new one by `names`, which an earlier host loses. */
+  /** Other hosts resolve `names` to the new host, even if an earlier host had those names. */
   async addHost(name: string, names: readonly string[] = [name]): Promise<TestHost> {
     const address = this.newAddress()
     const cable = `c${this.#addressCount}`

@@ -38,7 +38,7 @@ const ZERO_ID = 'AAAAAAAAAAAAAAAAAAAAAA'
 const errorCode = ErrorCode.NOT_COORDINATOR
 const NOT_LEADER = ErrorCode.NOT_LEADER_OR_FOLLOWER
 
-/** Requests for the coordinator only, with its refusal. */
+/** The coordinator-only requests, each with its error response. */
 const refusals: Readonly<Record<number, (body: never) => object>> = {
   [ApiKey.JOIN_GROUP]: () => JoinGroupResponse.create({ errorCode, generationId: -1 }),
   [ApiKey.SYNC_GROUP]: () => SyncGroupResponse.create({ errorCode }),
@@ -126,7 +126,7 @@ export class VirtualCluster {
     if (apiKey === ApiKey.METADATA) this.#rewriteMetadata(body as MetadataResponse)
     else if (apiKey === ApiKey.FIND_COORDINATOR) this.#rewriteCoordinators(body as FindCoordinatorResponse)
     else if (apiKey === ApiKey.API_VERSIONS) {
-      // From version 5 on a client names the node that it expects, which the real broker is not.
+      // From version 5, a client sends the node id that it expects, which would not match the real broker.
       for (const api of (body as ApiVersionsResponse).apiKeys) {
         if (api.apiKey === apiKey) api.maxVersion = Math.min(api.maxVersion, 4)
       }
@@ -192,7 +192,7 @@ export class VirtualCluster {
     }
   }
 
-  /** With an error the broker names the leader and its address (KIP-951), which would lead a client past the proxy. */
+  /** An error response includes the leader's address (KIP-951), which would let a client bypass the proxy. */
   #rewriteEndpoints(response: FetchResponse | ProduceResponse): void {
     if (response.nodeEndpoints.length === 0) return
     response.nodeEndpoints = this.#up().map(({ id, host, port }) => ({ nodeId: id, host, port, rack: null }))

@@ -1,4 +1,4 @@
-// The smallest part of a plan of faults with which a run still fails (delta debugging): halves are left out first, then
+// Finds a minimal subset of a fault plan with which a run still fails (delta debugging). It removes halves first, then
 // quarters, down to single faults.
 import type { PlannedFault } from './fault-plan.ts'
 

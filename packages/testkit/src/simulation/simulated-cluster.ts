@@ -52,7 +52,7 @@ const SETTINGS = {
   'group.initial.rebalance.delay.ms': '0',
   'group.min.session.timeout.ms': '1000'
 }
-/** Faults spare the client of the test, which has this id. */
+/** The id of the test's client, which faults do not affect. */
 const TEST_CLIENT_ID = 'test'
 
 /** A simulation in which only the scenario causes faults and long delays. `SEEDS=7` gives it other short delays. */
@@ -78,7 +78,7 @@ export class SimulatedCluster {
   readonly admin: Admin
   /** The brokers that run, by their ids. */
   readonly servers = new Map<number, BrokerServer>()
-  /** The last broker applies changes of the metadata this late. */
+  /** The last broker applies metadata changes with this delay. */
   metadataDelayMs = 0
   /** Sees each request of the other clients first. `handle` passes it on to the faults and the broker. */
   intercept: (request: InterceptedRequest, handle: () => Handled) => Handled = (_, handle) => handle()
@@ -136,7 +136,7 @@ export class SimulatedCluster {
     return injectInto([...this.#faults.values()], api, fault)
   }
 
-  /** Holds the next request of this API until `action` has ended. Resolves then. */
+  /** Holds the next request of this API until `action` has finished, and then resolves. */
   before(api: ApiName, action: () => unknown): Promise<void> {
     return new Promise((resolve) => this.#actions.set(api, () => Promise.try(action).then(() => resolve())))
   }
@@ -168,7 +168,7 @@ export class SimulatedCluster {
     await this.#startBroker(node)
   }
 
-  /** All brokers lose their power, and with it what they have not synced. Resolves when they are back. */
+  /** All brokers lose power, along with their unsynced data. Resolves when they have restarted. */
   async losePower(): Promise<void> {
     for (const { host } of this.#nodes) {
       this.sim.node(host).losePower()

@@ -19,7 +19,7 @@ export interface SweepOptions {
 const LAST_LINUX_SEED = 1_000_000
 /** A sweep with fewer seeds is short: a second run of its first seed would add much to its time. */
 const SHORT_SWEEP_SEEDS = 10
-/** Of so many short sweeps, one repeats its first seed. */
+/** One in this many short sweeps repeats its first seed. */
 const SHORT_SWEEPS_PER_REPEAT = 8
 let shortSweepCount = 0
 
@@ -113,8 +113,8 @@ function* countSeeds({ seeds, seedsOnAnySystem = 0 }: SweepOptions): Generator<n
 }
 
 /**
- * The seeds of a test with a loop of its own: those of SEEDS, or `count` and more in a long run. A loop that only
- * declares a test for each seed takes no time, so its count `isFixed`.
+ * The seeds for a test with a custom loop: SEEDS if set, otherwise `count` seeds, or more in a long run. Use `isFixed`
+ * for a loop that only declares a test per seed, because such a loop takes no time.
  */
 export function* testSeeds(count: number, { isFixed = false } = {}): Generator<number> {
   yield* parseSeeds(process.env.SEEDS) ?? countSeeds({ seeds: count }).take(isFixed ? count : Infinity)

@@ -1,7 +1,7 @@
 // The lock of a log directory. Apache Kafka holds an fcntl lock on the whole empty file `.lock`. Odradek takes the same
 // lock, so that the two exclude each other. Node has no call for it, but SQLite takes the same kind of lock (LockFileEx
 // on Windows) on a database, and an empty file is an empty database: an exclusive transaction that never writes is the
-// lock. The kernel drops it with the process, also after kill -9. SQLite knows the locks of its own process, so two
+// lock. The kernel drops it with the process, even after kill -9. SQLite knows the locks of its own process, so two
 // nodes in one process exclude each other as well. Never open and close the lock file by other means while it is held:
 // closing any descriptor drops an fcntl lock.
 

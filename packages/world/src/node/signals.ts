@@ -20,8 +20,8 @@ export function signalStop(): void {
 }
 
 /**
- * Ignores signals for one second, because one stop request can arrive several times: through the process group, and
- * forwarded by launchers.
+ * Calls `end` on a further shutdown signal. Signals in the first second are ignored, because one stop request can
+ * arrive several times: through the process group, and forwarded by launchers.
  */
 export function atNextSignal(end: () => void): void {
   const since = performance.now()

@@ -66,9 +66,9 @@ export class SimHost {
   certificate: SimCertificate | undefined
   /** Further names of the host. The first is the canonical one. */
   aliases: readonly string[] = []
-  /** Answers exchanges over HTTP. */
+  /** Handles HTTP requests. */
   onRequest: ((request: HttpRequest) => HttpResponse | Promise<HttpResponse>) | undefined
-  /** Connects are answered by a reset. */
+  /** Connection attempts get a reset. */
   isRefusing = false
   /** Connects succeed, but the process does not receive the connections. */
   isStallingAccepts = false

@@ -1,7 +1,7 @@
 // One direction of a connection. Data waits in the sender's queue (without a copy, as in the real world, so that a
 // later write to the buffer is detected), then in the network as segments that arrive in order, then at the receiver
 // until it is read. Network and receiver together hold at most the window; further data remains in the sender's queue,
-// and its owner is told.
+// and the sender sees backpressure.
 
 import type { Link, SimNetwork } from './network.ts'
 import { SimRegion } from './sim-region.ts'

@@ -130,7 +130,7 @@ export class SimSocket implements Socket {
 
   onSegment(data: Buffer): void {
     if (!this.#isOpen) {
-      // The socket no longer has an owner, so the kernel answers with a reset.
+      // The socket no longer has an owner, so the kernel responds with a reset.
       const { simulation } = this.#network
       simulation.schedule(this.#network.drawDelayMs(), 'net.reset', () => this.peer.reset('ECONNRESET'))
       return
