@@ -24,25 +24,33 @@ export function conformanceSection(): string {
 
   const controls =
     withoutControl === 0
-      ? "The tests under wording, intended and not applicable have also run on Apache's brokers in the same harness, except those that name other machines and are never run."
-      : `Of the tests under wording, intended and not applicable, ${withoutControl} have not run on Apache's brokers in the same harness, and so are not excused.`
+      ? "As a control, the tests counted under *wording*, *intended* and *not applicable* were also run against Apache Kafka's brokers in the same harness. Tests that refer to other hosts are never run."
+      : `Of the tests counted under *wording*, *intended* and *not applicable*, ${withoutControl} have no control run against Apache Kafka's brokers in the same harness, so their classification is unconfirmed.`
 
   return `## Apache Kafka's own tests
 
-The published test jars of Apache Kafka 4.4.0, and of 4.0.2 for the consumers, have ${all} methods that start a cluster. \`npm run conformance\` runs them unchanged, with
-processes of Odradek as brokers and controllers. Of the ${applicable} that have a result and apply, **${pass} pass**, and ${wording} more differ in the wording of a message.
+Apache Kafka's published test jars (4.4.0, and 4.0.2 for the consumer tests) contain ${all} test methods that start a cluster. \`npm run conformance\` runs them unchanged, with
+Odradek processes as the brokers and controllers. Of the ${applicable} applicable tests that have a result, **${pass} pass**, and another ${wording} fail on the wording of a message.
 
 ${table.map((row) => `| ${row.join(' | ')} |`).join('\n')}
 
-Each method counts once, with the worst of its variants (parameters and layouts). Of those that apply, ${whole} have run all their variants, and ${applicable - whole} only the first, which may be their only one.
-A result is the newest one, and may be of an earlier commit. For about 670 methods the first variant has last run with an earlier adapter.
-A test that failed on a busy machine was repeated.
-An intended difference is [documented](docs/reference/differences.md), and a fault is open.
-A test does not apply if it needs a Java plug-in or the inside of the broker's JVM, which can hide a fault, or if the harness makes it fail. Some of those that differ in wording end at that message.
-${controls}
-\`test/conformance/known.tsv\` names each test that does not pass; its reasons are model-labelled.
+| column | meaning |
+|---|---|
+| wording | A message has different text. Some of these tests stop at that message, so their later assertions do not run. |
+| intended | The test fails because of a [documented difference](docs/reference/differences.md). |
+| fault | The test fails because of an open bug, or for a reason that has not been investigated. |
+| not applicable | The test needs a Java plug-in or access to the internals of the broker's JVM, or the harness causes its failure. Such a test could hide a bug. |
+| with all variants | The number of applicable tests that have run with every *variant*, that is, every combination of parameters and cluster layout. |
 
-Where a test looks into a broker, an adapter answers from the node's metadata log, files and metrics. It replaces the tests' principal builders by SASL logins or
-mapping rules, and their empty persister and tier by real ones. It tells them that unreleased versions of requests are disabled.
-[The method](docs/internals/conformance.md#the-adapter) has the whole list.`
+Each test method counts once, with the worst result among its variants. Of the applicable tests, ${whole} have run all their variants. The other ${applicable - whole} have run only their first variant, which may be their only one.
+
+The table shows each test's most recent result, which may come from an earlier commit. For about 670 methods, the first variant was last run with an earlier version of the adapter described below.
+Tests that failed on a busy machine were rerun.
+
+${controls}
+\`test/conformance/known.tsv\` lists each test that does not pass, with a model-labelled reason.
+
+When a test inspects a broker's internal state, an adapter supplies that state from the node's metadata log, files and metrics. The adapter replaces the tests' principal builders with SASL logins or
+mapping rules, and their no-op share persister and remote storage with real implementations. It also reports that unreleased API versions are disabled.
+The conformance page lists [everything that the adapter substitutes](docs/internals/conformance.md#the-adapter).`
 }

@@ -70,12 +70,13 @@ export const nextDocs: Readonly<Record<string, string>> = {
   'group.share.dlq.manager.class.name': 'Class that writes the dead letters of share groups.',
   'group.streams.max.warmup.replicas': 'Upper limit of streams.num.warmup.replicas.',
   'group.streams.min.task.offset.interval.ms': 'Lower limit of streams.task.offset.interval.ms.',
-  'group.streams.num.warmup.replicas': 'Most warm-up tasks of a streams group.',
-  'streams.num.warmup.replicas': 'Most warm-up tasks of this streams group.',
+  'group.streams.num.warmup.replicas': 'Maximum number of warm-up tasks of a streams group.',
+  'streams.num.warmup.replicas': 'Maximum number of warm-up tasks of this streams group.',
   'group.streams.acceptable.recovery.lag':
-    'Lag of a task, in offsets, that members of streams groups take as caught up.',
+    'Lag of a task, in offsets, that members of streams groups consider caught up.',
   'group.streams.task.offset.interval.ms': 'Time between two reports of task offsets by a member of a streams group.',
-  'streams.acceptable.recovery.lag': 'Lag of a task, in offsets, that members of this streams group take as caught up.',
+  'streams.acceptable.recovery.lag':
+    'Lag of a task, in offsets, that members of this streams group consider caught up.',
   'streams.task.offset.interval.ms': 'Time between two reports of task offsets by a member of this streams group.',
   'errors.deadletterqueue.group.enable': 'Whether share groups may write dead letters to this topic.',
   'errors.deadletterqueue.topic.name':
