@@ -67,7 +67,8 @@ export async function recoverLocalEpochs(log: OpenLog): Promise<void> {
   })
   if (earlier.length === 0) return
   // The caller retries. Without these epochs, no remote segment would match the log.
-  if (log.status !== 'open') throw new Error(`${log.path} is ${log.status}`)
+  if (log.status !== 'open')
+    throw new Error(`cannot add earlier leader epochs to ${log.path}, because the log is ${log.status}`)
   log.prependEpochs(earlier)
 }
 

@@ -40,9 +40,9 @@ export async function runOffline<Data, Result>(
   thread.stderr.resume()
 
   const { promise, resolve, reject } = Promise.withResolvers<Result>()
-  const timer = setTimeout(() => reject(new Error(`it has not finished in ${timeoutMs / 1000} s`)), timeoutMs)
+  const timer = setTimeout(() => reject(new Error(`it did not finish within ${timeoutMs / 1000} s`)), timeoutMs)
   thread.on('error', reject)
-  thread.on('exit', (code) => reject(new Error(`it has ended with the exit code ${code}`)))
+  thread.on('exit', (code) => reject(new Error(`it exited with code ${code}`)))
   thread.on('message', (message: Message<Result>) => {
     if ('result' in message) resolve(message.result)
     else reject(Object.assign(new Error(`it connects to ${message.address}`), { code: 'ENETDOWN' }))
