@@ -1,7 +1,7 @@
 import type { MutantsBySimulation } from './mutant.ts'
 
 export const applyMutants: MutantsBySimulation = {
-  'test/apply/life/life.sim.ts': [
+  'test/apply/model/model.sim.ts': [
     {
       name: 'apply: a retention is judged without its policy',
       breaks: 'AP2',

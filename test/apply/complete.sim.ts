@@ -10,8 +10,8 @@ import {
   planApply
 } from '@odradek/operations/apply'
 import { restoreMark } from '@odradek/protocol'
-import './life/passwords.ts'
-import { Services } from './life/services.ts'
+import './model/passwords.ts'
+import { Services } from './model/services.ts'
 import { odradek, sendOldRecords } from './operator.ts'
 import { allowing, subject, topic, user } from './resources.ts'
 import { ORDERS, scenario, signal } from './scene.ts'

@@ -9,7 +9,7 @@ import type { SimulatedCluster } from '@odradek/testkit/cluster'
 import { partial } from '@odradek/testkit/partial'
 // odradek config loads this on use.
 import '../../packages/odradek/src/commands/config.ts'
-import { Services } from './life/services.ts'
+import { Services } from './model/services.ts'
 import { countRecords, odradek, parseAcl, readFacts, sendOldRecords, watch } from './operator.ts'
 import { allowing, connector, subject, topic, user } from './resources.ts'
 import { ORDERS, scenario, signal } from './scene.ts'

@@ -2,8 +2,8 @@
 // Runs alone, because passwords.ts replaces the salting of passwords.
 import assert from 'node:assert/strict'
 import { executePlan, parseDeclarations, planApply } from '@odradek/operations/apply'
-import './life/passwords.ts'
-import { Services } from './life/services.ts'
+import './model/passwords.ts'
+import { Services } from './model/services.ts'
 import { odradek, parseAcl, readFacts, watch } from './operator.ts'
 import { allowing, connector, topic, user } from './resources.ts'
 import { ORDERS, scenario, signal } from './scene.ts'

@@ -1,6 +1,6 @@
 // The settings of restored topics, and --config, which replaces them.
 import assert from 'node:assert/strict'
-import { DAY_MS } from '../cluster/life/model.ts'
+import { DAY_MS } from '../cluster/model/model.ts'
 import { scenario } from './restore-fixture.ts'
 
 scenario("a retention for all topics does not shorten a topic's own", {}, async (site) => {

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { type BackupOptions, backUp, type Finding, type RestoreOptions, restore } from '@odradek/backup'
 import { sweepSeeds } from '@odradek/testkit'
-import { Life } from '../cluster/life/life.ts'
-import { GROUP, type Settings } from '../cluster/life/model.ts'
-import { Nodes } from '../cluster/life/nodes.ts'
+import { GROUP, type Settings } from '../cluster/model/model.ts'
+import { Nodes } from '../cluster/model/nodes.ts'
+import { Life } from '../cluster/model/scenario.ts'
 import { blockedBy } from './findings.ts'
 
 export const FOLDER = '/backups'

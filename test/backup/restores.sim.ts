@@ -4,7 +4,7 @@ import { backUp, restore } from '@odradek/backup'
 import type { AclBinding } from '@odradek/client'
 import { coreBrokerId } from '@odradek/placement'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { DAY_MS, GROUP } from '../cluster/life/model.ts'
+import { DAY_MS, GROUP } from '../cluster/model/model.ts'
 import { type Fixture, FOLDER, ORDERS, scenario, WITH_SHARES } from './restore-fixture.ts'
 
 const ONLY = { topics: ['orders'] }

@@ -1,4 +1,4 @@
-// Single promises of kafka.queue, on a real broker in virtual time. life.sim.ts mixes them with faults.
+// Single promises of kafka.queue, on a real broker in virtual time. model/model.sim.ts mixes them with faults.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { restore } from '@odradek/backup'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { FOLDER, ORDERS, scenario, WITH_SHARES } from '../../backup/restore-fixture.ts'
-import { DAY_MS } from '../../cluster/life/model.ts'
+import { DAY_MS } from '../../cluster/model/model.ts'
 
 const ONLY = { topics: ['orders'] }
 const RETENTION = { 'log.retention.check.interval.ms': '500', 'log.initial.task.delay.ms': '0' }

@@ -1,7 +1,7 @@
 // The cluster returns to a copy of its files, so offsets and leader epochs that a backup has are given out again.
 import type { SimServer } from '../../sim-cluster.ts'
-import type { Life, Step } from '../life.ts'
 import { isCompacted } from '../model.ts'
+import type { Life, Step } from '../scenario.ts'
 import { backUpWith, makeBackup } from './backups.ts'
 import { CLEANING_MS, send, writeRecords } from './records.ts'
 import { restoresMoment } from './restores.ts'

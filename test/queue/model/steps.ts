@@ -1,9 +1,9 @@
 // What people and machines do to a queue.
 import assert from 'node:assert/strict'
 import { type JobOptions, string, type Transaction } from '@odradek/client'
-import type { Life } from './life.ts'
 import type { JobKind, ModelJob } from './model.ts'
 import { draw, JOBS, QUEUE } from './programs.ts'
+import type { Life } from './scenario.ts'
 
 export interface Step {
   readonly weight: number

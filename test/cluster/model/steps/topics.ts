@@ -1,5 +1,5 @@
 // Topics are created, grow and are deleted. Names are few, so that they come again.
-import type { Life, Step } from '../life.ts'
+import type { Life, Step } from '../scenario.ts'
 
 const NAMES = ['orders', 'payments', 'prices']
 const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0.01' }

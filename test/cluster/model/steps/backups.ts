@@ -1,8 +1,8 @@
 // Backups are made and pruned with all their options, and their files are damaged.
 import assert from 'node:assert/strict'
 import { type BackupOptions, backUp, verify } from '@odradek/backup'
-import type { Drawn, Life, Step } from '../life.ts'
 import { DAY_MS } from '../model.ts'
+import type { Drawn, Life, Step } from '../scenario.ts'
 
 function drawOptions(life: Life): Drawn<BackupOptions> {
   const { random } = life

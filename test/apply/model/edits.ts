@@ -1,9 +1,9 @@
 // How people write and change their file.
 import type { Prng } from '@odradek/base'
 import { HOUR_MS } from '../operator.ts'
-import type { Life } from './life.ts'
 import { DOTTED_RATE, expect, MIN_ISR, minIsr, type TopicEntry } from './model.ts'
 import { PASSWORDS } from './passwords.ts'
+import type { Life } from './scenario.ts'
 
 export const TOPICS = ['a', 'b', 'c']
 export const USERS = ['ann', 'bob']

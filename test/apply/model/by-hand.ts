@@ -1,10 +1,10 @@
 // What people change without the file. Each change also enters its facts in the state.
 import { HOUR_MS, parseAcl } from '../operator.ts'
 import { CONNECTOR_VALUES, FIELDS, pickAcl, pickSetting, TOPICS, USERS } from './edits.ts'
-import type { Life } from './life.ts'
 import { findFacts, hasTopic, register, remove, type State } from './model.ts'
 import { PASSWORDS } from './passwords.ts'
 import { toAvro } from './render.ts'
+import type { Life } from './scenario.ts'
 
 const DEFAULTS = {
   'log.retention.ms': [String(HOUR_MS), String(48 * HOUR_MS), '-1', null],

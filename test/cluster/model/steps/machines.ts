@@ -5,8 +5,8 @@ import { coreBrokerId, machineId } from '@odradek/placement'
 import type { Disk } from '@odradek/world'
 import { openSalvage } from '../../../../packages/odradek/src/salvage.ts'
 import type { SimServer } from '../../sim-cluster.ts'
-import type { Life, Step } from '../life.ts'
 import { lastingRows } from '../model.ts'
+import type { Life, Step } from '../scenario.ts'
 
 const RACKS = ['rack1', 'rack2', 'rack3']
 const BROKERS_MAX = 5

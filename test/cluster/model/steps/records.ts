@@ -1,6 +1,7 @@
 // Applications write records, commit positions, and erase a key for good.
-import type { Life, Step } from '../life.ts'
+
 import { DAY_MS, GROUP, isCompacted, lastingRows, type Row } from '../model.ts'
+import type { Life, Step } from '../scenario.ts'
 
 const KEYS = ['tea', 'cake', 'milk', 'soup']
 /** The cleaner looks for work at least once in this time. */

@@ -8,7 +8,7 @@ import { CALM, SimulatedCluster } from '@odradek/testkit/cluster'
 import { parseAcl, SETTINGS } from '../operator.ts'
 import { changeDefault } from './by-hand.ts'
 import { fixErrors, writeFirstFile } from './edits.ts'
-import { ALL_FLAGS, Life, tally } from './life.ts'
+import { ALL_FLAGS, Life, tally } from './scenario.ts'
 import { Services } from './services.ts'
 import { produce, STEPS } from './steps.ts'
 

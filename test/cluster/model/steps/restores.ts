@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { describeFinding, type RestoreOptions, restore } from '@odradek/backup'
 import { hasReason } from '@odradek/base'
-import type { Drawn, Life, Step } from '../life.ts'
 import { assertSameContents, type Backup, GROUP, type Moment } from '../model.ts'
 import { Nodes } from '../nodes.ts'
+import type { Drawn, Life, Step } from '../scenario.ts'
 import { changeRights } from './settings.ts'
 import { removeTopic } from './topics.ts'
 

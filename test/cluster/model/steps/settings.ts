@@ -1,6 +1,7 @@
 // Settings of topics and of the cluster change, and users get and lose their rights.
-import type { Step } from '../life.ts'
+
 import { DAY_MS } from '../model.ts'
+import type { Step } from '../scenario.ts'
 
 const changeRetention: Step = {
   name: "change a topic's retention",

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { KafkaError } from '@odradek/client'
 import { sweepSeeds } from '@odradek/testkit'
-import { Life } from './life.ts'
 import type { Style } from './programs.ts'
+import { Life } from './scenario.ts'
 import { add, retryFailed, STEPS } from './steps.ts'
 
 /** By the remainder of the seed. */

@@ -5,9 +5,9 @@ import type { SimulatedCluster } from '@odradek/testkit/cluster'
 import { HOUR_MS, odradek, parseAcl, type Run, sendOldRecords, WRITES as WRITING } from '../operator.ts'
 import { changeByHand } from './by-hand.ts'
 import { edit, fixErrors, pickAcl, TOPICS } from './edits.ts'
-import { ALL_FLAGS, type Life, tally } from './life.ts'
 import { type File, findFacts, hasTopic, MIN_ISR, minIsr, policy, retentionMs, type TopicEntry } from './model.ts'
 import { PASSWORDS } from './passwords.ts'
+import { ALL_FLAGS, type Life, tally } from './scenario.ts'
 import type { Services } from './services.ts'
 
 const WRITES = [
