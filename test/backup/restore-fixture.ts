@@ -4,7 +4,7 @@ import { type BackupOptions, backUp, type Finding, type RestoreOptions, restore 
 import { sweepSeeds } from '@odradek/testkit'
 import { GROUP, type Settings } from '../cluster/model/model.ts'
 import { Nodes } from '../cluster/model/nodes.ts'
-import { Life } from '../cluster/model/scenario.ts'
+import { Scenario } from '../cluster/model/scenario.ts'
 import { blockedBy } from './findings.ts'
 
 export const FOLDER = '/backups'
@@ -18,7 +18,7 @@ export const WITH_SHARES = {
 
 type Layout = Partial<Parameters<typeof Nodes.start>[1]>
 
-export class Fixture extends Life {
+export class Fixture extends Scenario {
   async create(name: string, configs: Settings = {}): Promise<void> {
     await this.admin.createTopics([{ name, numPartitions: 1, configs }])
   }

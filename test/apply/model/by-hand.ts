@@ -4,26 +4,31 @@ import { CONNECTOR_VALUES, FIELDS, pickAcl, pickSetting, TOPICS, USERS } from '.
 import { findFacts, hasTopic, register, remove, type State } from './model.ts'
 import { PASSWORDS } from './passwords.ts'
 import { toAvro } from './render.ts'
-import type { Life } from './scenario.ts'
+import type { Scenario } from './scenario.ts'
 
 const DEFAULTS = {
   'log.retention.ms': [String(HOUR_MS), String(48 * HOUR_MS), '-1', null],
   'log.cleanup.policy': ['compact', 'compact,delete', null]
 }
 
-export async function changeByHand(life: Life): Promise<void> {
+export async function changeByHand(scenario: Scenario): Promise<void> {
   const ofServices =
-    life.services === undefined ? [] : [changeSubjects, changeSubjects, changeSubjects, changeConnector]
-  const state = { ...life.state }
+    scenario.services === undefined ? [] : [changeSubjects, changeSubjects, changeSubjects, changeConnector]
+  const state = { ...scenario.state }
 
-  await life.random.pick([changeTopic, changeTopic, changeTopic, changeDefault, addAcl, changePassword, ...ofServices])(
-    life,
-    state
-  )
-  await life.settle(state)
+  await scenario.random.pick([
+    changeTopic,
+    changeTopic,
+    changeTopic,
+    changeDefault,
+    addAcl,
+    changePassword,
+    ...ofServices
+  ])(scenario, state)
+  await scenario.settle(state)
 }
 
-async function changeTopic({ random, cluster: { admin } }: Life, state: State): Promise<void> {
+async function changeTopic({ random, cluster: { admin } }: Scenario, state: State): Promise<void> {
   const name = random.pick(TOPICS)
 
   if (!hasTopic(state, name)) {
@@ -39,7 +44,7 @@ async function changeTopic({ random, cluster: { admin } }: Life, state: State): 
   }
 }
 
-export async function changeDefault({ random, cluster: { admin } }: Life, state: State): Promise<void> {
+export async function changeDefault({ random, cluster: { admin } }: Scenario, state: State): Promise<void> {
   const [name, values] = random.pick(Object.entries(DEFAULTS))
   const value = random.pick(values)
   await admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: [{ name, value }] }])
@@ -48,13 +53,13 @@ export async function changeDefault({ random, cluster: { admin } }: Life, state:
   else state[`brokers ${name}`] = value
 }
 
-async function addAcl({ random, cluster: { admin } }: Life, state: State): Promise<void> {
+async function addAcl({ random, cluster: { admin } }: Scenario, state: State): Promise<void> {
   const acl = pickAcl(random, random.pick([...USERS, 'cay']))
   await admin.createAcls([parseAcl(acl)])
   state[`acl ${acl}`] = 'yes'
 }
 
-async function changePassword({ random, cluster: { admin } }: Life, state: State): Promise<void> {
+async function changePassword({ random, cluster: { admin } }: Scenario, state: State): Promise<void> {
   const [user, bits, password] = [random.pick(USERS), random.pick([256, 512] as const), random.pick(PASSWORDS)]
   const fact = `password ${user} ${bits}`
   const upsert = fact in state && random.chance(0.3) ? undefined : { password }
@@ -64,7 +69,7 @@ async function changePassword({ random, cluster: { admin } }: Life, state: State
   else state[fact] = password
 }
 
-async function changeSubjects({ random, services }: Life, state: State): Promise<void> {
+async function changeSubjects({ random, services }: Scenario, state: State): Promise<void> {
   if (random.chance(0.4)) {
     const item = { fields: random.pick(FIELDS) }
     if (register(state, 'item', item))
@@ -81,7 +86,7 @@ async function changeSubjects({ random, services }: Life, state: State): Promise
   }
 }
 
-async function changeConnector({ random, services }: Life, state: State): Promise<void> {
+async function changeConnector({ random, services }: Scenario, state: State): Promise<void> {
   if (findFacts(state, /^connector feed /).length === 0) return
 
   if (random.chance(0.2)) {

@@ -3,7 +3,7 @@ import type { Prng } from '@odradek/base'
 import { HOUR_MS } from '../operator.ts'
 import { DOTTED_RATE, expect, MIN_ISR, minIsr, type TopicEntry } from './model.ts'
 import { PASSWORDS } from './passwords.ts'
-import type { Life } from './scenario.ts'
+import type { Scenario } from './scenario.ts'
 
 export const TOPICS = ['a', 'b', 'c']
 export const USERS = ['ann', 'bob']
@@ -26,7 +26,7 @@ export const pickAcl = (random: Prng, user: string): string =>
   `${random.pick(['ALLOW', 'ALLOW', 'DENY'])} ${user} ${random.pick(['READ TOPIC a', 'WRITE TOPIC b-', 'READ GROUP g'])}`
 
 /** Each edit gets the entry of a topic, which it may ignore. */
-const EDITS: readonly ((topic: TopicEntry, life: Life, name: string) => unknown)[] = [
+const EDITS: readonly ((topic: TopicEntry, scenario: Scenario, name: string) => unknown)[] = [
   (topic, { random, state }, name) => {
     topic.partitions = Math.max(1, Number(state[`topic ${name} partitions`] ?? 1) + random.pick([1, 1, 1, 0, -1]))
   },
@@ -62,7 +62,7 @@ const EDITS: readonly ((topic: TopicEntry, life: Life, name: string) => unknown)
   }
 ]
 
-const EDITS_OF_SERVICES: readonly ((life: Life) => unknown)[] = [
+const EDITS_OF_SERVICES: readonly ((scenario: Scenario) => unknown)[] = [
   ({ file, random }) => {
     file.subjects.item = { fields: random.pick([...FIELDS, 'string id']) }
   },
@@ -87,7 +87,7 @@ const EDITS_OF_SERVICES: readonly ((life: Life) => unknown)[] = [
 ]
 
 /** The first topics have all settings, so that most edits change a value of a topic with records. */
-export function writeFirstFile({ file, random, services }: Life): void {
+export function writeFirstFile({ file, random, services }: Scenario): void {
   for (const name of ['a', 'b']) {
     const configs = Object.entries(VALUES).map(([setting, values]) => [setting, random.pick(values)])
     file.topics[name] = { partitions: 1, replicas: random.pick([1, 2]), configs: Object.fromEntries(configs) }
@@ -99,17 +99,17 @@ export function writeFirstFile({ file, random, services }: Life): void {
   file.connectors.feed = { configs: { rate: '1', password: PASSWORDS[0] } }
 }
 
-export function edit(life: Life): void {
-  const { file, random } = life
-  fixErrors(life)
+export function edit(scenario: Scenario): void {
+  const { file, random } = scenario
+  fixErrors(scenario)
 
   for (let left = 1 + random.below(4); left > 0; left--) {
     const name = random.pick(TOPICS)
     file.topics[name] ??= { configs: {} }
-    random.pick(EDITS)(file.topics[name], life, name)
+    random.pick(EDITS)(file.topics[name], scenario, name)
   }
-  for (let left = life.services === undefined ? 0 : random.below(3); left > 0; left--)
-    random.pick(EDITS_OF_SERVICES)(life)
+  for (let left = scenario.services === undefined ? 0 : random.below(3); left > 0; left--)
+    random.pick(EDITS_OF_SERVICES)(scenario)
 
   const mistake = random.pick([{ 'retention.hours': '1' }, { 'retention.hours': null }, { 'compression.type': 'zip' }])
   const kept = Object.values(file.topics).filter(({ isDeleted }) => !isDeleted)
@@ -120,7 +120,7 @@ export function edit(life: Life): void {
 }
 
 /** Follows the advice of the refusals. */
-export function fixErrors({ file, state }: Life): void {
+export function fixErrors({ file, state }: Scenario): void {
   for (const [name, topic] of Object.entries(file.topics)) {
     delete topic.configs['retention.hours']
     delete topic.configs['compression.type']

@@ -1,6 +1,6 @@
-// The life of a file of topics, users, schemas and connectors: edits, changes by hand, missing rights, dead brokers,
-// interrupted runs and two runs at once. A run that succeeds leaves the cluster as declared, a second one changes
-// nothing, and no record is lost unasked. SIM_LOG=INFO shows the steps and plans.
+// A model-based test of a file of topics, users, schemas and connectors: edits, changes by hand, missing permissions,
+// dead brokers, interrupted runs and two runs at once. A run that succeeds leaves the cluster as declared, a second one
+// changes nothing, and no record is lost unasked. SIM_LOG=INFO shows the steps and plans.
 // Runs alone, because passwords.ts replaces the salting of passwords.
 import { createPrng } from '@odradek/base'
 import { sweepSeeds } from '@odradek/testkit'
@@ -8,7 +8,7 @@ import { CALM, SimulatedCluster } from '@odradek/testkit/cluster'
 import { parseAcl, SETTINGS } from '../operator.ts'
 import { changeDefault } from './by-hand.ts'
 import { fixErrors, writeFirstFile } from './edits.ts'
-import { ALL_FLAGS, Life, tally } from './scenario.ts'
+import { ALL_FLAGS, Scenario, tally } from './scenario.ts'
 import { Services } from './services.ts'
 import { produce, STEPS } from './steps.ts'
 
@@ -27,35 +27,35 @@ sweepSeeds('a cluster follows its file', { seeds: 8, simulation }, async (sim, s
   const cluster = await sim.complete(SimulatedCluster.create(sim, { brokerCount: 3, settings }))
   const services = seed % 3 === 0 ? await sim.complete(Services.start(sim)) : undefined
 
-  const life = new Life(cluster, random, services)
-  life.file.isComplete = seed % 2 === 0
-  life.state['brokers log.retention.hours'] = hours
-  await sim.complete(live(life))
+  const scenario = new Scenario(cluster, random, services)
+  scenario.file.isComplete = seed % 2 === 0
+  scenario.state['brokers log.retention.hours'] = hours
+  await sim.complete(live(scenario))
 })
 
-async function live(life: Life): Promise<void> {
-  const { cluster, random } = life
+async function live(scenario: Scenario): Promise<void> {
+  const { cluster, random } = scenario
   await cluster.admin.createAcls([parseAcl(OPERATOR)])
-  const state = { ...life.state, [`acl ${OPERATOR}`]: 'yes' }
-  await changeDefault(life, state)
-  await life.settle(state)
+  const state = { ...scenario.state, [`acl ${OPERATOR}`]: 'yes' }
+  await changeDefault(scenario, state)
+  await scenario.settle(state)
 
-  writeFirstFile(life)
-  const firstCommit = structuredClone(life.file)
-  await life.apply()
-  await produce(life)
+  writeFirstFile(scenario)
+  const firstCommit = structuredClone(scenario.file)
+  await scenario.apply()
+  await produce(scenario)
 
   for (let taken = 0; taken < STEP_COUNT; taken++) {
     const name = random.pick(NAMES)
-    cluster.sim.node('client').world.logger.log('INFO', 'life', name)
-    await STEPS[name].run(life)
-    await (random.chance(0.5) ? life.checkExport() : life.preview('--check'))
+    cluster.sim.node('client').world.logger.log('INFO', 'scenario', name)
+    await STEPS[name].run(scenario)
+    await (random.chance(0.5) ? scenario.checkExport() : scenario.preview('--check'))
   }
 
   // Following the advice of the errors always leads to a successful run, even after reverting to the first commit.
-  if (life.file.isComplete) Object.assign(life.file, firstCommit)
-  fixErrors(life)
-  await life.apply(life.prepare(life.file, ALL_FLAGS))
+  if (scenario.file.isComplete) Object.assign(scenario.file, firstCommit)
+  fixErrors(scenario)
+  await scenario.apply(scenario.prepare(scenario.file, ALL_FLAGS))
 }
 
 if (process.env.SEEDS !== undefined) process.on('exit', () => console.log('Runs:', tally))

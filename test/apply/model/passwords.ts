@@ -6,7 +6,7 @@ import type { State } from './model.ts'
 
 export const PASSWORDS = ['sesame-1', 'sesame-2', 'sesame-3']
 
-/** One round, because thousands would take most of a life's time. secured.e2e.ts has real logins. */
+/** One round, because thousands would take most of a scenario's time. secured.e2e.ts has real logins. */
 const salt = (password: crypto.BinaryLike, bytes: crypto.BinaryLike, hash: string): Buffer =>
   crypto.pbkdf2Sync(password, bytes, 1, hash === 'sha256' ? 32 : 64, hash)
 

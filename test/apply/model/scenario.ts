@@ -28,7 +28,7 @@ export interface Attempt {
   readonly mustRefuse: boolean
 }
 
-/** Over all lives of this process. */
+/** Over all scenarios of this process. */
 export const tally = {
   applied: 0,
   refusedRightly: 0,
@@ -38,7 +38,7 @@ export const tally = {
   interrupted: 0
 }
 
-export class Life {
+export class Scenario {
   readonly cluster: SimulatedCluster
   readonly random: Prng
   readonly services: Services | undefined
@@ -68,7 +68,7 @@ export class Life {
   ): Promise<Run> {
     const mode = isComplete ? '--complete' : ''
     const run = await odradek(this.cluster, `apply - ${mode} ${flags} ${this.services?.flags ?? ''}`, text, terminal)
-    this.cluster.sim.node('client').world.logger.log('INFO', 'life', `apply ${flags}: ${run.code}\n${run.text}`)
+    this.cluster.sim.node('client').world.logger.log('INFO', 'scenario', `apply ${flags}: ${run.code}\n${run.text}`)
     assert.doesNotMatch(run.text, /sesame/, 'a password is shown')
     return run
   }

@@ -1,5 +1,5 @@
 // A schema registry and a Connect worker in virtual time. They keep their data in a cluster of their own, which the
-// faults of a life spare.
+// faults of a scenario spare.
 import assert from 'node:assert/strict'
 import { Registry, type Rights } from '@odradek/registry-server'
 import { SimulatedCluster } from '@odradek/testkit/cluster'

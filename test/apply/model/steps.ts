@@ -7,7 +7,7 @@ import { changeByHand } from './by-hand.ts'
 import { edit, fixErrors, pickAcl, TOPICS } from './edits.ts'
 import { type File, findFacts, hasTopic, MIN_ISR, minIsr, policy, retentionMs, type TopicEntry } from './model.ts'
 import { PASSWORDS } from './passwords.ts'
-import { ALL_FLAGS, type Life, tally } from './scenario.ts'
+import { ALL_FLAGS, type Scenario, tally } from './scenario.ts'
 import type { Services } from './services.ts'
 
 const WRITES = [
@@ -30,44 +30,44 @@ const READS = [
 ] as const
 const COPY_MS = 1000
 
-export async function produce(life: Life): Promise<void> {
-  for (const name of TOPICS.filter((each) => hasTopic(life.state, each) && !life.records[each])) {
-    await sendOldRecords(life.cluster, name, 3)
-    life.records[name] = 3
+export async function produce(scenario: Scenario): Promise<void> {
+  for (const name of TOPICS.filter((each) => hasTopic(scenario.state, each) && !scenario.records[each])) {
+    await sendOldRecords(scenario.cluster, name, 3)
+    scenario.records[name] = 3
   }
-  await life.settle(life.state)
+  await scenario.settle(scenario.state)
 }
 
 /** `disturb` returns the end of its fault. */
-const disturbed = (disturb: (life: Life) => Promise<() => unknown>) => async (life: Life) => {
-  edit(life)
-  const attempt = life.prepare()
+const disturbed = (disturb: (scenario: Scenario) => Promise<() => unknown>) => async (scenario: Scenario) => {
+  edit(scenario)
+  const attempt = scenario.prepare()
 
-  const end = await disturb(life)
-  const run = await life.run(attempt)
+  const end = await disturb(scenario)
+  const run = await scenario.run(attempt)
   await end()
-  await life.judge([[attempt, run]])
+  await scenario.judge([[attempt, run]])
 }
 
 /** A run or an export that succeeds has dealt with the hidden subject too. */
-async function withHiddenSubject(life: Life, services: Services): Promise<void> {
-  const { cluster, random, state } = life
+async function withHiddenSubject(scenario: Scenario, services: Services): Promise<void> {
+  const { cluster, random, state } = scenario
   const name = random.pick(['item', 'order'] as const)
-  const file = structuredClone(life.file)
+  const file = structuredClone(scenario.file)
   if (random.chance(0.7)) file.subjects = { [name]: { fields: 'int id', isDeleted: true } }
-  const attempt = life.prepare(file, ALL_FLAGS)
+  const attempt = scenario.prepare(file, ALL_FLAGS)
 
   const denial = parseAcl(`DENY registry-user DESCRIBE TOPIC ${name}`)
   await cluster.admin.createAcls([denial])
   await cluster.sleep(100)
   services.hiddenTopic = name
   const exported = await odradek(cluster, `export schemas ${services.flags}`)
-  const run = await life.run(attempt)
+  const run = await scenario.run(attempt)
   services.hiddenTopic = undefined
   await cluster.admin.deleteAcls([denial])
 
   if (findFacts(state, new RegExp(`^schema ${name} `)).length > 0) assert.equal(exported.code, 1, exported.text)
-  await life.judge([[attempt, run]], { isRefusalCertain: false })
+  await scenario.judge([[attempt, run]], { isRefusalCertain: false })
 }
 
 const withHiddenTopic = disturbed(async ({ cluster, random }) => {
@@ -78,7 +78,8 @@ const withHiddenTopic = disturbed(async ({ cluster, random }) => {
   return () => cluster.admin.deleteAcls([denial])
 })
 
-const withoutRight = (life: Life) => (life.services ? withHiddenSubject(life, life.services) : withHiddenTopic(life))
+const withoutRight = (scenario: Scenario) =>
+  scenario.services ? withHiddenSubject(scenario, scenario.services) : withHiddenTopic(scenario)
 
 const withFailingRequests = disturbed(async ({ cluster, random }) => {
   const fault = random.pick([
@@ -95,30 +96,30 @@ const withFailingRequests = disturbed(async ({ cluster, random }) => {
 })
 
 /** No run stops the producers of a topic, which a higher minimum ISR would do while a replica is lacking. */
-async function withDeadBroker(life: Life): Promise<void> {
-  const { cluster, random, file, state } = life
-  edit(life)
+async function withDeadBroker(scenario: Scenario): Promise<void> {
+  const { cluster, random, file, state } = scenario
+  edit(scenario)
 
   const names = TOPICS.filter((name) => hasTopic(state, name))
   const name = random.pick(['a', 'b'])
   if (file.topics[name] !== undefined && random.chance(0.7)) {
     file.topics[name].configs[MIN_ISR] = String(Math.min(3, minIsr(state, name) + random.pick([1, 2])))
   }
-  const attempt = life.prepare(file, random.chance(0.7) ? ALL_FLAGS : undefined)
+  const attempt = scenario.prepare(file, random.chance(0.7) ? ALL_FLAGS : undefined)
 
   await cluster.stopBroker(3)
   if (random.chance(0.5)) await cluster.sleep(100)
   if (names.includes(name) && random.chance(0.7)) await moveToBroker(cluster, name, 3)
 
   const before = await findWritable(cluster, names)
-  const run = await life.run(attempt)
+  const run = await scenario.run(attempt)
   await cluster.sleep(100)
   const kept = before.filter((each) => hasTopic(attempt.expected.state, each))
   assert.deepEqual(await findWritable(cluster, kept), kept, `producers with acks=all have stopped: ${run.text}`)
 
   await cluster.restartBroker(3)
   await untilInSync(cluster)
-  await life.judge([[attempt, run]])
+  await scenario.judge([[attempt, run]])
 }
 
 /** Replaces one replica of the first partition. */
@@ -157,15 +158,15 @@ async function isCopying({ admin }: SimulatedCluster): Promise<boolean> {
 }
 
 /** The run ends around one of its writes. The same command then completes it. */
-async function interruptAndContinue(life: Life): Promise<void> {
-  const { cluster, random, services } = life
-  const growing = Object.values(life.file.topics).find(({ replicas = 1, isDeleted }) => replicas < 3 && !isDeleted)
+async function interruptAndContinue(scenario: Scenario): Promise<void> {
+  const { cluster, random, services } = scenario
+  const growing = Object.values(scenario.file.topics).find(({ replicas = 1, isDeleted }) => replicas < 3 && !isDeleted)
   const endsAtMove = growing !== undefined && random.chance(0.3)
   if (endsAtMove) growing.replicas = 3
-  else for (let count = 0; count < 2; count++) edit(life)
+  else for (let count = 0; count < 2; count++) edit(scenario)
 
   const flags = `${random.chance(0.8) ? ALL_FLAGS : ''} ${random.pick(['', '--throttle 100000'])}`
-  const attempt = life.prepare(life.file, flags)
+  const attempt = scenario.prepare(scenario.file, flags)
 
   const machine = cluster.sim.node('operator')
   const keyboard = new AbortController()
@@ -197,7 +198,7 @@ async function interruptAndContinue(life: Life): Promise<void> {
     return await handle()
   }
 
-  const run = await Promise.race([life.run(attempt, { signal: keyboard.signal }), killed.promise])
+  const run = await Promise.race([scenario.run(attempt, { signal: keyboard.signal }), killed.promise])
   if (writesLeft <= 0) tally.interrupted++
   writesLeft = Infinity
   cutOff?.[Symbol.dispose]()
@@ -205,15 +206,15 @@ async function interruptAndContinue(life: Life): Promise<void> {
 
   await cluster.sleep(100)
   if (await isCopying(cluster)) {
-    const { code, text } = await life.run({ ...attempt, flags: '--check' })
+    const { code, text } = await scenario.run({ ...attempt, flags: '--check' })
     assert.ok(code !== 0 || !(await isCopying(cluster)), `replicas are still being copied: ${text}`)
   }
   cluster.intercept = (_, handle) => handle()
 
-  await life.judge([[attempt, run]])
-  const next = life.prepare(life.file, flags)
+  await scenario.judge([[attempt, run]])
+  const next = scenario.prepare(scenario.file, flags)
   assert.equal(next.mustRefuse, attempt.mustRefuse, `the interrupted run has left no way on: ${run.text}`)
-  await life.apply(next)
+  await scenario.apply(next)
 }
 
 const withCrash = disturbed(async ({ cluster, random }) => {
@@ -235,7 +236,7 @@ function untilInSync(cluster: SimulatedCluster): Promise<void> {
 const ONE_HOUR = { 'retention.ms': String(HOUR_MS), 'cleanup.policy': 'delete' }
 
 /** Deletes the records of the topic `a`, and returns its declaration. Undefined if it would not keep new ones. */
-async function emptyTopic({ cluster, file, state, records }: Life): Promise<TopicEntry | undefined> {
+async function emptyTopic({ cluster, file, state, records }: Scenario): Promise<TopicEntry | undefined> {
   const { a: topic } = file.topics
   const keepsRecords = records.a > 0 && retentionMs(state, 'a') > HOUR_MS
   if (topic === undefined || topic.isDeleted || !keepsRecords || policy(state, 'a') === 'compact') return undefined
@@ -247,40 +248,40 @@ async function emptyTopic({ cluster, file, state, records }: Life): Promise<Topi
 }
 
 /** Records that were sent with acks=1 count, although a dead or slow follower keeps the high watermark below them. */
-async function produceUnreplicated(life: Life): Promise<void> {
-  const { cluster, file, records } = life
+async function produceUnreplicated(scenario: Scenario): Promise<void> {
+  const { cluster, file, records } = scenario
   if (file.topics.a === undefined) return
   file.topics.a.replicas = 3
   file.topics.a.configs[MIN_ISR] = '3'
-  const attempt = life.prepare(file, ALL_FLAGS)
-  await life.apply(attempt)
+  const attempt = scenario.prepare(file, ALL_FLAGS)
+  await scenario.apply(attempt)
 
-  const topic = attempt.mustRefuse ? undefined : await emptyTopic(life)
+  const topic = attempt.mustRefuse ? undefined : await emptyTopic(scenario)
   if (topic === undefined) return
-  const isDead = life.random.chance(0.5)
+  const isDead = scenario.random.chance(0.5)
   if (isDead) await cluster.stopBroker(3)
   else delayCopies(cluster)
   await sendOldRecords(cluster, 'a', 3, { acks: 1 })
   records.a = 3
 
   Object.assign(topic.configs, ONE_HOUR)
-  const run = await life.run(life.prepare(file, ''))
+  const run = await scenario.run(scenario.prepare(file, ''))
   assert.equal(run.code, 1, `hidden records would be lost unasked: ${run.text}`)
 
   await (isDead ? cluster.restartBroker(3) : cluster.sleep(2 * COPY_MS))
   await untilInSync(cluster)
-  await life.settle(life.state)
+  await scenario.settle(scenario.state)
 }
 
 /** An empty topic needs no consent for a shorter retention. Its first records come while replicas are copied. */
-async function produceDuringRun(life: Life): Promise<void> {
-  const { cluster, file, records } = life
-  const empty = await emptyTopic(life)
+async function produceDuringRun(scenario: Scenario): Promise<void> {
+  const { cluster, file, records } = scenario
+  const empty = await emptyTopic(scenario)
   if (empty === undefined) return
 
   Object.assign(empty.configs, ONE_HOUR)
   empty.replicas = 3
-  const attempt = life.prepare(file, '')
+  const attempt = scenario.prepare(file, '')
   cluster.intercept = async (request, handle) => {
     if (apiKeys.get(request.apiKey)?.name === 'AlterPartitionReassignments' && records.a === 0) {
       records.a = 3
@@ -289,53 +290,53 @@ async function produceDuringRun(life: Life): Promise<void> {
     return await handle()
   }
 
-  const run = await life.run(attempt)
+  const run = await scenario.run(attempt)
   cluster.intercept = (_, handle) => handle()
   const hasArrived = records.a > 0
-  await life.judge([[attempt, run]])
+  await scenario.judge([[attempt, run]])
   if (hasArrived) assert.equal(records.a, 3, `records were lost unasked: ${run.text}`)
 }
 
 /** A run sets each password, but not that of a user which a colleague has deleted since its plan. */
-async function deleteUserDuringRun(life: Life): Promise<void> {
-  const { cluster, file } = life
-  fixErrors(life)
-  file.users.ann = { acls: [], password: life.random.pick(PASSWORDS) }
-  await life.apply(life.prepare(file, ALL_FLAGS))
+async function deleteUserDuringRun(scenario: Scenario): Promise<void> {
+  const { cluster, file } = scenario
+  fixErrors(scenario)
+  file.users.ann = { acls: [], password: scenario.random.pick(PASSWORDS) }
+  await scenario.apply(scenario.prepare(file, ALL_FLAGS))
 
   const nothing = { topics: {}, subjects: {}, connectors: {} }
-  const deletion = life.prepare({ ...nothing, users: { ann: { acls: [], isDeleted: true } } }, ALL_FLAGS)
+  const deletion = scenario.prepare({ ...nothing, users: { ann: { acls: [], isDeleted: true } } }, ALL_FLAGS)
   cluster.intercept = async (request, handle) => {
     const response = await handle()
     if (request.apiKey !== ApiKey.DESCRIBE_USER_SCRAM_CREDENTIALS) return response
 
     cluster.intercept = (_, next) => next()
-    await life.run(deletion, { machine: 'colleague' })
+    await scenario.run(deletion, { machine: 'colleague' })
     await cluster.sleep(100)
     return response
   }
 
-  const run = await life.run(life.prepare(file, ''))
+  const run = await scenario.run(scenario.prepare(file, ''))
   assert.equal(run.code, 1, run.text)
-  await life.settle(deletion.expected.state)
+  await scenario.settle(deletion.expected.state)
 }
 
-async function applyTwiceAtOnce(life: Life): Promise<void> {
-  const { random, cluster } = life
-  edit(life)
-  const first = life.prepare()
+async function applyTwiceAtOnce(scenario: Scenario): Promise<void> {
+  const { random, cluster } = scenario
+  edit(scenario)
+  const first = scenario.prepare()
 
-  const other: File = structuredClone(life.file)
+  const other: File = structuredClone(scenario.file)
   const isSame = random.chance(0.7)
   if (!isSame) {
     for (const { configs } of Object.values(other.topics)) configs['max.message.bytes'] = '5000000'
     other.users.ann = { acls: [pickAcl(random, 'ann')] }
   }
-  const second = life.prepare(other, first.flags)
+  const second = scenario.prepare(other, first.flags)
 
   const runs = await Promise.all([
-    life.run(first),
-    cluster.sleep(random.pick([0, 5, 20, 60])).then(() => life.run(second, { machine: 'colleague' }))
+    scenario.run(first),
+    cluster.sleep(random.pick([0, 5, 20, 60])).then(() => scenario.run(second, { machine: 'colleague' }))
   ])
   if (isSame && !first.mustRefuse && !first.expected.movesReplicas) {
     for (const { code, text } of runs) assert.equal(code, 0, text)
@@ -343,7 +344,7 @@ async function applyTwiceAtOnce(life: Life): Promise<void> {
 
   // The run of another file may have made a refusal needless.
   const isRefusalCertain = first.mustRefuse === second.mustRefuse
-  await life.judge(
+  await scenario.judge(
     [
       [first, runs[0]],
       [second, runs[1]]
@@ -353,20 +354,20 @@ async function applyTwiceAtOnce(life: Life): Promise<void> {
   tally.overlapping++
 }
 
-export const STEPS: Readonly<Record<string, { readonly weight: number; run(life: Life): Promise<void> }>> = {
+export const STEPS: Readonly<Record<string, { readonly weight: number; run(scenario: Scenario): Promise<void> }>> = {
   'edit and apply': {
     weight: 4,
-    run(life) {
-      edit(life)
-      return life.apply()
+    run(scenario) {
+      edit(scenario)
+      return scenario.apply()
     }
   },
   'edit and preview': {
     weight: 1,
-    async run(life) {
-      edit(life)
-      await life.preview(life.random.pick(['--dry-run', '--check']))
-      await life.settle(life.state)
+    async run(scenario) {
+      edit(scenario)
+      await scenario.preview(scenario.random.pick(['--dry-run', '--check']))
+      await scenario.settle(scenario.state)
     }
   },
   'change by hand': { weight: 3, run: changeByHand },

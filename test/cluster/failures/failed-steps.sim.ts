@@ -1,5 +1,5 @@
-// Each kind of disk call of a step in a node's life fails in a run of its own. The node may refuse to start, halt, or
-// give up a directory. It must not hang, leak or lose a record, and it must start again.
+// Each kind of disk call of a step in a node's lifecycle fails in a run of its own. The node may refuse to start, halt,
+// or give up a directory. It must not hang, leak or lose a record, and it must start again.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
@@ -15,7 +15,7 @@ import { CLUSTER_ID, valuesOf } from '../../../packages/broker/test/support/test
 
 type Settings = Record<string, string>
 
-class Life {
+class Scenario {
   readonly sim: Simulation
   readonly node: SimNode
   readonly written: string[] = []
@@ -128,21 +128,21 @@ class Life {
   }
 }
 
-async function fill(life: Life, settings?: Settings): Promise<void> {
-  await life.start()
-  await life.create(settings)
-  await life.write()
+async function fill(scenario: Scenario, settings?: Settings): Promise<void> {
+  await scenario.start()
+  await scenario.create(settings)
+  await scenario.write()
 }
 
-const tryToStart = (life: Life) =>
-  life.start().catch((error) => assert.match(`${error} ${error.cause}`, /planned|The metadata (quorum|log)/))
+const tryToStart = (scenario: Scenario) =>
+  scenario.start().catch((error) => assert.match(`${error} ${error.cause}`, /planned|The metadata (quorum|log)/))
 
 interface Step {
   readonly settings?: Settings
   /** Long runs fail the other calls too. */
   readonly only: RegExp
-  before?(life: Life): Promise<unknown>
-  run(life: Life): Promise<unknown>
+  before?(scenario: Scenario): Promise<unknown>
+  run(scenario: Scenario): Promise<unknown>
 }
 
 const steps: Record<string, Step> = {
@@ -150,29 +150,29 @@ const steps: Record<string, Step> = {
   'a start after a crash': { only: /^(read|readdir) |^(sync|truncate) .*t-0\/\*/, before: fill, run: tryToStart },
   'a start after a stop': {
     only: /^(read|unlink) .*(t-0|shutdown|offset-checkpoint)/,
-    before: (life) => fill(life).then(() => life.stop()),
+    before: (scenario) => fill(scenario).then(() => scenario.stop()),
     run: tryToStart
   },
-  'a stop': { only: /^sync /, before: fill, run: (life) => life.stop() },
+  'a stop': { only: /^sync /, before: fill, run: (scenario) => scenario.stop() },
   'the first writes to a topic': {
     only: /^(mkdir|write) /,
-    before: (life) => life.start(),
-    run: (life) => life.create().then(() => life.write())
+    before: (scenario) => scenario.start(),
+    run: (scenario) => scenario.create().then(() => scenario.write())
   },
   compaction: {
     only: /^(read|sync|rename|unlink) .*(\.log|cleaner)/,
-    before: (life) => fill(life, { 'cleanup.policy': 'compact' }),
-    run: (life) => life.sim.advance(1_000)
+    before: (scenario) => fill(scenario, { 'cleanup.policy': 'compact' }),
+    run: (scenario) => scenario.sim.advance(1_000)
   },
   'the deletion of a topic': {
     only: /^(rename|removeTree) /,
     before: fill,
-    async run(life) {
-      life.written.length = 0
-      await life.finish(
-        life.server?.callController('deleteTopics', DeleteTopicsRequest.create({ topics: [{ name: 't' }] }))
+    async run(scenario) {
+      scenario.written.length = 0
+      await scenario.finish(
+        scenario.server?.callController('deleteTopics', DeleteTopicsRequest.create({ topics: [{ name: 't' }] }))
       )
-      await life.sim.advance(500)
+      await scenario.sim.advance(500)
     }
   },
   tiering: {
@@ -186,8 +186,8 @@ const steps: Record<string, Step> = {
       'rlmm.config.remote.log.metadata.topic.replication.factor': '1',
       'rlmm.config.remote.log.metadata.topic.min.isr': '1'
     },
-    before: (life) => fill(life, { 'remote.storage.enable': 'true', 'local.retention.bytes': '1' }),
-    run: (life) => life.sim.advance(2_500)
+    before: (scenario) => fill(scenario, { 'remote.storage.enable': 'true', 'local.retention.bytes': '1' }),
+    run: (scenario) => scenario.sim.advance(2_500)
   }
 }
 
@@ -196,53 +196,53 @@ for (const [name, { settings, only, before, run }] of Object.entries(steps))
     failEachDiskCall(
       { only: process.env.ODRADEK_TEST_SECONDS === undefined ? only : undefined },
       async (sim, calls) => {
-        const life = new Life(sim, settings)
-        await life.format()
-        await before?.(life)
-        await calls.during(life.node, () => run(life))
-        await life.stop()
-        await life.start()
-        await life.assertServes()
+        const scenario = new Scenario(sim, settings)
+        await scenario.format()
+        await before?.(scenario)
+        await calls.during(scenario.node, () => run(scenario))
+        await scenario.stop()
+        await scenario.start()
+        await scenario.assertServes()
       }
     ))
 
 test('a start that is interrupted at any time leaves nothing open, and loses nothing', () =>
   simulate({ seed: 1 }, async (sim) => {
-    const life = new Life(sim, { 'odradek.audit.log': '/b/audit.log' })
-    await life.format()
-    await fill(life)
+    const scenario = new Scenario(sim, { 'odradek.audit.log': '/b/audit.log' })
+    await scenario.format()
+    await fill(scenario)
     for (let events = 1, hasStarted = false; !hasStarted; events += 5) {
       const { promise, resolve } = Promise.withResolvers<void>()
       const due = sim.events + events
       const remove = sim.addInvariant('interruption', () => sim.events === due && sim.at(0, 'interrupt', resolve))
-      await life.start(promise).catch((error) => assert.equal(error.code, 'START_INTERRUPTED', error))
+      await scenario.start(promise).catch((error) => assert.equal(error.code, 'START_INTERRUPTED', error))
       remove()
-      hasStarted = life.server !== undefined
-      if (hasStarted) await life.assertServes()
-      await life.stop()
+      hasStarted = scenario.server !== undefined
+      if (hasStarted) await scenario.assertServes()
+      await scenario.stop()
     }
   }).then(() => undefined))
 
 test('a start whose port is taken gives back its other ports', async () => {
   for (const port of [9092, 9093, 9404])
     await simulate({ seed: 1 }, async (sim) => {
-      const life = new Life(sim, { 'odradek.metrics.listener': 'broker:9404' })
-      await life.format()
-      const starting = life.start()
-      const taken = life.node.world.network.listen({ host: 'broker', port }, () => undefined)
+      const scenario = new Scenario(sim, { 'odradek.metrics.listener': 'broker:9404' })
+      await scenario.format()
+      const starting = scenario.start()
+      const taken = scenario.node.world.network.listen({ host: 'broker', port }, () => undefined)
       await assert.rejects(starting, RegExp(`${port}`))
       await sim.complete((await taken).close())
-      await life.stop()
+      await scenario.stop()
     })
 })
 
 test('a stop keeps its directory until a slow write of its vote has ended', () =>
   simulate({ seed: 1 }, async (sim) => {
-    const life = new Life(sim)
-    await life.format()
-    life.node.storage.stall(5_000, '/b/__cluster_metadata-0/quorum-state.tmp')
-    await assert.rejects(life.start(new Promise((resolve) => sim.at(2_000, 'interrupt', resolve))), {
+    const scenario = new Scenario(sim)
+    await scenario.format()
+    scenario.node.storage.stall(5_000, '/b/__cluster_metadata-0/quorum-state.tmp')
+    await assert.rejects(scenario.start(new Promise((resolve) => sim.at(2_000, 'interrupt', resolve))), {
       code: 'START_INTERRUPTED'
     })
-    await life.stop()
+    await scenario.stop()
   }).then(() => undefined))

@@ -8,7 +8,7 @@ import type { Simulation } from '@odradek/world/sim'
 import { assertNodesHaveListedFiles } from '../unlisted-files.ts'
 import { assertSameContents, DAY_MS } from './model.ts'
 import { Nodes } from './nodes.ts'
-import { Life, type Outcome, type Step } from './scenario.ts'
+import { type Outcome, Scenario, type Step } from './scenario.ts'
 import { backupSteps, makeBackup } from './steps/backups.ts'
 import { fileSteps } from './steps/files.ts'
 import { machineSteps } from './steps/machines.ts'
@@ -33,61 +33,64 @@ const RETENTION_DAYS = 1000
 
 const outcomes: Record<string, Record<Outcome, number>> = {}
 
-async function begin(sim: Simulation): Promise<Life> {
+async function begin(sim: Simulation): Promise<Scenario> {
   const operator = sim.node('operator')
   const isTiered = sim.prng.fork('tier').chance(0.2)
   const settings = { 'log.retention.hours': String(24 * RETENTION_DAYS) }
-  const life = new Life(operator, await Nodes.start(operator, { brokers: 3, isTiered, settings }))
+  const scenario = new Scenario(operator, await Nodes.start(operator, { brokers: 3, isTiered, settings }))
 
-  await life.configure({ type: 'BROKER', name: '' }, { 'odradek.default.replication.factor': '3' })
-  Object.assign(life.state.inherited, { 'retention.ms': String(RETENTION_DAYS * DAY_MS), 'min.insync.replicas': '1' })
-  return life
+  await scenario.configure({ type: 'BROKER', name: '' }, { 'odradek.default.replication.factor': '3' })
+  Object.assign(scenario.state.inherited, {
+    'retention.ms': String(RETENTION_DAYS * DAY_MS),
+    'min.insync.replicas': '1'
+  })
+  return scenario
 }
 
-async function take(life: Life, step: Step): Promise<void> {
-  life.story.push(`${life.now} ${step.name}`)
-  const outcome = await step.run(life)
+async function take(scenario: Scenario, step: Step): Promise<void> {
+  scenario.story.push(`${scenario.now} ${step.name}`)
+  const outcome = await step.run(scenario)
   outcomes[step.name] ??= { done: 0, refused: 0, skipped: 0 }
   outcomes[step.name][outcome]++
 
-  await life.nodes.settle()
-  life.jump(1000)
-  life.moments.push(life.moment())
+  await scenario.nodes.settle()
+  scenario.jump(1000)
+  scenario.moments.push(scenario.moment())
 
   // Most steps follow each other within the day for which a tombstone stays.
-  life.jump(life.random.chance(0.25) ? 60 * DAY_MS : 1000)
+  scenario.jump(scenario.random.chance(0.25) ? 60 * DAY_MS : 1000)
 }
 
-async function assertClusterMatchesModel(life: Life): Promise<void> {
-  assert.deepEqual(await life.listTopics(), [...life.state.topics.keys()].sort())
-  for (const [name, expected] of life.state.topics) {
-    assertSameContents(name, { found: await life.observe(name), expected })
+async function assertClusterMatchesModel(scenario: Scenario): Promise<void> {
+  assert.deepEqual(await scenario.listTopics(), [...scenario.state.topics.keys()].sort())
+  for (const [name, expected] of scenario.state.topics) {
+    assertSameContents(name, { found: await scenario.observe(name), expected })
   }
 }
 
 async function live(sim: Simulation): Promise<void> {
-  const life = await begin(sim)
+  const scenario = await begin(sim)
   const weighted = STEPS.flatMap((step) => Array.from({ length: step.weight }, () => step))
-  const drawn = Array.from({ length: DRAWN_STEPS }, () => life.random.pick(weighted))
+  const drawn = Array.from({ length: DRAWN_STEPS }, () => scenario.random.pick(weighted))
 
   try {
-    for (const step of [...FIRST_STEPS, ...drawn]) await take(life, step)
-    await assertClusterMatchesModel(life)
-    assertNodesHaveListedFiles(life.nodes.all)
-    for (const step of LAST_STEPS) await take(life, step)
+    for (const step of [...FIRST_STEPS, ...drawn]) await take(scenario, step)
+    await assertClusterMatchesModel(scenario)
+    assertNodesHaveListedFiles(scenario.nodes.all)
+    for (const step of LAST_STEPS) await take(scenario, step)
   } catch (cause) {
-    throw new Error([errorText(cause), ...life.story].join('\n'), { cause })
+    throw new Error([errorText(cause), ...scenario.story].join('\n'), { cause })
   }
 }
 
-/** Counts over all lives so far, so that a product which refuses everything fails. */
+/** Counts over all scenarios so far, so that a product which refuses everything fails. */
 function assertFewRefusals(): void {
   for (const [name, { done, refused }] of Object.entries(outcomes)) {
     assert.ok(refused <= done + 5, `"${name}" was refused ${refused} times, and done ${done} times`)
   }
 }
 
-sweepSeeds('a cluster lives for a year, and its backups restore what it had', { seeds: 8 }, async (sim) => {
+sweepSeeds('a cluster runs for a year, and its backups restore what it had', { seeds: 8 }, async (sim) => {
   await sim.complete(live(sim))
   assertFewRefusals()
 })

@@ -1,4 +1,5 @@
-// The machines of a life: one controller, and brokers that come and go. Idle timers are slow, to keep a life cheap.
+// The machines of a scenario: one controller, and brokers that come and go. Idle timers are slow, to keep a scenario
+// cheap.
 import assert from 'node:assert/strict'
 import { randomUuid } from '@odradek/base'
 import { loadBrokerConfig, tierOptionProperties } from '@odradek/config'

@@ -1,4 +1,4 @@
-// What the steps of a life work with: the cluster, the operator's clients, and the model.
+// What the steps of a scenario work with: the cluster, the operator's clients, and the model.
 import { type Job, openArchive } from '@odradek/backup'
 import type { Prng } from '@odradek/base'
 import { Kafka } from '@odradek/client'
@@ -16,16 +16,16 @@ export interface Step {
   /** How often it is drawn, relative to the others. */
   readonly weight: number
   /** Changes the cluster and the model alike, and leaves all of `nodes.brokers` running. */
-  run(life: Life): Promise<Outcome>
+  run(scenario: Scenario): Promise<Outcome>
 }
 
-/** A value for each option, so that a new option does not compile until a life draws it. */
+/** A value for each option, so that a new option does not compile until a scenario draws it. */
 export type Drawn<Options> = { [Name in keyof Required<Options>]: Options[Name] }
 
 /** A topic as clients see it. `effective` has the inherited settings too. */
 export type Observed = Topic & { readonly effective: Settings }
 
-export class Life {
+export class Scenario {
   readonly random: Prng
   /** The machine of the clients, which also has the backups. */
   readonly operator: SimNode

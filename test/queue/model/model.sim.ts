@@ -1,10 +1,11 @@
-// The queue's model-based test: random steps of its users, with faults between them. Every job that was added ends finished, or
-// kept as failed for a reason of its own, and only a crash lets a job run twice. SIM_LOG=INFO shows the steps.
+// The queue's model-based test: random steps of its users, with faults between them. Every job that was added ends
+// finished, or kept as failed for a reason of its own, and only a crash lets a job run twice. SIM_LOG=INFO shows the
+// steps.
 import assert from 'node:assert/strict'
 import { KafkaError } from '@odradek/client'
 import { sweepSeeds } from '@odradek/testkit'
 import type { Style } from './programs.ts'
-import { Life } from './scenario.ts'
+import { Scenario } from './scenario.ts'
 import { add, retryFailed, STEPS } from './steps.ts'
 
 /** By the remainder of the seed. */
@@ -17,80 +18,80 @@ const DRAIN_MS_MAX = 240_000
 
 const simulation = { network: { segmentBytes: [1024, 65_536] } } as const
 
-sweepSeeds('no job is lost in the life of a queue', { seeds: 21, simulation }, async (sim, seed) => {
+sweepSeeds('no job is lost in a random queue scenario', { seeds: 21, simulation }, async (sim, seed) => {
   const isLong = seed % LONG_EVERY === 0
-  const life = await Life.start(sim, STYLES[seed % STYLES.length], { isLong })
-  await sim.complete(takeSteps(life, STEP_COUNTS[isLong ? 'long' : 'short']).then(() => settleAccounts(life)))
+  const scenario = await Scenario.start(sim, STYLES[seed % STYLES.length], { isLong })
+  await sim.complete(takeSteps(scenario, STEP_COUNTS[isLong ? 'long' : 'short']).then(() => settleAccounts(scenario)))
 })
 
-async function takeSteps(life: Life, count: number): Promise<void> {
-  const { random, model } = life
-  const { logger } = life.sim.node('admin').world
+async function takeSteps(scenario: Scenario, count: number): Promise<void> {
+  const { random, model } = scenario
+  const { logger } = scenario.sim.node('admin').world
   const refusals: string[] = []
 
   for (let taken = 0; taken < count; taken++) {
-    const possible = Object.keys(STEPS).filter((name) => STEPS[name].applies?.(life) ?? true)
-    const isOpening = taken === 0 && life.style === 'queue'
+    const possible = Object.keys(STEPS).filter((name) => STEPS[name].applies?.(scenario) ?? true)
+    const isOpening = taken === 0 && scenario.style === 'queue'
     const name = isOpening
       ? 'deploy during backoff'
       : random.pick(possible.flatMap((each) => Array.from({ length: STEPS[each].weight }, () => each)))
-    const startMs = life.nowMs
-    logger.log('INFO', 'life', `${life.style}: ${name}`)
+    const startMs = scenario.nowMs
+    logger.log('INFO', 'scenario', `${scenario.style}: ${name}`)
 
     try {
-      await STEPS[name].run(life)
+      await STEPS[name].run(scenario)
     } catch (error) {
       // Only a fault is a reason to refuse one of these steps.
       if (!(error instanceof KafkaError) || startMs > model.disturbedUntilMs) throw error
       refusals.push(`${name}: ${error.message}`)
-      logger.log('WARN', 'life', `refused to ${refusals.at(-1)}`)
+      logger.log('WARN', 'scenario', `refused to ${refusals.at(-1)}`)
     }
-    await life.sleep(random.pick([0, 20, 300, 1500]))
+    await scenario.sleep(random.pick([0, 20, 300, 1500]))
   }
   assert.ok(refusals.length <= REFUSALS_MAX, `too many refusals: ${refusals.join('; ')}`)
 }
 
-async function settleAccounts(life: Life): Promise<void> {
-  const { model, queue } = life
+async function settleAccounts(scenario: Scenario): Promise<void> {
+  const { model, queue } = scenario
 
   // A run without dead letters retries a broken job until the bug is fixed.
-  if (life.style === 'run') model.isBugFixed = true
-  await add(life, ['quick'])
-  life.startWorker(10)
-  await drain(life)
-  if (queue === undefined) return life.stopWorkers()
+  if (scenario.style === 'run') model.isBugFixed = true
+  await add(scenario, ['quick'])
+  scenario.startWorker(10)
+  await drain(scenario)
+  if (queue === undefined) return scenario.stopWorkers()
 
   // With the bug fixed and without a time limit, every failed job succeeds.
-  await life.stopWorkers()
+  await scenario.stopWorkers()
   model.isBugFixed = true
   model.databaseBackAtMs = 0
-  life.startWorker(10)
-  await retryFailed(life)
-  await until(life, async () => {
+  scenario.startWorker(10)
+  await retryFailed(scenario)
+  await until(scenario, async () => {
     await queue.retryFailed('all')
-    await drain(life)
+    await drain(scenario)
     const { isExact, ...counts } = await queue.counts()
     return Object.values(counts).some((count) => count > 0) ? `the counts are ${JSON.stringify(counts)}` : undefined
   })
   assert.deepEqual(model.unfinished, [])
-  await life.stopWorkers()
+  await scenario.stopWorkers()
 }
 
 /** Waits until each job is finished or kept as failed. */
-function drain(life: Life): Promise<void> {
-  return until(life, async () => {
-    const kept = new Set((await life.readKept()).map(({ name }) => name))
-    const lost = life.model.unfinished.map(({ name }) => name).filter((name) => !kept.has(name))
+function drain(scenario: Scenario): Promise<void> {
+  return until(scenario, async () => {
+    const kept = new Set((await scenario.readKept()).map(({ name }) => name))
+    const lost = scenario.model.unfinished.map(({ name }) => name).filter((name) => !kept.has(name))
     return lost.length > 0 ? `${lost.length} jobs are lost: ${lost.slice(0, 5)}` : undefined
   })
 }
 
-async function until(life: Life, findProblem: () => Promise<string | undefined>): Promise<void> {
-  const endMs = life.nowMs + DRAIN_MS_MAX
+async function until(scenario: Scenario, findProblem: () => Promise<string | undefined>): Promise<void> {
+  const endMs = scenario.nowMs + DRAIN_MS_MAX
   for (let pauseMs = 500; ; pauseMs = Math.min(2 * pauseMs, 5000)) {
-    await life.sleep(pauseMs)
+    await scenario.sleep(pauseMs)
     const problem = await findProblem()
     if (problem === undefined) return
-    assert.ok(life.nowMs < endMs, `${life.style}: ${problem}`)
+    assert.ok(scenario.nowMs < endMs, `${scenario.style}: ${problem}`)
   }
 }

@@ -1,4 +1,4 @@
-// The machines in the life of a queue: brokers, workers, and the application that adds jobs.
+// The machines of a queue scenario: brokers, workers, and the application that adds jobs.
 import type { Prng } from '@odradek/base'
 import { type Admin, Kafka, type Producer, type Queue, type QueueOptions, string } from '@odradek/client'
 import type { SimNode, Simulation } from '@odradek/world/sim'
@@ -17,7 +17,7 @@ const RESTART_MS = 300
 /** Where a worker without a dead letter topic keeps the jobs that have no delivery left. */
 const UNFINISHED = `${JOBS.name}.unfinished`
 
-export class Life {
+export class Scenario {
   readonly sim: Simulation
   readonly cluster: SimCluster
   readonly style: Style
@@ -29,19 +29,19 @@ export class Life {
   readonly producer: Producer
   /** Undefined for the other styles. */
   readonly queue: Queue<string> | undefined
-  /** In other lives nothing crashes, so no job may run twice. */
+  /** In the other scenarios nothing crashes, so no job may run twice. */
   readonly hasFaults: boolean
   /** True if the brokers treat workers as Apache Kafka does. */
   readonly isLikeApache: boolean
   #machines = 0
 
-  static async start(sim: Simulation, style: Style, { isLong }: { isLong: boolean }): Promise<Life> {
+  static async start(sim: Simulation, style: Style, { isLong }: { isLong: boolean }): Promise<Scenario> {
     const random = sim.prng.fork('life')
     const brokers = isLong && random.chance(0.3) ? 3 : 1
     const cluster = await SimCluster.start(sim, { brokers, isCombined: true, settings: brokerSettings(brokers) })
-    const life = new Life(cluster, style, random)
-    await sim.complete(style === 'queue' ? life.#narrowWindow() : life.#setUpByHand())
-    return life
+    const scenario = new Scenario(cluster, style, random)
+    await sim.complete(style === 'queue' ? scenario.#narrowWindow() : scenario.#setUpByHand())
+    return scenario
   }
 
   private constructor(cluster: SimCluster, style: Style, random: Prng) {
@@ -176,7 +176,7 @@ export class Life {
   }
 }
 
-/** Retention, locks and sessions are short, so that a life of a minute outlasts them. */
+/** Retention, locks and sessions are short, so that a scenario of a minute outlasts them. */
 function brokerSettings(brokers: number): Record<string, string> {
   const minIsr = String(Math.min(brokers, 2))
   const ofInternalTopics = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic'].flatMap(

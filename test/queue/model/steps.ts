@@ -3,70 +3,87 @@ import assert from 'node:assert/strict'
 import { type JobOptions, string, type Transaction } from '@odradek/client'
 import type { JobKind, ModelJob } from './model.ts'
 import { draw, JOBS, QUEUE } from './programs.ts'
-import type { Life } from './scenario.ts'
+import type { Scenario } from './scenario.ts'
 
 export interface Step {
   readonly weight: number
-  readonly applies?: (life: Life) => boolean
+  readonly applies?: (scenario: Scenario) => boolean
   /** A KafkaError is a refusal. */
-  readonly run: (life: Life) => Promise<unknown>
+  readonly run: (scenario: Scenario) => Promise<unknown>
 }
 
-const hasFaults = (life: Life) => life.hasFaults
-const exists = (life: Life) => life.cluster.image.topic(JOBS.name) !== undefined
-const isQueue = (life: Life) => life.queue !== undefined && exists(life)
-const isCalm = (life: Life) => life.nowMs > Math.max(life.model.disturbedUntilMs, life.model.databaseBackAtMs)
-const countJobs = (life: Life, kind: JobKind) => [...life.model.jobs.values()].filter((job) => job.kind === kind).length
+const hasFaults = (scenario: Scenario) => scenario.hasFaults
+const exists = (scenario: Scenario) => scenario.cluster.image.topic(JOBS.name) !== undefined
+const isQueue = (scenario: Scenario) => scenario.queue !== undefined && exists(scenario)
+const isCalm = (scenario: Scenario) =>
+  scenario.nowMs > Math.max(scenario.model.disturbedUntilMs, scenario.model.databaseBackAtMs)
+const countJobs = (scenario: Scenario, kind: JobKind) =>
+  [...scenario.model.jobs.values()].filter((job) => job.kind === kind).length
 
 export const STEPS: Record<string, Step> = {
-  'add a few jobs': { weight: 4, run: (life) => add(life, drawKinds(life), { mayDelay: true }) },
+  'add a few jobs': { weight: 4, run: (scenario) => add(scenario, drawKinds(scenario), { mayDelay: true }) },
   'add a backlog': {
     weight: 2,
-    run: (life) => add(life, life.random.pick([repeat('slow', 20), repeat('quick', 130)]))
+    run: (scenario) => add(scenario, scenario.random.pick([repeat('slow', 20), repeat('quick', 130)]))
   },
-  'add a long job': { weight: 1, applies: (life) => countJobs(life, 'long') < 2, run: (life) => add(life, ['long']) },
+  'add a long job': {
+    weight: 1,
+    applies: (scenario) => countJobs(scenario, 'long') < 2,
+    run: (scenario) => add(scenario, ['long'])
+  },
   'add killers among others': {
     weight: 2,
-    applies: (life) => life.hasFaults && countJobs(life, 'killer') === 0,
-    run: (life) =>
-      add(life, life.random.shuffle([...repeat('killer', life.random.between(1, 3)), 'slow', ...repeat('quick', 6)]))
+    applies: (scenario) => scenario.hasFaults && countJobs(scenario, 'killer') === 0,
+    run: (scenario) =>
+      add(
+        scenario,
+        scenario.random.shuffle([...repeat('killer', scenario.random.between(1, 3)), 'slow', ...repeat('quick', 6)])
+      )
   },
   'add in a transaction': { weight: 2, run: addInTransaction },
-  'start a worker': { weight: 3, applies: (life) => life.workers.size < 3, run: async (life) => life.startWorker() },
-  'stop all workers': { weight: 1, run: (life) => life.stopWorkers() },
+  'start a worker': {
+    weight: 3,
+    applies: (scenario) => scenario.workers.size < 3,
+    run: async (scenario) => scenario.startWorker()
+  },
+  'stop all workers': { weight: 1, run: (scenario) => scenario.stopWorkers() },
   'deploy with other options': { weight: 2, run: deploy },
-  'deploy during backoff': { weight: 4, applies: (life) => life.style !== 'stream', run: deployDuringBackoff },
+  'deploy during backoff': { weight: 4, applies: (scenario) => scenario.style !== 'stream', run: deployDuringBackoff },
   'lose the database': { weight: 2, run: loseDatabase },
-  'wait beyond retention': { weight: 1, run: (life) => life.sleep(7000) },
+  'wait beyond retention': { weight: 1, run: (scenario) => scenario.sleep(7000) },
   'add a partition': { weight: 1, applies: exists, run: addPartition },
   'pass a long job': {
     weight: 2,
-    applies: (life) => life.style !== 'stream' && isCalm(life) && countJobs(life, 'long') < 2,
+    applies: (scenario) => scenario.style !== 'stream' && isCalm(scenario) && countJobs(scenario, 'long') < 2,
     run: passLongJob
   },
   'pass jobs that wait for a retry': {
     weight: 2,
-    applies: (life) => life.style === 'run' && isCalm(life) && countJobs(life, 'broken') < 100,
+    applies: (scenario) => scenario.style === 'run' && isCalm(scenario) && countJobs(scenario, 'broken') < 100,
     run: passRetries
   },
-  'kill a worker': { weight: 2, applies: (life) => life.hasFaults && life.workers.size > 0, run: killWorker },
+  'kill a worker': {
+    weight: 2,
+    applies: (scenario) => scenario.hasFaults && scenario.workers.size > 0,
+    run: killWorker
+  },
   'upset a broker': { weight: 2, applies: hasFaults, run: upsetBroker },
   'retry failed jobs': { weight: 3, applies: isQueue, run: retryFailed },
   'remove a failed job': { weight: 1, applies: isQueue, run: removeFailed },
-  trim: { weight: 1, applies: isQueue, run: async (life) => life.queue?.trim() },
+  trim: { weight: 1, applies: isQueue, run: async (scenario) => scenario.queue?.trim() },
   "take stock without the group's settings": {
     weight: 1,
-    applies: (life) => isQueue(life) && !life.hasFaults,
-    run: (life) => removeGroupSettings(life).then(() => takeStock(life))
+    applies: (scenario) => isQueue(scenario) && !scenario.hasFaults,
+    run: (scenario) => removeGroupSettings(scenario).then(() => takeStock(scenario))
   },
-  'take stock': { weight: 2, applies: (life) => isQueue(life) && !life.hasFaults, run: takeStock }
+  'take stock': { weight: 2, applies: (scenario) => isQueue(scenario) && !scenario.hasFaults, run: takeStock }
 }
 
 function repeat(kind: JobKind, length: number): JobKind[] {
   return Array.from({ length }, () => kind)
 }
 
-function drawKinds({ random, style }: Life): JobKind[] {
+function drawKinds({ random, style }: Scenario): JobKind[] {
   const kinds: JobKind[] = ['quick', 'quick', 'slow']
   if (style !== 'stream') kinds.push('broken')
   if (style === 'queue' || style === 'run with dead letters') kinds.push('invalid')
@@ -78,8 +95,12 @@ interface Adding {
   readonly transaction?: Transaction
 }
 
-export async function add(life: Life, kinds: JobKind[], { mayDelay, transaction }: Adding = {}): Promise<ModelJob[]> {
-  const { random, model, queue, nowMs } = life
+export async function add(
+  scenario: Scenario,
+  kinds: JobKind[],
+  { mayDelay, transaction }: Adding = {}
+): Promise<ModelJob[]> {
+  const { random, model, queue, nowMs } = scenario
   const timing = mayDelay ? random.pick(['now', 'now', 'delayMs', 'at']) : 'now'
   const delayMs = timing === 'now' ? 0 : random.between(1, 12_000)
   const jobs = kinds.map((kind) => model.create(kind, nowMs + delayMs))
@@ -96,7 +117,7 @@ export async function add(life: Life, kinds: JobKind[], { mayDelay, transaction 
 
   if (queue === undefined) {
     const headers = timing === 'now' ? undefined : { deliverAt: String(nowMs + delayMs) }
-    await (transaction ?? life.producer).sendBatch(
+    await (transaction ?? scenario.producer).sendBatch(
       JOBS,
       entries.map(({ key, value }) => ({ key, value, headers }))
     )
@@ -114,14 +135,14 @@ function setFate(jobs: readonly ModelJob[], fate: ModelJob['fate']): void {
   for (const job of jobs) job.fate = fate
 }
 
-async function addInTransaction(life: Life): Promise<void> {
-  await using producer = life.kafka.producer({ transactionalId: 'application' })
-  const changeOfMind = life.random.chance(0.4) ? new Error('the order is cancelled') : undefined
+async function addInTransaction(scenario: Scenario): Promise<void> {
+  await using producer = scenario.kafka.producer({ transactionalId: 'application' })
+  const changeOfMind = scenario.random.chance(0.4) ? new Error('the order is cancelled') : undefined
 
   try {
     const committed = await producer.transaction(async (transaction) => {
-      const jobs = await add(life, drawKinds(life), { mayDelay: true, transaction })
-      await life.sleep(life.random.below(500))
+      const jobs = await add(scenario, drawKinds(scenario), { mayDelay: true, transaction })
+      await scenario.sleep(scenario.random.below(500))
       assert.ok(
         jobs.every((job) => job.firstStartMs === undefined),
         'no job runs before its commit'
@@ -137,95 +158,95 @@ async function addInTransaction(life: Life): Promise<void> {
   }
 }
 
-async function deploy(life: Life): Promise<void> {
-  const { random } = life
+async function deploy(scenario: Scenario): Promise<void> {
+  const { random } = scenario
   for (let left = random.pick([1, 1, 6]); left > 0; left--) {
-    const [oldest] = life.workers
+    const [oldest] = scenario.workers
     const stopping = oldest?.stop()
     if (random.chance(0.5)) await stopping
 
-    life.startWorker()
+    scenario.startWorker()
     await stopping
-    await life.sleep(random.below(700))
+    await scenario.sleep(random.below(700))
   }
 }
 
-async function deployDuringBackoff(life: Life): Promise<void> {
-  if (life.workers.size === 0) life.startWorker()
-  await loseDatabase(life)
-  await life.sleep(400)
-  await life.stopWorkers()
-  life.startWorker()
+async function deployDuringBackoff(scenario: Scenario): Promise<void> {
+  if (scenario.workers.size === 0) scenario.startWorker()
+  await loseDatabase(scenario)
+  await scenario.sleep(400)
+  await scenario.stopWorkers()
+  scenario.startWorker()
 }
 
-async function loseDatabase(life: Life): Promise<void> {
-  life.model.databaseBackAtMs = life.nowMs + life.random.between(500, 4000)
-  await add(life, repeat('quick', 5))
+async function loseDatabase(scenario: Scenario): Promise<void> {
+  scenario.model.databaseBackAtMs = scenario.nowMs + scenario.random.between(500, 4000)
+  await add(scenario, repeat('quick', 5))
 }
 
-async function addPartition({ admin }: Life): Promise<void> {
+async function addPartition({ admin }: Scenario): Promise<void> {
   const [{ partitions }] = (await admin.describeTopics([JOBS])).values()
   await admin.createPartitions({ [JOBS.name]: { totalCount: partitions.length + 1 } })
 }
 
-async function passLongJob(life: Life): Promise<void> {
-  life.startWorker(20)
-  await add(life, ['long'])
-  await life.sleep(1000)
-  await passWindow(life)
-  if (life.hasFaults && life.random.chance(0.5)) killAllWorkers(life)
+async function passLongJob(scenario: Scenario): Promise<void> {
+  scenario.startWorker(20)
+  await add(scenario, ['long'])
+  await scenario.sleep(1000)
+  await passWindow(scenario)
+  if (scenario.hasFaults && scenario.random.chance(0.5)) killAllWorkers(scenario)
 }
 
-async function passRetries(life: Life): Promise<void> {
-  life.startWorker(20)
-  await add(life, repeat('broken', 105))
-  await passWindow(life)
-  if (life.hasFaults && life.random.chance(0.5)) killAllWorkers(life)
+async function passRetries(scenario: Scenario): Promise<void> {
+  scenario.startWorker(20)
+  await add(scenario, repeat('broken', 105))
+  await passWindow(scenario)
+  if (scenario.hasFaults && scenario.random.chance(0.5)) killAllWorkers(scenario)
 }
 
-function killAllWorkers({ workers, model }: Life): void {
+function killAllWorkers({ workers, model }: Scenario): void {
   model.faults++
   for (const worker of [...workers]) worker.crash()
 }
 
 /** These are more jobs than the broker's window of locks has room for. */
-async function passWindow(life: Life): Promise<void> {
-  const jobs = await add(life, repeat('quick', 130))
+async function passWindow(scenario: Scenario): Promise<void> {
+  const jobs = await add(scenario, repeat('quick', 130))
 
   // The limit leaves time for the open transaction of a killed caller to expire.
   const countWaiting = () => jobs.filter(({ finishes }) => finishes === 0).length
-  const untilMs = life.nowMs + (life.queue === undefined ? 12_000 : 25_000)
-  while (countWaiting() > 0 && life.nowMs < untilMs) await life.sleep(250)
+  const untilMs = scenario.nowMs + (scenario.queue === undefined ? 12_000 : 25_000)
+  while (countWaiting() > 0 && scenario.nowMs < untilMs) await scenario.sleep(250)
 
   // A job in its last run has its worker to itself for a minute. That is its eighth delivery in a queue, else its
   // fourth.
-  const { unfinished, faults, disturbedUntilMs } = life.model
-  const lostMin = life.queue === undefined ? 3 : 7
+  const { unfinished, faults, disturbedUntilMs } = scenario.model
+  const lostMin = scenario.queue === undefined ? 3 : 7
   const mayBeInLastRun = unfinished.some(
     ({ kind, faultsBefore }) => kind === 'long' && faults - faultsBefore >= lostMin
   )
-  if (life.nowMs > disturbedUntilMs && !mayBeInLastRun)
+  if (scenario.nowMs > disturbedUntilMs && !mayBeInLastRun)
     assert.equal(countWaiting(), 0, 'quick jobs wait although handlers are free')
 }
 
-async function killWorker(life: Life): Promise<void> {
-  const worker = life.random.pick([...life.workers])
-  life.model.faults++
-  if (life.random.chance(0.3)) worker.node.losePower()
+async function killWorker(scenario: Scenario): Promise<void> {
+  const worker = scenario.random.pick([...scenario.workers])
+  scenario.model.faults++
+  if (scenario.random.chance(0.3)) worker.node.losePower()
   worker.crash()
 }
 
 /** The fault goes on during the next steps. */
-async function upsetBroker(life: Life): Promise<void> {
-  const { sim, random, cluster, model } = life
-  while (!cluster.brokers.every(({ isUp }) => isUp)) await life.sleep(250)
+async function upsetBroker(scenario: Scenario): Promise<void> {
+  const { sim, random, cluster, model } = scenario
+  while (!cluster.brokers.every(({ isUp }) => isUp)) await scenario.sleep(250)
 
   const broker = random.pick(cluster.brokers)
   const { node } = broker
   const durationMs = random.between(100, 5000)
   const afterwards = (end: () => void) => sim.at(durationMs, 'a fault ends', end)
   model.faults++
-  model.disturb(life.nowMs + durationMs)
+  model.disturb(scenario.nowMs + durationMs)
 
   switch (random.pick(['kill', 'restart', 'pause', 'isolate', 'reset'])) {
     case 'kill':
@@ -244,35 +265,35 @@ async function upsetBroker(life: Life): Promise<void> {
       afterwards(() => sim.network.heal())
       break
     default:
-      for (const worker of life.workers) sim.network.resetConnections(node.name, worker.node.name)
+      for (const worker of scenario.workers) sim.network.resetConnections(node.name, worker.node.name)
   }
 }
 
 /** One or two operators retry at about the same time, and either may be killed on the way. */
-export async function retryFailed(life: Life): Promise<void> {
-  const { random, queue } = life
+export async function retryFailed(scenario: Scenario): Promise<void> {
+  const { random, queue } = scenario
   assert.ok(queue)
-  await life.readKept()
+  await scenario.readKept()
   const ids = (await queue.listFailed()).map(({ id }) => id)
 
   const operate = async (): Promise<void> => {
-    await life.sleep(random.below(30))
-    const { kafka, node } = life.connect('operator')
+    await scenario.sleep(random.below(30))
+    const { kafka, node } = scenario.connect('operator')
     const selection = random.chance(0.5) ? 'all' : ids.filter(() => random.chance(0.7))
     const retrying = kafka.queue(QUEUE, { value: string() }).retryFailed(selection)
     const isKilled = random.chance(0.25)
-    await (isKilled ? Promise.race([retrying, life.sleep(random.below(120))]) : retrying).finally(() => node.kill())
+    await (isKilled ? Promise.race([retrying, scenario.sleep(random.below(120))]) : retrying).finally(() => node.kill())
     if (isKilled) return
 
     const wanted = selection === 'all' ? ids : selection
     const left = (await queue.listFailed()).filter(({ id }) => wanted.includes(id))
-    const unexcused = left.filter(({ value }) => !life.model.mayRepeat(life.model.find(String(value))))
+    const unexcused = left.filter(({ value }) => !scenario.model.mayRepeat(scenario.model.find(String(value))))
     assert.deepEqual(unexcused, [], 'retried jobs are not failed')
   }
   await Promise.all(Array.from({ length: random.between(1, 2) }, operate))
 }
 
-async function removeFailed({ queue, model, random }: Life): Promise<void> {
+async function removeFailed({ queue, model, random }: Scenario): Promise<void> {
   assert.ok(queue)
   const failed = await queue.listFailed()
   if (failed.length === 0) return
@@ -285,21 +306,21 @@ async function removeFailed({ queue, model, random }: Life): Promise<void> {
 }
 
 /** An operator resets the group's settings. The next worker sets them again. */
-async function removeGroupSettings(life: Life): Promise<void> {
-  await life.stopWorkers()
+async function removeGroupSettings(scenario: Scenario): Promise<void> {
+  await scenario.stopWorkers()
   const ops = ['share.auto.offset.reset', 'share.isolation.level'].map((name) => ({ name, op: 'DELETE' }) as const)
-  await life.admin.incrementalAlterConfigs([{ type: 'GROUP', name: JOBS.name, ops }])
+  await scenario.admin.incrementalAlterConfigs([{ type: 'GROUP', name: JOBS.name, ops }])
 }
 
 /** Without workers, each unfinished job is in exactly one list. */
-async function takeStock(life: Life): Promise<void> {
-  const { queue, model } = life
+async function takeStock(scenario: Scenario): Promise<void> {
+  const { queue, model } = scenario
   assert.ok(queue)
-  await life.stopWorkers()
-  await life.sleep(600)
+  await scenario.stopWorkers()
+  await scenario.sleep(600)
 
   // A job that becomes due between the two calls is in both lists.
-  const failed = (await life.readKept()).map(({ name }) => name)
+  const failed = (await scenario.readKept()).map(({ name }) => name)
   const delayed = (await queue.listDelayed({ limit: 10_000 })).map(({ value }) => value)
   const waiting = (await queue.listWaiting({ limit: 10_000 })).map(({ value }) => value)
   const listed = [...failed, ...delayed.filter((name) => !waiting.includes(name)), ...waiting]
@@ -308,5 +329,5 @@ async function takeStock(life: Life): Promise<void> {
   const counts = await queue.counts()
   assert.equal(counts.failed, failed.length)
   assert.equal(counts.waiting + counts.delayed + counts.failed, listed.length, 'the counts agree with the lists')
-  life.startWorker()
+  scenario.startWorker()
 }

@@ -1,7 +1,7 @@
 // The cluster returns to a copy of its files, so offsets and leader epochs that a backup has are given out again.
 import type { SimServer } from '../../sim-cluster.ts'
 import { isCompacted } from '../model.ts'
-import type { Life, Step } from '../scenario.ts'
+import type { Scenario, Step } from '../scenario.ts'
 import { backUpWith, makeBackup } from './backups.ts'
 import { CLEANING_MS, send, writeRecords } from './records.ts'
 import { restoresMoment } from './restores.ts'
@@ -24,54 +24,54 @@ async function putBack({ node, properties }: SimServer, files: Files): Promise<v
 }
 
 /** Copies the files of all nodes. The result puts them back, and the model with them. */
-async function copyCluster(life: Life): Promise<() => Promise<void>> {
-  const { state } = life.moment()
+async function copyCluster(scenario: Scenario): Promise<() => Promise<void>> {
+  const { state } = scenario.moment()
   const copies = new Map<SimServer, Files>()
-  await life.disconnect()
-  await life.nodes.restartAll((server) => {
+  await scenario.disconnect()
+  await scenario.nodes.restartAll((server) => {
     copies.set(server, copyFiles(server))
   })
 
   return async () => {
-    await life.disconnect()
-    await life.nodes.restartAll((server) => putBack(server, copies.get(server)!))
-    life.state = state
+    await scenario.disconnect()
+    await scenario.nodes.restartAll((server) => putBack(server, copies.get(server)!))
+    scenario.state = state
   }
 }
 
 const rollBack: Step = {
   name: 'return to a copy of the files',
   weight: 1,
-  async run(life) {
+  async run(scenario) {
     // The copy would lack the remote store.
-    if (life.nodes.store !== undefined) return 'skipped'
+    if (scenario.nodes.store !== undefined) return 'skipped'
 
-    const goBack = await copyCluster(life)
-    await writeRecords.run(life)
-    await makeBackup.run(life)
+    const goBack = await copyCluster(scenario)
+    await writeRecords.run(scenario)
+    await makeBackup.run(scenario)
 
     await goBack()
-    return await writeRecords.run(life)
+    return await writeRecords.run(scenario)
   }
 }
 
-async function write(life: Life, topic: string, key: string): Promise<void> {
-  life.jump(1000)
-  await send(life, [{ topic, partition: 0, key, value: String(life.random.uint32()) }])
-  life.jump(1000)
+async function write(scenario: Scenario, topic: string, key: string): Promise<void> {
+  scenario.jump(1000)
+  await send(scenario, [{ topic, partition: 0, key, value: String(scenario.random.uint32()) }])
+  scenario.jump(1000)
 }
 
 /** Has the last record of partition 0 compacted away, or deleted with all before it. */
-async function removeLastRecord(life: Life, name: string): Promise<void> {
-  const topic = life.state.topics.get(name)!
+async function removeLastRecord(scenario: Scenario, name: string): Promise<void> {
+  const topic = scenario.state.topics.get(name)!
   const { key, offset } = topic.partitions[0].at(-1)!
 
   if (isCompacted(topic)) {
-    await write(life, name, key)
-    await write(life, name, 'filler')
-    await life.sleep(CLEANING_MS)
+    await write(scenario, name, key)
+    await write(scenario, name, 'filler')
+    await scenario.sleep(CLEANING_MS)
   } else {
-    await life.admin.deleteRecords([{ topic: name, partition: 0, beforeOffset: offset + 1 }])
+    await scenario.admin.deleteRecords([{ topic: name, partition: 0, beforeOffset: offset + 1 }])
     topic.partitions[0] = []
   }
 }
@@ -80,32 +80,32 @@ async function removeLastRecord(life: Life, name: string): Promise<void> {
 const loseEvidence: Step = {
   name: 'lose the records that connect two backups',
   weight: 1,
-  async run(life) {
-    const name = life.pickTopic()?.name
-    if (name === undefined || life.nodes.store !== undefined) return 'skipped'
+  async run(scenario) {
+    const name = scenario.pickTopic()?.name
+    if (name === undefined || scenario.nodes.store !== undefined) return 'skipped'
 
-    const goBack = life.random.chance(0.5) ? await copyCluster(life) : undefined
-    life.note({ name, returns: goBack !== undefined })
-    await write(life, name, 'tea')
-    await backUpWith(life, {})
+    const goBack = scenario.random.chance(0.5) ? await copyCluster(scenario) : undefined
+    scenario.note({ name, returns: goBack !== undefined })
+    await write(scenario, name, 'tea')
+    await backUpWith(scenario, {})
     if (goBack !== undefined) {
-      life.backups[life.backups.length - 1].hasLostRecords = true
+      scenario.backups[scenario.backups.length - 1].hasLostRecords = true
       await goBack()
-      await write(life, name, 'tea')
+      await write(scenario, name, 'tea')
     }
 
-    life.jump(1000)
-    const before = life.moment()
-    await removeLastRecord(life, name)
-    life.jump(500)
-    const after = life.moment()
-    life.jump(500)
-    await backUpWith(life, { isFull: life.random.chance(0.3) })
+    scenario.jump(1000)
+    const before = scenario.moment()
+    await removeLastRecord(scenario, name)
+    scenario.jump(500)
+    const after = scenario.moment()
+    scenario.jump(500)
+    await backUpWith(scenario, { isFull: scenario.random.chance(0.3) })
 
     // A time after a deletion may be refused, and must not get the deleted records.
-    await restoresMoment(life, name, { moment: after })
-    const isRestored = await restoresMoment(life, name, { moment: before, includesDeleted: true })
-    if (goBack !== undefined) await backUpWith(life, { keep: { count: 1 } })
+    await restoresMoment(scenario, name, { moment: after })
+    const isRestored = await restoresMoment(scenario, name, { moment: before, includesDeleted: true })
+    if (goBack !== undefined) await backUpWith(scenario, { keep: { count: 1 } })
     return isRestored || goBack !== undefined ? 'done' : 'refused'
   }
 }

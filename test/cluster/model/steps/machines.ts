@@ -6,7 +6,7 @@ import type { Disk } from '@odradek/world'
 import { openSalvage } from '../../../../packages/odradek/src/salvage.ts'
 import type { SimServer } from '../../sim-cluster.ts'
 import { lastingRows } from '../model.ts'
-import type { Life, Step } from '../scenario.ts'
+import type { Scenario, Step } from '../scenario.ts'
 
 const RACKS = ['rack1', 'rack2', 'rack3']
 const BROKERS_MAX = 5
@@ -16,16 +16,16 @@ const CLUSTER = { type: 'BROKER', name: '' } as const
 const rackOf = ({ properties }: SimServer): string => properties['broker.rack']
 const countRacks = (brokers: SimServer[]): number => new Set(brokers.map(rackOf)).size
 const countMachines = (brokers: SimServer[]): number => new Set(brokers.map(({ id }) => machineId(id))).size
-const clientsOf = ({ admin, operator }: Life) => ({ admin, world: operator.world })
+const clientsOf = ({ admin, operator }: Scenario) => ({ admin, world: operator.world })
 
 /** The brokers of one machine, with its first core in front. */
-function pickMachine({ random, nodes }: Life): SimServer[] {
+function pickMachine({ random, nodes }: Scenario): SimServer[] {
   const nodeId = machineId(random.pick(nodes.brokers).id)
   return nodes.brokers.filter(({ id }) => machineId(id) === nodeId)
 }
 
 /** The partitions that lack a replica, or are on fewer machines or racks than they could be. */
-function findUnsafe({ state, nodes }: Life): string[] {
+function findUnsafe({ state, nodes }: Scenario): string[] {
   return [...state.topics].flatMap(([name, { replicationFactor, partitions }]) =>
     partitions.flatMap((_, index) => {
       const { replicas } = nodes.image.partition(name, index)!
@@ -39,78 +39,78 @@ function findUnsafe({ state, nodes }: Life): string[] {
   )
 }
 
-async function carryOut(life: Life, task: Task, onProgress = (_: TaskProgress): void => {}): Promise<'done'> {
+async function carryOut(scenario: Scenario, task: Task, onProgress = (_: TaskProgress): void => {}): Promise<'done'> {
   await runTask(task, { signal: new AbortController().signal, onProgress })
-  await life.disconnect()
-  await life.nodes.settle()
+  await scenario.disconnect()
+  await scenario.nodes.settle()
 
-  assert.deepEqual(findUnsafe(life), [], task.result)
+  assert.deepEqual(findUnsafe(scenario), [], task.result)
   return 'done'
 }
 
-async function balance(life: Life): Promise<'done'> {
-  await life.nodes.settle()
-  await life.disconnect()
-  return await carryOut(life, await planBalancing(clientsOf(life), { measureMs: 0 }))
+async function balance(scenario: Scenario): Promise<'done'> {
+  await scenario.nodes.settle()
+  await scenario.disconnect()
+  return await carryOut(scenario, await planBalancing(clientsOf(scenario), { measureMs: 0 }))
 }
 
 const addNode: Step = {
   name: 'add a node',
   weight: 1,
-  async run(life) {
-    const { nodes, random } = life
+  async run(scenario) {
+    const { nodes, random } = scenario
     if (nodes.brokers.length >= BROKERS_MAX) return 'skipped'
 
     const id = 1 + Math.max(...nodes.brokers.map((broker) => machineId(broker.id)))
     const rack = random.pick(RACKS)
-    life.note({ id, rack })
+    scenario.note({ id, rack })
     await nodes.addBroker(id, { 'broker.rack': rack })
-    return await balance(life)
+    return await balance(scenario)
   }
 }
 
 const addCore: Step = {
   name: 'give a node another core',
   weight: 1,
-  async run(life) {
-    if (life.nodes.brokers.length >= BROKERS_MAX) return 'skipped'
+  async run(scenario) {
+    if (scenario.nodes.brokers.length >= BROKERS_MAX) return 'skipped'
 
-    const cores = pickMachine(life)
+    const cores = pickMachine(scenario)
     const id = coreBrokerId({ nodeId: cores[0].id, core: cores.length + 1 })
-    life.note({ id })
-    await life.nodes.addBroker(id, { 'broker.rack': rackOf(cores[0]) })
-    return await balance(life)
+    scenario.note({ id })
+    await scenario.nodes.addBroker(id, { 'broker.rack': rackOf(cores[0]) })
+    return await balance(scenario)
   }
 }
 
 const changeRack: Step = {
   name: 'move a node to another rack',
   weight: 1,
-  async run(life) {
-    const cores = pickMachine(life)
-    const rack = life.random.pick(RACKS)
-    life.note({ id: cores[0].id, rack })
+  async run(scenario) {
+    const cores = pickMachine(scenario)
+    const rack = scenario.random.pick(RACKS)
+    scenario.note({ id: cores[0].id, rack })
 
     for (const core of cores) {
       core.properties['broker.rack'] = rack
       core.restartCleanly(0)
     }
-    return await balance(life)
+    return await balance(scenario)
   }
 }
 
 const removeNode: Step = {
   name: 'remove a node',
   weight: 2,
-  async run(life) {
-    const { brokers } = life.nodes
+  async run(scenario) {
+    const { brokers } = scenario.nodes
     if (countMachines(brokers) <= 3) return 'skipped'
 
-    const cores = pickMachine(life)
-    life.note({ id: cores[0].id })
-    const task = await planRemoval(clientsOf(life), { id: cores[0].id })
+    const cores = pickMachine(scenario)
+    scenario.note({ id: cores[0].id })
+    const task = await planRemoval(clientsOf(scenario), { id: cores[0].id })
 
-    return await carryOut(life, task, ({ obstacle }) => {
+    return await carryOut(scenario, task, ({ obstacle }) => {
       if (!obstacle?.includes('stop it now')) return
       for (const core of cores.filter(({ node }) => node.isAlive)) {
         core.node.kill()
@@ -123,23 +123,23 @@ const removeNode: Step = {
 const loseRack: Step = {
   name: 'lose a rack until it is healed, and get it back',
   weight: 1,
-  async run(life) {
-    const { nodes, random } = life
-    if (nodes.brokers.length === 3) await random.pick([addNode, addCore]).run(life)
+  async run(scenario) {
+    const { nodes, random } = scenario
+    if (nodes.brokers.length === 3) await random.pick([addNode, addCore]).run(scenario)
 
     const rack = rackOf(random.pick(nodes.brokers))
     const lost = nodes.brokers.filter((broker) => rackOf(broker) === rack)
-    life.note(rack)
-    await life.configure(CLUSTER, { 'odradek.heal.after.ms': '1000' })
-    await life.disconnect()
+    scenario.note(rack)
+    await scenario.configure(CLUSTER, { 'odradek.heal.after.ms': '1000' })
+    await scenario.disconnect()
 
     for (const { node } of lost) node.kill()
-    await life.sleep(8000)
+    await scenario.sleep(8000)
     for (const broker of lost) broker.boot(broker.node.restart())
 
     await nodes.settle()
-    await nodes.until('the replicas are spread again', () => findUnsafe(life).length === 0)
-    await life.configure(CLUSTER, { 'odradek.heal.after.ms': '-1' })
+    await nodes.until('the replicas are spread again', () => findUnsafe(scenario).length === 0)
+    await scenario.configure(CLUSTER, { 'odradek.heal.after.ms': '-1' })
     return 'done'
   }
 }
@@ -147,44 +147,44 @@ const loseRack: Step = {
 const emptyNode: Step = {
   name: 'empty a node that runs or is down, and let it take replicas again',
   weight: 1,
-  async run(life) {
-    const { nodes, random } = life
-    if (countMachines(nodes.brokers) <= 3 && (await addNode.run(life)) === 'skipped') return 'skipped'
+  async run(scenario) {
+    const { nodes, random } = scenario
+    if (countMachines(nodes.brokers) <= 3 && (await addNode.run(scenario)) === 'skipped') return 'skipped'
 
-    const cores = pickMachine(life)
+    const cores = pickMachine(scenario)
     const ids = cores.map(({ id }) => id)
     const placements = () =>
       [...nodes.image.topics()].flatMap(({ partitions }) => Array.from(partitions.entries(), ([, one]) => one))
     const hasOnlyCopy = placements().some(({ replicas }) => replicas.every((id) => ids.includes(id)))
     const stopped = !hasOnlyCopy && random.chance(0.5) ? cores : []
-    life.note({ ids, isDown: stopped.length > 0 })
+    scenario.note({ ids, isDown: stopped.length > 0 })
 
-    await life.configure(CLUSTER, { 'odradek.balance.enable': 'true' })
+    await scenario.configure(CLUSTER, { 'odradek.balance.enable': 'true' })
     for (const core of stopped) await stop(core)
-    await life.disconnect()
-    await runTask(await planBalancing(clientsOf(life), { measureMs: 0, without: new Set([ids[0]]) }), {
+    await scenario.disconnect()
+    await runTask(await planBalancing(clientsOf(scenario), { measureMs: 0, without: new Set([ids[0]]) }), {
       signal: new AbortController().signal,
       onProgress() {}
     })
     for (const core of stopped) core.boot(core.node.restart())
-    await life.configure(CLUSTER, { 'odradek.balance.enable': 'false' })
+    await scenario.configure(CLUSTER, { 'odradek.balance.enable': 'false' })
 
-    await life.admin.createTopics([{ name: 'probe', numPartitions: BROKERS_MAX, replicationFactor: 1 }])
+    await scenario.admin.createTopics([{ name: 'probe', numPartitions: BROKERS_MAX, replicationFactor: 1 }])
     const misplaced = placements().filter(({ replicas }) => replicas.some((id) => ids.includes(id)))
     assert.deepEqual(misplaced, [], 'the emptied node has no replica')
-    await life.admin.deleteTopics(['probe'])
+    await scenario.admin.deleteTopics(['probe'])
 
-    for (const id of ids) await life.configure({ type: 'BROKER', name: String(id) }, { 'cordoned.log.dirs': '' })
-    return await balance(life)
+    for (const id of ids) await scenario.configure({ type: 'BROKER', name: String(id) }, { 'cordoned.log.dirs': '' })
+    return await balance(scenario)
   }
 }
 
 const salvageReplica: Step = {
   name: "salvage a copy of a stopped node's log, which may lack its last segment",
   weight: 1,
-  async run(life) {
-    const { nodes, random } = life
-    const picked = life.pickTopic()
+  async run(scenario) {
+    const { nodes, random } = scenario
+    const picked = scenario.pickTopic()
     if (picked === undefined) return 'skipped'
 
     const { name, topic } = picked
@@ -197,7 +197,7 @@ const salvageReplica: Step = {
     const segments = (await world.disk.readdir(folder)).filter((file) => file.endsWith('.log'))
     const isDamaged = segments.length > 1 && random.chance(0.5)
     if (isDamaged) await world.disk.unlink(`${folder}/${segments.at(-1)}`)
-    life.note({ name, brokerId, isDamaged })
+    scenario.note({ name, brokerId, isDamaged })
 
     const { signal } = new AbortController()
     const log = await openSalvage({ disk: world.disk, folder, store: nodes.store?.connect(world.timers), signal })

@@ -4,7 +4,7 @@ import { describeFinding, type RestoreOptions, restore } from '@odradek/backup'
 import { hasReason } from '@odradek/base'
 import { assertSameContents, type Backup, GROUP, type Moment } from '../model.ts'
 import { Nodes } from '../nodes.ts'
-import type { Drawn, Life, Step } from '../scenario.ts'
+import type { Drawn, Scenario, Step } from '../scenario.ts'
 import { changeRights } from './settings.ts'
 import { removeTopic } from './topics.ts'
 
@@ -20,10 +20,10 @@ interface Wish {
 const CHOICE = 'RECORDS_ERASED'
 const STRAY = 'stray'
 
-function drawWish(life: Life): Wish {
-  const { random, backups, location } = life
+function drawWish(scenario: Scenario): Wish {
+  const { random, backups, location } = scenario
   const last = backups[backups.length - 1]
-  const between = life.moments.filter(({ timeMs }) => backups[0].timeMs < timeMs && timeMs < last.timeMs)
+  const between = scenario.moments.filter(({ timeMs }) => backups[0].timeMs < timeMs && timeMs < last.timeMs)
   const asOf = between.length > 0 && random.chance(0.4) ? random.pick(between) : undefined
   const numbered = asOf === undefined && random.chance(0.3) ? random.pick(backups) : undefined
 
@@ -34,7 +34,7 @@ function drawWish(life: Life): Wish {
     replicationFactor: random.chance(0.3) ? 1 : undefined,
     configs: random.chance(0.2) ? { 'retention.ms': '-1' } : undefined,
     skipsExisting: random.chance(0.2),
-    skipsAcls: random.fork(String(life.now)).chance(0.1),
+    skipsAcls: random.fork(String(scenario.now)).chance(0.1),
     skippedGroups: random.chance(0.1) ? [GROUP] : undefined,
     isPartial: random.chance(0.2),
     isDryRun: random.chance(0.3),
@@ -44,129 +44,146 @@ function drawWish(life: Life): Wish {
 }
 
 /** The backups that have copied the topic which had this name at the moment. */
-function findBackups(life: Life, { moment }: Wish, name: string): Backup[] {
+function findBackups(scenario: Scenario, { moment }: Wish, name: string): Backup[] {
   const id = moment.state.topics.get(name)?.id
-  return life.backups.filter(({ copied, state }) => copied.includes(name) && state.topics.get(name)?.id === id)
+  return scenario.backups.filter(({ copied, state }) => copied.includes(name) && state.topics.get(name)?.id === id)
 }
 
-function findBackupBefore(life: Life, wish: Wish, name: string): Backup | undefined {
-  return findBackups(life, wish, name).findLast(({ timeMs }) => timeMs <= wish.moment.timeMs)
+function findBackupBefore(scenario: Scenario, wish: Wish, name: string): Backup | undefined {
+  return findBackups(scenario, wish, name).findLast(({ timeMs }) => timeMs <= wish.moment.timeMs)
 }
 
 /** The topics that must come back. Only its records show that a topic was there before its first backup. */
-function expectedTopics(life: Life, wish: Wish): string[] {
+function expectedTopics(scenario: Scenario, wish: Wish): string[] {
   const expected = [...wish.moment.state.topics].filter(([name, { partitions }]) => {
-    if (findBackupBefore(life, wish, name) !== undefined) return true
-    return wish.options.asOfMs !== undefined && findBackups(life, wish, name).length > 0 && partitions.flat().length > 0
+    if (findBackupBefore(scenario, wish, name) !== undefined) return true
+    return (
+      wish.options.asOfMs !== undefined && findBackups(scenario, wish, name).length > 0 && partitions.flat().length > 0
+    )
   })
   return expected.map(([name]) => name)
 }
 
 /** Whether the backups have only an earlier topic with the name of a wanted one. It may be that one's original. */
-function lacksNamesake(life: Life, wish: Wish): boolean {
-  const earlier = life.backups.filter(({ timeMs }) => timeMs <= wish.moment.timeMs)
+function lacksNamesake(scenario: Scenario, wish: Wish): boolean {
+  const earlier = scenario.backups.filter(({ timeMs }) => timeMs <= wish.moment.timeMs)
   if (wish.options.topics !== undefined || wish.options.asOfMs !== undefined) return false
 
   const isOnlyNamesakeSaved = (name: string): boolean =>
-    findBackupBefore(life, wish, name) === undefined && earlier.some(({ copied }) => copied.includes(name))
+    findBackupBefore(scenario, wish, name) === undefined && earlier.some(({ copied }) => copied.includes(name))
   return [...wish.moment.state.topics.keys()].some(isOnlyNamesakeSaved)
 }
 
 /** Some restores are interrupted while they write records, and are then repeated. */
-async function runRestore(life: Life, options: RestoreOptions, location: string): Promise<Result> {
-  if (life.random.chance(0.2)) {
+async function runRestore(scenario: Scenario, options: RestoreOptions, location: string): Promise<Result> {
+  if (scenario.random.chance(0.2)) {
     const interruption = new Error('interrupted')
     const progress = (step: string): void => {
       if (step === 'Restoring') throw interruption
     }
 
     try {
-      return await life.runJob((job) => restore({ ...job, reporter: { ...job.reporter, progress } }, options), location)
+      return await scenario.runJob(
+        (job) => restore({ ...job, reporter: { ...job.reporter, progress } }, options),
+        location
+      )
     } catch (error) {
       if (error !== interruption) throw error
-      life.note(interruption.message)
+      scenario.note(interruption.message)
     }
   }
 
   // Nobody repairs the backup between the two runs, so this doubt does not excuse a missing record.
-  const result = await life.runJob((job) => restore(job, options), location)
+  const result = await scenario.runJob((job) => restore(job, options), location)
   const resumed = result.findings.filter((each) => each.code === 'TOPIC_INCOMPLETE' && each.cause === 'unfinished')
   return { ...result, gaps: result.gaps.filter((gap) => !resumed.map(describeFinding).includes(gap)) }
 }
 
 /** Undefined after a refusal, which needs a cause. */
-async function attempt(life: Life, wish: Wish, isDryRun: boolean): Promise<Result | undefined> {
+async function attempt(scenario: Scenario, wish: Wish, isDryRun: boolean): Promise<Result | undefined> {
   const { options, location } = wish
   try {
-    return await runRestore(life, { ...options, isDryRun }, location)
+    return await runRestore(scenario, { ...options, isDryRun }, location)
   } catch (error) {
     if (!hasReason(error, 'RESTORE_BLOCKED')) throw error
 
-    const isOfDamage = error.code === 'BACKUP_DAMAGED' && life.backups.some(({ mayBeDamaged }) => mayBeDamaged)
+    const isOfDamage = error.code === 'BACKUP_DAMAGED' && scenario.backups.some(({ mayBeDamaged }) => mayBeDamaged)
     const isIncomplete = error.code === 'BACKUP_REFUSED' && error.details.findings.some(({ isGap }) => isGap)
     const needsChoice = error.details.findings.some(({ code }) => code === CHOICE) && !options.includesDeleted
     const isOfTime = (isIncomplete || needsChoice) && options.asOfMs !== undefined
-    const isOfNamesake = isIncomplete && lacksNamesake(life, wish)
+    const isOfNamesake = isIncomplete && lacksNamesake(scenario, wish)
     if (!isOfDamage && !isOfTime && !isOfNamesake) throw error
 
-    life.note(error.message)
+    scenario.note(error.message)
     return undefined
   }
 }
 
 /** A dry run is followed by the real one, which must end alike. */
-async function carryOut(life: Life, wish: Wish): Promise<Result | undefined> {
-  life.note(wish.options)
-  const before = await life.listTopics()
-  const planned = wish.options.isDryRun ? await attempt(life, wish, true) : undefined
-  const result = await attempt(life, wish, false)
-  await life.nodes.settle()
+async function carryOut(scenario: Scenario, wish: Wish): Promise<Result | undefined> {
+  scenario.note(wish.options)
+  const before = await scenario.listTopics()
+  const planned = wish.options.isDryRun ? await attempt(scenario, wish, true) : undefined
+  const result = await attempt(scenario, wish, false)
+  await scenario.nodes.settle()
 
   if (wish.options.isDryRun) {
     assert.deepEqual(result?.topics, planned?.topics, 'a dry run has the topics of the real run')
     assert.deepEqual(result?.gaps, planned?.gaps, 'a dry run has the gaps of the real run')
   }
-  if (result === undefined) assert.deepEqual(await life.listTopics(), before, 'a refused restore creates nothing')
+  if (result === undefined) assert.deepEqual(await scenario.listTopics(), before, 'a refused restore creates nothing')
   if (result === undefined || result.gaps.length > 0) {
-    const lacksChoice = result === undefined && life.story.at(-1)?.includes(CHOICE)
+    const lacksChoice = result === undefined && scenario.story.at(-1)?.includes(CHOICE)
     assert.equal(
       result !== undefined,
       wish.options.isPartial && !lacksChoice,
       'gaps are accepted exactly with --partial'
     )
-    assertGapsHaveCause(life, wish)
+    assertGapsHaveCause(scenario, wish)
   }
   return result
 }
 
-function assertGapsHaveCause(life: Life, wish: Wish): void {
-  if (wish.options.asOfMs !== undefined || lacksNamesake(life, wish)) return
+function assertGapsHaveCause(scenario: Scenario, wish: Wish): void {
+  if (wish.options.asOfMs !== undefined || lacksNamesake(scenario, wish)) return
 
-  const names = wish.options.topics ?? expectedTopics(life, wish)
-  const isDamaged = names.some((name) => findBackupBefore(life, wish, name)?.mayBeDamaged)
+  const names = wish.options.topics ?? expectedTopics(scenario, wish)
+  const isDamaged = names.some((name) => findBackupBefore(scenario, wish, name)?.mayBeDamaged)
   assert.ok(isDamaged, 'a backup that finished after the last damage restores')
 }
 
 /** A point-in-time restore may report that the backups of a deleted topic end earlier, or lack a group's offsets. */
-async function checkResult(life: Life, wish: Wish, name: string, { gaps, topics, findings }: Result): Promise<void> {
+async function checkResult(
+  scenario: Scenario,
+  wish: Wish,
+  name: string,
+  { gaps, topics, findings }: Result
+): Promise<void> {
   const { options } = wish
-  if (gaps.length > 0) return await checkPartialTopic(life, wish, name)
+  if (gaps.length > 0) return await checkPartialTopic(scenario, wish, name)
 
-  const hasLaterBackup = findBackups(life, wish, name).some(({ timeMs }) => timeMs > wish.moment.timeMs)
+  const hasLaterBackup = findBackups(scenario, wish, name).some(({ timeMs }) => timeMs > wish.moment.timeMs)
   const row = topics.find(({ topic }) => topic === (options.newName ?? name))
-  if (options.asOfMs === undefined) return await checkTopic(life, wish, name)
-  if (hasLaterBackup) return await checkTopic(life, wish, name, findings)
+  if (options.asOfMs === undefined) return await checkTopic(scenario, wish, name)
+  if (hasLaterBackup) return await checkTopic(scenario, wish, name, findings)
 
   assert.ok(row === undefined || row.timeMs < options.asOfMs, 'the result has the time reached')
-  const moment = life.backups.findLast(({ timeMs, copied }) => timeMs <= wish.moment.timeMs && copied.includes(name))!
-  await checkTopic(life, { ...wish, moment, options: { ...options, asOfMs: undefined } }, name)
+  const moment = scenario.backups.findLast(
+    ({ timeMs, copied }) => timeMs <= wish.moment.timeMs && copied.includes(name)
+  )!
+  await checkTopic(scenario, { ...wish, moment, options: { ...options, asOfMs: undefined } }, name)
 }
 
 /** A finding excuses only the offsets or the group that it reports. */
-async function checkTopic(life: Life, wish: Wish, name: string, findings: Result['findings'] = []): Promise<void> {
+async function checkTopic(
+  scenario: Scenario,
+  wish: Wish,
+  name: string,
+  findings: Result['findings'] = []
+): Promise<void> {
   const { options, moment } = wish
-  const found = await life.observe(options.newName ?? name)
-  const backup = findBackupBefore(life, wish, name)
+  const found = await scenario.observe(options.newName ?? name)
+  const backup = findBackupBefore(scenario, wish, name)
   const expected = (options.asOfMs === undefined ? backup : moment)?.state.topics.get(name)
   assert.ok(expected !== undefined, `${name} did not exist then`)
 
@@ -215,9 +232,9 @@ async function checkTopic(life: Life, wish: Wish, name: string, findings: Result
 }
 
 /** A restore that names gaps has only records that were written. */
-async function checkPartialTopic(life: Life, { options }: Wish, name: string): Promise<void> {
-  const topics = [...life.moments, ...life.backups].flatMap(({ state }) => state.topics.get(name) ?? [])
-  const { partitions } = await life.observe(options.newName ?? name)
+async function checkPartialTopic(scenario: Scenario, { options }: Wish, name: string): Promise<void> {
+  const topics = [...scenario.moments, ...scenario.backups].flatMap(({ state }) => state.topics.get(name) ?? [])
+  const { partitions } = await scenario.observe(options.newName ?? name)
 
   for (const [partition, rows] of partitions.entries()) {
     const written = new Set(
@@ -230,46 +247,46 @@ async function checkPartialTopic(life: Life, { options }: Wish, name: string): P
 const restoreTopic: Step = {
   name: 'restore a topic',
   weight: 4,
-  async run(life) {
-    const drawn = drawWish(life)
-    const names = expectedTopics(life, drawn)
+  async run(scenario) {
+    const drawn = drawWish(scenario)
+    const names = expectedTopics(scenario, drawn)
     if (names.length === 0) return 'skipped'
 
-    const name = life.random.pick(names)
-    const newName = life.random.chance(0.6) ? 'copy' : undefined
-    if (newName === undefined && life.state.topics.has(name)) await removeTopic(life, name)
+    const name = scenario.random.pick(names)
+    const newName = scenario.random.chance(0.6) ? 'copy' : undefined
+    if (newName === undefined && scenario.state.topics.has(name)) await removeTopic(scenario, name)
 
     const wish = { ...drawn, options: { ...drawn.options, topics: [name], newName } }
-    const result = await carryOut(life, wish)
+    const result = await carryOut(scenario, wish)
     if (result === undefined) return 'refused'
-    await checkResult(life, wish, name, result)
+    await checkResult(scenario, wish, name, result)
 
     // Other steps count on a second replica.
     const isKept = newName === undefined && wish.options.replicationFactor === undefined && result.gaps.length === 0
-    if (isKept) life.state.topics.set(name, await life.observe(name))
-    else await removeTopic(life, newName ?? name)
+    if (isKept) scenario.state.topics.set(name, await scenario.observe(name))
+    else await removeTopic(scenario, newName ?? name)
     return 'done'
   }
 }
 
 /** Restores a topic as of a moment beside the original, and compares it. False after a refusal. */
 export async function restoresMoment(
-  life: Life,
+  scenario: Scenario,
   name: string,
   { moment, includesDeleted }: { moment: Moment } & Pick<RestoreOptions, 'includesDeleted'>
 ): Promise<boolean> {
   const options = { topics: [name], newName: 'copy', asOfMs: moment.timeMs, includesDeleted, isPartial: false }
-  const wish = { options, moment, location: life.location }
-  if ((await carryOut(life, wish)) === undefined) return false
+  const wish = { options, moment, location: scenario.location }
+  if ((await carryOut(scenario, wish)) === undefined) return false
 
-  await checkTopic(life, wish, name)
-  await removeTopic(life, options.newName)
+  await checkTopic(scenario, wish, name)
+  await removeTopic(scenario, options.newName)
   return true
 }
 
-async function checkUsers(life: Life, { state }: Moment, { skipsAcls }: RestoreOptions = {}): Promise<void> {
-  const withAcl = (await life.admin.describeAcls()).map(({ principal }) => principal.replace('User:', ''))
-  const withQuota = (await life.admin.describeClientQuotas()).map(({ entity }) => entity.user)
+async function checkUsers(scenario: Scenario, { state }: Moment, { skipsAcls }: RestoreOptions = {}): Promise<void> {
+  const withAcl = (await scenario.admin.describeAcls()).map(({ principal }) => principal.replace('User:', ''))
+  const withQuota = (await scenario.admin.describeClientQuotas()).map(({ entity }) => entity.user)
 
   assert.deepEqual(new Set(withAcl), skipsAcls ? new Set() : state.users, 'the users with an ACL')
   assert.deepEqual(new Set(withQuota), state.users, 'the users with a quota')
@@ -279,83 +296,87 @@ async function checkUsers(life: Life, { state }: Moment, { skipsAcls }: RestoreO
 const restoreMissing: Step = {
   name: 'restore all topics that the running cluster lacks',
   weight: 2,
-  async run(life) {
-    const drawn = drawWish(life)
-    const lost = life.pickTopic()
-    if (lost !== undefined) await removeTopic(life, lost.name)
-    await changeRights.run(life)
-    await life.nodes.settle()
+  async run(scenario) {
+    const drawn = drawWish(scenario)
+    const lost = scenario.pickTopic()
+    if (lost !== undefined) await removeTopic(scenario, lost.name)
+    await changeRights.run(scenario)
+    await scenario.nodes.settle()
 
     const wish = { ...drawn, options: { ...drawn.options, skipsExisting: true } }
-    const result = await carryOut(life, wish)
+    const result = await carryOut(scenario, wish)
     if (result === undefined) return 'refused'
 
-    await checkUsers(life, life.moment())
-    const [{ entries }] = (await life.admin.describeConfigs([{ type: 'BROKER', name: '' }])).values()
+    await checkUsers(scenario, scenario.moment())
+    const [{ entries }] = (await scenario.admin.describeConfigs([{ type: 'BROKER', name: '' }])).values()
     assert.equal(
       entries.get('min.insync.replicas')?.value,
-      life.state.inherited['min.insync.replicas'],
+      scenario.state.inherited['min.insync.replicas'],
       'the minimum ISR'
     )
 
     for (const { topic } of result.topics) {
-      await checkResult(life, wish, topic, result)
-      await removeTopic(life, topic)
+      await checkResult(scenario, wish, topic, result)
+      await removeTopic(scenario, topic)
     }
     return 'done'
   }
 }
 
 /** Someone has used the new cluster, or has restored an urgent topic first. Returns the options for the rest. */
-async function beginNewCluster(life: Life, wish: Wish): Promise<RestoreOptions> {
-  const urgent = expectedTopics(life, wish).find((name) => !wish.options.skippedTopics?.includes(name))
-  const beginning = life.random.pick(['nothing', 'nothing', 'a piece', 'a stray topic'])
-  life.note(beginning)
+async function beginNewCluster(scenario: Scenario, wish: Wish): Promise<RestoreOptions> {
+  const urgent = expectedTopics(scenario, wish).find((name) => !wish.options.skippedTopics?.includes(name))
+  const beginning = scenario.random.pick(['nothing', 'nothing', 'a piece', 'a stray topic'])
+  scenario.note(beginning)
 
   if (beginning === 'a stray topic') {
-    await life.admin.createTopics([{ name: STRAY, replicationFactor: 1 }])
-    await life.nodes.settle()
-    return { includesSettings: life.random.chance(0.5) }
+    await scenario.admin.createTopics([{ name: STRAY, replicationFactor: 1 }])
+    await scenario.nodes.settle()
+    return { includesSettings: scenario.random.chance(0.5) }
   }
   if (beginning === 'nothing' || urgent === undefined || wish.options.replicationFactor !== undefined) return {}
 
   const options = { ...wish.options, topics: [urgent], skippedTopics: [] }
-  const result = await carryOut(life, { ...wish, options })
-  if (result !== undefined && result.gaps.length > 0) await removeTopic(life, urgent)
+  const result = await carryOut(scenario, { ...wish, options })
+  if (result !== undefined && result.gaps.length > 0) await removeTopic(scenario, urgent)
   return { skipsExisting: true }
 }
 
-/** The end of each life. The new nodes have default settings. */
+/** The end of each scenario. The new nodes have default settings. */
 export const restoreCluster: Step = {
   name: 'lose the cluster and restore it',
   weight: 0,
-  async run(life) {
-    const drawn = drawWish(life)
-    const skippedTopics = expectedTopics(life, drawn).filter(() => life.random.chance(0.1))
+  async run(scenario) {
+    const drawn = drawWish(scenario)
+    const skippedTopics = expectedTopics(scenario, drawn).filter(() => scenario.random.chance(0.1))
     const wish = { ...drawn, options: { ...drawn.options, skippedTopics } }
 
-    await life.disconnect()
-    for (const { node } of life.nodes.all) node.kill()
+    await scenario.disconnect()
+    for (const { node } of scenario.nodes.all) node.kill()
 
     const brokers = wish.options.replicationFactor ?? 3
-    life.nodes = await Nodes.start(life.operator, { brokers, isTiered: life.nodes.store !== undefined, settings: {} })
+    scenario.nodes = await Nodes.start(scenario.operator, {
+      brokers,
+      isTiered: scenario.nodes.store !== undefined,
+      settings: {}
+    })
     // A broker that has just started may not know the others yet.
-    await life.nodes.settle()
+    await scenario.nodes.settle()
 
-    const options = { ...wish.options, ...(await beginNewCluster(life, wish)) }
-    const result = await carryOut(life, { ...wish, options })
+    const options = { ...wish.options, ...(await beginNewCluster(scenario, wish)) }
+    const result = await carryOut(scenario, { ...wish, options })
     if (result === undefined) return 'refused'
 
-    const restored = (await life.listTopics()).filter((name) => name !== STRAY)
-    const backup = life.backups.findLast(({ timeMs }) => timeMs <= wish.moment.timeMs)!
-    for (const name of expectedTopics(life, wish).filter((name) => !backup.excluded.includes(name))) {
+    const restored = (await scenario.listTopics()).filter((name) => name !== STRAY)
+    const backup = scenario.backups.findLast(({ timeMs }) => timeMs <= wish.moment.timeMs)!
+    for (const name of expectedTopics(scenario, wish).filter((name) => !backup.excluded.includes(name))) {
       assert.equal(restored.includes(name), !skippedTopics.includes(name), `${name} is restored unless it is skipped`)
     }
 
-    for (const name of restored) await checkResult(life, wish, name, result)
-    await checkUsers(life, backup, wish.options)
+    for (const name of restored) await checkResult(scenario, wish, name, result)
+    await checkUsers(scenario, backup, wish.options)
 
-    const [created] = (await life.admin.createTopics(['new'], { validateOnly: true })).values()
+    const [created] = (await scenario.admin.createTopics(['new'], { validateOnly: true })).values()
     assert.equal(created.replicationFactor, brokers, 'the replicas of a new topic')
     return 'done'
   }

@@ -6,13 +6,13 @@ import type { Step } from '../scenario.ts'
 const changeRetention: Step = {
   name: "change a topic's retention",
   weight: 1,
-  async run(life) {
-    const picked = life.pickTopic()
+  async run(scenario) {
+    const picked = scenario.pickTopic()
     if (picked === undefined) return 'skipped'
 
     const { name, topic } = picked
-    topic.settings['retention.ms'] = String(life.random.pick([-1, 2000 * DAY_MS]))
-    await life.configure({ type: 'TOPIC', name }, topic.settings)
+    topic.settings['retention.ms'] = String(scenario.random.pick([-1, 2000 * DAY_MS]))
+    await scenario.configure({ type: 'TOPIC', name }, topic.settings)
     return 'done'
   }
 }
@@ -20,10 +20,10 @@ const changeRetention: Step = {
 const changeMinIsr: Step = {
   name: "change the cluster's minimum ISR",
   weight: 2,
-  async run(life) {
-    const { inherited } = life.state
+  async run(scenario) {
+    const { inherited } = scenario.state
     const value = inherited['min.insync.replicas'] === '1' ? '2' : '1'
-    await life.configure({ type: 'BROKER', name: '' }, { 'min.insync.replicas': value })
+    await scenario.configure({ type: 'BROKER', name: '' }, { 'min.insync.replicas': value })
     inherited['min.insync.replicas'] = value
     return 'done'
   }
