@@ -50,6 +50,8 @@ const outsideAllowed = /^packages\/(world\/src\/node|(server|embedded|kafkajs|cl
 // The simulated world drives the real event loop and guards the globals, so it needs the real functions.
 const globalsAllowed = /^packages\/world\/src\/sim\//
 const knowsWholeBroker = /^packages\/broker\/src\/(node\/|handlers\/|index\.ts)/
+/** The tests of all packages share the simulated cluster in this folder. */
+const SIMULATED_CLUSTER = 'test/cluster/'
 const outsideModules =
   /^(node:)?(fs|fs\/promises|net|tls|dgram|http|http2|https|dns|timers|timers\/promises|child_process|worker_threads|os|readline|process|cluster)$/
 const outsideGlobals =
@@ -118,6 +120,7 @@ function wrongImport({ file, owner, isSource, specifier, entriesOf }: Import): s
 
 function wrongRelative(file: string, owner: string, isSource: boolean, specifier: string): string[] {
   const target = relative('.', join(dirname(file), specifier)).replaceAll('\\', '/')
+  if (!isSource && target.startsWith(SIMULATED_CLUSTER)) return []
   if (!target.startsWith(`packages/${owner}/`)) return [`imports ${specifier}, which is outside of its package`]
   if (isSource && target === `packages/${owner}/src/index.ts`) return ['imports the index.ts of its own package']
   if (target.startsWith('packages/broker/src/node/') && isSource && !knowsWholeBroker.test(file))

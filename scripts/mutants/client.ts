@@ -1,7 +1,7 @@
 import type { MutantsBySimulation } from './mutant.ts'
 
 export const clientMutants: MutantsBySimulation = {
-  'test/client/faults/consumer-faults.sim.ts': [
+  'packages/client/test/consumer/consumer-faults.sim.ts': [
     {
       name: 'the client commits unfinished records',
       breaks: 'G2',
@@ -13,7 +13,7 @@ export const clientMutants: MutantsBySimulation = {
       }
     }
   ],
-  'test/client/faults/producer-faults.sim.ts': [
+  'packages/client/test/producer/producer-faults.sim.ts': [
     {
       name: 'the client sends copies of a batch without their sequence',
       breaks: 'P1',

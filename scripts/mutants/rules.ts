@@ -18,7 +18,7 @@ export const ruleMutants: readonly Mutant[] = [
     file: 'packages/backup/src/restore/plan/sentinel.ts',
     edits: [['manifest.timeMs, asOfMs, ', 'manifest.timeMs, ']],
     killedBy: {
-      file: 'test/backup/resume.sim.ts',
+      file: 'packages/backup/test/restore/resume.sim.ts',
       title: 'an interrupted restore does not resume with a different --as-of'
     }
   },
@@ -28,7 +28,7 @@ export const ruleMutants: readonly Mutant[] = [
     file: 'packages/client/src/share/worker/executor.ts',
     edits: [['known?.record.timestamp === record.timestamp', 'known !== undefined']],
     killedBy: {
-      file: 'test/queue/reused-offsets.sim.ts',
+      file: 'packages/client/test/queue/reused-offsets.sim.ts',
       title: 'a new job at a reused offset runs while the lost job is still running'
     }
   },

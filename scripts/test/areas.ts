@@ -18,10 +18,10 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
   registry: 'registry /schema/ /schema- commands/schema',
   tiered: 'tiered /remote packages/aws/',
   console:
-    'packages/console/ server/src/console/ server/test/console- node-console odradek/test/console/ operations/console operations/shop/',
+    'packages/console/ server/src/console/ server/test/console- node-console odradek/test/console/ operations/test/console/ operations/shop/',
   security: 'security /access/ /authentication/ /tls/ /secure /certificates hostile',
   kafkajs: 'kafkajs',
-  client: '/client/ packages/opentelemetry/ release/programs/client',
+  client: '/client/ packages/kafkajs/ packages/opentelemetry/ release/programs/client',
   storage: 'packages/storage/ /disks/ /repair /crashes/ /disk-swap /damage cluster/copies/',
   groups: 'packages/coordinator/ /groups/ -groups. /group- /transactions /transaction-answers',
   cluster: 'packages/raft/ packages/metadata/ packages/placement/ ^test/cluster/ test/hosts/ quorum /join/ /replica/',

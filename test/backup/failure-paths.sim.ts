@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { restore } from '@odradek/backup'
 import { sweepSeeds } from '@odradek/testkit'
+import { BackupFixture } from '../../packages/backup/test/support/backup-fixture.ts'
 import { refuseEach } from '../operations/refusals.ts'
-import { BackupFixture } from './backup-fixture.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }
 

@@ -6,7 +6,7 @@ import { Kafka } from '@odradek/client'
 import { drawFaultPlan, type FaultKind, scheduleFaults, sweepSeeds } from '@odradek/testkit'
 import { readLog } from '@odradek/testkit/delivery'
 import type { Simulation } from '@odradek/world/sim'
-import { COPIER_SETTINGS, Copiers, type CopyPlace } from '../client/copiers.ts'
+import { COPIER_SETTINGS, Copiers, type CopyPlace } from '../../packages/client/test/support/copiers.ts'
 import { operate, operationOf } from './operator.ts'
 import { hostOf, PORT, SimCluster } from './sim-cluster.ts'
 

@@ -7,8 +7,8 @@ import { type Connector, DistributedHerder, handleRequest, Plugins } from '@odra
 import { ownConnectors } from '@odradek/connectors'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
+import { JSON_CONVERTERS } from '../../packages/connect/test/support/test-worker.ts'
 import { openRest, type Rest } from '../../packages/server/src/connect/rest-listeners.ts'
-import { JSON_CONVERTERS } from './worker.ts'
 
 export interface Answered {
   readonly status: number

@@ -8,11 +8,11 @@ import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { startKafka } from 'odradek'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { freePort } from '../interop/support/brokers.ts'
 import { repositoryRoot } from '../interop/support/toolchains.ts'
 import { read } from '../mirror/clusters.ts'
 import { Shell } from './shell.ts'
-import { eventually } from './worker.ts'
 
 const broker = await startKafka()
 const kafka = new Kafka({ brokers: broker.bootstrapServers })

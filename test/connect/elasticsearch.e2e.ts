@@ -14,8 +14,8 @@ import {
 import { ownConnectors } from '@odradek/connectors'
 import { createNodeWorld } from '@odradek/world/node'
 import { startElasticsearch } from '../../examples/collaboration/servers/elasticsearch.ts'
+import { eventually, TestWorker } from '../../packages/connect/test/support/test-worker.ts'
 import { serverOrSkip } from './local-servers.ts'
-import { eventually, TestWorker } from './worker.ts'
 
 const connectors = ownConnectors(createNodeWorld(), '1')
 const sink = connectors.find(({ name }) => name === 'odradek.ElasticsearchSink') as SinkConnector

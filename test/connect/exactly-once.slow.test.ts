@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ConnectObject, SourceConnector } from '@odradek/connect'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { type ClusterWorker, TestCluster } from './cluster.ts'
-import { eventually } from './worker.ts'
 
 const ENABLED = { 'exactly.once.source.support': 'enabled', 'value.converter.schemas.enable': 'false' }
 

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import type { SourceConnector } from '@odradek/connect'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { TestCluster } from './cluster.ts'
-import { eventually } from './worker.ts'
 
 const single: SourceConnector = {
   type: 'source',

@@ -12,9 +12,9 @@ import { join } from 'node:path'
 import { after, before, type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { freePortWithQuorum } from '@odradek/testkit/ports'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { routes as registryRoutes } from '../../packages/registry-server/src/routes.ts'
 import { freePort } from '../interop/support/brokers.ts'
-import { eventually } from './worker.ts'
 
 const seconds = Number(process.env.FUZZ_SECONDS ?? 3)
 const seed = process.env.FUZZ_SEED ?? '1'

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { Processes, put } from './processes.ts'
-import { eventually } from './worker.ts'
 
 async function placesOf(url: string, name: string): Promise<string[]> {
   const response = await fetch(`${url}/connectors/${name}/status`)

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kafka } from '@odradek/client'
 import { startKafka } from 'odradek'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { freePort } from '../interop/support/brokers.ts'
-import { eventually } from './worker.ts'
 
 const command = join(import.meta.dirname, '../../packages/cli/bin/connect-distributed.mjs')
 

@@ -21,10 +21,10 @@ import { ownConnectors } from '@odradek/connectors'
 import type { HttpRequest } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { createBucket, startS3 } from '../../examples/collaboration/servers/s3.ts'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { pythonWithClients, toolchain } from '../interop/support/toolchains.ts'
 import { serverOrSkip } from './local-servers.ts'
 import { Processes, put } from './processes.ts'
-import { eventually } from './worker.ts'
 
 const { server, skip } = await serverOrSkip(startS3)
 after(() => server?.[Symbol.asyncDispose]())

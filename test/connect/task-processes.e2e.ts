@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { startKafka } from 'odradek'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { freePort } from '../interop/support/brokers.ts'
 import { read } from '../mirror/clusters.ts'
 import { Shell } from './shell.ts'
-import { eventually } from './worker.ts'
 
 const PACKAGE = `
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'

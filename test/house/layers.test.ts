@@ -123,6 +123,16 @@ test('the import reader accepts valid imports', () => {
   )
 })
 
+test("a package's tests may import from test/cluster, but its sources may not, and no other folder of test/ is shared", () => {
+  const importOf = (path: string) => `import { a } from '../../../${path}'`
+  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('test/cluster/sim-cluster.ts')), 0)
+  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('test/cluster/model/nodes.ts')), 0)
+  assert.equal(wrong('packages/backup/src/a.ts', importOf('test/cluster/sim-cluster.ts')), 1)
+  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('test/interop/support/brokers.ts')), 1)
+  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('test/cluster/../client/eventually.ts')), 1)
+  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('packages/client/test/cluster/a.ts')), 1)
+})
+
 test('only node/ and handlers/ know the whole broker', () => {
   const text = "import type { BrokerContext } from '../node/broker-context.ts'"
   assert.equal(wrong('packages/broker/src/share/sharing.ts', text), 1)

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { after, type TestContext, test } from 'node:test'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { eventually, TestWorker } from '../connect/worker.ts'
+import { eventually, TestWorker } from '../../packages/connect/test/support/test-worker.ts'
 import { DescribedTopic, PARTITIONS } from './support/described-topic.ts'
 import { findTable, readTable } from './support/fake-lake.ts'
 

@@ -13,9 +13,9 @@ import { main as consume } from '../../packages/cli/src/commands/kafka-console-c
 import { main as produce } from '../../packages/cli/src/commands/kafka-console-producer.ts'
 import { main as topics } from '../../packages/cli/src/commands/kafka-topics.ts'
 import { memoryIo } from '../../packages/cli/test/support/memory-io.ts'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
+import { counts, lines, wordCount } from '../../packages/streams/test/support/word-count.ts'
 import { TestCluster } from '../connect/cluster.ts'
-import { eventually } from '../connect/worker.ts'
-import { counts, lines, wordCount } from '../streams/word-count.ts'
 import { quiet, read } from './clusters.ts'
 
 const PATIENCE_MS = 150_000

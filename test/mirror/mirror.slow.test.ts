@@ -4,8 +4,8 @@ import { Kafka } from '@odradek/client'
 import { listWarnings, mirrorConnectors, parseHeartbeat, parseRoutes } from '@odradek/mirror'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
+import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { TestCluster } from '../connect/cluster.ts'
-import { eventually } from '../connect/worker.ts'
 import { clusters, quiet, read } from './clusters.ts'
 
 test('topics are copied with their partitions, settings, headers and times, new ones too, and once over restarts', async () => {

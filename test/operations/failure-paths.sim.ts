@@ -14,9 +14,9 @@ import {
 import type { ErrorName } from '@odradek/protocol'
 import { listPartitions, parseCursor } from '../../packages/operations/src/records/read.ts'
 import { moveSteps } from '../../packages/operations/src/tasks/move-step.ts'
+import { type Site, scenario } from '../../packages/operations/test/support/site.ts'
 import { TOPIC } from '../cluster/sim-cluster.ts'
 import { refuseEach } from './refusals.ts'
-import { type Site, scenario } from './site.ts'
 
 const SINGLE = { brokers: 2, partitions: 1, replicationFactor: 1 }
 const DOUBLE = { brokers: 2, partitions: 2, replicationFactor: 2 }

@@ -18,7 +18,10 @@ test('a scenario follows the remedy of every finding', () => {
   const findings = findNames('packages/{operations,odradek,console}/src/**/*.ts', finding)
   assert.ok(findings.length > 30)
   const followed = [
-    ...findNames('test/operations/**/*remedies.sim.ts', /await follow\(\s*\w+,\s*'([\w-]+)'/g),
+    ...findNames(
+      '{packages/operations/test,test/operations}/**/*remedies.sim.ts',
+      /await follow\(\s*\w+,\s*'([\w-]+)'/g
+    ),
     // These two remedies are followed on real brokers.
     ...findNames('packages/odradek/test/secure/rotation.e2e.ts', /(certificate-expiry)/g),
     ...findNames('test/operations/queues.slow.test.ts', /(jobs-failed)/g)

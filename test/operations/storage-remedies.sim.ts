@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { examineCluster, giveUpRecords, scrubCluster } from '@odradek/operations/checkup'
 import { examineDirectories } from '../../packages/odradek/src/examine-directory.ts'
+import { assertHealthy, examinedBy, follow } from '../../packages/operations/test/support/follow-remedy.ts'
+import { type Site, scenario } from '../../packages/operations/test/support/site.ts'
 import { TIERED_SETTINGS } from '../cluster/tiered/requests.ts'
-import { assertHealthy, examinedBy, follow } from './follow.ts'
-import { type Site, scenario } from './site.ts'
 
 const QUICK = {
   'log.retention.check.interval.ms': '1000',

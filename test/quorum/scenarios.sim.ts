@@ -13,8 +13,8 @@ import { ErrorCode, encodeBatch, ProduceRequest, ProduceResponse } from '@odrade
 import { sweepSeeds } from '@odradek/testkit'
 import { SimClient } from '@odradek/testkit/client'
 import { openSalvage } from '../../packages/odradek/src/salvage.ts'
+import { Site } from '../../packages/operations/test/support/site.ts'
 import { SimCluster, TOPIC } from '../cluster/sim-cluster.ts'
-import { Site } from '../operations/site.ts'
 import { DATA, Disaster, METADATA, readValues } from './disaster.ts'
 
 const lost = [1, 2]

@@ -1,9 +1,10 @@
-// Runs the tests of streams.slow.test.ts, on a broker in its own process: Odradek's, or Apache Kafka's with
+// Runs the tests of kafka-streams.slow.test.ts, on a broker in its own process: Odradek's, or Apache Kafka's with
 // `--broker apache`.
+
+import { testApplications } from '../../packages/streams/test/support/applications.ts'
+import { quickGroups, testStreamsGroups } from '../../packages/streams/test/support/streams-groups.ts'
 import { withoutKafka } from '../client/broker-of-suite.ts'
 import { defaultKind, startBroker } from '../interop/support/brokers.ts'
-import { testApplications } from './applications.ts'
-import { quickGroups, testStreamsGroups } from './streams-groups.ts'
 
 const start = async (overrides: Record<string, string> = {}) => {
   const broker = await startBroker({ overrides })

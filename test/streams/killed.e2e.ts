@@ -21,7 +21,7 @@ const counts = topic('counts', { key: string(), value: number('long') })
 /** The worker kills itself when it has counted `lastCount` words since its start, committed or not. */
 const worker = (brokers: string, lastCount: number): string => `
   import { KafkaStreams } from '@odradek/streams'
-  import { wordCount } from './word-count.ts'
+  import { wordCount } from '../../packages/streams/test/support/word-count.ts'
   let count = 0
   const topology = wordCount(() => {
     if (++count === ${lastCount}) process.kill(process.pid, 'SIGKILL')
@@ -37,7 +37,7 @@ const SUMS = 3000
  */
 const summer = (brokers: string, lastCall: number): string => `
   import { KafkaStreams, keyValueStore, StreamsBuilder } from '@odradek/streams'
-  import { text } from './word-count.ts'
+  import { text } from '../../packages/streams/test/support/word-count.ts'
   let calls = 0
   let store
   const builder = new StreamsBuilder()

@@ -16,10 +16,15 @@ import {
   topic
 } from '@odradek/client'
 import { runCommand } from '../../../packages/cli/test/support/transcripts.ts'
+import {
+  type ClientProcess,
+  type Environment,
+  scenarios,
+  Workplace
+} from '../../../packages/client/test/share/worker/share-worker-scenarios.ts'
 import { shortBrokerSessions, startBroker, temporaryDir } from '../../interop/support/brokers.ts'
 import { brokerOfSuite, withoutKafka } from '../broker-of-suite.ts'
 import { eventually } from '../eventually.ts'
-import { type ClientProcess, type Environment, scenarios, Workplace } from './share-worker-scenarios.ts'
 
 const text = (name: string) => topic(name, { key: string(), value: string() })
 /** For locks that must not expire. */

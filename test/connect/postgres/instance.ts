@@ -7,7 +7,7 @@ import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Check } from '@odradek/testkit'
-import { eventually } from '../worker.ts'
+import { eventually } from '../../../packages/connect/test/support/test-worker.ts'
 
 type Rows = (string | null)[][]
 

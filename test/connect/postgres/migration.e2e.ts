@@ -10,7 +10,7 @@ import {
   TIMESTAMP_SCHEMA,
   writeTo
 } from '@odradek/connect'
-import { TestWorker } from '../worker.ts'
+import { TestWorker } from '../../../packages/connect/test/support/test-worker.ts'
 import { SETUP } from './debezium/scenario.ts'
 import { eventOf, Reader, sink, source } from './reader.ts'
 import { postgresTest, TestDatabase } from './server.ts'

@@ -16,9 +16,9 @@ import { startConsole } from '@odradek/testkit/console'
 import { createNodeWorld } from '@odradek/world/node'
 import { Kafka, startKafka, string, topic } from 'odradek'
 import { KafkaStreams, StreamsBuilder } from 'odradek/streams'
+import { TestWorker } from '../../../packages/connect/test/support/test-worker.ts'
 import { temporaryDir } from '../../interop/support/brokers.ts'
 import { pythonWithClients, repositoryRoot, toolchain } from '../../interop/support/toolchains.ts'
-import { TestWorker } from '../worker.ts'
 import { postgresTest, soon, type TestDatabase } from './server.ts'
 
 const ORDER = {

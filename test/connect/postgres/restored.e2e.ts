@@ -5,7 +5,7 @@ import { renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, type TestContext } from 'node:test'
 import { startKafka } from 'odradek'
-import { TestWorker } from '../worker.ts'
+import { TestWorker } from '../../../packages/connect/test/support/test-worker.ts'
 import { PASSWORD, postgresTest, soon, type TestDatabase } from './server.ts'
 
 const CONSENT = { 'errors.lost.records.until': '2100-01-01T00:00Z' }

@@ -13,7 +13,7 @@ import {
   writeTo
 } from '@odradek/connect'
 import { startKafka } from 'odradek'
-import { eventually, TestWorker } from '../worker.ts'
+import { eventually, TestWorker } from '../../../packages/connect/test/support/test-worker.ts'
 import { sink } from './reader.ts'
 import { postgresTest, TestDatabase } from './server.ts'
 

@@ -1,7 +1,7 @@
 // Values that Java's converters or PostgreSQL would change, on their way through a worker into the PostgreSQL sink.
 import assert from 'node:assert/strict'
 import { startKafka } from 'odradek'
-import { eventually, TestWorker } from '../worker.ts'
+import { eventually, TestWorker } from '../../../packages/connect/test/support/test-worker.ts'
 import { postgresTest } from './server.ts'
 
 postgresTest(

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { type ConnectValue, type GivenRecord, writeTo } from '@odradek/connect'
-import { TestWorker } from '../worker.ts'
+import { TestWorker } from '../../../packages/connect/test/support/test-worker.ts'
 import { sink } from './reader.ts'
 import { postgresTest, soon } from './server.ts'
 

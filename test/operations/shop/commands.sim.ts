@@ -1,7 +1,6 @@
 // What each command changes, what it refuses, and where it stops when it is refused.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { useCommands } from './commands.ts'
 import {
   APP,
   BILLING_MEMBER,
@@ -21,8 +20,16 @@ import {
   withAcls,
   withApplication,
   withHangingTransaction
-} from './setups.ts'
-import { assertChanges, assertWholeOrStopped, attempt, type Setup, Shop, START_MS } from './shop.ts'
+} from '../../../packages/operations/test/support/setups.ts'
+import {
+  assertChanges,
+  assertWholeOrStopped,
+  attempt,
+  type Setup,
+  Shop,
+  START_MS
+} from '../../../packages/operations/test/support/shop.ts'
+import { useCommands } from './commands.ts'
 
 const ORDERS = { topic: 'orders', partition: 0, offset: 5, replicas: [2, 3] }
 const plan = (...changes: object[]) => ({ partitions: changes.map((change) => ({ ...ORDERS, ...change })) })

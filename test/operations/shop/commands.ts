@@ -6,7 +6,7 @@ import { after, beforeEach, type TestContext } from 'node:test'
 import type { ToolIo } from '@odradek/cli/tool'
 import { memoryIo } from '../../../packages/cli/test/support/memory-io.ts'
 import { main } from '../../../packages/odradek/src/main.ts'
-import { type Result, type Shop, START_MS } from './shop.ts'
+import { type Result, type Shop, START_MS } from '../../../packages/operations/test/support/shop.ts'
 
 /**
  * Writes `files` to the folder in which the commands of this test file run. Returns the function that makes the work

@@ -2,7 +2,6 @@
 // reported.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { useCommands } from './commands.ts'
 import {
   APP,
   BILLING_MEMBER,
@@ -20,8 +19,9 @@ import {
   withHangingTransaction,
   withOffsets,
   withoutLeader
-} from './setups.ts'
-import { assertChanges, attempt, type Setup, Shop } from './shop.ts'
+} from '../../../packages/operations/test/support/setups.ts'
+import { assertChanges, attempt, type Setup, Shop } from '../../../packages/operations/test/support/shop.ts'
+import { useCommands } from './commands.ts'
 
 const partitions = [
   { topic: 'orders', partition: 0, offset: 5, replicas: [2, 3] },

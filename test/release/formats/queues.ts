@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { type Job, PermanentError } from 'odradek'
-import { writeParkedJobs } from '../../queue/parked-jobs.ts'
+import { writeParkedJobs } from '../../../packages/client/test/support/parked-jobs.ts'
 import { archived } from './archive.ts'
 import { startNode, type TestNode } from './test-node.ts'
 

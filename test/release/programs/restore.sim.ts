@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { restore } from '@odradek/backup'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { FOLDER, ORDERS, scenario, WITH_SHARES } from '../../backup/restore-fixture.ts'
+import { FOLDER, ORDERS, scenario, WITH_SHARES } from '../../../packages/backup/test/support/restore-fixture.ts'
 import { DAY_MS } from '../../cluster/model/model.ts'
 
 const ONLY = { topics: ['orders'] }

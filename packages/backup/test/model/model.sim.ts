@@ -2,7 +2,7 @@
 // that the model does not predict fails the test, just as a wrong record does.
 //
 // Odd seeds use the old transaction protocol, and every eleventh seed is five times as long.
-// test/backup/crashes.sim.ts adds replication, concurrent load and crashes.
+// packages/backup/test/crashes.sim.ts adds replication, concurrent load and crashes.
 import assert from 'node:assert/strict'
 import { backUp, type Job, openArchive, prune, type RestoreOptions, restore, verify } from '@odradek/backup'
 import { OdradekError } from '@odradek/base'
