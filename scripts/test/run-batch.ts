@@ -38,14 +38,34 @@ export async function runBatch(files: readonly string[], argv: readonly string[]
   stream.on('test:diagnostic', ({ message }) => (output += message.startsWith('Error') ? `${message}\n` : ''))
   stream.on('test:pass', (event) => onPass(event, result))
   stream.on('test:fail', (event) => onFail(event, result))
+  // A batch reports each file as a suite, after the tests in it.
+  let earlierCount = 0
+  for (const type of ['test:pass', 'test:fail'] as const) {
+    stream.on(type, ({ name }) => {
+      if (files.length === 1 || !paths.includes(name)) return
+      if (countTests(result) === earlierCount) onEmptyFile(files[paths.indexOf(name)], result)
+      earlierCount = countTests(result)
+    })
+  }
   stream.on('test:complete', ({ name, details }) => {
     if (paths.includes(name)) result.seconds.set(files[paths.indexOf(name)], details.duration_ms / 1000)
   })
   for await (const _ of stream);
 
   if (files.length === 1) result.seconds.set(files[0], (performance.now() - startMs) / 1000)
+  if (files.length === 1 && countTests(result) === 0) onEmptyFile(files[0], result)
   if (result.failed > 0) console.log(`Repeat it with: npm test -- ${files.join(' ')}\n${output}`)
   return result
+}
+
+const countTests = ({ passed, failed, skips }: Counts): number => passed + failed + skips.length
+
+function onEmptyFile(file: string, counts: Counts): void {
+  // These sweeps run without node:test, and report a failure through the exit code.
+  if (process.env.ODRADEK_PLAIN_SWEEPS !== undefined) return
+
+  counts.failed += 1
+  console.log(`failed: ${file} has no tests. Declare a conditional test with the skip option.\n`)
 }
 
 const filePrefix = ({ file }: TestEvent): string => (file === undefined ? '' : `${relative(root, file)}: `)
