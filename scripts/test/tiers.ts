@@ -10,7 +10,7 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/interop/publish.e2e.ts',
   'test/iceberg/command.e2e.ts',
   'test/backup/commands.e2e.ts',
-  'test/interop/mixed-quorum.e2e.ts',
+  'test/interop/mixed-quorum/fail-over.e2e.ts',
   'test/release/previous-tests.e2e.ts',
   'test/release/stored-formats.e2e.ts',
   'test/interop/disk-swap/killed.e2e.ts',

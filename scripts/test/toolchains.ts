@@ -12,12 +12,9 @@ const python = (...files: string[]): Step[] => files.map((file) => () => tools.p
 /** The groups run in parallel, each in its own process. */
 const GROUPS: Readonly<Record<string, { gate: Step[]; full: Step[] }>> = {
   java: {
-    gate: [
-      tools.quickJava43,
-      tools.quickJava,
-      ...tools.oldClientVersions.map((version) => () => tools.oldClientsClassPath(version))
-    ],
+    gate: [tools.quickJava43, tools.quickJava],
     full: [
+      ...tools.oldClientVersions.map((version) => () => tools.oldClientsClassPath(version)),
       tools.icebergClassPath,
       tools.debeziumPlugins,
       tools.zooKeeperClassPath,
@@ -34,8 +31,9 @@ const GROUPS: Readonly<Record<string, { gate: Step[]; full: Step[] }>> = {
     full: python('requirements-schema.txt', 'requirements-zookeeper.txt', 'file-readers.txt', 'iceberg.txt')
   },
   others: {
-    gate: [tools.otherRuntimes, tools.seaweedProgram],
+    gate: [tools.otherRuntimes],
     full: [
+      tools.seaweedProgram,
       tools.unsupportedNodes,
       tools.awsProvidersFolder,
       tools.registryClientsFolder,

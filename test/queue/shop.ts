@@ -1,5 +1,5 @@
-// The service of examples/shop on three nodes, through a deployment and kills. It runs in test/interop/publish.e2e.ts,
-// which has a project with the installed package.
+// The service of examples/shop on three nodes, through a deployment and kills. It runs in
+// test/interop/publish-features.e2e.ts, which has a project with the installed package.
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'

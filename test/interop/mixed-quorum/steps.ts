@@ -1,14 +1,13 @@
-// Controllers of Apache Kafka and of Odradek vote in one quorum: each becomes the leader in turn, and has all committed
-// records.
+// Steps for a quorum of controllers of Apache Kafka and of Odradek.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Admin, Kafka, type QuorumInfo } from '@odradek/client'
-import { eventually } from '../client/eventually.ts'
-import type { BrokerKind } from './support/brokers.ts'
-import { Controllers } from './support/controllers.ts'
-import { kafka43ClassPath, kafka44ClassPath, kafkaClassPath, toolchain } from './support/toolchains.ts'
+import { eventually } from '../../client/eventually.ts'
+import type { BrokerKind } from '../support/brokers.ts'
+import { Controllers } from '../support/controllers.ts'
+import { toolchain } from '../support/toolchains.ts'
 
-const ELECTION_MS = 90_000
+export const ELECTION_MS = 90_000
 /** With the default of 2 seconds, a pause of the machine ends the term of a leader. */
 const overrides = { 'controller.quorum.fetch.timeout.ms': '5000' }
 /** The test writes this setting, because that needs no broker. */
@@ -16,7 +15,7 @@ const SETTING = 'interval.ms'
 const SUBSCRIPTION = { type: 'CLIENT_METRICS', name: 'of-the-test' } as const
 
 /** Waits until a leader answers and every live voter has its whole log. */
-function settled(admin: Admin, isSettled: (quorum: QuorumInfo) => boolean = () => true): Promise<QuorumInfo> {
+export function settled(admin: Admin, isSettled: (quorum: QuorumInfo) => boolean = () => true): Promise<QuorumInfo> {
   return eventually(async () => {
     const info = await admin.describeMetadataQuorum({ timeoutMs: 5000 })
     assert.ok(isSettled(info), JSON.stringify(info))
@@ -24,12 +23,12 @@ function settled(admin: Admin, isSettled: (quorum: QuorumInfo) => boolean = () =
   }, ELECTION_MS)
 }
 
-async function write(admin: Admin, value: number): Promise<void> {
+export async function write(admin: Admin, value: number): Promise<void> {
   const change = { ...SUBSCRIPTION, ops: [{ name: SETTING, value: String(value) }] }
   await eventually(() => admin.incrementalAlterConfigs([change], { timeoutMs: 5000 }), ELECTION_MS)
 }
 
-async function read(admin: Admin): Promise<string | null | undefined> {
+export async function read(admin: Admin): Promise<string | null | undefined> {
   const [described] = (await admin.describeConfigs([SUBSCRIPTION])).values()
   return described.entries.get(SETTING)?.value
 }
@@ -50,11 +49,8 @@ async function makeLeader(quorum: Controllers, admin: Admin, id: number, value: 
   quorum.start(leaderId)
 }
 
-// Clusters of both releases are taken over node by node, so both vote here, each with its own metadata.version.
-for (const [release, findJars, kinds] of [
-  ['4.3', kafka43ClassPath, ['apache', 'odradek', 'odradek']],
-  ['4.4', kafka44ClassPath, ['apache', 'apache', 'odradek']]
-] satisfies [string, () => string, BrokerKind[]][]) {
+/** Each voter becomes the leader in turn, and has all committed records. `release` sets metadata.version. */
+export function testFailOver(release: string, findJars: () => string, kinds: BrokerKind[]): void {
   test(`a quorum of ${kinds.join(', ')} with Kafka ${release} elects, replicates and fails over`, async (t) => {
     const classPath = toolchain(t, 'Java with Apache Kafka', findJars)
     if (classPath === undefined) return
@@ -79,31 +75,3 @@ for (const [release, findJars, kinds] of [
     }
   })
 }
-
-test('a quorum started by Apache Kafka accepts controllers of Odradek, continues without the first one, and takes it back', async (t) => {
-  if (toolchain(t, 'Java with Apache Kafka', kafkaClassPath) === undefined) return
-  await using quorum = await Controllers.start(['apache', 'odradek', 'odradek'], { isDynamic: true })
-  await using kafka = new Kafka({ bootstrapControllers: quorum.bootstrapControllers })
-  const admin = kafka.admin({ defaultApiTimeoutMs: ELECTION_MS })
-  const voters = (ids: readonly number[]) =>
-    settled(
-      admin,
-      (info) =>
-        info.voters
-          .map(({ replicaId }) => replicaId)
-          .sort()
-          .join() === ids.join()
-    )
-  try {
-    assert.equal((await voters([1, 2, 3])).leaderId, 1)
-    await write(admin, 1_000_000)
-    const [id, directoryId, endpoints] = quorum.voter(1)
-    await admin.removeRaftVoter(id, directoryId)
-    assert.notEqual((await voters([2, 3])).leaderId, 1)
-    assert.equal(await read(admin), '1000000')
-    await eventually(() => admin.addRaftVoter(id, directoryId, endpoints), ELECTION_MS)
-    await voters([1, 2, 3])
-  } catch (error) {
-    throw new Error(`${(error as Error).message}\n${quorum.output()}`, { cause: error })
-  }
-})

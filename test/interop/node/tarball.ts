@@ -1,0 +1,117 @@
+// A project in which the package odradek is installed from its tarball. Each test process has its own.
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { VERSION } from '@odradek/base'
+import { runProcess } from '../support/java-tools.ts'
+import { sharedBuild } from '../support/shared-build.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
+import { installed, project, runIn } from './projects.ts'
+
+export interface Manifest {
+  readonly dependencies: Readonly<Record<string, string>>
+}
+
+const PROJECT_NAME = 'tarball'
+const tsc = join(repositoryRoot, 'node_modules/typescript/bin/tsc')
+
+export const packs = join(project, 'dist/packs')
+export const tarballProject = join(project, PROJECT_NAME)
+
+/** The path of a file in the project. */
+export const file = (name: string): string => join(tarballProject, name)
+
+/** Copies the build to `dist` in `project`, and installs the tarball. Returns the names of all its dependencies. */
+export async function installTarball(): Promise<string[]> {
+  cpSync(sharedBuild(), join(project, 'dist'), { recursive: true })
+  // A registry has the dependencies of the package; here they come from the checkout, without a network.
+  const { dependencies } = JSON.parse(readFileSync(join(project, 'dist/odradek/package.json'), 'utf8')) as Manifest
+  const all = new Set(Object.keys(dependencies))
+  for (const name of all) {
+    const manifest = readFileSync(join(repositoryRoot, 'node_modules', name, 'package.json'), 'utf8')
+    for (const other of Object.keys((JSON.parse(manifest) as Partial<Manifest>).dependencies ?? {})) all.add(other)
+  }
+  const needed = [...all]
+  const pack = [
+    'pack',
+    '--ignore-scripts',
+    '--pack-destination',
+    project,
+    ...needed.map((name) => join(repositoryRoot, 'node_modules', name))
+  ]
+  const { exitCode, stdout, stderr } = await runProcess('npm', pack)
+  assert.equal(exitCode, 0, stderr)
+  const others = stdout.trim().split('\n')
+  await installed(PROJECT_NAME, [join(packs, `odradek-${VERSION}.tgz`), ...others.map((name) => join(project, name))])
+  return needed
+}
+
+/** With the types of Node, which a project in TypeScript installs itself. */
+export function compile(compilerOptions: object, files: readonly string[]): Promise<string> {
+  mkdirSync(file('node_modules/@types'), { recursive: true })
+  for (const name of ['@types/node', 'undici-types'])
+    if (!existsSync(file(`node_modules/${name}`)))
+      symlinkSync(join(repositoryRoot, 'node_modules', name), file(`node_modules/${name}`))
+  writeFileSync(file('tsconfig.json'), JSON.stringify({ compilerOptions, files }))
+  return runIn(process.execPath, [tsc, '-p', tarballProject])
+}
+
+const typed = `
+import { json, Kafka, startKafka, string, topic } from 'odradek'
+import { Kafka as KafkaJS } from 'odradek/kafkajs'
+const orders = topic('orders', { key: string(), value: json<{ total: number }>() })
+export const shim = async (): Promise<string> => {
+  const [{ baseOffset = '' }] = await new KafkaJS({ brokers: [] }).producer().send({ topic: 'orders', messages: [{ value: 'one' }] })
+  return baseOffset
+}
+export async function use(): Promise<number> {
+  await using broker = await startKafka()
+  await using kafka = new Kafka({ brokers: broker.bootstrapServers })
+  // @ts-expect-error a total is a number
+  await kafka.producer().send(orders, { key: 'o-1', value: { total: 'three' } })
+  for await (const record of kafka.consumer({ groupId: 'g' }).stream(orders)) return record.value?.total ?? 0
+  return 0
+}
+`
+
+/** Compiles a program that depends on inferred types, and checks the package's own declarations too. */
+export function compileTypedProgram(moduleOptions: { module: string; moduleResolution?: string }): Promise<string> {
+  writeFileSync(file('typed.mts'), typed)
+  const strict = { noEmit: true, strict: true, skipLibCheck: false, exactOptionalPropertyTypes: true }
+  return compile({ ...strict, ...moduleOptions, target: 'esnext', types: [] }, ['typed.mts'])
+}
+
+/** The arguments for Node that run `odradek start`. */
+export const start = (...args: string[]): string[] => [file('node_modules/.bin/odradek'), 'start', ...args]
+
+/**
+ * Runs `odradek start` with `node`, calls `use` with the addresses that it prints, and expects a clean stop and no
+ * errors.
+ */
+export async function served(
+  node: string,
+  args: string[],
+  cache: string,
+  use?: (broker: string, console: string) => Promise<unknown>
+): Promise<void> {
+  const child = spawn(node, [...args, '--port', '0', '--console', '0'], {
+    env: { ...process.env, NODE_COMPILE_CACHE: cache }
+  })
+  const closed = once(child, 'close')
+  let [output, errors] = ['', '']
+  child.stderr.on('data', (chunk) => (errors += chunk))
+  try {
+    for await (const line of createInterface(child.stdout)) {
+      output += `${line}\n`
+      if (line.includes('Ctrl-C')) break
+    }
+    child.stdout.resume()
+    await use?.(/bootstrap server +(\S+)/.exec(output)?.[1] ?? '', /console +(http\S+)/.exec(output)?.[1] ?? '')
+  } finally {
+    child.kill()
+  }
+  assert.deepEqual([(await closed)[0], errors], [0, ''], output)
+}
