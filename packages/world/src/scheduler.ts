@@ -23,12 +23,15 @@ interface Lane {
 export class LaneScheduler implements Scheduler {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #timers: Timers
+  readonly #turnMs: number
   readonly #busy = new Map<string, Lane>()
   #lanes = new Map<string, Lane>()
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>, timers: Timers) {
+  /** `turnMs` is the time budget that the busy lanes share in each turn. */
+  constructor(clock: Pick<Clock, 'monotonicMs'>, timers: Timers, turnMs: number = LOOP.turnMs) {
     this.#clock = clock
     this.#timers = timers
+    this.#turnMs = turnMs
   }
 
   mayRun(name: string, wake: () => void): boolean {
@@ -60,7 +63,7 @@ export class LaneScheduler implements Scheduler {
   }
 
   slices(name: string): Pause {
-    let endMs = this.#clock.monotonicMs() + LOOP.turnMs
+    let endMs = this.#clock.monotonicMs() + this.#turnMs
     return () => {
       if (this.#clock.monotonicMs() < endMs) return undefined
       const lane = this.#lane(name)
@@ -88,7 +91,7 @@ export class LaneScheduler implements Scheduler {
     let lane = this.#lanes.get(name)
     if (lane !== undefined) return lane
     if (this.#lanes.size - this.#busy.size >= IDLE_LANES_MAX) this.#lanes = new Map(this.#busy)
-    lane = { name, waiting: new Set(), leftMs: LOOP.turnMs / (this.#busy.size + 1), endMs: 0, rests: false }
+    lane = { name, waiting: new Set(), leftMs: this.#turnMs / (this.#busy.size + 1), endMs: 0, rests: false }
     this.#lanes.set(name, lane)
     return lane
   }
@@ -111,7 +114,7 @@ export class LaneScheduler implements Scheduler {
 
   async #serve(lane: Lane): Promise<void> {
     const beganMs = this.#clock.monotonicMs()
-    lane.leftMs = LOOP.turnMs / this.#busy.size
+    lane.leftMs = this.#turnMs / this.#busy.size
     lane.endMs = beganMs + lane.leftMs
     for (const wake of lane.waiting) {
       lane.waiting.delete(wake)

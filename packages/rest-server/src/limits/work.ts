@@ -1,7 +1,7 @@
 // Shares the event loop between callers. A request works in time slices in its caller's scheduler lane, so more
 // connections give a caller no more time. A parsed body needs far more memory than its bytes, so callers also take
 // turns with their large bodies. The memory budget for bodies bounds the number that wait.
-import { LOOP, Semaphore, SerialQueue } from '@odradek/base'
+import { Semaphore, SerialQueue } from '@odradek/base'
 import { LaneScheduler, type Pause, type Scheduler, type World } from '@odradek/world'
 import { parseJson } from '../json/parse.ts'
 
@@ -28,9 +28,7 @@ export class WorkShares {
   readonly #largeParses = new Semaphore(() => LARGE_PARSES_MAX)
 
   constructor({ clock, timers }: Pick<World, 'clock' | 'timers'>) {
-    // A scheduler divides LOOP.turnMs of its clock, so a faster clock gives shorter slices.
-    const speed = LOOP.turnMs / ITERATION_BUDGET_MS
-    this.#scheduler = new LaneScheduler({ monotonicMs: () => clock.monotonicMs() * speed }, timers)
+    this.#scheduler = new LaneScheduler(clock, timers, ITERATION_BUDGET_MS)
   }
 
   open(caller: string): Work {
