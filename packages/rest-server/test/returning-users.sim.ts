@@ -41,6 +41,11 @@ interface Page {
   seenCount: number
 }
 
+interface ReceivedGap {
+  readonly reason: GapEvent['reason']
+  readonly atMs: number
+}
+
 const counts = { logins: 0, repeats: 0, added: 0, records: 0, missedTombstones: 0, compacted: 0, behind: 0, deleted: 0 }
 const listKeys = (user: string): string[] => [`${user}/1`, `${user}/2`]
 
@@ -135,28 +140,38 @@ function receiveRecord({ writes }: Application, page: Page, record: RecordEvent)
   page.shown.set(key, Math.max(index, page.shown.get(key) ?? -1))
 }
 
-function receiveGap(app: Application, page: Page, { reason }: GapEvent): void {
+async function checkGapCause(app: Application, page: Page, { reason, atMs }: ReceivedGap): Promise<void> {
   const unread = app.writes.slice(page.seenCount)
   assert.ok(reason === 'compacted' || reason === 'behind' || reason === 'deleted', reason)
   const causes = {
-    compacted: unread.some(({ atMs }) => atMs < app.cluster.sim.nowMs - RETENTION_MS + 1),
-    behind: unread.length > (page.options.maxReplay ?? Infinity),
-    deleted: app.deletedCount > page.seenCount
+    compacted: () => unread.some((each) => each.atMs < atMs - RETENTION_MS + 1) || isFirstCompacted(app, unread),
+    behind: () => unread.length > (page.options.maxReplay ?? Infinity),
+    deleted: () => app.deletedCount > page.seenCount
   }
-  assert.ok(causes[reason], `a needless gap: ${reason}`)
+  assert.ok(await causes[reason](), `a needless gap: ${reason}`)
   counts[reason]++
-  for (const key of listKeys(page.user)) page.shown.set(key, findLatest(app, key))
+}
+
+/** A record that compaction has removed has no timestamp, so the service must assume that it was an old tombstone. */
+async function isFirstCompacted(app: Application, unread: readonly Write[]): Promise<boolean> {
+  const stored = await app.cluster.read(TOPIC)
+  return Map.groupBy(unread, ({ partition }) => partition)
+    .values()
+    .map(([first]) => first)
+    .filter((first) => app.writes.indexOf(first) >= app.deletedCount)
+    .some((first) => !stored.some(({ partition, offset }) => partition === first.partition && offset === first.offset))
 }
 
 const findLatest = ({ writes }: Application, key: string): number => writes.findLastIndex((each) => each.key === key)
 
 async function visit(app: Application, page = app.pick(app.pages)): Promise<void> {
   app.logIn(page.user)
-  const gaps: string[] = []
+  const gaps: ReceivedGap[] = []
   const receive = (event: RecordEvent | GapEvent): void => {
-    if (event.type === 'record') receiveRecord(app, page, event)
-    else if (gaps.push(event.reason) === 1) receiveGap(app, page, event)
-    else assert.fail(`several gaps: ${gaps}`)
+    if (event.type === 'record') return receiveRecord(app, page, event)
+    gaps.push({ reason: event.reason, atMs: app.cluster.sim.nowMs })
+    assert.equal(gaps.length, 1, `several gaps: ${gaps.map(({ reason }) => reason)}`)
+    for (const key of listKeys(page.user)) page.shown.set(key, findLatest(app, key))
   }
 
   // Some visits start with a stream, which is closed after its first event.
@@ -179,11 +194,12 @@ async function visit(app: Application, page = app.pick(app.pages)): Promise<void
     isAtEnd = read.isAtEnd
   }
 
+  for (const gap of gaps) await checkGapCause(app, page, gap)
   for (const key of listKeys(page.user)) {
     const latest = findLatest(app, key)
     assert.equal(page.shown.get(key) ?? -1, latest, `${key} is stale without a gap`)
     const isMissed = latest >= page.seenCount && page.delivered.get(key) !== latest
-    if (isMissed && gaps[0] === 'compacted' && page.options.maxReplay === undefined) counts.missedTombstones++
+    if (isMissed && gaps[0]?.reason === 'compacted' && page.options.maxReplay === undefined) counts.missedTombstones++
   }
   page.seenCount = app.writes.length
   await app.logOut()
