@@ -168,7 +168,10 @@ async function visit(app: Application, page = app.pick(app.pages)): Promise<void
   app.logIn(page.user)
   const gaps: ReceivedGap[] = []
   const receive = (event: RecordEvent | GapEvent): void => {
-    if (event.type === 'record') return receiveRecord(app, page, event)
+    if (event.type === 'record') {
+      receiveRecord(app, page, event)
+      return
+    }
     gaps.push({ reason: event.reason, atMs: app.cluster.sim.nowMs })
     assert.equal(gaps.length, 1, `several gaps: ${gaps.map(({ reason }) => reason)}`)
     for (const key of listKeys(page.user)) page.shown.set(key, findLatest(app, key))
