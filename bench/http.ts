@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { request } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -123,24 +124,25 @@ async function measureFollowers(kafka: Kafka, nodePid: number, port: number): Pr
 }
 
 /** The bodies that cost most to parse and to store. Building them blocks this process, so it precedes the measurement. */
-function createLargeBodies(): Buffer<ArrayBuffer>[] {
+function createLargeBodies(): Buffer[] {
   return [
     `{"valueJson":[${'1,'.repeat(BODY_BYTES_MAX / 2 - 10)}1]}`,
     JSON.stringify({ records: Array(10_000).fill({ value: 'x'.repeat(400) }) })
   ].map((text) => Buffer.from(text))
 }
 
-/** Sends the bodies in rotation, back to back. */
-async function sendLargeBodies(port: number, bodies: readonly Buffer<ArrayBuffer>[], signal: AbortSignal) {
+/** Sends the bodies in rotation, back to back. `fetch` would copy each body, and delay the measured followers. */
+async function sendLargeBodies(port: number, bodies: readonly Buffer[], signal: AbortSignal) {
   const token = await sign('bulk', { topic: 'sent', verbs: ['send'] })
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
   const statuses: number[] = []
   let bytes = 0
   while (!signal.aborted) {
     const body = bodies[statuses.length % bodies.length]
-    const response = await fetch(`http://127.0.0.1:${port}/api/topics/sent/records`, { method: 'POST', headers, body })
-    await response.arrayBuffer()
-    statuses.push(response.status)
+    const sent = request(`http://127.0.0.1:${port}/api/topics/sent/records`, { method: 'POST', headers }).end(body)
+    const [response] = await once(sent, 'response')
+    await once(response.resume(), 'end')
+    statuses.push(response.statusCode)
     bytes += body.length
   }
   return { bytes, statuses }
