@@ -39,7 +39,7 @@ export function icebergTarget(history: History, { folder, env, dice, reader }: O
   async function moveToNewTable(): Promise<void> {
     flags = ['--partition-by', `bucket(n,${tableCount + 1})`]
     const { stderr } = await run()
-    const advised = stderr.matchAll(/(?:To keep it out, |so also )add (.*)/g)
+    const advised = stderr.matchAll(/(?:To exclude it, |so also )add (.*)/g)
     flags.push(...new Set(Array.from(advised, ([, line]) => line)).values().flatMap(shellWords))
 
     tableCount++
