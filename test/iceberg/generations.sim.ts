@@ -369,7 +369,6 @@ test('a generation whose snapshot was skipped removes no rows, but the next one 
   const atMs = 2_500_000
   const cases: { skips: Skips; read: number; resumeAt: number }[] = [
     { skips: { lostAtMs: atMs }, read: 0, resumeAt: 4 },
-    { skips: { resetAtMs: atMs }, read: 0, resumeAt: 4 },
     { skips: { lostAtMs: atMs }, read: 0, resumeAt: 3 },
     { skips: { lostAtMs: atMs }, read: 2, resumeAt: 4 }
   ]

@@ -10,12 +10,12 @@
 //   } satisfies SourceConnector
 
 import { copyReason, type ReasonOptions } from '@odradek/base'
-import type { Consumer } from '@odradek/client'
+import type { Consumer, TopicPartitionOffset } from '@odradek/client'
 import type { SettingDescription } from '@odradek/config/define'
 import { ConnectError } from './connect-error.ts'
 import type { Schema } from './data/schema.ts'
 import type { ConnectObject, ConnectValue } from './data/value.ts'
-import type { TopicProgress } from './keyed/generations/barrier.ts'
+import type { Skips, TopicEnds } from './keyed/generations/decision.ts'
 import type { ConnectHeader, ConnectRecord } from './record.ts'
 import type { Settings } from './settings.ts'
 
@@ -194,6 +194,17 @@ export interface CopyState {
   readonly isRouted?: boolean
   /** True if, in normal use, something other than this topic's records can delete the table's rows. */
   readonly hasOtherWriters?: boolean
+}
+
+/** How far an upsert sink has read its topics. */
+export interface TopicProgress {
+  /** The current end offsets of all partitions. */
+  ends(topic: string): Promise<TopicEnds>
+  /** By partition, the offset below which the sink has received every record. It must pass transaction markers. */
+  positions(topic: string): Promise<readonly number[]> | readonly number[]
+  skips?(topic: string): Skips
+  /** Reads a staged record again as bytes, for `SinkContext.reject`. Undefined if the topic no longer has it. */
+  reread?(position: TopicPartitionOffset): Promise<SinkRecord | undefined>
 }
 
 /**

@@ -48,7 +48,7 @@ export { defineInternalTopic } from './distributed/internal-topics.ts'
 export type { Herder, WorkerOptions } from './herder/herder.ts'
 export { createConcealer } from './herder/secrets.ts'
 export { type HerderOptions, StandaloneHerder } from './herder/standalone.ts'
-export { GenerationBarrier, type TopicProgress } from './keyed/generations/barrier.ts'
+export { GenerationBarrier } from './keyed/generations/barrier.ts'
 export {
   afterSwap,
   decideGeneration,

@@ -108,6 +108,15 @@ async function setUp(database: TestDatabase, context: TestContext) {
       }),
     set: (state: 'stop' | 'resume') => worker.request('PUT', `${path}/${state}`),
     restart: () => worker.request('POST', `${path}/tasks/0/restart`),
+    async skipToEnd(): Promise<void> {
+      const partitions = [0, 1, 2].map((partition) => ({ topic, partition }))
+      await using consumer = worker.kafka.consumer()
+      const offsets = [...(await consumer.endOffsets(partitions)).values()].map((offset, partition) => ({
+        partition: { kafka_topic: topic, kafka_partition: partition },
+        offset: { kafka_offset: offset }
+      }))
+      assert.equal((await worker.request('PATCH', `${path}/offsets`, { offsets })).status, 200)
+    },
     expire: () => admin.deleteRecords([0, 1, 2].map((partition) => ({ topic, partition, beforeOffset: -1 }))),
     async deadLetters(count: number): Promise<string[]> {
       await using consumer = worker.kafka.consumer({ 'auto.offset.reset': 'earliest' })
@@ -344,7 +353,8 @@ postgresTest(
   }
 )
 
-postgresTest('a snapshot that an accepted loss has cut short removes no row', async (database, context) => {
+/** Stops the sink while it has staged one of the three rows of a second snapshot. */
+async function stopDuringSnapshot(database: TestDatabase, context: TestContext) {
   const topic = await setUp(database, context)
   await topic.snapshot(generation(1), rows('1|1 2|2 3|3'))
   await topic.start()
@@ -353,8 +363,20 @@ postgresTest('a snapshot that an accepted loss has cut short removes no row', as
   await topic.shows('2', "SELECT state #>> '{stagedLayout,generation}' FROM odradek_generations")
   await topic.set('stop')
   await topic.failsWith(/STOPPED.*"tasks":\[\]/)
-
   await topic.load(generation(2), rows('2|2 3|3'))
+  return topic
+}
+
+postgresTest('offsets that are set into the middle of a snapshot remove no row', async (database, context) => {
+  const topic = await stopDuringSnapshot(database, context)
+  await topic.skipToEnd()
+  await topic.change(generation(2), '4|4')
+  await topic.set('resume')
+  await topic.shows('1|1 2|2 3|3 4|4')
+})
+
+postgresTest('a snapshot that an accepted loss has cut short removes no row', async (database, context) => {
+  const topic = await stopDuringSnapshot(database, context)
   await topic.expire()
   await topic.change(generation(2), '4|4')
   await topic.start({ 'errors.lost.records.until': new Date(Date.now() + 3_600_000).toISOString() })

@@ -12,14 +12,13 @@ import {
   type TopicPartition,
   type TopicPartitionOffset
 } from '@odradek/client'
-import { type KeyedCopy, RetriableError, type SinkRecord } from '../connector.ts'
+import { type KeyedCopy, RetriableError, type SinkRecord, type TopicProgress } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
 import { taskConverters } from '../worker/converters.ts'
 import { BadRecordError } from '../worker/failures.ts'
 import { SinkConversion } from '../worker/sink-conversion.ts'
 import { createSinkNotes } from '../worker/sink-notes.ts'
 import { clientSettings, createAdminLike, type TaskHost } from '../worker/task.ts'
-import type { TopicProgress } from './generations/barrier.ts'
 import type { TopicEnds } from './generations/decision.ts'
 import { readFirst } from './generations/recovery.ts'
 import { LossError, LossRecovery } from './loss-recovery.ts'

@@ -122,7 +122,7 @@ export class LossWatch {
     const nowMs = this.#options.clock.now()
 
     for (const { topic, partition, stored, isReset } of partitions) {
-      this.#addSkips(topic, isReset ? { resetAtMs: nowMs } : stored?.skips)
+      this.#addSkips(topic, isReset ? { lostAtMs: nowMs } : stored?.skips)
       const key = topicPartitionKey({ topic, partition })
       const start = starts.get(key) ?? 0
       const next = stored?.offset ?? start
@@ -249,9 +249,7 @@ export class LossWatch {
   }
 
   #addSkips(topic: string, added: Skips | undefined): void {
-    if (added === undefined) return
-    const latest = (name: keyof Skips) => Math.max(this.skips(topic)[name] ?? 0, added[name] ?? 0) || undefined
-    this.#skips.set(topic, { lostAtMs: latest('lostAtMs'), resetAtMs: latest('resetAtMs') })
+    if (added !== undefined && (added.lostAtMs ?? 0) > (this.skips(topic).lostAtMs ?? 0)) this.#skips.set(topic, added)
   }
 
   /** The compacted topics that the sink has not yet read and checked up to their end. */

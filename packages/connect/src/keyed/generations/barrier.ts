@@ -2,19 +2,8 @@
 // complete one was written, so end offsets that are read after a complete record lie beyond the snapshot in all
 // partitions. The barrier is not stored: after a restart, later end offsets serve as well.
 
-import type { TopicPartitionOffset } from '@odradek/client'
-import type { SinkRecord } from '../../connector.ts'
-import { type GenerationState, hasLossSinceStaging, type Skips, type TopicEnds } from './decision.ts'
-
-export interface TopicProgress {
-  /** The current end offsets of all partitions. */
-  ends(topic: string): Promise<TopicEnds>
-  /** By partition, the offset below which the sink has received every record. It must pass transaction markers. */
-  positions(topic: string): Promise<readonly number[]> | readonly number[]
-  skips?(topic: string): Skips
-  /** Reads a staged record again as bytes, for `SinkContext.reject`. Undefined if the topic no longer has it. */
-  reread?(position: TopicPartitionOffset): Promise<SinkRecord | undefined>
-}
+import type { TopicProgress } from '../../connector.ts'
+import { type GenerationState, hasLossSinceStaging, type TopicEnds } from './decision.ts'
 
 export class GenerationBarrier {
   readonly #progress: TopicProgress

@@ -14,12 +14,9 @@ export interface TopicEnds {
   readonly offsets: readonly number[]
 }
 
-/** The last times at which a sink may have skipped records of a topic. */
 export interface Skips {
-  /** The user accepted a loss of records. */
+  /** The last time at which the user accepted a loss of the topic's records, or set the sink's offsets. */
   readonly lostAtMs?: number | undefined
-  /** The sink started at offsets that it had not committed itself. */
-  readonly resetAtMs?: number | undefined
 }
 
 /** What a sink stores for a topic and its table, as JSON. It starts as `{}`. */
@@ -84,8 +81,7 @@ export function decideGeneration(
 }
 
 /** `first` is the first record that the sink receives of a generation. A generation's id is its start time. */
-const mayLackSnapshot = (first: Generation, { lostAtMs = 0, resetAtMs = 0 }: Skips): boolean =>
-  first.id <= lostAtMs || (first.isComplete && first.id <= resetAtMs)
+const mayLackSnapshot = (first: Generation, { lostAtMs = 0 }: Skips): boolean => first.id <= lostAtMs
 
 export const hasLossSinceStaging = (state: GenerationState, { lostAtMs = 0 }: Skips): boolean =>
   lostAtMs > (state.lostAtMs ?? 0)

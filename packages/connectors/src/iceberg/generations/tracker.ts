@@ -69,9 +69,9 @@ export class GenerationTracker {
     if (!this.#environment.settings.upserts || this.hasOtherTopics(topic)) return { action: 'visible', state }
 
     const { offset, timestamp } = record
-    const { lostAtMs, resetAtMs } = this.#environment.context.progress?.skips?.(topic) ?? {}
+    const { lostAtMs } = this.#environment.context.progress?.skips?.(topic) ?? {}
     const [generation, isTruncate] = [this.#read(record), action === 'truncate']
-    const placed = { topic, topicId, partition, offset, timestamp, action, generation, isTruncate, lostAtMs, resetAtMs }
+    const placed = { topic, topicId, partition, offset, timestamp, action, generation, isTruncate, lostAtMs }
     return placeRecord(state, placed, this.#topics.get(topic))
   }
 
