@@ -18,6 +18,8 @@ import { startCluster, type Target } from './warm/target.ts'
 /** The records of 1 KB that each kind of bulk work reads or writes. In `deploy`, each record has its own client. */
 const LOADS = { alone: 0, 'catch-up': 300_000, import: 100_000, deploy: 300 } as const
 type Load = keyof typeof LOADS
+/** The clusters warm up in turns, because V8 discards the optimised code of a node that has been idle for 45 s. */
+const WARM_TURN_SECONDS = 15
 
 const USAGE = `Usage: npm run bench -- --part steady [options]
 
@@ -136,12 +138,16 @@ const clusters: { name: string; target: Target }[] = []
 for (const [name, broker] of brokers) {
   const target = running.use(await startCluster({ ...broker, overrides }))
   await runClient(target, 'setup', loads.includes('catch-up') ? LOADS['catch-up'] : 0)
-  await measure(target, { load: 'alone', rate: Math.max(...rates) }, warmSeconds)
   clusters.push({ name, target })
+}
+for (let leftSeconds = warmSeconds; leftSeconds > 0; leftSeconds -= WARM_TURN_SECONDS) {
+  for (const { target } of clusters) {
+    await measure(target, { load: 'alone', rate: Math.max(...rates) }, Math.min(leftSeconds, WARM_TURN_SECONDS))
+  }
 }
 
 const rows: string[] = []
-for (const { load, rate } of loads.flatMap((load) => rates.map((rate) => ({ load, rate })))) {
+for (const { load, rate } of rates.flatMap((rate) => loads.map((load) => ({ load, rate })))) {
   const results = clusters.map((cluster) => ({ ...cluster, samples: [] as number[][] }))
   for (let round = 0; round < rounds; round++) {
     for (const { name, target, samples } of round % 2 === 0 ? results : results.toReversed()) {
