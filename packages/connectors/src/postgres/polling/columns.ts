@@ -168,7 +168,7 @@ function numericMapping(modifier: number, { numericMapping: mode, isAiven }: Pol
 export function parseWhole(text: string, bits: number): number | bigint {
   const value = Decimal.parse(text)?.toWhole()
   if (value === undefined || BigInt.asIntN(bits, value) !== value)
-    throw new DataError(`the value is no whole number of ${bits} bits`)
+    throw new DataError(`the value is not ${bits === 8 ? 'an' : 'a'} ${bits}-bit integer`)
   return integer(value)
 }
 

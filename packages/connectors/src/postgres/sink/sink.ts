@@ -262,7 +262,7 @@ class TableSink implements Sink {
     if (((await this.#context.countPartitions?.(originalTopic)) ?? 1) === 1) return
     if (await this.#context.isInOrder?.(record)) return
 
-    const problem = `the topic ${topic} has several partitions whose times give no order to its truncate, which could remove later rows and leave earlier ones`
+    const problem = `the topic ${topic} has several partitions, and their timestamps do not determine the order of its truncate, which could remove later rows and leave earlier ones`
     if (dialect !== 'odradek') return this.#warn(problem)
     throw new DataError(`${problem}: write a new snapshot to a new topic and table`)
   }
