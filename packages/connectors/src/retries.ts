@@ -11,9 +11,9 @@ const RETRY_AFTER_MS_MAX = 3_600_000
 const retrySettings = definePluginSettings({
   'max.retries': {
     ...setting.int(undefined),
-    doc: 'How often a request is repeated after a temporary error; without it, always.'
+    doc: 'Maximum number of retries after a retriable error. Unlimited if unset.'
   },
-  'retry.backoff.ms': { ...setting.long(1000), doc: 'The wait before the first repetition.' }
+  'retry.backoff.ms': { ...setting.long(1000), doc: 'The backoff before the first retry.' }
 })
 
 export const retryDefinitions = retrySettings.descriptions

@@ -586,15 +586,15 @@ export interface ClientSettings {
 
 /** The settings of a topic by Kafka's names; brokers may know others. */
 export interface TopicConfigs {
-  /** Treatment of old segments: delete, compact, both, or none when empty. */
+  /** How old records are cleaned up: delete, compact, or both. An empty value disables cleanup. */
   readonly 'cleanup.policy'?: 'delete' | 'compact' | 'compact,delete' | 'delete,compact' | (string & {})
-  /** Level at which the broker compresses with gzip, -1 for the default of the codec. Default -1. */
+  /** Compression level that the broker uses for gzip; -1 for the default level. Default -1. */
   readonly 'compression.gzip.level'?: number | string
-  /** Level at which the broker compresses with lz4. Default 9. */
+  /** Compression level that the broker uses for lz4. Default 9. */
   readonly 'compression.lz4.level'?: number | string
-  /** Codec of stored batches; producer keeps the codec of the producer. Default producer. */
+  /** Compression codec of stored batches. The value producer keeps the producer's codec. Default producer. */
   readonly 'compression.type'?: 'uncompressed' | 'zstd' | 'lz4' | 'snappy' | 'gzip' | 'producer' | (string & {})
-  /** Level at which the broker compresses with zstd. Default 3. */
+  /** Compression level that the broker uses for zstd. Default 3. */
   readonly 'compression.zstd.level'?: number | string
   /** The key of a record must carry a schema id of its subject. Default false. */
   readonly 'confluent.key.schema.validation'?: boolean | string
@@ -604,45 +604,45 @@ export interface TopicConfigs {
   readonly 'confluent.value.schema.validation'?: boolean | string
   /** Names the subject of a value: TopicNameStrategy (unless set), RecordNameStrategy or TopicRecordNameStrategy. */
   readonly 'confluent.value.subject.name.strategy'?: string | null
-  /** How long tombstones stay, so that readers from the beginning see them. Default 86400000. */
+  /** How long tombstones are retained, so that consumers reading from the beginning see them. Default 86400000. */
   readonly 'delete.retention.ms'?: number | string
   /** Whether share groups may write dead letters to this topic. Default false. */
   readonly 'errors.deadletterqueue.group.enable'?: boolean | string
   /** How long a removed segment's files stay on disk. Default 60000. */
   readonly 'file.delete.delay.ms'?: number | string
-  /** Records after which the log is forced to disk. Default without end. */
+  /** Number of records after which the log is flushed to disk (fsync). Default without end. */
   readonly 'flush.messages'?: number | string
-  /** Time after which the log is forced to disk. Default without end. */
+  /** Time after which the log is flushed to disk. Default without end. */
   readonly 'flush.ms'?: number | string
-  /** Replicas whose fetching is throttled, as PARTITION:BROKER or *. */
+  /** Replicas whose replication is throttled on the follower side, as PARTITION:BROKER or *. */
   readonly 'follower.replication.throttled.replicas'?: string | readonly string[]
   /** Bytes of records between two entries of the offset index. Default 4096. */
   readonly 'index.interval.bytes'?: number | string
   /** Segment size below the public minimum, for tests. */
   readonly 'internal.segment.bytes'?: number | string | null
-  /** Replicas to which sending is throttled, as PARTITION:BROKER or *. */
+  /** Replicas whose replication is throttled on the leader side, as PARTITION:BROKER or *. */
   readonly 'leader.replication.throttled.replicas'?: string | readonly string[]
   /** Bytes of a tiered partition kept on local disk; -2 means retention.bytes. Default -2. */
   readonly 'local.retention.bytes'?: number | string
-  /** Age up to which tiered segments stay on local disk; -2 means retention.ms. Default -2. */
+  /** How long tiered segments stay on local disk; -2 means retention.ms. Default -2. */
   readonly 'local.retention.ms'?: number | string
-  /** A record is compacted at the latest after this time. Default without end. */
+  /** A record older than this is due for compaction. Default without end. */
   readonly 'max.compaction.lag.ms'?: number | string
   /** Largest size of a record after decompression. Default 2147483639. */
   readonly 'max.decompressed.message.bytes'?: number | string
-  /** Largest record batch that is taken. Default 1048588. */
+  /** Maximum message size: the largest record batch that the topic accepts. Default 1048588. */
   readonly 'max.message.bytes'?: number | string
-  /** How far a record's timestamp may lie ahead of the broker's clock. Default 3600000. */
+  /** How far a record's timestamp may be ahead of the broker's clock. Default 3600000. */
   readonly 'message.timestamp.after.max.ms'?: number | string
-  /** How far a record's timestamp may lie behind the broker's clock. Default without end. */
+  /** How far a record's timestamp may be behind the broker's clock. Default without end. */
   readonly 'message.timestamp.before.max.ms'?: number | string
   /** Whether records carry the producer's time (CreateTime) or the broker's (LogAppendTime). Default CreateTime. */
   readonly 'message.timestamp.type'?: 'CreateTime' | 'LogAppendTime' | (string & {})
-  /** Share of not yet compacted bytes from which the log is compacted. Default 0.5. */
+  /** Minimum fraction of uncompacted bytes at which the log is compacted. Default 0.5. */
   readonly 'min.cleanable.dirty.ratio'?: number | string
-  /** A record is not compacted before this time. Default 0. */
+  /** Minimum age of a record before it can be compacted. Default 0. */
   readonly 'min.compaction.lag.ms'?: number | string
-  /** Replicas that must be in sync for a write with acks=all. Default 1. */
+  /** Minimum number of in-sync replicas for a write with acks=all to succeed. Default 1. */
   readonly 'min.insync.replicas'?: number | string
   /** Enables delayed delivery: a record with a deliverAt header (milliseconds since the Unix epoch) reaches consumers at that time. The topic cannot be compacted. Default false. */
   readonly 'odradek.deliver.at.enable'?: boolean | string
@@ -650,7 +650,7 @@ export interface TopicConfigs {
   readonly 'odradek.key.schema.validation'?: 'none' | 'id' | 'decode' | (string & {})
   /** id: the same as confluent.value.schema.validation; decode: the value must also decode with that schema. Default none. */
   readonly 'odradek.value.schema.validation'?: 'none' | 'id' | 'decode' | (string & {})
-  /** Reserve the whole size of a new segment on disk. Default false. */
+  /** Preallocate the full size of a new segment on disk. Default false. */
   readonly preallocate?: boolean | string
   /** The same as confluent.key.schema.validation. Default false. */
   readonly 'redpanda.key.schema.id.validation'?: boolean | string
@@ -664,25 +664,25 @@ export interface TopicConfigs {
   readonly 'remote.copy.lag.bytes'?: number | string
   /** Age that a segment of this topic must have before it is copied to tiered storage. Default 0. */
   readonly 'remote.copy.lag.ms'?: number | string
-  /** Stop copying to the tier; existing data stays readable. Default false. */
+  /** Stop uploading to tiered storage. Existing remote data stays readable. Default false. */
   readonly 'remote.log.copy.disable'?: boolean | string
-  /** Delete the tiered data when tiered storage is switched off for the topic. Default false. */
+  /** Delete the tiered data when tiered storage is disabled for the topic. Default false. */
   readonly 'remote.log.delete.on.disable'?: boolean | string
-  /** Keep old segments of this topic in the tier. Default false. */
+  /** Keep old segments of this topic in tiered storage. Default false. */
   readonly 'remote.storage.enable'?: boolean | string
-  /** Size up to which a partition is kept; -1 for no limit. Default -1. */
+  /** Maximum size of a partition before old segments are deleted; -1 for no limit. Default -1. */
   readonly 'retention.bytes'?: number | string
-  /** Time for which records are kept; -1 for no limit. Default 604800000. */
+  /** How long records are retained; -1 for no limit. Default 604800000. */
   readonly 'retention.ms'?: number | string
-  /** Size at which a new segment is begun. Default 1073741824. */
+  /** Size at which a new segment is rolled. Default 1073741824. */
   readonly 'segment.bytes'?: number | string
-  /** Largest size of an index file. Default 10485760. */
+  /** Maximum size of an index file. Default 10485760. */
   readonly 'segment.index.bytes'?: number | string
-  /** Random time taken off segment.ms, so that not all segments roll at once. Default 0. */
+  /** Segments roll earlier by a random time up to this value, so that they do not all roll at once. Default 0. */
   readonly 'segment.jitter.ms'?: number | string
-  /** Time after which a new segment is begun. Default 604800000. */
+  /** Time after which a new segment is rolled. Default 604800000. */
   readonly 'segment.ms'?: number | string
-  /** Let a replica that is not in sync become leader, at the price of lost records. Default false. */
+  /** Allow an out-of-sync replica to become the leader, which can lose records. Default false. */
   readonly 'unclean.leader.election.enable'?: boolean | string
   readonly [other: string]: string | number | boolean | readonly string[] | null | undefined
 }

@@ -32,10 +32,13 @@ export const jsonConverterSettings = definePluginSettings({
     doc: 'Maximum number of cached schemas.'
   },
   'schema.content': { ...setting.string(), doc: 'The schema of all values, which then have no envelope.' },
-  'decimal.format': { ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'), doc: 'The form of written decimals.' },
+  'decimal.format': {
+    ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'),
+    doc: 'How decimals are represented in the output.'
+  },
   'replace.null.with.default': {
     ...setting.boolean(true),
-    doc: 'Whether a field that is null has the default of its schema.'
+    doc: "Whether a null field is replaced with its schema's default value."
   }
 })
 

@@ -15,7 +15,7 @@ export const keyedCopySettings = {
   },
   [SHARE_SETTING]: {
     ...setting.boolean(false),
-    doc: 'With upserts or deletes, whether several tasks may read one topic. Only for keys that never move to another partition.'
+    doc: 'With upserts or deletes, whether several tasks may read one topic. Enable it only if keys never move to another partition.'
   },
   [LOSS_SETTING]: {
     ...setting.matching(

@@ -18,7 +18,10 @@ const topicSettings = definePluginSettings({
     ...setting.oneOf(['PLAIN', 'JSON_PATH', ''], 'PLAIN'),
     doc: 'With JSON_PATH, field is a path such as $.a.b.'
   },
-  'skip.missing.or.null': { ...setting.boolean(false), doc: 'Whether a record without it keeps its topic.' }
+  'skip.missing.or.null': {
+    ...setting.boolean(false),
+    doc: 'Whether a record without the field or header keeps its topic.'
+  }
 })
 const dropSettings = definePluginSettings({
   'schema.behavior': {

@@ -14,12 +14,15 @@ const formerName = (name: string): Setting<readonly string[]> => ({
 })
 const topicPattern = { ...requiredText, doc: 'A pattern for the whole name of the topic.' }
 const syntax = {
-  'field.syntax.version': { ...setting.oneOf(['V1', 'V2'], 'V1'), doc: 'With V2, dots lead to nested fields.' }
+  'field.syntax.version': {
+    ...setting.oneOf(['V1', 'V2'], 'V1'),
+    doc: 'With V2, dots in a field name refer to nested fields.'
+  }
 }
 const defaults = {
   'replace.null.with.default': {
     ...setting.boolean(true),
-    doc: 'Whether a field that is null has the default of its schema.'
+    doc: "Whether a null field is replaced with its schema's default value."
   }
 }
 
@@ -35,7 +38,7 @@ export const transformSettings = {
     ...defaults
   }),
   Flatten: definePluginSettings({
-    delimiter: { ...verbatim(setting.string('.')), doc: 'The text between the names of nested fields.' }
+    delimiter: { ...verbatim(setting.string('.')), doc: 'The separator between the names of nested fields.' }
   }),
   HeaderFrom: definePluginSettings({
     fields: { ...requiredItems, doc: 'The fields that become headers.' },
@@ -60,11 +63,14 @@ export const transformSettings = {
   }),
   InsertHeader: definePluginSettings({
     header: { ...requiredText, doc: 'The name of the new header.' },
-    'value.literal': { ...requiredText, doc: 'Its value.' }
+    'value.literal': { ...requiredText, doc: 'The value of the new header.' }
   }),
   MaskField: definePluginSettings({
     fields: { ...requiredItems, doc: 'The fields to mask.' },
-    replacement: { ...verbatim(setting.string()), doc: 'Their new value; by default the empty value of their type.' },
+    replacement: {
+      ...verbatim(setting.string()),
+      doc: "The replacement value. Defaults to the empty value of each field's type."
+    },
     ...defaults
   }),
   RegexRouter: definePluginSettings({
@@ -76,7 +82,7 @@ export const transformSettings = {
     include: { ...setting.list(), doc: 'The only fields to keep.' },
     blacklist: formerName('exclude'),
     whitelist: formerName('include'),
-    renames: { ...setting.list(), doc: 'Items OLD:NEW.' },
+    renames: { ...setting.list(), doc: 'The fields to rename, as a list of OLD:NEW.' },
     ...defaults
   }),
   SetSchemaMetadata: definePluginSettings({
@@ -100,12 +106,12 @@ export const transformSettings = {
     },
     format: {
       ...verbatim(setting.string('')),
-      doc: "The pattern of times that are text, as for Java's SimpleDateFormat."
+      doc: 'The format of string timestamps, as a Java SimpleDateFormat pattern.'
     },
     'unix.precision': {
       ...setting.caseSensitive(setting.oneOf(PRECISIONS, 'milliseconds')),
       hides: ['values'],
-      doc: 'The unit of times that are numbers.'
+      doc: 'The unit of Unix timestamps.'
     },
     ...defaults
   }),
@@ -113,7 +119,7 @@ export const transformSettings = {
     'topic.format': { ...verbatim(setting.string(`\${topic}-\${timestamp}`)), doc: 'The new name of the topic.' },
     'timestamp.format': {
       ...verbatim(setting.string('yyyyMMdd')),
-      doc: "The pattern of the time in it, as for Java's SimpleDateFormat."
+      doc: 'The format of the timestamp in the topic name, as a Java SimpleDateFormat pattern.'
     }
   }),
   ValueToKey: definePluginSettings({

@@ -25,7 +25,7 @@ const eventSettings = definePluginSettings({
   'schema.name.adjustment.mode': {
     ...setting.oneOf(NAME_ADJUSTMENTS, 'avro'),
     hides: ['values'],
-    doc: "How the name of the event's schema is fitted to Avro."
+    doc: "How the name of the event's schema is adjusted to be valid in Avro."
   },
   'schema.cloudevents.name': { ...setting.string(), doc: "The name of the event's schema." },
   'schema.data.name.source.header.enable': {

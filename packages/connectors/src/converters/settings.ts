@@ -77,7 +77,7 @@ export const jsonSchemaSettings = definePluginSettings({
   ...only('false', ['json.fail.invalid.schema', 'json.indent.output', 'preserve.additional.properties']),
   'decimal.format': {
     ...setting.hidingDefault(setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64')),
-    doc: 'The form of written decimals.'
+    doc: 'How decimals are represented in the output.'
   }
 })
 
@@ -105,7 +105,7 @@ const confluent = definePluginSettings({
   ...named(['basic.auth.user.info', 'schema.registry.basic.auth.user.info', 'bearer.auth.token'], {
     ...setting.string(),
     type: 'PASSWORD',
-    doc: 'The login.'
+    doc: 'The credentials for the registry.'
   }),
   ...named(['basic.auth.credentials.source', 'schema.registry.basic.auth.credentials.source'], {
     ...setting.string(),
@@ -167,7 +167,7 @@ const apicurio = definePluginSettings({
   'apicurio.registry.as-confluent': toggle(true, 'Apicurio'),
   'apicurio.registry.use-id': {
     ...setting.hidingDefault(setting.oneOf(['globalId', 'contentId'], 'contentId')),
-    doc: 'The kind of the ids.'
+    doc: 'The type of schema id.'
   },
   ...only('RETURN_OR_UPDATE', ['apicurio.registry.auto-register.if-exists']),
   ...withoutEffect(['apicurio.registry.check-period-ms'])

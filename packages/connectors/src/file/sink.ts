@@ -16,7 +16,7 @@ const sinkSettings = definePluginSettings({
   file: {
     ...setting.string(),
     importance: 'HIGH',
-    doc: 'The file that values are appended to; without it, standard output.'
+    doc: 'The file that values are appended to. If unset, they are written to standard output.'
   }
 })
 

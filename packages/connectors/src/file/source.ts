@@ -25,7 +25,7 @@ const sourceSettings = definePluginSettings({
   file: {
     ...setting.string(),
     importance: 'HIGH',
-    doc: 'The file whose lines are read, or a pattern with `*`; without it, standard input.'
+    doc: 'The file to read lines from, or a pattern with `*`. If unset, standard input is read.'
   },
   topic: { ...setting.required(setting.string()), importance: 'HIGH', doc: 'The topic that the lines are written to.' },
   'batch.size': {
@@ -36,12 +36,12 @@ const sourceSettings = definePluginSettings({
   'rotated.folder': {
     ...setting.string(),
     importance: 'LOW',
-    doc: "A further folder with rotated files, as logrotate's `olddir`. It may be relative to the folder of the log."
+    doc: "An additional folder that contains rotated files, like logrotate's `olddir`. It may be relative to the log's folder."
   },
   'rotated.infixes': {
     ...setting.boolean(true),
     importance: 'LOW',
-    doc: 'Whether `app.1.log` beside `app.log` is its rotated file, and not a log of its own.'
+    doc: 'Whether a file such as `app.1.log` is treated as a rotated copy of `app.log` instead of a separate log.'
   },
   encoding: { ...setting.oneOf(['utf-8', 'latin1'], 'utf-8'), importance: 'LOW', doc: 'The encoding of the lines.' }
 })

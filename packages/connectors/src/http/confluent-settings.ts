@@ -19,40 +19,53 @@ const confluentSettings = definePluginSettings({
     importance: 'HIGH',
     doc: `The URL. After its host it may contain \${topic}, \${key} and fields of the value, such as \${customer.id}.`
   },
-  'request.method': { ...setting.oneOf(METHODS, 'POST'), doc: 'The method of requests with values.' },
+  'request.method': { ...setting.oneOf(METHODS, 'POST'), doc: 'The HTTP method of requests that carry values.' },
   'request.body.format': {
     ...setting.oneOf(['string', 'json'], 'string'),
-    doc: "string is Java's text of a value, such as Struct{id=1}."
+    doc: "The body format. With string, a value is sent in Java's string representation, such as Struct{id=1}."
   },
-  'json.decimal.format': { ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'), doc: 'The form of decimals in JSON.' },
-  'behavior.on.null.values': { ...setting.oneOf(ON_NULL, 'ignore'), doc: 'The effect of a record without a value.' },
-  'behavior.on.error': { ...setting.oneOf(ON_ERROR, 'fail'), doc: 'The effect of a record that the server refuses.' },
-  headers: { ...setting.string(), type: 'PASSWORD', doc: 'Headers as NAME:VALUE. Those of the record are sent too.' },
-  'header.separator': { ...setting.string('|'), doc: 'The text between those headers.' },
+  'json.decimal.format': {
+    ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'),
+    doc: 'How decimals are represented in JSON.'
+  },
+  'behavior.on.null.values': {
+    ...setting.oneOf(ON_NULL, 'ignore'),
+    doc: 'How to handle a record with a null value (a tombstone).'
+  },
+  'behavior.on.error': { ...setting.oneOf(ON_ERROR, 'fail'), doc: 'How to handle a record that the server rejects.' },
+  headers: {
+    ...setting.string(),
+    type: 'PASSWORD',
+    doc: "Request headers, as NAME:VALUE. The record's headers are sent too."
+  },
+  'header.separator': { ...setting.string('|'), doc: 'The separator between the request headers.' },
   'http.request.timeout.ms': {
     ...setting.int(30000, { min: 1, max: 2_000_000_000 }),
-    doc: 'The time that a request may take.'
+    doc: 'The request timeout.'
   },
   'http.proxy.host': { ...setting.string(), doc: 'The host of an HTTP proxy.' },
-  'http.proxy.port': { ...setting.int(0, { min: -1, max: 65535 }), doc: 'The port of that proxy.' },
-  'http.proxy.user': { ...setting.string(), doc: 'The user of that proxy.' },
+  'http.proxy.port': { ...setting.int(0, { min: -1, max: 65535 }), doc: 'The port of the proxy.' },
+  'http.proxy.user': { ...setting.string(), doc: 'The user name for the proxy.' },
   'http.proxy.password': { ...setting.string(), type: 'PASSWORD', doc: 'The password of that user.' },
-  'auth.type': { ...setting.oneOf(AUTHORIZATIONS, 'NONE'), doc: 'The kind of login.' },
+  'auth.type': { ...setting.oneOf(AUTHORIZATIONS, 'NONE'), doc: 'The authentication method.' },
   'connection.user': { ...setting.string(), doc: 'The user, for BASIC.' },
   'connection.password': { ...setting.string(), type: 'PASSWORD', doc: 'The password of that user.' },
-  'oauth2.token.url': { ...setting.string(), doc: 'The URL that issues tokens.' },
-  'oauth2.client.id': { ...setting.string(), doc: 'The id of the client.' },
-  'oauth2.client.secret': { ...setting.string(), type: 'PASSWORD', doc: 'The secret of the client.' },
-  'oauth2.client.scope': { ...setting.string('any'), doc: 'The scope to ask for.' },
+  'oauth2.token.url': { ...setting.string(), doc: 'The URL of the OAuth 2 token endpoint.' },
+  'oauth2.client.id': { ...setting.string(), doc: 'The OAuth 2 client id.' },
+  'oauth2.client.secret': { ...setting.string(), type: 'PASSWORD', doc: 'The OAuth 2 client secret.' },
+  'oauth2.client.scope': { ...setting.string('any'), doc: 'The OAuth 2 scope to request.' },
   'oauth2.client.auth.mode': {
     ...setting.oneOf(['header', 'url'], 'header'),
-    doc: 'Whether id and secret are sent in a header or in the form.'
+    doc: 'Whether the client id and secret are sent in a header or in the form body.'
   },
-  'oauth2.token.property': { ...setting.string('access_token'), doc: 'The field of the token in the response.' },
+  'oauth2.token.property': {
+    ...setting.string('access_token'),
+    doc: 'The response field that contains the access token.'
+  },
   'batch.max.size': { ...setting.int(1, { min: 1 }), doc: 'Maximum number of values in a request.' },
-  'batch.json.as.array': { ...setting.boolean(true), doc: 'Whether even a single JSON value is in a list.' },
+  'batch.json.as.array': { ...setting.boolean(true), doc: 'Whether even a single JSON value is sent in an array.' },
   'batch.prefix': { ...setting.string(), doc: 'The text before the first value of a batch.' },
-  'batch.separator': { ...setting.string(','), doc: 'The text between the values of a batch.' },
+  'batch.separator': { ...setting.string(','), doc: 'The separator between the values of a batch.' },
   'batch.suffix': { ...setting.string(), doc: 'The text after the last value of a batch.' },
   'retry.on.status.codes': { ...setting.list(['400-']), doc: 'The statuses to retry, such as 404,500-599.' }
 })

@@ -29,10 +29,16 @@ const reportSettings = definePluginSettings({
 const topicSettings = (suffix: string) =>
   definePluginSettings({
     name: { ...setting.string(), doc: `The topic; empty for none. Default: \${connector}-${suffix}.` },
-    partitions: { ...setting.int(1, { min: 1 }), doc: 'The partitions of a new topic.' },
-    'replication.factor': { ...setting.int(undefined, { min: 1 }), doc: 'Its replicas; by default up to 3.' },
+    partitions: { ...setting.int(1, { min: 1 }), doc: 'The partition count of a new topic.' },
+    'replication.factor': {
+      ...setting.int(undefined, { min: 1 }),
+      doc: 'The replication factor of a new topic; by default up to 3.'
+    },
     'key.format': { ...setting.oneOf(FORMATS, 'json'), doc: 'Reports have no key.' },
-    'value.format': { ...setting.oneOf(FORMATS, 'json'), doc: 'json quotes the text.' }
+    'value.format': {
+      ...setting.oneOf(FORMATS, 'json'),
+      doc: 'The format of report values. With json, the text is quoted.'
+    }
   })
 
 export const reportDefinitions: Definitions = {

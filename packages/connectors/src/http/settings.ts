@@ -11,49 +11,61 @@ const FRAMING = ['batch.prefix', 'batch.separator', 'batch.suffix']
 
 export const httpSettings = definePluginSettings({
   'http.url': { ...setting.required(setting.string()), importance: 'HIGH', doc: 'The URL that records are posted to.' },
-  'http.authorization.type': { ...setting.oneOf(AUTHORIZATIONS, 'none'), doc: 'The kind of login.' },
+  'http.authorization.type': { ...setting.oneOf(AUTHORIZATIONS, 'none'), doc: 'The authentication method.' },
   'http.headers.authorization': {
     ...setting.string(),
     type: 'PASSWORD',
-    doc: 'The header Authorization, for the type static.'
+    doc: 'The Authorization header, if http.authorization.type is static.'
   },
-  'http.headers.content.type': { ...setting.string(), doc: 'The header Content-Type.' },
-  'http.headers.additional': { ...setting.listOrEmpty(), doc: 'Further headers, as NAME:VALUE.' },
-  'http.timeout': { ...setting.int(30, { min: 1, max: 2_000_000 }), doc: 'The seconds that a request may take.' },
+  'http.headers.content.type': { ...setting.string(), doc: 'The Content-Type header.' },
+  'http.headers.additional': { ...setting.listOrEmpty(), doc: 'Additional headers, as a list of NAME:VALUE.' },
+  'http.timeout': { ...setting.int(30, { min: 1, max: 2_000_000 }), doc: 'The request timeout, in seconds.' },
   'http.proxy.host': { ...setting.string(), doc: 'The host of an HTTP proxy.' },
-  'http.proxy.port': { ...setting.int(-1, { min: -1, max: 65535 }), doc: 'The port of that proxy.' },
-  'http.ssl.truststore.location': { ...setting.string(), doc: 'The certificates to trust, in JKS or PKCS #12.' },
-  'http.ssl.truststore.password': { ...setting.string(), type: 'PASSWORD', doc: 'The password of that store.' },
-  'http.ssl.trust.all.certs': { ...setting.boolean(false), doc: 'Whether any certificate is accepted.' },
-  'oauth2.access.token.url': { ...setting.string(), doc: 'The URL that issues tokens.' },
-  'oauth2.client.id': { ...setting.string(), doc: 'The id of the client.' },
-  'oauth2.client.secret': { ...setting.string(), type: 'PASSWORD', doc: 'The secret of the client.' },
-  'oauth2.client.scope': { ...setting.string(), doc: 'The scope to ask for.' },
+  'http.proxy.port': { ...setting.int(-1, { min: -1, max: 65535 }), doc: 'The port of the proxy.' },
+  'http.ssl.truststore.location': { ...setting.string(), doc: 'The truststore file, in JKS or PKCS #12 format.' },
+  'http.ssl.truststore.password': { ...setting.string(), type: 'PASSWORD', doc: 'The password of the truststore.' },
+  'http.ssl.trust.all.certs': {
+    ...setting.boolean(false),
+    doc: 'Whether to accept any server certificate without verification.'
+  },
+  'oauth2.access.token.url': { ...setting.string(), doc: 'The URL of the OAuth 2 token endpoint.' },
+  'oauth2.client.id': { ...setting.string(), doc: 'The OAuth 2 client id.' },
+  'oauth2.client.secret': { ...setting.string(), type: 'PASSWORD', doc: 'The OAuth 2 client secret.' },
+  'oauth2.client.scope': { ...setting.string(), doc: 'The OAuth 2 scope to request.' },
   'oauth2.client.authorization.mode': {
     ...setting.oneOf(['HEADER', 'URL'], 'HEADER'),
-    doc: 'Whether id and secret are sent in a header or in the form.'
+    doc: 'Whether the client id and secret are sent in a header or in the form body.'
   },
-  'oauth2.grant.type': { ...setting.string('client_credentials'), doc: 'The grant to ask for.' },
-  'oauth2.request.grant.type.property': { ...setting.string('grant_type'), doc: 'The field of the grant in the form.' },
-  'oauth2.request.client.id.property': { ...setting.string('client_id'), doc: 'The field of the id in the form.' },
+  'oauth2.grant.type': { ...setting.string('client_credentials'), doc: 'The OAuth 2 grant type.' },
+  'oauth2.request.grant.type.property': {
+    ...setting.string('grant_type'),
+    doc: 'The form field that carries the grant type.'
+  },
+  'oauth2.request.client.id.property': {
+    ...setting.string('client_id'),
+    doc: 'The form field that carries the client id.'
+  },
   'oauth2.request.client.secret.property': {
     ...setting.string('client_secret'),
-    doc: 'The field of the secret in the form.'
+    doc: 'The form field that carries the client secret.'
   },
   'oauth2.response.token.property': {
     ...setting.string('access_token'),
-    doc: 'The field of the token in the response.'
+    doc: 'The response field that contains the access token.'
   },
-  'oauth2.token.renew.on.status.codes': { ...setting.list(['401']), doc: 'The statuses of an expired token.' },
+  'oauth2.token.renew.on.status.codes': {
+    ...setting.list(['401']),
+    doc: 'The HTTP status codes that cause the token to be renewed.'
+  },
   'batching.enabled': {
     ...setting.boolean(false),
-    doc: 'Whether several values are sent together. They form a JSON list; under the class of Aiven, or with a prefix, separator or suffix, lines.'
+    doc: "Whether to send several values in one request. A batch is a JSON array, but is delimited text under Aiven's class or if a prefix, separator or suffix is set."
   },
   'batch.max.size': { ...setting.int(500, { min: 1 }), doc: 'Maximum number of values in a request.' },
   'batch.prefix': { ...setting.string(), doc: 'The text before the first value of a batch.' },
-  'batch.separator': { ...setting.string(), doc: 'The text between the values of a batch.' },
+  'batch.separator': { ...setting.string(), doc: 'The separator between the values of a batch.' },
   'batch.suffix': { ...setting.string(), doc: 'The text after the last value of a batch.' },
-  'decimal.format': { ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'), doc: 'The form of decimals.' }
+  'decimal.format': { ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'), doc: 'How decimals are represented.' }
 })
 
 const served: Definitions = { ...httpSettings.descriptions, ...retryDefinitions }

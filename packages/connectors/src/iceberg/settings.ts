@@ -44,44 +44,52 @@ const flag = (doc: string) => ({ ...setting.boolean(false), doc })
 const count = (byDefault: number, min: number, doc: string) => ({ ...setting.wholeNumber(byDefault, { min }), doc })
 
 const definitions = definePluginSettings({
-  'iceberg.tables': { ...setting.listOrEmpty(), importance: 'HIGH', doc: 'The tables, each as `namespace.table`.' },
-  'iceberg.tables.dynamic-enabled': flag('The route field has the name of the table, which is put in lower case.'),
+  'iceberg.tables': {
+    ...setting.listOrEmpty(),
+    importance: 'HIGH',
+    doc: 'The target tables, each as `namespace.table`.'
+  },
+  'iceberg.tables.dynamic-enabled': flag(
+    'Routes each record to the table whose name is in the route field, converted to lowercase.'
+  ),
   'iceberg.tables.route-field': text(
-    'The field that names the table, or that `iceberg.table.NAME.route-regex` must match.'
+    'The field that contains the table name, or that `iceberg.table.NAME.route-regex` must match.'
   ),
   'iceberg.tables.default-commit-branch': {
     ...setting.string('main'),
-    doc: 'The branch; for one table, `iceberg.table.NAME.commit-branch`.'
+    doc: 'The branch to commit to. `iceberg.table.NAME.commit-branch` overrides it for one table.'
   },
-  'iceberg.tables.default-id-columns': text('The columns of the key; for one table, `iceberg.table.NAME.id-columns`.'),
+  'iceberg.tables.default-id-columns': text(
+    'The key columns. `iceberg.table.NAME.id-columns` overrides them for one table.'
+  ),
   'iceberg.tables.default-partition-by': text(
-    'The partitions of new tables, such as `day(at),region`; for one table, `iceberg.table.NAME.partition-by`.'
+    'The partition spec of new tables, such as `day(at),region`. `iceberg.table.NAME.partition-by` overrides it for one table.'
   ),
   'iceberg.tables.auto-create-enabled': flag(
     'Creates missing tables, with the properties `iceberg.tables.auto-create-props.NAME`.'
   ),
   'iceberg.tables.evolve-schema-enabled': flag(
-    'Adds, widens and renames columns. Without it, fields that have no column are ignored. ' +
-      '`iceberg.tables.retype.FIELD=true` lets a field that does not fit get a new column, and ' +
-      '`iceberg.tables.rename.FIELD=NAME` follows a rename.'
+    'Enables schema evolution: the sink adds, widens and renames columns. Otherwise, it ignores fields that have no column. ' +
+      '`iceberg.tables.retype.FIELD=true` creates a new column for a field that no longer fits its column, and ' +
+      '`iceberg.tables.rename.FIELD=NAME` declares that a field was renamed.'
   ),
   'iceberg.tables.text-fallback-enabled': flag(
-    'A new column is text when no other type holds its first values, or when the names in it are ids. ' +
+    'Makes a new column a string if no other type fits its first values, or if they are objects whose keys look like ids. ' +
       '`iceberg.tables.column.FIELD=TYPE` declares a type, or `json`, `map`, `struct`, `omit` or `auto`.'
   ),
   'iceberg.tables.record-columns': {
     ...setting.listOrEmpty(),
     doc: "Adds columns such as `_offset` for the record's `time`, `key`, `topic`, `partition`, `offset` or `headers`."
   },
-  [REKEY_SETTING]: flag('An upsert table adopts a changed record key that comes without a snapshot.'),
-  'iceberg.tables.schema-force-optional': flag('New columns are optional.'),
-  'iceberg.tables.schema-case-insensitive': flag('Fields match columns case-insensitively.'),
+  [REKEY_SETTING]: flag('Lets an upsert table adopt a new record key without a new snapshot.'),
+  'iceberg.tables.schema-force-optional': flag('Makes all new columns optional.'),
+  'iceberg.tables.schema-case-insensitive': flag('Matches fields to columns case-insensitively.'),
   'iceberg.tables.replace-null-with-default': {
     ...setting.boolean(true),
-    doc: 'A null becomes the default of its field, except in upserts.'
+    doc: "Replaces a null with the field's default value, except in upserts."
   },
   'iceberg.tables.time-types-enabled': flag(
-    'The times, decimals and UUIDs of Avro and Debezium get columns of these types, as they always do with upserts.'
+    'Maps the time, decimal and UUID types of Avro and Debezium to the matching Iceberg types. Upserts always do this.'
   ),
   'iceberg.tables.upsert-mode-enabled': flag(
     "Keeps the last row of each key, and applies tombstones and Debezium's envelopes."
@@ -89,18 +97,18 @@ const definitions = definePluginSettings({
   'unavailable.value.placeholder': PLACEHOLDER,
   ...keyedCopySettings,
   'iceberg.catalog.type': {
-    ...text('`rest`, or `hadoop` for a folder or bucket without a server.'),
+    ...text('The catalog type: `rest`, or `hadoop` for a folder or bucket without a catalog server.'),
     importance: 'HIGH'
   },
-  'iceberg.catalog.uri': text('The address of the REST catalog. `iceberg.catalog.header.NAME` adds a header.'),
+  'iceberg.catalog.uri': text('The URL of the REST catalog. `iceberg.catalog.header.NAME` adds a request header.'),
   'iceberg.catalog.warehouse': text(
-    'An absolute path or `s3://BUCKET/PREFIX`; for a REST catalog, its warehouse name.'
+    'The warehouse location, as an absolute path or `s3://BUCKET/PREFIX`. For a REST catalog, the warehouse name.'
   ),
   'iceberg.catalog.new-tables.location': text(
-    'For a REST catalog that chooses no location: new tables go to `NAMESPACE/TABLE` below this one.'
+    'The base location of new tables, for a REST catalog that does not choose one. Each table is created in `NAMESPACE/TABLE` under it.'
   ),
-  'iceberg.catalog.token': secret('A bearer token.'),
-  'iceberg.catalog.credential': secret('`ID:SECRET` for OAuth 2.'),
+  'iceberg.catalog.token': secret('A bearer token for the REST catalog.'),
+  'iceberg.catalog.credential': secret('The OAuth 2 client credentials, as `ID:SECRET`.'),
   'iceberg.catalog.oauth2-server-uri': text("The token endpoint; default: the catalog's `v1/oauth/tokens`."),
   'iceberg.catalog.scope': text('The scope of the token; default: `catalog`.'),
   'iceberg.catalog.rest.auth.type': {
@@ -110,50 +118,64 @@ const definitions = definePluginSettings({
   'iceberg.catalog.rest.auth.basic.password': secret('The password of `iceberg.catalog.rest.auth.basic.username`.'),
   'iceberg.catalog.rest.signing-name': text('The service for SigV4, such as `glue`; default: `execute-api`.'),
   'iceberg.catalog.rest.signing-region': text('The region for SigV4.'),
-  'iceberg.catalog.rest.access-key-id': text("The key for SigV4; default: AWS's credential provider chain."),
+  'iceberg.catalog.rest.access-key-id': text(
+    'The access key id for SigV4; default: the AWS credential provider chain.'
+  ),
   'iceberg.catalog.rest.secret-access-key': secret('The secret of that key.'),
   'iceberg.catalog.rest.session-token': secret('The token of that key.'),
   'iceberg.catalog.client.region': text('The region of the bucket; default: `AWS_REGION`.'),
-  'iceberg.catalog.client.assume-role.arn': text('A role to assume.'),
-  'iceberg.catalog.s3.endpoint': text('The address of a store other than Amazon S3.'),
+  'iceberg.catalog.client.assume-role.arn': text('The ARN of a role to assume.'),
+  'iceberg.catalog.s3.endpoint': text('The endpoint of an S3-compatible store other than Amazon S3.'),
   'iceberg.catalog.s3.path-style-access': text(
-    'With `true` the bucket is a part of the path; the default with an endpoint.'
+    'With `true`, the bucket name is part of the URL path. This is the default if an endpoint is set.'
   ),
   'iceberg.catalog.s3.access-key-id': text(
-    "The key for S3 if the catalog vends none; default: AWS's credential provider chain."
+    'The access key id for S3, used if the catalog vends no credentials; default: the AWS credential provider chain.'
   ),
   'iceberg.catalog.s3.secret-access-key': secret('The secret of that key.'),
   'iceberg.catalog.s3.session-token': secret('The token of that key.'),
   'iceberg.catalog.s3.remote-signing-enabled': text(
-    'With `true` a REST catalog signs the requests to S3; default: if it offers that, and the sink has no keys.'
+    'With `true`, the REST catalog signs S3 requests. By default, it does so if it offers remote signing and the sink has no credentials.'
   ),
-  'iceberg.catalog.s3.delete-enabled': text('With `false` no file is removed from S3.'),
+  'iceberg.catalog.s3.delete-enabled': text('With `false`, the sink never deletes files from S3.'),
   'iceberg.catalog.s3.sse.type': {
     ...setting.oneOf(['none', 's3', 'kms', 'dsse-kms']),
-    doc: 'Encryption by S3, with the key `iceberg.catalog.s3.sse.key`.'
+    doc: 'The type of S3 server-side encryption. `iceberg.catalog.s3.sse.key` sets the key.'
   },
-  'iceberg.control.commit.interval-ms': count(300_000, 0, 'How long a record waits for its commit.'),
-  'iceberg.control.commit.bytes': count(512 * MIB, 1, 'A task commits earlier when it has collected this much.'),
-  'iceberg.buffer.bytes': count(64 * MIB, 1, 'The memory per task for rows that are not written to a file yet.'),
+  'iceberg.control.commit.interval-ms': count(
+    300_000,
+    0,
+    'The commit interval: how long a record may wait before it is committed.'
+  ),
+  'iceberg.control.commit.bytes': count(
+    512 * MIB,
+    1,
+    'A task commits before the interval ends once it has collected this many bytes.'
+  ),
+  'iceberg.buffer.bytes': count(64 * MIB, 1, 'The memory per task for rows that have not yet been written to a file.'),
   'iceberg.control.topic': {
     ...setting.string('control-iceberg'),
-    doc: "Only read, for the files that Apache's sink has left uncommitted."
+    doc: "The control topic of Apache's sink. This sink only reads it, to find files that Apache's sink left uncommitted."
   },
-  'iceberg.connect.group-id': text("The group that Apache's sink had, if not `connect-NAME`."),
+  'iceberg.connect.group-id': text("The consumer group that Apache's sink used, if it was not `connect-NAME`."),
   'iceberg.restored.records': {
     ...setting.oneOf(['fail', 'skip', 'write'], 'fail'),
-    doc: 'For a topic that was created again, and begins with offsets and timestamps that a table has passed.'
+    doc: 'How to handle a recreated topic whose first records have offsets and timestamps that the table has already passed, as after a restore.'
   },
   'iceberg.upkeep.tables': {
     ...setting.oneOf(['created', 'all', 'none'], 'created'),
-    doc: 'The tables whose snapshots expire and whose files are merged; `created` means by Odradek.'
+    doc: 'The tables that get maintenance (snapshot expiry and compaction). `created` means those that Odradek created.'
   },
   'iceberg.upkeep.snapshots': count(
     100,
     1,
-    'The snapshots to keep, unless the table sets `history.expire.max-snapshot-age-ms`.'
+    'The number of snapshots to keep, unless the table sets `history.expire.max-snapshot-age-ms`.'
   ),
-  'iceberg.upkeep.commits': count(10, 1, 'After this many commits, snapshots expire and small files are merged.'),
+  'iceberg.upkeep.commits': count(
+    10,
+    1,
+    'The number of commits between maintenance runs, which expire snapshots and compact small files.'
+  ),
   'iceberg.upkeep.deleted-percent': {
     ...setting.wholeNumber(30, { min: 0, max: 100 }),
     doc: 'A file is rewritten when this percentage of its rows is deleted. With `0`, maintenance leaves no delete files; that is the default for an older table that has no position deletes.'

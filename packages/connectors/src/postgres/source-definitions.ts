@@ -13,13 +13,13 @@ export const sourceSettings = defineSettings(
     'topic.prefix': {
       ...topicPart(setting.stringOrEmpty()),
       importance: 'HIGH',
-      doc: 'Topics are named PREFIX.SCHEMA.TABLE. Required.'
+      doc: 'The prefix of topic names, which have the form PREFIX.SCHEMA.TABLE. Required.'
     },
     'record.format': {
       ...setting.hidingDefault(setting.oneOf(['debezium', 'odradek'], 'odradek')),
-      doc: 'The format of records and the defaults. By default that of the offset, or else that of the class name.'
+      doc: 'The record format, which also determines the defaults of other settings. If unset, the format stored in the offset is used, or else the format of the connector class.'
     },
-    'topic.delimiter': { ...topicPart(setting.string('.')), doc: 'The text between the parts of the name of a topic.' },
+    'topic.delimiter': { ...topicPart(setting.string('.')), doc: 'The separator between the parts of a topic name.' },
     'topic.naming.strategy': {
       ...setting.matching(
         setting.stringOrEmpty(),
@@ -28,34 +28,38 @@ export const sourceSettings = defineSettings(
       ),
       doc: "With Debezium's DefaultTopicNamingStrategy, topics are named PREFIX.TABLE."
     },
-    'database.hostname': { ...setting.required(setting.string()), importance: 'HIGH', doc: 'The host of the server.' },
-    'database.port': { ...setting.int(5432, { min: 1, max: 65535 }), doc: 'The port of the server.' },
+    'database.hostname': {
+      ...setting.required(setting.string()),
+      importance: 'HIGH',
+      doc: 'The host name of the PostgreSQL server.'
+    },
+    'database.port': { ...setting.int(5432, { min: 1, max: 65535 }), doc: 'The port of the PostgreSQL server.' },
     'database.dbname': {
       ...setting.required(setting.string()),
       importance: 'HIGH',
-      doc: 'The database with the tables.'
+      doc: 'The database to capture changes from.'
     },
     'database.user': {
       ...setting.required(setting.string()),
       importance: 'HIGH',
-      doc: 'A role with the attribute REPLICATION.'
+      doc: 'The role to connect as. It needs the REPLICATION attribute.'
     },
     'database.password': {
       ...setting.stringOrEmpty(),
       type: 'PASSWORD',
       importance: 'HIGH',
-      doc: 'The password of that role.'
+      doc: 'The password for database.user.'
     },
     'database.sslmode': {
       ...setting.oneOf(SSL_MODES, 'prefer'),
-      doc: 'Whether TLS is used and the server is verified.'
+      doc: "Whether to use TLS, and how to verify the server's certificate."
     },
     'database.sslrootcert': { ...setting.stringOrEmpty(), doc: 'A PEM file with the trusted certificates.' },
-    'database.sslcert': { ...setting.stringOrEmpty(), doc: 'A PEM file with the certificate of the client.' },
-    'database.sslkey': { ...setting.stringOrEmpty(), doc: 'A PEM file with the key of the client.' },
+    'database.sslcert': { ...setting.stringOrEmpty(), doc: 'A PEM file with the client certificate.' },
+    'database.sslkey': { ...setting.stringOrEmpty(), doc: "A PEM file with the client's private key." },
     'plugin.name': {
       ...setting.oneOf(['pgoutput', 'decoderbufs', 'wal2json']),
-      doc: 'The log is decoded by pgoutput in any case.'
+      doc: 'Accepted for compatibility. The source always uses pgoutput.'
     },
     'slot.name': {
       ...setting.matching(
@@ -67,55 +71,58 @@ export const sourceSettings = defineSettings(
     },
     'slot.failover': {
       ...setting.boolean(false),
-      doc: 'Whether standbys synchronize the new slot. Needs PostgreSQL 17.'
+      doc: 'Whether a new slot is created as a failover slot, which standbys synchronize. Requires PostgreSQL 17.'
     },
     'slot.drop.on.stop': {
       ...setting.boolean(false),
-      doc: 'For testing: each stop of the task drops the slot, and the next start is like the first.'
+      doc: 'For testing: drops the slot whenever the task stops, so that it starts from scratch the next time.'
     },
     'publication.name': {
       ...setting.matching(setting.string('dbz_publication'), /^[ -~]{1,63}$/, 'at most 63 ASCII characters'),
-      doc: 'The publication with the tables. Its column lists and row filters limit snapshots too. With an existing one the role only needs REPLICATION and SELECT.'
+      doc: 'The publication to stream from. Its column lists and row filters also apply to snapshots. If it already exists, the role needs only REPLICATION and SELECT.'
     },
     'publication.autocreate.mode': {
       ...setting.hidingDefault(setting.oneOf(['filtered', 'all_tables', 'no_tables', 'disabled'], 'filtered')),
-      doc: "The tables of the publication. Default: all_tables in Debezium's format, otherwise filtered."
+      doc: "Whether the source creates the publication, and for which tables. Default: all_tables in Debezium's format, otherwise filtered."
     },
     'publish.via.partition.root': {
       ...setting.hidingDefault(setting.boolean(true)),
-      doc: "Whether a new publication gives partitions the topic of their table. Default: false in Debezium's format."
+      doc: "Whether a new publication sends the changes of partitions to the topic of their parent table. Default: false in Debezium's format, otherwise true."
     },
     'replica.identity.autoset.values': {
       ...setting.stringOrEmpty(),
-      doc: 'Items PATTERN:IDENTITY, which are applied to tables at each start.'
+      doc: 'Replica identities to set on matching tables at each startup, as a list of PATTERN:IDENTITY.'
     },
-    'schema.include.list': { ...setting.stringOrEmpty(), doc: 'Patterns for the captured schemas.' },
-    'schema.exclude.list': { ...setting.stringOrEmpty(), doc: 'Patterns for the schemas that are excluded.' },
+    'schema.include.list': { ...setting.stringOrEmpty(), doc: 'Regular expressions for the schemas to capture.' },
+    'schema.exclude.list': { ...setting.stringOrEmpty(), doc: 'Regular expressions for the schemas to exclude.' },
     'table.include.list': {
       ...setting.stringOrEmpty(),
-      doc: 'Patterns for the captured tables, as SCHEMA.TABLE. A pattern without a match gets a warning.'
+      doc: 'Regular expressions for the tables to capture, matched against SCHEMA.TABLE. An expression that matches no table causes a warning.'
     },
-    'table.exclude.list': { ...setting.stringOrEmpty(), doc: 'Patterns for the tables that are excluded.' },
+    'table.exclude.list': { ...setting.stringOrEmpty(), doc: 'Regular expressions for the tables to exclude.' },
     'column.include.list': {
       ...setting.stringOrEmpty(),
-      doc: 'Patterns for the columns in values, as SCHEMA.TABLE.COLUMN.'
+      doc: 'Regular expressions for the columns to include in record values, matched against SCHEMA.TABLE.COLUMN.'
     },
-    'column.exclude.list': { ...setting.stringOrEmpty(), doc: 'Patterns for the columns that are left out of values.' },
+    'column.exclude.list': {
+      ...setting.stringOrEmpty(),
+      doc: 'Regular expressions for the columns to exclude from record values.'
+    },
     'message.key.columns': {
       ...setting.matching(
         setting.stringOrEmpty(),
         /^(?:[^:;]+:[^:;]+(?:;\s*|$))*$/,
         'items TABLE:COLUMN,COLUMN with semicolons between them'
       ),
-      doc: 'Other keys than the primary ones, as TABLE:COLUMN,COLUMN;TABLE:COLUMN. Deletes need these columns in the replica identity.'
+      doc: 'Columns to use as the record key instead of the primary key, as TABLE:COLUMN,COLUMN;TABLE:COLUMN. For deletes, the replica identity must include them.'
     },
     'message.prefix.include.list': {
       ...setting.stringOrEmpty(),
-      doc: 'Patterns for the prefixes of the captured logical messages.'
+      doc: 'Regular expressions for the prefixes of the logical decoding messages to capture.'
     },
     'message.prefix.exclude.list': {
       ...setting.stringOrEmpty(),
-      doc: 'Patterns for the prefixes of the messages that are excluded.'
+      doc: 'Regular expressions for the prefixes of the logical decoding messages to exclude.'
     },
     'table.poll.interval.ms': {
       ...setting.int(10000, { min: 1, max: INT_MAX }),
@@ -131,59 +138,59 @@ export const sourceSettings = defineSettings(
     },
     'topic.escape.enabled': {
       ...setting.boolean(false),
-      doc: 'Whether a character that no topic can have becomes its code, such as _u00e4, and not _.'
+      doc: 'Whether a character that is invalid in a topic name is escaped, as in _u00e4, instead of being replaced with an underscore.'
     },
     'snapshot.mode': {
       ...setting.oneOf(['initial', 'always', 'when_needed', 'no_data', 'never', 'exported'], 'initial'),
-      doc: 'Whether existing rows are copied. no_data copies none, when_needed also starts anew after a lost slot, and always copies at each start.'
+      doc: 'When to take a snapshot of the existing rows. With no_data, never; with initial, at the first startup; with when_needed, also after the slot is lost; with always, at every startup.'
     },
     'snapshot.include.collection.list': {
       ...setting.stringOrEmpty(),
-      doc: 'Patterns for the only tables whose existing rows are copied.'
+      doc: 'Regular expressions that limit the snapshot to matching tables.'
     },
     'signal.data.collection': {
       ...setting.matching(setting.stringOrEmpty(), /^[^.,]+\.[^.,]+$/, 'one table, as SCHEMA.TABLE'),
-      doc: 'The table for signals, as SCHEMA.TABLE.'
+      doc: 'The signal table, as SCHEMA.TABLE.'
     },
     'signal.enabled.channels': {
       ...setting.list(['source']),
-      doc: 'The signal channels: source (that table) and kafka.'
+      doc: 'Where signals are read from: source (the signal table), kafka, or both.'
     },
     'signal.kafka.topic': {
       ...setting.matching(setting.stringOrEmpty(), /^[\w.-]*$/, 'the name of a topic'),
-      doc: 'The topic for signals, whose key is topic.prefix. Default: PREFIX-signal.'
+      doc: "The signal topic. A signal's record key must equal topic.prefix. Default: PREFIX-signal."
     },
     'signal.kafka.bootstrap.servers': {
       ...setting.stringOrEmpty(),
-      doc: 'Its brokers. Other settings of the consumer are signal.consumer.*.'
+      doc: 'The brokers that host the signal topic. Use signal.consumer.* for other consumer settings.'
     },
     'signal.kafka.groupId': {
       ...setting.string('kafka-signal'),
-      doc: 'The group whose offset names the first signal. It gets no commits.'
+      doc: 'The consumer group whose committed offset determines the first signal to read. The source commits no offsets to it.'
     },
     'skip.messages.without.change': {
       ...setting.boolean(false),
-      doc: 'Whether an update of no captured column is left out. Needs REPLICA IDENTITY FULL.'
+      doc: 'Whether to skip an update that changes no captured column. Requires REPLICA IDENTITY FULL.'
     },
     'provide.transaction.metadata': {
       ...setting.boolean(false),
-      doc: 'Whether records name their transaction, and a topic has the bounds of transactions.'
+      doc: 'Whether to add transaction metadata to records, and to write BEGIN and END events to the transaction topic.'
     },
     'topic.transaction': {
       ...topicPart(setting.string('transaction')),
-      doc: 'The name of that topic after the prefix.'
+      doc: 'The name of the transaction topic, which is appended to topic.prefix.'
     },
     'extended.headers.enabled': {
       ...setting.hidingDefault(setting.boolean(false)),
-      doc: "Whether headers name the connector, in Debezium's format."
+      doc: "Whether records get headers that identify the connector. Applies only to Debezium's format, where the default is true."
     },
     'schema.name.adjustment.mode': {
       ...setting.hidingDefault(setting.oneOf(NAME_ADJUSTMENTS, 'none')),
-      doc: 'How the names of schemas are fitted to Avro.'
+      doc: 'How schema names are adjusted to be valid in Avro.'
     },
     'field.name.adjustment.mode': {
       ...setting.hidingDefault(setting.oneOf(NAME_ADJUSTMENTS, 'none')),
-      doc: 'How the names of fields are fitted to Avro.'
+      doc: 'How field names are adjusted to be valid in Avro.'
     },
     'skipped.operations': {
       ...setting.matching(
@@ -191,36 +198,36 @@ export const sourceSettings = defineSettings(
         /^(?:none|[cudt](?:\s*,\s*[cudt])*)$/,
         'none, or a list of c, u, d and t'
       ),
-      doc: 'The operations without records: c, u, d, t (truncate), or none.'
+      doc: 'The operations to skip: a list of c (insert), u (update), d (delete) and t (truncate), or none.'
     },
-    'tombstones.on.delete': { ...setting.boolean(true), doc: 'Whether a record without a value follows each delete.' },
+    'tombstones.on.delete': { ...setting.boolean(true), doc: 'Whether each delete event is followed by a tombstone.' },
     'decimal.handling.mode': {
       ...setting.oneOf(['precise', 'string', 'double'], 'precise'),
-      doc: 'The form of numeric values.'
+      doc: 'How numeric values are represented.'
     },
     'time.precision.mode': {
       ...setting.oneOf(['adaptive', 'adaptive_time_microseconds', 'connect', 'microseconds', 'isostring'], 'adaptive'),
-      doc: 'The form of dates and times without a zone.'
+      doc: 'How dates and times without a time zone are represented.'
     },
     'binary.handling.mode': {
       ...setting.oneOf(['bytes', 'base64', 'base64-url-safe', 'hex'], 'bytes'),
-      doc: 'The form of bytea values.'
+      doc: 'How bytea values are represented.'
     },
     'interval.handling.mode': {
       ...setting.hidingDefault(setting.oneOf(['numeric', 'string'], 'string')),
-      doc: "The form of intervals; numeric in Debezium's format."
+      doc: "How intervals are represented. Default: numeric in Debezium's format, otherwise string."
     },
-    'hstore.handling.mode': { ...setting.oneOf(['json', 'map'], 'json'), doc: 'The form of hstore values.' },
-    'money.fraction.digits': { ...setting.int(2, { max: 100 }), doc: 'The scale of money.' },
+    'hstore.handling.mode': { ...setting.oneOf(['json', 'map'], 'json'), doc: 'How hstore values are represented.' },
+    'money.fraction.digits': { ...setting.int(2, { max: 100 }), doc: 'The number of decimal places in money values.' },
     'include.unknown.datatypes': {
       ...setting.boolean(false),
-      doc: "Whether Debezium's format has columns of other types, as the bytes of their text."
+      doc: "In Debezium's format, whether to include columns of unknown types, as the bytes of their text representation."
     },
     'event.converting.failure.handling.mode': {
       ...setting.hidingDefault(setting.oneOf(['fail', 'warn', 'skip'], 'fail')),
-      doc: "Whether a value that its schema cannot hold ends the task, or becomes null. Default: warn in Debezium's format."
+      doc: "Whether a value that does not fit its schema fails the task or becomes null. Default: warn in Debezium's format."
     },
-    'array.handling.mode': { ...setting.oneOf(['array', 'string'], 'array'), doc: 'The form of arrays.' },
+    'array.handling.mode': { ...setting.oneOf(['array', 'string'], 'array'), doc: 'How arrays are represented.' },
     'event.processing.failure.handling.mode': {
       ...setting.oneOf(['fail', 'warn', 'skip', 'ignore'], 'fail'),
       doc: "The default of event.converting.failure.handling.mode in Odradek's format."
@@ -228,25 +235,28 @@ export const sourceSettings = defineSettings(
     'unavailable.value.placeholder': PLACEHOLDER,
     'unavailable.value.reselect': {
       ...setting.boolean(false),
-      doc: 'Whether such values are read from the table instead.'
+      doc: 'Whether to query the table for unchanged TOAST values instead of sending the placeholder.'
     },
     'max.batch.size': {
       ...setting.int(2048, { min: 1, max: INT_MAX }),
-      doc: 'The number of records in a batch, and of rows in a snapshot chunk.'
+      doc: 'Maximum number of records in a batch, and of rows in a snapshot chunk.'
     },
     'heartbeat.interval.ms': {
       ...setting.int(0, { min: 0, max: INT_MAX }),
-      doc: "The time between heartbeats: offsets, the action query, and records in Debezium's format. Without them the slot still advances every 10 s."
+      doc: "The time between heartbeats. A heartbeat updates the offset, runs heartbeat.action.query and, in Debezium's format, sends a record. Without heartbeats, the slot still advances every 10 s."
     },
     'heartbeat.action.query': { ...setting.stringOrEmpty(), doc: 'A statement that runs with each heartbeat.' },
     'topic.heartbeat.prefix': {
       ...topicPart(setting.string('__debezium-heartbeat')),
-      doc: 'The topic of heartbeats is this, and the prefix.'
+      doc: "The first part of the heartbeat topic's name, which is followed by topic.prefix."
     },
-    'topic.heartbeat.name': { ...topicPart(setting.stringOrEmpty()), doc: 'The whole name of that topic instead.' },
+    'topic.heartbeat.name': {
+      ...topicPart(setting.stringOrEmpty()),
+      doc: 'The full name of the heartbeat topic. Overrides topic.heartbeat.prefix.'
+    },
     'errors.max.retries': {
       ...setting.int(-1, { min: -1, max: INT_MAX }),
-      doc: 'The number of attempts to connect again; -1 sets no limit. A connector that has never worked fails after five.'
+      doc: 'Maximum number of reconnection attempts; -1 for no limit. A connector that has never worked fails after five.'
     }
   },
   invalidSetting

@@ -14,7 +14,7 @@ export const INT_MAX = 2 ** 31 - 1
 
 export const PLACEHOLDER = {
   ...setting.string('__debezium_unavailable_value'),
-  doc: 'The text that stands for a large value which an update did not change.'
+  doc: 'The placeholder for a large (TOAST) value that an update did not change.'
 }
 
 export function invalidSetting(problem: InvalidSetting): ConfigError {

@@ -58,11 +58,11 @@ const TRANSLATED: Settings = {
 }
 
 const aivenSettings = definePluginSettings({
-  'aws.credentials.provider': { ...setting.string(), doc: "A provider of AWS's chain." },
-  'aws.sts.config.endpoint': { ...setting.string(), doc: "The address of AWS's service for roles." },
+  'aws.credentials.provider': { ...setting.string(), doc: 'A provider class from the AWS credential provider chain.' },
+  'aws.sts.config.endpoint': { ...setting.string(), doc: 'The URL of the AWS STS endpoint.' },
   'aws.s3.prefix': {
     ...setting.string(),
-    doc: 'The text before TOPIC-PARTITION-OFFSET in a name, in place of file.name.template.'
+    doc: 'The prefix of object names, before TOPIC-PARTITION-OFFSET. An alternative to file.name.template.'
   },
   'file.name.template': {
     ...setting.string(),
@@ -71,7 +71,7 @@ const aivenSettings = definePluginSettings({
   'file.name.timestamp.timezone': { ...setting.string(), doc: 'The zone of {{timestamp:unit=HH}}; default: UTC.' },
   'file.name.timestamp.source': {
     ...setting.oneOf(['wallclock', 'event']),
-    doc: 'The time in a name; default: wallclock.'
+    doc: 'The source of the timestamp in object names; default: wallclock.'
   },
   'file.compression.type': {
     ...setting.hidingDefault(setting.oneOf(['none', 'gzip', 'snappy', 'zstd'], 'gzip')),
@@ -83,8 +83,14 @@ const aivenSettings = definePluginSettings({
     ...setting.hidingDefault(setting.list(['value'])),
     doc: `Some of ${FIELDS.join(', ')}; default: value.`
   },
-  'format.output.fields.value.encoding': { ...setting.oneOf(['base64', 'none'], 'base64'), doc: 'Values in csv.' },
-  'format.output.envelope': { ...setting.boolean(true), doc: 'With false JSON has the only field, unnamed.' }
+  'format.output.fields.value.encoding': {
+    ...setting.oneOf(['base64', 'none'], 'base64'),
+    doc: 'The encoding of values in CSV output.'
+  },
+  'format.output.envelope': {
+    ...setting.boolean(true),
+    doc: 'With false, JSON output contains the single output field without an envelope.'
+  }
 })
 
 const current: Definitions = {

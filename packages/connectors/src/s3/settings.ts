@@ -10,159 +10,178 @@ const BUFFER_BYTES = 64 * 1024 * 1024
 
 /** Aiven's connector class uses these too, after its settings are translated. */
 export const s3Settings = definePluginSettings({
-  's3.bucket.name': { ...setting.required(setting.string()), importance: 'HIGH', doc: 'An existing bucket.' },
+  's3.bucket.name': {
+    ...setting.required(setting.string()),
+    importance: 'HIGH',
+    doc: 'The bucket to write to. It must already exist.'
+  },
   's3.region': { ...setting.string('us-west-2'), importance: 'HIGH', doc: 'The region of the bucket.' },
   's3.proxy.url': {
     ...setting.string(),
     type: 'PASSWORD',
-    doc: 'The URL of an HTTP proxy for the requests to the bucket.'
+    doc: 'The URL of an HTTP proxy for S3 requests.'
   },
   's3.proxy.user': { ...setting.string(), doc: 'The user name, if the proxy needs one.' },
-  's3.proxy.password': { ...setting.string(), type: 'PASSWORD', doc: 'The password of that user.' },
-  'store.url': { ...setting.string(), doc: 'The address of a store other than Amazon S3.' },
+  's3.proxy.password': { ...setting.string(), type: 'PASSWORD', doc: 'The password for the proxy.' },
+  'store.url': { ...setting.string(), doc: 'The endpoint of an S3-compatible store other than Amazon S3.' },
   's3.path.style.access.enabled': {
     ...setting.boolean(true),
-    doc: 'With false the bucket is a part of the host name.'
+    doc: 'Whether to use path-style URLs. With false, the bucket name is part of the host name.'
   },
   'aws.access.key.id': {
     ...setting.string(),
     importance: 'HIGH',
-    doc: "The id of the access key; without it, AWS's chain of providers."
+    doc: 'The access key id. If unset, the AWS credential provider chain is used.'
   },
   'aws.secret.access.key': {
     ...setting.string(),
     type: 'PASSWORD',
     importance: 'HIGH',
-    doc: 'The secret of the access key.'
+    doc: 'The secret access key.'
   },
   's3.credentials.provider.class': {
     ...setting.string(),
-    doc: "A provider of AWS's chain, or AwsAssumeRoleCredentialsProvider."
+    doc: 'A provider class from the AWS credential provider chain, or AwsAssumeRoleCredentialsProvider.'
   },
-  's3.credentials.provider.sts.role.arn': { ...setting.string(), doc: 'The role to assume.' },
+  's3.credentials.provider.sts.role.arn': { ...setting.string(), doc: 'The ARN of the role to assume.' },
   's3.credentials.provider.sts.role.session.name': {
     ...setting.string(),
-    doc: 'The name of the session of that role.'
+    doc: 'The session name for the assumed role.'
   },
-  's3.credentials.provider.sts.role.external.id': { ...setting.string(), doc: 'The external id of that role.' },
+  's3.credentials.provider.sts.role.external.id': { ...setting.string(), doc: 'The external id for the assumed role.' },
   's3.credentials.provider.sts.region': {
     ...setting.string(),
-    doc: 'The region of the service that gives the role; default: s3.region.'
+    doc: 'The region of the STS endpoint. Default: s3.region.'
   },
-  'aws.session.token': { ...setting.string(), type: 'PASSWORD', doc: 'The token of temporary credentials.' },
-  's3.ssea.name': { ...setting.string(), doc: 'The encryption in the store: AES256 or aws:kms.' },
-  's3.sse.kms.key.id': { ...setting.string(), doc: 'The key for aws:kms.' },
+  'aws.session.token': { ...setting.string(), type: 'PASSWORD', doc: 'The session token for temporary credentials.' },
+  's3.ssea.name': { ...setting.string(), doc: 'The server-side encryption algorithm: AES256 or aws:kms.' },
+  's3.sse.kms.key.id': { ...setting.string(), doc: 'The KMS key id for aws:kms encryption.' },
   's3.acl.canned': { ...setting.string(), doc: 'The canned ACL of new objects.' },
   's3.object.tagging': {
     ...setting.boolean(false),
     doc: 'Whether files get the tags startOffset, endOffset and recordCount.'
   },
-  's3.object.tagging.key.value.pairs': { ...setting.listOrEmpty(), doc: 'Further tags, as NAME:VALUE.' },
+  's3.object.tagging.key.value.pairs': { ...setting.listOrEmpty(), doc: 'Additional tags, as a list of NAME:VALUE.' },
   's3.object.behavior.on.tagging.error': {
     ...setting.oneOf(['ignore', 'fail'], 'ignore'),
-    doc: 'With ignore, a file whose tags are refused is stored without them.'
+    doc: "What to do if the store rejects a file's tags. With ignore, the file is uploaded without them."
   },
   'format.class': {
     ...setting.string('JsonFormat'),
     importance: 'HIGH',
-    doc: 'JsonFormat, AvroFormat, ParquetFormat or ByteArrayFormat. Avro and Parquet need schemas, and start a new file when one changes.'
+    doc: 'The file format: JsonFormat, AvroFormat, ParquetFormat or ByteArrayFormat. Avro and Parquet require schemas, and start a new file when the schema changes.'
   },
   'store.kafka.keys': {
     ...setting.boolean(false),
-    doc: 'Whether each file has a file of its keys. A record without a key is then rejected.'
+    doc: 'Whether to write record keys to a separate file next to each data file. A record without a key is then rejected.'
   },
   'store.kafka.headers': {
     ...setting.boolean(false),
-    doc: 'Whether each file has a file of its headers. A record without headers is then rejected.'
+    doc: 'Whether to write record headers to a separate file next to each data file. A record without headers is then rejected.'
   },
-  'keys.format.class': { ...setting.string('AvroFormat'), doc: 'The format of the files of keys.' },
-  'headers.format.class': { ...setting.string('AvroFormat'), doc: 'The format of the files of headers.' },
+  'keys.format.class': { ...setting.string('AvroFormat'), doc: 'The format of the key files.' },
+  'headers.format.class': { ...setting.string('AvroFormat'), doc: 'The format of the header files.' },
   's3.compression.type': {
     ...setting.oneOf(['none', 'gzip'], 'none'),
-    doc: 'The compression of JsonFormat and ByteArrayFormat.'
+    doc: 'The compression codec for JsonFormat and ByteArrayFormat.'
   },
-  's3.compression.level': { ...setting.int(-1, { min: -1, max: 9 }), doc: 'The level of gzip, from 0 to 9.' },
+  's3.compression.level': {
+    ...setting.int(-1, { min: -1, max: 9 }),
+    doc: 'The gzip compression level, from 0 to 9; -1 for the default level.'
+  },
   'schema.compatibility': {
     ...setting.oneOf(['NONE', 'BACKWARD', 'FORWARD', 'FULL'], 'NONE'),
-    doc: 'Which other versions of a schema are converted to that of the open file. BACKWARD and FULL convert older ones, FORWARD newer ones; any other change starts a new file.'
+    doc: 'Which schema versions are converted to the schema of the open file. BACKWARD and FULL convert older versions, and FORWARD converts newer ones. Any other change starts a new file.'
   },
   'report.null.values.to.dlq': {
     ...setting.boolean(false),
-    doc: 'Whether ignored records without a value go to the dead letter queue.'
+    doc: 'Whether ignored tombstones are sent to the dead letter queue.'
   },
-  'enable.conditional.writes': { ...setting.boolean(true), doc: 'False for a store without If-None-Match.' },
+  'enable.conditional.writes': {
+    ...setting.boolean(true),
+    doc: 'Whether to use conditional writes. Set it to false if the store does not support If-None-Match.'
+  },
   'avro.codec': {
     ...setting.oneOf(['null', 'deflate', 'snappy', 'zstandard'], 'null'),
-    doc: 'The compression of AvroFormat.'
+    doc: 'The compression codec for AvroFormat.'
   },
   'odradek.avro.schemas': {
     ...setting.oneOf(['plain', 'converter'], 'plain'),
-    doc: "The schemas of AvroFormat: only Connect's types, or the AvroConverter's with unions, enums and defaults."
+    doc: "Which schemas AvroFormat writes. With plain, they use only Connect's types. With converter, they are the AvroConverter's schemas, with unions, enums and defaults."
   },
   'odradek.time.types.enabled': {
     ...setting.boolean(false),
-    doc: "Whether Debezium's dates and times and Avro's microseconds get their logical types in Parquet and in plain Avro schemas. Otherwise they are numbers."
+    doc: "Whether Debezium's dates and times and Avro's microsecond types get logical types in Parquet and in plain Avro schemas. Otherwise they are written as numbers."
   },
-  'enhanced.avro.schema.support': { ...setting.boolean(true), doc: 'Whether the schemas of the converter keep enums.' },
+  'enhanced.avro.schema.support': {
+    ...setting.boolean(true),
+    doc: 'With odradek.avro.schemas=converter, whether schemas preserve enums.'
+  },
   'connect.meta.data': {
     ...setting.boolean(true),
-    doc: "Whether the schemas of the converter have Connect's names and parameters."
+    doc: "With odradek.avro.schemas=converter, whether schemas include Connect's names and parameters."
   },
   'parquet.codec': {
     ...setting.oneOf(['none', 'uncompressed', 'snappy', 'gzip', 'zstd', 'brotli'], 'snappy'),
-    doc: 'The compression of ParquetFormat.'
+    doc: 'The compression codec for ParquetFormat.'
   },
   'json.decimal.format': {
     ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'),
-    doc: 'The form of decimals in JsonFormat.'
+    doc: 'How decimals are represented in JsonFormat.'
   },
-  'format.bytearray.extension': { ...setting.string('.bin'), doc: 'The end of the names in ByteArrayFormat.' },
+  'format.bytearray.extension': { ...setting.string('.bin'), doc: 'The file extension for ByteArrayFormat.' },
   'behavior.on.null.values': {
     ...setting.oneOf(['fail', 'ignore'], 'fail'),
-    doc: 'The effect of a record without a value.'
+    doc: 'How to handle a record with a null value (a tombstone).'
   },
   'flush.size': {
     ...setting.required(setting.int(undefined, { min: 1 })),
     importance: 'HIGH',
-    doc: "A partition's files are stored after this many records."
+    doc: "A partition's files are uploaded after this many records."
   },
   'rotate.interval.ms': {
     ...setting.long(-1, { min: -1 }),
-    doc: 'Files are stored when a record is this much later than their first.'
+    doc: "Files are uploaded when a record's timestamp is this much later than that of their first record."
   },
   'rotate.schedule.interval.ms': {
     ...setting.long(-1, { min: -1 }),
-    doc: 'Files are stored when their first record has waited this long. Under the class of Confluent: at each multiple since midnight.'
+    doc: "Files are uploaded when their first record has waited this long. Under Confluent's class, they are uploaded at each multiple of this interval since midnight."
   },
   's3.buffer.bytes': {
     ...setting.int(BUFFER_BYTES, { min: 1, max: 1024 ** 3 }),
-    doc: 'The largest files are stored when a task holds this much. It also limits the size of a file; at most 1 GiB. An upload needs that memory again, and encoding Parquet holds up the task.'
+    doc: 'When a task has buffered this many bytes, it uploads its largest files. This also limits the file size, and can be at most 1 GiB. An upload needs the same amount of memory again, and Parquet encoding blocks the task.'
   },
-  'topics.dir': { ...setting.string('topics'), doc: 'The folder for all topics; may be empty.' },
-  'file.delim': { ...setting.string('+'), doc: 'The text between topic, partition and offset in a name.' },
+  'topics.dir': { ...setting.string('topics'), doc: 'The top-level folder for all topics. It may be empty.' },
+  'file.delim': {
+    ...setting.string('+'),
+    doc: 'The separator between the topic, partition and offset in a file name.'
+  },
   'filename.offset.zero.pad.width': {
     ...setting.int(10, { max: 64 }),
-    doc: 'The least number of digits of the offset in a name.'
+    doc: 'The offset in a file name is padded with zeros to this many digits.'
   },
   'partitioner.class': {
     ...setting.string('DefaultPartitioner'),
     doc: 'DefaultPartitioner, FieldPartitioner, TimeBasedPartitioner, DailyPartitioner or HourlyPartitioner.'
   },
-  'partition.field.name': { ...setting.listOrEmpty(), doc: 'The fields for the FieldPartitioner.' },
+  'partition.field.name': { ...setting.listOrEmpty(), doc: 'The fields that the FieldPartitioner partitions by.' },
   'path.format': {
     ...setting.string(),
-    doc: "The folders of the TimeBasedPartitioner, such as 'day'=YYYY-MM-dd/'hour'=HH."
+    doc: "The folder pattern of the TimeBasedPartitioner, such as 'day'=YYYY-MM-dd/'hour'=HH."
   },
   'partition.duration.ms': {
     ...setting.hidingDefault(setting.long(1, { min: 1 })),
     doc: 'The TimeBasedPartitioner rounds times down to a multiple of this.'
   },
-  timezone: { ...setting.string('UTC'), doc: 'The zone of the times in folders.' },
+  timezone: { ...setting.string('UTC'), doc: 'The time zone for the times in folder names.' },
   'timestamp.extractor': {
     ...setting.oneOf(['Record', 'RecordField', 'Wallclock'], 'Record'),
-    doc: "The source of a record's time."
+    doc: "Where a record's timestamp is taken from."
   },
-  'timestamp.field': { ...setting.string('timestamp'), doc: 'The field for RecordField.' }
+  'timestamp.field': {
+    ...setting.string('timestamp'),
+    doc: 'The field that contains the timestamp, for the RecordField extractor.'
+  }
 })
 
 export const definitions: Definitions = { ...s3Settings.descriptions, ...retryDefinitions }

@@ -30,38 +30,58 @@ const pollingSettings = defineSettings(
       ...setting.required(setting.string()),
       type: 'PASSWORD',
       importance: 'HIGH',
-      doc: 'As for the sink.'
+      doc: 'The JDBC URL of the database, in the same format as for PostgresSink.'
     },
-    'connection.user': { ...setting.stringOrEmpty(), importance: 'HIGH', doc: 'The role that reads.' },
-    'connection.password': { ...setting.stringOrEmpty(), type: 'PASSWORD', importance: 'HIGH', doc: 'Its password.' },
+    'connection.user': { ...setting.stringOrEmpty(), importance: 'HIGH', doc: 'The role to connect as.' },
+    'connection.password': {
+      ...setting.stringOrEmpty(),
+      type: 'PASSWORD',
+      importance: 'HIGH',
+      doc: 'The password for connection.user.'
+    },
     'connection.attempts': {
       ...setting.int(3, { min: 1, max: INT_MAX }),
-      doc: 'Failed connections in a row that end the task.'
+      doc: 'The number of consecutive failed connection attempts after which the task fails.'
     },
-    'connection.backoff.ms': { ...setting.long(10000, { min: 0, max: INT_MAX }), doc: 'The time between them.' },
+    'connection.backoff.ms': {
+      ...setting.long(10000, { min: 0, max: INT_MAX }),
+      doc: 'The delay between connection attempts.'
+    },
     mode: {
       ...setting.required(setting.oneOf(['bulk', 'incrementing', 'timestamp', 'timestamp+incrementing'])),
       importance: 'HIGH',
-      doc: 'How new rows are found; bulk reads all rows each time.'
+      doc: 'How new rows are detected. With bulk, every poll reads all rows.'
     },
     'topic.prefix': {
       ...setting.matching(setting.stringOrEmpty(), /^[\w.-]{0,249}$/, 'letters, digits, dots, dashes and underscores'),
       importance: 'HIGH',
-      doc: "Precedes a table's name; the whole topic of a query."
+      doc: "The prefix that is added to a table's name to form its topic. With a query, this is the full topic name."
     },
-    'incrementing.column.name': { ...setting.stringOrEmpty(), doc: 'By default the first serial or identity column.' },
-    'incrementing.column.mapping': { ...setting.listOrEmpty(), doc: 'Items PATTERN:COLUMN instead.' },
-    'incrementing.initial': { ...exactLong(-1n), doc: 'A new source reads greater ids.' },
-    'timestamp.column.name': { ...setting.listOrEmpty(), doc: 'The first that is not null counts.' },
+    'incrementing.column.name': {
+      ...setting.stringOrEmpty(),
+      doc: 'The strictly increasing column that identifies new rows. Defaults to the first serial or identity column.'
+    },
+    'incrementing.column.mapping': {
+      ...setting.listOrEmpty(),
+      doc: 'The incrementing column of each table, as a list of PATTERN:COLUMN. An alternative to incrementing.column.name.'
+    },
+    'incrementing.initial': { ...exactLong(-1n), doc: 'A new source reads only rows with a greater id.' },
+    'timestamp.column.name': { ...setting.listOrEmpty(), doc: 'Timestamp columns; the first non-null one is used.' },
     'timestamp.columns.mapping': {
       ...setting.listOrEmpty(),
-      doc: 'Items PATTERN:[COLUMNS] instead, with bars between columns.'
+      doc: 'The timestamp columns of each table, as a list of PATTERN:[COLUMNS], with vertical bars between the columns. An alternative to timestamp.column.name.'
     },
-    'timestamp.initial': { ...setting.hidingDefault(exactLong(0n)), doc: 'A new source reads later rows; -1 is now.' },
-    'timestamp.initial.ms': { ...exactLong(0n), doc: "Aiven's name, without a value for now." },
+    'timestamp.initial': {
+      ...setting.hidingDefault(exactLong(0n)),
+      doc: 'A new source reads only rows with a later timestamp, in milliseconds since 1970; -1 means the current time.'
+    },
+    'timestamp.initial.ms': {
+      ...exactLong(0n),
+      doc: "Aiven's name for timestamp.initial, except that -1 does not mean the current time."
+    },
     'timestamp.delay.interval.ms': {
       ...exactLong(0n),
-      doc: 'Younger rows wait, so that earlier transactions can commit.'
+      doc: 'A row is read only once its timestamp is this old, so that earlier transactions have time to commit.'
     },
     'timestamp.granularity': {
       ...setting.oneOf(
@@ -76,51 +96,69 @@ const pollingSettings = defineSettings(
         ],
         'connect_logical'
       ),
-      doc: 'The form of timestamps.'
+      doc: 'How timestamps are represented.'
     },
-    'db.timezone': { ...setting.string('UTC'), doc: 'The zone of times without one.' },
+    'db.timezone': {
+      ...setting.string('UTC'),
+      doc: 'The time zone in which timestamps without a zone are interpreted.'
+    },
     'date.calendar.system': {
       ...setting.oneOf(['LEGACY', 'PROLEPTIC_GREGORIAN'], 'LEGACY'),
-      doc: 'LEGACY is Julian before 1582.'
+      doc: 'The calendar for dates. LEGACY uses the Julian calendar before 1582.'
     },
-    'validate.non.null': { ...setting.boolean(true), doc: "Whether the mode's columns need NOT NULL." },
-    query: { ...setting.stringOrEmpty(), doc: 'A SELECT instead of tables.' },
-    'query.masked': { ...setting.stringOrEmpty(), type: 'PASSWORD', doc: 'The same, as a secret.' },
-    'query.suffix': { ...setting.stringOrEmpty(), doc: 'The end of each query, such as LIMIT 1000.' },
+    'validate.non.null': {
+      ...setting.boolean(true),
+      doc: 'Whether to check that the incrementing column, and at least one timestamp column, is declared NOT NULL.'
+    },
+    query: { ...setting.stringOrEmpty(), doc: 'A SELECT statement to poll instead of tables.' },
+    'query.masked': { ...setting.stringOrEmpty(), type: 'PASSWORD', doc: 'Like query, but hidden like a password.' },
+    'query.suffix': { ...setting.stringOrEmpty(), doc: 'SQL that is appended to each query, such as LIMIT 1000.' },
     'query.retry.attempts': {
       ...setting.int(-1, { min: -1, max: INT_MAX }),
-      doc: 'Failed polls in a row that end the task; -1 is no limit.'
+      doc: 'The number of consecutive failed polls after which the task fails; -1 for no limit.'
     },
-    'table.whitelist': { ...setting.listOrEmpty(), doc: 'TABLE or SCHEMA.TABLE; by default all.' },
-    'table.blacklist': { ...setting.listOrEmpty(), doc: 'The tables that are not read.' },
-    'table.include.list': { ...setting.listOrEmpty(), doc: 'Patterns for SCHEMA.TABLE instead.' },
-    'table.exclude.list': { ...setting.listOrEmpty(), doc: 'Exceptions to those patterns.' },
+    'table.whitelist': {
+      ...setting.listOrEmpty(),
+      doc: 'The tables to read, as TABLE or SCHEMA.TABLE. By default, all tables are read.'
+    },
+    'table.blacklist': { ...setting.listOrEmpty(), doc: 'The tables to exclude.' },
+    'table.include.list': {
+      ...setting.listOrEmpty(),
+      doc: 'Regular expressions for the tables to read, matched against SCHEMA.TABLE. An alternative to table.whitelist.'
+    },
+    'table.exclude.list': {
+      ...setting.listOrEmpty(),
+      doc: 'Regular expressions for the tables to exclude. Requires table.include.list.'
+    },
     'table.types': {
       ...setting.list(['TABLE']),
-      doc: 'Also VIEW, MATERIALIZED VIEW, PARTITIONED TABLE, FOREIGN TABLE.'
+      doc: 'The table types to read: TABLE, VIEW, MATERIALIZED VIEW, PARTITIONED TABLE or FOREIGN TABLE.'
     },
-    'table.names.qualify': { ...setting.boolean(true), doc: 'With false, the search path finds tables.' },
+    'table.names.qualify': {
+      ...setting.boolean(true),
+      doc: 'Whether queries qualify table names with their schema. With false, the search path resolves them.'
+    },
     'table.poll.interval.ms': {
       ...setting.long(60000, { max: Number.MAX_SAFE_INTEGER }),
-      doc: 'The time between searches for tables.'
+      doc: 'How often the source checks for new or removed tables.'
     },
-    'schema.pattern': { ...setting.stringOrEmpty(), doc: 'A LIKE pattern for schemas.' },
+    'schema.pattern': { ...setting.stringOrEmpty(), doc: 'A LIKE pattern for the schemas whose tables are read.' },
     'poll.interval.ms': { ...setting.int(5000, { min: 0, max: INT_MAX }), doc: 'The time between polls of a table.' },
     'batch.max.rows': {
       ...setting.int(1000, { min: 1, max: INT_MAX }),
-      doc: "Rows fetched at once; 100 under Aiven's class."
+      doc: "Maximum number of rows fetched at once. Aiven's class defaults to 100."
     },
     'numeric.mapping': {
       ...setting.oneOf(['none', 'precision_only', 'best_fit', 'best_fit_eager_double'], 'none'),
-      doc: 'Which decimals become integers or floats.'
+      doc: 'Which numeric columns are mapped to integers or floats instead of decimals.'
     },
     'quote.sql.identifiers': {
       ...setting.oneOf(['always', 'never'], 'always'),
-      doc: 'With never, names of columns mean small letters.'
+      doc: 'With never, column names are treated as lowercase.'
     },
     'transaction.isolation.mode': {
       ...setting.oneOf(['DEFAULT', 'READ_UNCOMMITTED', 'READ_COMMITTED', 'REPEATABLE_READ', 'SERIALIZABLE'], 'DEFAULT'),
-      doc: 'The isolation of a poll.'
+      doc: 'The transaction isolation level of each poll.'
     }
   },
   invalidSetting

@@ -39,14 +39,14 @@ const sinkSettings = defineSettings(
       ...setting.required(setting.string()),
       type: 'PASSWORD',
       importance: 'HIGH',
-      doc: 'jdbc:postgresql://HOST:PORT/DATABASE, with or without jdbc:. Parameters: sslmode, sslrootcert, sslcert, sslkey, currentSchema.'
+      doc: 'The database URL, as jdbc:postgresql://HOST:PORT/DATABASE; the jdbc: prefix is optional. Parameters: sslmode, sslrootcert, sslcert, sslkey, currentSchema.'
     },
-    'connection.user': { ...setting.stringOrEmpty(), importance: 'HIGH', doc: 'The role that writes.' },
+    'connection.user': { ...setting.stringOrEmpty(), importance: 'HIGH', doc: 'The role to connect as.' },
     'connection.password': {
       ...setting.stringOrEmpty(),
       type: 'PASSWORD',
       importance: 'HIGH',
-      doc: 'The password of that role.'
+      doc: 'The password for connection.user.'
     },
     'table.name.format': {
       ...setting.matching(
@@ -58,31 +58,37 @@ const sinkSettings = defineSettings(
     },
     'insert.mode': {
       ...setting.oneOf(['insert', 'upsert', 'update', 'multi'], 'insert'),
-      doc: 'The statement for a record.'
+      doc: 'The kind of SQL statement that writes a record.'
     },
     'pk.mode': {
       ...setting.oneOf(['none', 'kafka', 'record_key', 'record_value'], 'none'),
-      doc: 'The origin of the primary key. kafka is topic, partition and offset.'
+      doc: 'Where the primary key comes from. With kafka, it consists of the topic, partition and offset.'
     },
     'pk.fields': {
       ...setting.listOrEmpty(),
-      doc: 'The fields of the primary key, or the column for a key without fields.'
+      doc: 'The fields of the primary key, or the column name if the record key is a primitive value.'
     },
-    'fields.whitelist': { ...setting.listOrEmpty(), doc: 'The fields of values that are written; by default all.' },
-    'field.include.list': { ...setting.listOrEmpty(), doc: 'The same, as FIELD or TOPIC:FIELD.' },
+    'fields.whitelist': {
+      ...setting.listOrEmpty(),
+      doc: 'The value fields to write. By default, all fields are written.'
+    },
+    'field.include.list': { ...setting.listOrEmpty(), doc: 'The value fields to write, as FIELD or TOPIC:FIELD.' },
     'field.exclude.list': {
       ...setting.listOrEmpty(),
-      doc: 'The fields that are not written, as FIELD or TOPIC:FIELD.'
+      doc: 'The fields to exclude, as FIELD or TOPIC:FIELD.'
     },
-    'table.name.normalize': { ...setting.boolean(false), doc: 'Whether special characters in table names become _.' },
+    'table.name.normalize': {
+      ...setting.boolean(false),
+      doc: 'Whether special characters in table names are replaced with underscores.'
+    },
     'topics.to.tables.mapping': {
       ...setting.matching(setting.stringOrEmpty(), /^(?:[^:,]+:[^:,]+(?:,|$))*$/, 'items TOPIC:TABLE'),
       type: 'LIST',
-      doc: 'Items TOPIC:TABLE, instead of table.name.format.'
+      doc: 'The target table of each topic, as a list of TOPIC:TABLE. An alternative to table.name.format.'
     },
     'replace.null.with.default': {
       ...setting.hidingDefault(setting.boolean(false)),
-      doc: "Whether null becomes the default of its schema. Default: true under Confluent's and Aiven's class."
+      doc: "Whether a null is replaced with its schema's default value. Default: true under Confluent's and Aiven's classes."
     },
     'max.retries': {
       ...setting.int(undefined, { min: 0, max: INT_MAX }),
@@ -95,16 +101,16 @@ const sinkSettings = defineSettings(
     'delete.enabled': { ...setting.boolean(false), doc: 'Whether tombstones and deletes remove rows.' },
     'absent.fields': {
       ...setting.oneOf(['warn', 'keep', 'clear'], 'warn'),
-      doc: 'What an upsert does to a column that its record has no field for. warn keeps its value too, and clear makes it null.'
+      doc: 'What an upsert does to a column if the record has no field for it. With keep, the value is unchanged; warn also logs a warning; clear sets the column to null.'
     },
-    'truncate.enabled': { ...setting.boolean(false), doc: 'Whether truncates empty the table.' },
+    'truncate.enabled': { ...setting.boolean(false), doc: 'Whether truncate events empty the table.' },
     'auto.create': {
       ...setting.boolean(false),
-      doc: 'Whether missing tables are created. Nested values become jsonb, and numbers without a schema numeric.'
+      doc: 'Whether to create missing tables. Nested values get jsonb columns, and numbers without a schema get numeric columns.'
     },
     'auto.evolve': {
       ...setting.boolean(false),
-      doc: 'Whether missing columns are added. A new snapshot from PostgresSource can also change types and the key. Otherwise, a value that its column would change is rejected.'
+      doc: 'Whether to add missing columns. A new snapshot from PostgresSource can also change column types and the key. Outside such a snapshot, a value that its column cannot store exactly is rejected.'
     },
     'quote.sql.identifiers': {
       ...setting.hidingDefault(setting.oneOf(['always', 'never'], 'always')),
@@ -112,9 +118,12 @@ const sinkSettings = defineSettings(
     },
     'db.timezone': {
       ...setting.string('UTC'),
-      doc: "The zone in which Connect's dates and times are written to columns without one. Under the class of Debezium only UTC."
+      doc: "The time zone in which Connect's dates and times are written to columns without a zone. Debezium's class supports only UTC."
     },
-    'date.timezone': { ...setting.oneOf(['DB_TIMEZONE', 'UTC'], 'DB_TIMEZONE'), doc: 'The zone for dates.' },
+    'date.timezone': {
+      ...setting.oneOf(['DB_TIMEZONE', 'UTC'], 'DB_TIMEZONE'),
+      doc: 'The time zone for date values: that of db.timezone, or UTC.'
+    },
     'batch.size': { ...setting.int(500, { min: 0, max: INT_MAX }), doc: 'Maximum number of rows in a statement.' },
     'unavailable.value.placeholder': PLACEHOLDER,
     ...keyedCopySettings
