@@ -79,7 +79,7 @@ function defaultOf(definitions: readonly ConfigDefinition[]): string {
   )
     return ''
   if (Array.isArray(value)) return ''
-  return ` Default ${value === 2 ** 63 ? 'without end' : value}.`
+  return ` Default ${value === 2 ** 63 ? 'unlimited' : value}.`
 }
 
 function properties(tables: readonly ReadonlyMap<string, ConfigDefinition>[], isForCode: boolean): string[] {

@@ -610,9 +610,9 @@ export interface TopicConfigs {
   readonly 'errors.deadletterqueue.group.enable'?: boolean | string
   /** How long a removed segment's files stay on disk. Default 60000. */
   readonly 'file.delete.delay.ms'?: number | string
-  /** Number of records after which the log is flushed to disk (fsync). Default without end. */
+  /** Number of records after which the log is flushed to disk (fsync). Default unlimited. */
   readonly 'flush.messages'?: number | string
-  /** Time after which the log is flushed to disk. Default without end. */
+  /** Time after which the log is flushed to disk. Default unlimited. */
   readonly 'flush.ms'?: number | string
   /** Replicas whose replication is throttled on the follower side, as PARTITION:BROKER or *. */
   readonly 'follower.replication.throttled.replicas'?: string | readonly string[]
@@ -626,7 +626,7 @@ export interface TopicConfigs {
   readonly 'local.retention.bytes'?: number | string
   /** How long tiered segments stay on local disk; -2 means retention.ms. Default -2. */
   readonly 'local.retention.ms'?: number | string
-  /** A record older than this is due for compaction. Default without end. */
+  /** A record older than this is due for compaction. Default unlimited. */
   readonly 'max.compaction.lag.ms'?: number | string
   /** Largest size of a record after decompression. Default 2147483639. */
   readonly 'max.decompressed.message.bytes'?: number | string
@@ -634,7 +634,7 @@ export interface TopicConfigs {
   readonly 'max.message.bytes'?: number | string
   /** How far a record's timestamp may be ahead of the broker's clock. Default 3600000. */
   readonly 'message.timestamp.after.max.ms'?: number | string
-  /** How far a record's timestamp may be behind the broker's clock. Default without end. */
+  /** How far a record's timestamp may be behind the broker's clock. Default unlimited. */
   readonly 'message.timestamp.before.max.ms'?: number | string
   /** Whether records carry the producer's time (CreateTime) or the broker's (LogAppendTime). Default CreateTime. */
   readonly 'message.timestamp.type'?: 'CreateTime' | 'LogAppendTime' | (string & {})
