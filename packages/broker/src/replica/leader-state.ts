@@ -15,6 +15,8 @@ export interface ReplicaProgress {
   fetchedMs: number
   /** The end of the leader's log at the replica's last fetch. */
   leaderEndAtFetch: number
+  /** The last time at which the replica was removed from the ISR in this leader epoch. */
+  removedMs: number
 }
 
 export interface FollowerFetch {
@@ -72,7 +74,10 @@ export class LeaderState {
   }
 
   /** Applies the controller's decision, which completes any pending change. */
-  decide(isr: readonly number[]): void {
+  decide(isr: readonly number[], nowMs: number): void {
+    for (const [id, progress] of this.#progress) {
+      if (this.#isr.includes(id) && !isr.includes(id)) progress.removedMs = nowMs
+    }
     this.#isr = isr
     this.#proposedIsr = undefined
   }
@@ -87,7 +92,8 @@ export class LeaderState {
       if (id === this.#nodeId || this.#progress.has(id)) continue
       const caughtUpMs = this.#isr.includes(id) ? nowMs : Number.NEGATIVE_INFINITY
       const unknown = { endOffset: -1, startOffset: -1, brokerEpoch: -1, leaderEndAtFetch: -1 }
-      this.#progress.set(id, { ...unknown, caughtUpMs, fetchedMs: Number.NEGATIVE_INFINITY })
+      const never = Number.NEGATIVE_INFINITY
+      this.#progress.set(id, { ...unknown, caughtUpMs, fetchedMs: never, removedMs: never })
     }
   }
 
@@ -156,13 +162,18 @@ export class LeaderState {
     return end
   }
 
+  /**
+   * A replica that was removed from the ISR must catch up again first. A broker that returns from a network outage is
+   * unfenced before its fetches get through, and would otherwise stall all writes.
+   */
   #isAboutToJoin(
     id: number,
     progress: ReplicaProgress,
     ownEndOffset: number,
     { nowMs, lagMaxMs, isEligible }: CommitRules
   ): boolean {
-    return isCaughtUp(progress, ownEndOffset, nowMs - lagMaxMs) && isEligible(id, progress.brokerEpoch)
+    const sinceMs = Math.max(nowMs - lagMaxMs, progress.removedMs)
+    return isCaughtUp(progress, ownEndOffset, sinceMs) && isEligible(id, progress.brokerEpoch)
   }
 
   /** The in-sync replicas without those that have lagged since `sinceMs`; undefined when none has to leave. */

@@ -241,7 +241,7 @@ export class Partition implements RestingSource {
     this.#wakeResting()
 
     // A state of the same epoch only repeats the controller's response, and must not end a newer ISR change.
-    if (state.partitionEpoch > partitionEpoch) this.#leader?.decide(state.isr)
+    if (state.partitionEpoch > partitionEpoch) this.#leader?.decide(state.isr, this.#host.nowMs())
     if (this.#truncations === 0) this.#takeRole()
     else this.#host.onRole(this)
 
@@ -405,7 +405,7 @@ export class Partition implements RestingSource {
   /** The controller's response; the metadata may have contained it before. */
   onIsrDecided(change: IsrChange, { leaderEpoch, partitionEpoch, isr }: IsrDecision): void {
     if (!this.wantsIsr(change) || leaderEpoch !== this.#state.leaderEpoch) return
-    this.#leader?.decide(isr)
+    this.#leader?.decide(isr, this.#host.nowMs())
     this.setState({ ...this.#state, partitionEpoch, isr })
   }
 

@@ -189,6 +189,26 @@ test('the high watermark waits for a replica that is about to join, unless it is
   }
 })
 
+test('the high watermark does not wait for a replica that left the ISR until it has caught up again', async () => {
+  const { node, host, partition, fetch, append } = await openLeader()
+  fetch(2)
+  host.clockMs += 2000
+  node.place({ replicas: [1, 2], isr: [1] })
+  await append()
+  assert.equal(partition.highWatermark, 3)
+
+  // The fetch that the outage has delayed proves nothing about the present.
+  host.clockMs += 2000
+  fetch(2)
+  await append()
+  assert.equal(partition.highWatermark, 4)
+
+  fetch(4)
+  partition.onIsrRefused(host.changes[0])
+  await append()
+  assert.equal(partition.highWatermark, 4)
+})
+
 test('a replica outside the ISR holds back removals, and gets no damaged compacted log before it was asked for a copy', async () => {
   const { node, host, partition, log } = await openLeader({ replicas: [1, 2, 3], isr: [1, 3] })
   const steps: [() => unknown, boolean][] = [
