@@ -36,7 +36,7 @@ export function connectionBusy(address: string, waiting: number): OdradekError {
 }
 
 export function requestTimeout(address: string, api: string, timeoutMs: number): OdradekError {
-  return new OdradekError('REQUEST_TIMEOUT', `${address} did not answer ${api} within ${timeoutMs} ms`, {
+  return new OdradekError('REQUEST_TIMEOUT', `${address} did not answer ${api} within ${Math.round(timeoutMs)} ms`, {
     retriable: true
   })
 }
