@@ -64,6 +64,11 @@ const WITHOUT_LOG_START: ReadonlySet<number> = new Set([
   ErrorCode.RECORD_LIST_TOO_LARGE,
   ErrorCode.KAFKA_STORAGE_ERROR
 ])
+/** These errors compare a batch with the producer's state in the log. Some clients treat them as fatal. */
+const PRODUCER_STATE_ERRORS: ReadonlySet<number> = new Set([
+  ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+  ErrorCode.UNKNOWN_PRODUCER_ID
+])
 /** The minimum timeout of a request. Apache Kafka starts the timeout only after the local write. */
 const LOCAL_WRITE_MS = 1_000
 /** Only Kafka's own admin client may write to internal topics. */
@@ -342,6 +347,10 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
   broker.replicas.traffic.onAppend(result, records.length)
   topic?.traffic.onAppend(result, records.length)
   if (result.errorCode !== ErrorCode.NONE) {
+    // The next leader may have the producer's missing batches.
+    if (PRODUCER_STATE_ERRORS.has(result.errorCode) && mayBeReplaced(broker, partition)) {
+      return failed(index, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    }
     return rejected(index, result, records.length > partition.log.config.maxMessageBytes)
   }
 
@@ -355,12 +364,16 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
   appends.acks.waits.push({
     partition,
     offset: result.lastOffset + 1,
-    // An isolated leader may have been replaced, so acks=1 also waits for the followers.
-    isForAll: request.acks === -1 || (request.acks === 1 && partition.isr.length > 1 && broker.metadata.isIsolated),
+    isForAll: request.acks === -1 || (request.acks === 1 && mayBeReplaced(broker, partition)),
     bytes: records.length,
     onResult: (errorCode) => setAckResult(response, errorCode)
   })
   return response
+}
+
+/** True if another replica may have become the leader without this broker's knowledge. Its log then proves nothing. */
+function mayBeReplaced({ metadata }: BrokerContext, { isr }: Partition): boolean {
+  return isr.length > 1 && metadata.isIsolated
 }
 
 /** Appends batches of `odradek restore`, which keep their offsets. */

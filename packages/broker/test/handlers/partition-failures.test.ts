@@ -49,6 +49,7 @@ async function openBroker(placement: Placement = {}) {
   const moving: Partition[] = []
   const broker = Object.assign(node, {
     metadata: { isIsolated: false },
+    ownEndpoint: () => undefined,
     onLogMoving: (one: Partition) => moving.push(one)
   })
   const follow = (fetchOffset: number, logStartOffset = 0) =>
@@ -98,6 +99,26 @@ test('a follower, a failed replica and an unopened one refuse what they cannot s
     assert.equal(log.logStartOffset, 0)
     assert.equal(log.logEndOffset, 2)
     assert.equal(moving.length, Number(state === 'follower'))
+  }
+})
+
+test('an isolated leader that may have been replaced answers a sequence gap with a retriable error', async () => {
+  const rows = [
+    [true, [1, 2], NOT_LEADER_OR_FOLLOWER],
+    [true, [1], ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER],
+    [false, [1, 2], ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER]
+  ] as const
+  for (const [isIsolated, isr, expected] of rows) {
+    const { broker } = await openBroker({ isr: [...isr] })
+    const produce = async (baseSequence: number) => {
+      const producer = { producerId: 7, producerEpoch: 0, baseSequence }
+      const records = encodeBatch({ ...producer, timestamp: 1, records: [{ value: 'v' }] })
+      const topicData = [{ topicId: TOPIC_ID, partitionData: [{ index: 0, records }] }]
+      return errorCodesIn(await callHandler(produceHandler, broker, { ...production(1), topicData }))
+    }
+    assert.deepEqual(await produce(0), [NONE])
+    broker.metadata.isIsolated = isIsolated
+    assert.deepEqual(await produce(5), [expected])
   }
 })
 
