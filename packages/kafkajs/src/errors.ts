@@ -321,7 +321,7 @@ export function toKafkaJSError(error: unknown): Error {
     return new KafkaJSNumberOfRetriesExceeded(toKafkaJSError(cause), { retryCount: 0, retryTime: 0 })
   if (code === 'REQUEST_TIMED_OUT') return new KafkaJSRequestTimeoutError(message)
   if (code === 'NETWORK_EXCEPTION' || code === 'BROKER_NOT_AVAILABLE') {
-    // An error without a cause may still quote Node's message, such as "read ECONNRESET", so parse the code from it.
+    // Foreign text: an error without a cause may still quote Node's message, such as "read ECONNRESET".
     return new KafkaJSConnectionError(message, { code: findSystemCode(cause) ?? /\bE[A-Z]{4,}\b/.exec(message)?.[0] })
   }
   if (code === 'INVALID_CONFIG' || (error.errorCode < 0 && (code !== 'UNKNOWN_SERVER_ERROR' || cause !== undefined)))
