@@ -31,7 +31,7 @@ function describeRejection(
   responses: readonly { errorCode: number; errorMessage: string | null }[]
 ): string | undefined {
   const failed = responses.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
-  return failed && `the controller responded with ${errorByCode(failed.errorCode).name} ${failed.errorMessage ?? ''}`
+  return failed && `the controller refuses with ${errorByCode(failed.errorCode).name} ${failed.errorMessage ?? ''}`
 }
 
 export async function drain(server: BrokerServer, brokerIds: readonly number[]): RemainingWork {

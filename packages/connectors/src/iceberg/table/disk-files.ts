@@ -10,7 +10,7 @@ const LOCK_WAIT_MS = 20
 
 /** Iceberg's locations are not percent-encoded. */
 export function diskPath(location: string): string {
-  if (!isOnDisk(location)) throw new Error(`${location} is not a local path, but its table is on the local disk`)
+  if (!isOnDisk(location)) throw new Error(`${location} is not on the disk that stores its table`)
   return location.replace(/^file:(\/\/(localhost)?(?=\/))?(\/(?=[a-z]:))?/i, '')
 }
 
