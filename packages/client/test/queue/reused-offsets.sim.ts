@@ -33,6 +33,7 @@ test('a new job at a reused offset runs while the lost job is still running', ()
 
     await cluster.connect(cluster.machine('shop').world).queue<string>('mail').add('new')
     await cluster.sleep(60_000)
+    assert.deepEqual(started, ['lost', 'new'])
     finish.resolve()
     await cluster.sleep(60_000)
     assert.deepEqual(started, ['lost', 'new'])
