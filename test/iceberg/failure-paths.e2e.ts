@@ -300,7 +300,7 @@ test('the command keeps undeclared properties, and refuses an integer that would
   const values = ['{"id":0}', '{"id":18446744073709551615}', '{"id":9223372036854775807,"free":{"a":1},"price":2.0}']
   const { rows, warnings, types } = await follow(values, { schemaType: 'JSON', schema })
   assert.deepEqual(rows, [{ id: 0 }, { id: 2n ** 63n - 1n, free: [1], price: 2 }])
-  assert.match(warnings.join('\n'), /^t-0, offset 1: Field id is no INT64[^\n]*$/)
+  assert.match(warnings.join('\n'), /^t-0, offset 1: Field id is not of type INT64[^\n]*$/)
   assert.equal(types?.[2], 'double')
 
   const untyped = await follow(values, undefined)

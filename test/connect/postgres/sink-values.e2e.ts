@@ -44,7 +44,7 @@ postgresTest(
     await eventually(async () =>
       assert.match(
         JSON.stringify((await worker.request('GET', '/connectors/typed/status')).body),
-        /Field n is no INT32/
+        /Field n is not of type INT32/
       )
     )
   }
