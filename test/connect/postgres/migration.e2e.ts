@@ -304,14 +304,18 @@ for (const mode of ['no_data', 'initial'])
       await database.sql(`${signal({})} ${signal({}, 'stop-snapshot')} ${signal({ limit: 1 })} ${signal({}, 'pause-snapshot')}
       ${signal(where('true); COMMIT; SELECT (1'))} ${signal(where('absent = 1'))} ${signal({ type: 'BLOCKING', ...where('id < 3') })}`)
       assert.deepEqual(await rows(2), ['r1 first', 'r2 last'])
+
+      // The blocking snapshot can overtake the incremental one, whose invalid filter is then reported later.
+      let id = 8
+      do {
+        await database.sql(`INSERT INTO items VALUES (${id})`)
+        assert.deepEqual(await rows(1), [`c${id++}`])
+      } while (reader.offset?.requests !== undefined)
       assert.equal(
         reader.warnings.filter((text) => /is ignored|is cancelled/.test(text)).length,
         4,
         `${reader.warnings}`
       )
-      await database.sql('INSERT INTO items VALUES (8)')
-      assert.deepEqual(await rows(1), ['c8'])
-      assert.equal(reader.offset?.requests, undefined)
     }
   )
 
