@@ -34,6 +34,8 @@ const REFRESH_MS = 2000
 const CHECKPOINTS_MAX = 1000
 const WARNINGS_MAX = 1000
 const METADATA = 'odradek:'
+/** The metadata of offsets that the task has moved to the start of an intact snapshot. They have no checkpoint. */
+const RECOVERY_METADATA = 'odradek-recovery'
 const AS_BYTES = {
   'key.converter': 'ByteArrayConverter',
   'value.converter': 'ByteArrayConverter',
@@ -213,7 +215,7 @@ export class KeyedReading {
     })
 
     rewind()
-    await consumer.commitSync(offsets)
+    await consumer.commitSync(offsets.map((position) => ({ ...position, metadata: RECOVERY_METADATA })))
     this.revoke(offsets)
     for (const { offset, ...partition } of offsets) consumer.seek(partition, { offset })
     warn(`${cause}. The sink resumes at a newer snapshot, which repairs the table`)
@@ -260,7 +262,8 @@ export class KeyedReading {
       if (committed !== undefined) this.#committed.set(key, committed)
       const isOwnOffset = committed?.metadata?.startsWith(METADATA) === true
       if (committed?.offset && isOwnOffset) this.#continuedTopics.add(partition.topic)
-      const isReset = committed === undefined ? !this.#startsAtEarliest : committed.offset > 0 && !isOwnOffset
+      const isSetByUser = !isOwnOffset && committed?.metadata !== RECOVERY_METADATA
+      const isReset = committed === undefined ? !this.#startsAtEarliest : committed.offset > 0 && isSetByUser
       return { ...partition, stored: committed && parseCheckpoint(committed), isReset }
     })
     await this.losses.begin(partitions)
