@@ -1,7 +1,7 @@
 // Reads archives that liblzma and libbzip2 wrote, through Python's bindings.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { Module } from 'node:module'
+import { createRequire, Module } from 'node:module'
 import { type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { createDiskError } from '@odradek/world'
@@ -43,11 +43,21 @@ function hidePackages(context: TestContext, names: RegExp): void {
   })
 }
 
-for (const isNative of [true, false]) {
-  const variant = `${isNative ? 'with' : 'without'} the native library`
-  const writers = WRITERS.filter(([suffix, expression]) => isNative || (suffix === 'xz' && !/SHA256/.test(expression)))
+/** npm omits this optional dependency if the Node that runs npm is too old for it. */
+function hasNativeLibrary(): boolean {
+  try {
+    return createRequire(import.meta.url).resolve('@napi-rs/lzma') !== undefined
+  } catch {
+    return false
+  }
+}
 
-  test(`single and concatenated streams are decoded ${variant}`, async (t) => {
+for (const isNative of [true, false]) {
+  const skip = isNative && !hasNativeLibrary() && '@napi-rs/lzma is not installed: run npm ci with Node 24.12 or later'
+  const variant = `${isNative ? 'with' : 'without'} the native library`
+  const writers = WRITERS.filter(([suffix, expression]) => (isNative ? suffix === 'xz' : !/SHA256/.test(expression)))
+
+  test(`single and concatenated streams are decoded ${variant}`, { skip }, async (t) => {
     if (!isNative) hidePackages(t, /lzma/)
     for (const [suffix, expression] of writers) {
       for (const given of TEXTS) {
@@ -57,7 +67,7 @@ for (const isNative of [true, false]) {
     }
   })
 
-  test(`a damaged archive is reported and returns no wrong bytes ${variant}`, async (t) => {
+  test(`a damaged archive is reported and returns no wrong bytes ${variant}`, { skip }, async (t) => {
     if (!isNative) hidePackages(t, /lzma/)
     for (const [suffix, expression] of writers.filter(([, expression]) => expression.endsWith('(text)'))) {
       // xz stores random bytes uncompressed, so only the checksum protects them.
