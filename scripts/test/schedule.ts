@@ -5,8 +5,8 @@ import { GATE_END_TO_END } from './tiers.ts'
 
 /** These take half a minute or more, and their names would sort them among the last. */
 const LONG = /(^packages\/.*\/(command|tasks|transcripts|doubled-controller)|conformance\/sample)\.e2e\.ts$/
-/** These measure time or memory, so nothing runs beside them. */
-const EXCLUSIVE = /(event-loop|memory)\.e2e\.ts$/
+/** These depend on time or measure memory, so nothing runs beside them. */
+const EXCLUSIVE = /(event-loop|memory|code-cache)\.e2e\.ts$/
 
 export type Schedule = Record<'unit' | 'simulations' | 'endToEnd' | 'exclusive', string[][]>
 

@@ -3,17 +3,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import {
-  chownSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  symlinkSync,
-  truncateSync,
-  writeFileSync
-} from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { VERSION } from '@odradek/base'
@@ -300,33 +290,6 @@ describe('the package odradek', () => {
       const share = (await total('odradek_zero_copy_bytes_total')) / clients.bytesToRead
       assert.ok(share > 1.1, `more than one client's records must go by sendfile: ${share}`)
     })
-
-  test("uses the code of a broker's last start, unless it is cut short or belongs to another user", async () => {
-    const caches = file('cache-of-starts')
-    /** A start that does not use the cache replaces its file. */
-    const cacheAfterStart = async () => {
-      await served(process.execPath, start('--ephemeral'), caches)
-      const [name] = readdirSync(caches, { recursive: true, encoding: 'utf8' }).filter((path) =>
-        path.includes('odradek-broker-')
-      )
-      return name === undefined ? undefined : { path: join(caches, name), inode: statSync(join(caches, name)).ino }
-    }
-    /** A startup that takes over two seconds saves no cache (launch.mjs), and leaves that to a later one. */
-    const cacheReplacing = async (old?: { inode: number }) => {
-      for (let starts = 0; starts < 20; starts++) {
-        const cache = await cacheAfterStart()
-        if (cache !== undefined && cache.inode !== old?.inode) return cache
-      }
-      assert.fail('no startup saved a new cache')
-    }
-    const first = await cacheReplacing()
-    assert.deepEqual(await cacheAfterStart(), first)
-    truncateSync(first.path, 100_000)
-    const renewed = await cacheReplacing(first)
-    if (process.geteuid?.() !== 0) return
-    chownSync(first.path, 1, 1)
-    await cacheReplacing(renewed)
-  })
 
   // The code that reads a module goes to its thread as text, which the build must leave whole.
   test('creates the topics of a module at a start, and finds them unchanged with apply', async () => {
