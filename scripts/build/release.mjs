@@ -129,7 +129,7 @@ try {
 
   const out = resolve(values.out)
   cpSync(staged, out, { recursive: true })
-  console.log(`Odradek ${version} is built and tried:\n${files.map((file) => `  ${join(out, file)}\n`).join('')}`)
+  console.log(`Odradek ${version} is built and tested:\n${files.map((file) => `  ${join(out, file)}\n`).join('')}`)
 } finally {
   rmSync(work, { recursive: true })
 }

@@ -210,7 +210,7 @@ try {
   const list = (found: ReadonlyMap<string, number>): string =>
     Array.from(found, ([name, count]) => `${name} ${count}`).join(', ')
   const sentBytes = machines.reduce((sum, { sendfileBytes }) => sum + sendfileBytes, 0)
-  if (values['zero-copy'] && sentBytes === 0) throw new Error('no byte has gone by sendfile')
+  if (values['zero-copy'] && sentBytes === 0) throw new Error('no bytes were sent with sendfile')
   if (values['zero-copy']) console.log(`sendfile: ${Math.round(sentBytes / 1e6)} MB`)
   console.log(`faults: ${list(counts)}`)
   console.log(`Nothing was lost in ${rounds} rounds (seed ${values.seed}). Checked: ${list(checked)}.`)

@@ -172,7 +172,7 @@ const enumNames: Record<string, [name: string, doc: string]> = {
 }
 const recordNames: Record<string, [name: string, doc: string]> = {
   listOffsetsTimestamps: ['ListOffsetsTimestamp', 'Timestamps of ListOffsets that mean an offset.'],
-  replicaIds: ['ReplicaId', 'Replica ids of Fetch and ListOffsets that are no broker.'],
+  replicaIds: ['ReplicaId', 'Replica ids of Fetch and ListOffsets that are not brokers.'],
   fetchSession: ['FetchSessionId', 'Session ids and epochs of Fetch (KIP-227).'],
   groupEpochs: ['GroupEpoch', 'Member epochs that mean joining and leaving.'],
   shareSession: ['ShareSessionEpoch', 'Epochs of share sessions.'],

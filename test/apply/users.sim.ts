@@ -43,7 +43,7 @@ scenario('a name that would get its User: or CN= twice is refused', async ({ clu
   await refuse(user('CN=bob', withCertificate), /would be User:CN=CN=bob: leave CN= out of the name/)
 
   await apply(user('ann', rights))
-  assert.match(await apply(user('"User:ann" deleted', ''), '--allow-delete'), /names User:User:ann, not User:ann/)
+  assert.match(await apply(user('"User:ann" deleted', ''), '--allow-delete'), /refers to User:User:ann, not User:ann/)
 
   // Such a principal that exists can be exported and deleted.
   await cluster.admin.createAcls([parseAcl('ALLOW User:ann READ GROUP g')])

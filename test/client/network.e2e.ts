@@ -39,7 +39,7 @@ describe(`a client of ${defaultKind}`, { skip: withoutKafka(), timeout: 300_000 
     await eventually(() =>
       assert.rejects(send, {
         code: 'REQUEST_TIMED_OUT',
-        message: /^Finding topic orders .*the last failure was: No broker answers .*ECONNREFUSED/
+        message: /^Finding topic orders .*the last failure was: No broker responds .*ECONNREFUSED/
       })
     )
   })

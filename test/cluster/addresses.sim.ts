@@ -91,7 +91,7 @@ test('a controller on another machine that advertises localhost is not added', a
   const { add, hosts } = await startWithObserver({
     'advertised.listeners': 'PLAINTEXT://broker2:9092,CONTROLLER://localhost:9093'
   })
-  await assert.rejects(add('localhost'), /another node at localhost:9093.*advertised.listeners/)
+  await assert.rejects(add('localhost'), /a different node at localhost:9093.*advertised.listeners/)
   assert.deepEqual(await hosts(), ['broker1'])
 })
 

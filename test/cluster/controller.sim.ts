@@ -76,7 +76,7 @@ sweepSeeds('refusals during a fail-over say which controller is active', { seeds
   await sim.advance(10_000)
   assert.deepEqual(await refusal(), [
     ErrorCode.NOT_CONTROLLER,
-    'This controller is not active, and it knows no leader of the quorum.'
+    'This controller is not active, and it does not know the quorum leader.'
   ])
   const codecs = { request: DescribeQuorumRequest, response: DescribeQuorumResponse }
   const { errorCode, errorMessage } = await sim.complete(

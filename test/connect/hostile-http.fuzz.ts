@@ -181,7 +181,7 @@ async function fuzz(
       ms = Math.min(ms, await takeTurnMs(child))
     }
     // A console or registry that has ended starts again, and serves as if nothing had happened.
-    assert.doesNotMatch(errorOutput, /has ended/, `${input.name}: ${errorOutput}`)
+    assert.doesNotMatch(errorOutput, /has exited/, `${input.name}: ${errorOutput}`)
     turns.push({ name: input.name, ms })
   }
   const longest = turns.sort((a, b) => b.ms - a.ms).slice(0, 10)

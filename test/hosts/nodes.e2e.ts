@@ -142,7 +142,7 @@ describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () =>
     await admin('produce orders').result('kept\n')
     await stop(alone)
     const first = await serve(a, 'odradek start --host a --secure --voter')
-    assert.match(await shell(b, `${joining} --secure --dry-run`).result(), /would join .* as node 2, without a vote/)
+    assert.match(await shell(b, `${joining} --secure --dry-run`).result(), /would join .* as node 2, as a non-voter/)
     assert.ok(!existsSync(join(b.folder, 'data/meta.properties')))
     await stop(await serve(b, `${joining} --secure`))
     const second = await serve(b, `${joining} --secure --voter`)

@@ -146,7 +146,7 @@ test('a damaged manifest list is refused, and is not taken for an empty one', as
   const [table, [snapshot]] = [await load(), lake.metadata.snapshots]
   const text = lake.objects.get(snapshot['manifest-list'])?.toString('latin1') ?? ''
   for (const [damaged, message] of [
-    [text.replace('Obj', 'PAR'), /no Avro file/],
+    [text.replace('Obj', 'PAR'), /not an Avro file/],
     [text.replace('deflate', 'unknown'), /codec unknown/],
     [text.slice(0, -4) + 'x'.repeat(4), /is damaged/],
     [text.replace('added_rows_count', 'added_rows_other'), /without counts/]
@@ -275,7 +275,7 @@ test("a table's files get the catalog's keys for the longest fitting prefix, and
 
 test('a refusal of the catalog is neither kept nor taken for a missing table', async () => {
   for (const [path, response, message] of [
-    ['/config', reply(403), /give its configuration/],
+    ['/config', reply(403), /return its configuration/],
     ['/tables/t', reply(403), /load the table/],
     ['/tables/t', reply(200, '<html>'), /load the table/],
     ['/tables', reply(403), /create the table/],
@@ -309,7 +309,7 @@ test('a token is renewed shortly before its end and once after a refusal, if the
   }
   const session = new RestSession(lake.world, { uri, credential: 'a:b' })
   lake.intercept = () => reply(200)
-  await assert.rejects(session.send(uri), /refuses iceberg.catalog.credential/)
+  await assert.rejects(session.send(uri), /rejects iceberg.catalog.credential/)
   for (const [status, waitMs, used] of [
     [200, 0, '1'],
     [403, 8999, '1'],

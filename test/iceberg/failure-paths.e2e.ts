@@ -198,7 +198,7 @@ test('a missing table, a key without a column and a refused credential end the t
   )
   const task = await open({ 'iceberg.catalog.credential': 'a:b' })
   task.intercept = () => reply(401, { access_token: 't' })
-  await assert.rejects(task.commit({ id: 0 }), /refuses iceberg.catalog.credential/)
+  await assert.rejects(task.commit({ id: 0 }), /rejects iceberg.catalog.credential/)
   await (await open({ name: 'other' }, task)).commit({ price: 1 })
   await assert.rejects((await open(UPSERTS, task)).commit({ price: 2 }), /no plain column id/)
 })

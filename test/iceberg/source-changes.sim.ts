@@ -283,7 +283,7 @@ test('an unchanged large value follows its renamed column, and never becomes nul
 
   await assert.rejects(
     new Copy().run([put('id', { id: 1, a: 'long', b: 'long' }), renamed]),
-    /cannot tell its earlier value/
+    /cannot determine its earlier value/
   )
 })
 

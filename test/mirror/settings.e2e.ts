@@ -192,7 +192,7 @@ describe('MirrorMaker', { concurrency: 3 }, () => {
     broker.pause()
     await all.run()
     for (const task of ['Source', 'Checkpoint'])
-      await eventually(() => assert.match(all.warnings.join(), new RegExp(`${task}Connector-0: the start failed`)))
+      await eventually(() => assert.match(all.warnings.join(), new RegExp(`${task}Connector-0: startup failed`)))
     broker.resume()
     await eventually(async () => assert.ok((await read(all.east, 'west.checkpoints.internal')).length > 0))
   })

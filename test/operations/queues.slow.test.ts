@@ -69,7 +69,7 @@ test('a share group is not moved forward over records that it has finished out o
 
   assert.match(
     await succeeds('odradek group reset mixed -t mixed --to start --dry-run'),
-    /also those that it has finished/
+    /including those that it has finished/
   )
   await succeeds('odradek group reset mixed -t mixed --to end')
   await eventually(async () => assert.deepEqual(await unfinished('mixed'), []))

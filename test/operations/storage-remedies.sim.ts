@@ -102,7 +102,7 @@ scenario('the remedies for partitions without a leader whose brokers run', TWO_D
   await follow(
     site,
     'partitions-without-leader',
-    /for good.*kafka-leader-election --election-type unclean --topic (\S+) --partition (\d)/,
+    /permanently lost.*kafka-leader-election --election-type unclean --topic (\S+) --partition (\d)/,
     async () => {
       await admin
         .electLeaders(

@@ -99,7 +99,7 @@ class Life {
 
   async recover(): Promise<void> {
     const { site, voter } = this
-    await assert.rejects(site.recover(3, { lost: LOST }), /answer: node 1 .*node 2 /)
+    await assert.rejects(site.recover(3, { lost: LOST }), /are responding: node 1 .*node 2 /)
     site.kill(...LOST)
 
     // The broker may be out of the operator's reach, and run through the recovery.
@@ -127,7 +127,7 @@ class Life {
 
     if (isBrokerCutOff) {
       site.cluster.sim.network.heal()
-      assert.match(await site.whenEnded(4), /Start it again/)
+      assert.match(await site.whenEnded(4), /Restart it/)
     }
     if (voter === 3) return await site.start(4)
 

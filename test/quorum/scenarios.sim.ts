@@ -52,7 +52,7 @@ scenario('a page of the console that times out leads to the checkup, which names
   for (const id of lost) site.server(id).node.losePower()
   await site.pass(5000)
 
-  assert.match(await visit('/nodes'), /does not answer.*href="\/checkup">Look for the cause/s)
+  assert.match(await visit('/nodes'), /does not respond.*href="\/checkup">Look for the cause/s)
   assert.match(await visit('/checkup'), /odradek cluster recover/)
 })
 
@@ -78,10 +78,10 @@ scenario('a needless or mistaken recovery is refused, and changes nothing', asyn
   const before = await site.files(3, METADATA)
 
   site.kill(1)
-  await assert.rejects(site.recover(3, { lost, isDryRun: true }), /answer: node 2 /)
+  await assert.rejects(site.recover(3, { lost, isDryRun: true }), /are responding: node 2 /)
 
   site.kill(2)
-  await assert.rejects(site.recover(3, { lost: [1] }), /a majority is not lost \(2, 3\)/)
+  await assert.rejects(site.recover(3, { lost: [1] }), /is not lost \(2, 3\)/)
   await assert.rejects(site.recover(3, { lost: [1, 3] }), /This is node 3/)
   await assert.rejects(site.recover(3, { lost: [1, 2, 7] }), /no node 7/)
   await assert.rejects(site.recover(3, { lost, otherCopies: ['/typo'] }), /no meta.properties/)
@@ -90,7 +90,7 @@ scenario('a needless or mistaken recovery is refused, and changes nothing', asyn
 
   await site.recover(3, { lost })
   await site.start(3)
-  await assert.rejects(site.recover(2, { lost: [1, 3] }), /answer: node 3 /)
+  await assert.rejects(site.recover(2, { lost: [1, 3] }), /are responding: node 3 /)
 })
 
 scenario('the plan names the partitions that lose records', async (site) => {

@@ -37,7 +37,7 @@ function messageItem({ user, channel, text }, note = `#${channel}`) {
 /** Returns undefined after it has shown the error. */
 async function request(path, options) {
   const response = await fetch(path, options).catch(() => undefined)
-  $('#problem').textContent = response?.ok ? '' : ((await response?.text()) ?? 'The example does not answer.')
+  $('#problem').textContent = response?.ok ? '' : ((await response?.text()) ?? 'The example does not respond.')
   return response?.ok ? response : undefined
 }
 
@@ -168,7 +168,7 @@ async function watchGroup(id) {
 
 // After a broken connection the browser goes on at the last event by itself.
 const events = new EventSource(`${topic.url}/events?from=earliest`)
-events.onerror = () => $('#problem').replaceChildren('The example does not answer.')
+events.onerror = () => $('#problem').replaceChildren('The example does not respond.')
 events.onopen = () => $('#problem').replaceChildren()
 events.onmessage = ({ data }) => {
   const { partition, offset, value } = JSON.parse(data)

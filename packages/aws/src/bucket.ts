@@ -167,7 +167,8 @@ export class Bucket {
 
       if (xmlTexts(xml, 'IsTruncated')[0] !== 'true') return
       const [token] = xmlTexts(xml, 'NextContinuationToken')
-      if (token === undefined || usedTokens.has(token)) throw this.#owner.malformedError('does not continue its list')
+      if (token === undefined || usedTokens.has(token))
+        throw this.#owner.malformedError('does not return the next page of its object list')
       usedTokens.add(token)
       query = { ...query, 'continuation-token': token }
     }

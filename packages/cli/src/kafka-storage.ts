@@ -84,7 +84,7 @@ const commands: readonly Command[] = [
         short: '-N',
         flag: true,
         group: quorum,
-        help: 'Do not name the voters: this node joins a dynamic quorum.'
+        help: 'Do not specify the voters: this node joins a dynamic quorum.'
       },
       {
         long: '--initial-controllers',
@@ -162,7 +162,7 @@ interface Node {
 function readConfig(args: Arguments): Node {
   const path = args.value('--config') as string
   if (!existsSync(path))
-    throw failure(`${path} does not exist: name the properties file of the node with --config${sampleHint(path)}.`)
+    throw failure(`${path} does not exist: specify the properties file of the node with --config${sampleHint(path)}.`)
   const properties = parseProperties(readFileSync(path))
   const given = new Map([...properties, ...settingsFromEnvironment(process.env)])
   const leavesZooKeeper = namesZooKeeper(given)

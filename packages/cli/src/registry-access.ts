@@ -31,7 +31,7 @@ export const isDefaultCluster = (brokers: string): boolean => /^(localhost|127\.
 /** Checks a registry that the user did not specify, because another cluster's registry maps ids to other schemas. */
 export async function checkSameCluster(registry: SchemaRegistry, client: Settings, io: ToolIo): Promise<void> {
   const brokers = client['bootstrap.servers']
-  const advice = `name the registry of ${brokers} in schema.registry.url`
+  const advice = `specify the registry of ${brokers} in schema.registry.url`
   const id = await registry.clusterId({ signal: io.signal })
   if (id === undefined) {
     const message = `The default schema registry does not report its cluster: ${advice}`

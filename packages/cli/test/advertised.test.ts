@@ -11,6 +11,6 @@ test('an unreachable broker is reported by its advertised address, unless the us
     assert.equal(advertisedHint(address, given), undefined)
   assert.match(
     String(advertisedHint('kafka:9092', 'localhost:9092')),
-    /^A broker of the cluster names itself kafka:9092 /
+    /^A broker of the cluster advertises kafka:9092 /
   )
 })

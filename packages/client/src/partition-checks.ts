@@ -19,5 +19,5 @@ export function requireOffsets(offsets: readonly (TopicPartition & { readonly of
 
 export function requireOffset(offset: number): void {
   if (!Number.isSafeInteger(offset) || offset < 0)
-    throw invalidConfig(`An offset must be a whole number from 0 on, not ${quoted(offset)}`)
+    throw invalidConfig(`An offset must be a whole number of at least 0, not ${quoted(offset)}`)
 }

@@ -92,7 +92,7 @@ function describe(setting: Setting<unknown>): SettingDescription {
 function string(): Setting<string | undefined>
 function string(byDefault: string): Setting<string>
 function string(byDefault?: string): Setting<string | undefined> {
-  return { default: byDefault, expected: 'a text', parse: (text) => text }
+  return { default: byDefault, expected: 'a string', parse: (text) => text }
 }
 
 type Bounds = { readonly min?: number; readonly max?: number }

@@ -268,7 +268,7 @@ describe('the sources of settings', () => {
     assert.throws(() => loadBrokerConfig({ properties: old }), { message })
     assert.throws(() => loadBrokerConfig({ properties: { ...old, 'zookeeper.connect': 'localhost:2181' } }), {
       message:
-        /^Missing required configuration "process\.roles".* zookeeper\.connect is for ZooKeeper, which Kafka 4 does without: set process\.roles=/
+        /^Missing required configuration "process\.roles".* zookeeper\.connect is for ZooKeeper, which Kafka 4 does not use: set process\.roles=/
     })
   })
 

@@ -66,7 +66,7 @@ const REFUSALS: [RegExp, () => unknown][] = [
   [/configuration replacement/, () => transform('RegexRouter', { regex: 'a', replacement: '$' })],
   [/configuration timestamp.format/, () => transform('TimestampRouter', { 'timestamp.format': 'qqq' })],
   [/configuration route.topic.replacement/, () => outbox({ 'route.topic.replacement': '$' })],
-  [/must be text/, () => outbox({}, { aggregatetype: null })],
+  [/must be a string/, () => outbox({}, { aggregatetype: null })],
   [/must be an integer/, () => outbox({ [PLACEMENT]: 'payload:partition' })],
   [/has no column gone/, () => outbox({ [PLACEMENT]: 'gone:header' })],
   [/Invalid value id:key/, () => outbox({ [PLACEMENT]: 'id:key' })],

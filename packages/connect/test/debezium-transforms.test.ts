@@ -181,7 +181,7 @@ test('a delete becomes a tombstone without a schema, and a header drops a requir
       Object.keys(value)
     )
   }
-  assert.throws(() => extractNewRecordState({ 'route.by.field': 'id' })(given), /is no text/)
+  assert.throws(() => extractNewRecordState({ 'route.by.field': 'id' })(given), /is not a string/)
 })
 
 test('a row of an outbox with a missing, empty or wrong column is handled as the settings say', () => {
@@ -208,7 +208,7 @@ test('a row of an outbox with a missing, empty or wrong column is handled as the
       { value: { id: 'e' } }
     ],
     [placement('id:partition'), /must be an integer/],
-    [{}, /must be text/, { aggregatetype: null }]
+    [{}, /must be a string/, { aggregatetype: null }]
   ]
   for (const [settings, expected, more] of cases) {
     const given = changed(
@@ -275,7 +275,7 @@ test('tombstones and other topics pass a script or a move of headers, and a resu
   )
   assert.throws(() => kept({ condition: '1' }), /not a boolean/)
   assert.equal(create('ContentBasedRouter', script)(filled), filled)
-  assert.throws(() => create('ContentBasedRouter', { ...script, 'topic.expression': '1' })(filled), /not a text/)
+  assert.throws(() => create('ContentBasedRouter', { ...script, 'topic.expression': '1' })(filled), /not a string/)
   for (const [operation, first] of [
     ['move', 1],
     ['copy', 0]

@@ -14,7 +14,7 @@ const DELEGATE = 'delegate.converter.type'
 const converterSettings = definePluginSettings({
   [DELEGATE]: {
     ...setting.string(),
-    doc: `The converter for values that are no bytes; its settings are ${DELEGATE}.*.`
+    doc: `The converter for values that are not bytes; its settings are ${DELEGATE}.*.`
   }
 })
 

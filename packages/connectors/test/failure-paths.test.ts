@@ -232,7 +232,7 @@ test('a stream gives its messages before its failure, and confirms only stored p
   const failures: [(run: ReturnType<typeof replicate>) => unknown, RegExp][] = [
     [({ ended }) => ended.resolve(), /Retriable.*ended/],
     [({ ended }) => ended.reject(new Error('denied')), /denied/],
-    [({ wait }) => wait(), /Retriable.*not answered/],
+    [({ wait }) => wait(), /Retriable.*not responded/],
     [({ keepAlive }) => keepAlive(2), /RangeError/]
   ]
   for (const [fail, message] of failures) {

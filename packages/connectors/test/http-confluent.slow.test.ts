@@ -107,7 +107,7 @@ test('a delete names its key also when the URL has none, and never goes to the w
   ]) {
     const run = await open({ 'http.api.url': URL + path, 'behavior.on.null.values': 'delete' })
     await run.write([{ key: 'a/', value: null }])
-    await assert.rejects(run.write([{ key: null, value: null }]), /nothing for/)
+    await assert.rejects(run.write([{ key: null, value: null }]), /no value for/)
     assert.deepEqual(
       run.requests.map(({ url }) => url),
       [URL + deleted]

@@ -180,7 +180,7 @@ const oauth = {
 
 test('a refused client, a broken token and a refused new token end the task, and no message shows a token', async () => {
   for (const [token, error] of [
-    [{ status: 401, body: { access_token: 'secret' } }, /refuses the client \(HTTP 401\)$/],
+    [{ status: 401, body: { access_token: 'secret' } }, /rejects the client \(HTTP 401\)$/],
     [{ status: 200, body: { token: 'secret' } }, /has no field access_token$/],
     [{ status: 200, body: { access_token: 'secret' } }, /refuses the request \(HTTP 401\)/]
   ] as const) {

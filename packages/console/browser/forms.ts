@@ -48,7 +48,7 @@ export function sendForms(show: Show): void {
     const sending = 'import' in form.dataset ? importFile(form) : send(form, fieldsOf(form, event.submitter), show)
     sending
       .catch((error) =>
-        report(form, h('p', {}, error instanceof TypeError ? 'The console does not answer.' : error.message))
+        report(form, h('p', {}, error instanceof TypeError ? 'The console does not respond.' : error.message))
       )
       .finally(() => {
         form.ariaBusy = 'false'
@@ -66,7 +66,7 @@ async function send(form: HTMLFormElement, body: URLSearchParams, show: Show): P
   const main = page.querySelector('main')
   if (failure !== null) report(form, failure)
   else if (main !== null) show(main, document.querySelector('main') as Element)
-  else throw new Error('The response is no page of the console.')
+  else throw new Error('The response is not a page of the console.')
 }
 
 function filterAsTyped(form: HTMLFormElement, show: Show): void {

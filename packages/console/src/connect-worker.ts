@@ -57,14 +57,14 @@ async function call(
       bodyBytesMax: BODY_BYTES_MAX
     })
     .catch((error: Error) => {
-      throw new HttpError(503, withoutLogin(`Kafka Connect does not answer at ${connectUrl}: ${error.message}`))
+      throw new HttpError(503, withoutLogin(`Kafka Connect does not respond at ${connectUrl}: ${error.message}`))
     })
   const text = response.body.toString()
   let found: Json | undefined
   try {
     found = text === '' ? undefined : JSON.parse(text)
   } catch {
-    throw new HttpError(502, `${withoutLogin(connectUrl)} does not answer as Kafka Connect does`)
+    throw new HttpError(502, `${withoutLogin(connectUrl)} does not respond as Kafka Connect does`)
   }
   if (response.status >= 400)
     throw new HttpError(response.status >= 500 ? 502 : response.status, withoutLogin(String(found?.message ?? text)))

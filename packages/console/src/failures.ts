@@ -39,7 +39,7 @@ export function describeFailure(error: unknown): Failure {
   if (!(cause instanceof OdradekError)) return { status: 500, code: 'UNEXPECTED', message: String(error) }
 
   const { code, message } = cause
-  if (code === 'REQUEST_TIMED_OUT') return { status: 504, code, message: `The cluster does not answer: ${message}` }
+  if (code === 'REQUEST_TIMED_OUT') return { status: 504, code, message: `The cluster does not respond: ${message}` }
   if (NOT_FOUND_CODES.test(code)) return { status: 404, code, message }
   if (CONFLICT_CODES.test(code)) return { status: 409, code, message }
   if (code.endsWith('AUTHORIZATION_FAILED')) return { status: 403, code, message }

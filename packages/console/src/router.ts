@@ -27,7 +27,7 @@ export function findRoute<R extends Omit<Route<unknown>, 'run'>>(
   if (found === undefined) {
     const methods = router.methods(segments)
     if (methods.length === 0) throw new HttpError(404, `There is nothing at ${path}`)
-    throw new HttpError(405, `${path} answers ${methods.join(', ')}, not ${method}`)
+    throw new HttpError(405, `${path} accepts ${methods.join(', ')}, not ${method}`)
   }
   const params = Object.entries(found.params).map(([name, segment]) => [name, decoded(segment)])
   return { route: found.route, params: Object.fromEntries(params) }

@@ -65,7 +65,7 @@ test('the overview names the cluster, and ranks groups by lag and topics by traf
   await using shown = await startConsole(client, {}, { name: 'staging' })
   const overview = await shown.page('/')
   assert.match(overview, /<header>.*>staging<.*<\/header>/s)
-  assert.match(overview, /Most behind.*>behind<.*>ahead<.*Busiest topics.*>hot<.*>calm<.*Bytes in a second/s)
+  assert.match(overview, /Most behind.*>behind<.*>ahead<.*Busiest topics.*>hot<.*>calm<.*Bytes in per second/s)
   assert.match(await shown.page('/groups'), />behind<.*>ahead</s)
   assert.match(await shown.page('/topics/hot/records/0/0'), /"Breadcrumbs">.*>Topics<.*>hot<.*>Records<\/a><\/nav>/)
 })

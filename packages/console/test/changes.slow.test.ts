@@ -177,10 +177,10 @@ test(
     await using own = await startConsole(client, { admin, world: { ...world, network: { ...world.network, connect } } })
     const page = await own.page('/')
     for (const expected of [
-      /1 broker does not answer.*?<small>broker 2</,
+      /1 broker does not respond.*?<small>broker 2</,
       /is unreachable.*?<small>controller 2</,
-      /Lag of all groups: <strong>unknown<\/strong> while broker 2 does not answer/,
-      /killed:1 <span class="tag error">does not answer/,
+      /Lag of all groups: <strong>unknown<\/strong> while broker 2 does not respond/,
+      /killed:1 <span class="tag error">does not respond/,
       /"tag error">away</
     ])
       assert.match(page, expected)

@@ -66,7 +66,7 @@ test('the advice for a partition without a leader depends on whether its brokers
     ])[0].advice
   assert.match(
     advice('', [{ id: 2 }]),
-    /^Start a broker that has the replicas: broker 2\. If its data is gone for good/
+    /^Start a broker that has the replicas: broker 2\. If its data is permanently lost/
   )
   assert.match(advice('up', [{ id: 2 }]), /broker 2 cannot use its logs/)
   assert.match(advice('up', []), /waits until it knows the most complete log/)

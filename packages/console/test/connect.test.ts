@@ -64,5 +64,5 @@ test('a connector is created with the form of its class, controlled and deleted'
   assert.equal(await shown.submit('/connectors/to-file/delete', {}), '/connectors')
   assert.match(await shown.page('/connectors'), /no connectors/)
   worker.closeRest()
-  assert.match(await shown.page('/connectors'), /Kafka Connect does not answer at/)
+  assert.match(await shown.page('/connectors'), /Kafka Connect does not respond at/)
 })

@@ -62,7 +62,7 @@ test('no page has the password of the worker, or a secret of a connector', async
     })
   })
   const pages = `${(await get(shown, '/connectors/db')).body}${(await get(shown, '/connectors')).body}`
-  assert.match(pages, /cannot connect to.*visible.*does not answer at http:\/\/localhost:8083/s)
+  assert.match(pages, /cannot connect to.*visible.*does not respond at http:\/\/localhost:8083/s)
   assert.doesNotMatch(pages, /SECRET/)
 })
 

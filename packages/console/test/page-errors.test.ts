@@ -40,7 +40,7 @@ test('a wrong or empty field is named by its label', async () => {
 test('a refused task names its remedy in the console', async () => {
   assert.equal(
     readFailure(await shown.page('/nodes/replicas?factor=3')),
-    '3 replicas need 3 brokers that run and accept replicas, and the cluster has 1: add a node as described on the Nodes page'
+    '3 replicas need 3 brokers that are running and accept replicas, and the cluster has 1: add a node as described on the Nodes page'
   )
 })
 

@@ -92,7 +92,7 @@ export class SimpleDateFormat {
       at = end
     }
     if (at === 0) return undefined
-    if (shortYear !== undefined && years > 1) throw unsupported('A second year beside one with two digits')
+    if (shortYear !== undefined && years > 1) throw unsupported('A second year together with one with two digits')
     const ms = shortYear === undefined ? resolveFields(fields) : resolveInCentury(fields, shortYear, nowMs)
     if (hasZoneName && ms < -DAY_MS) throw unsupported('The name of a time zone in a time before 1970')
     return ms

@@ -64,7 +64,8 @@ class Translator {
     const { source: marked } = this.#alternatives()
     if (this.#cursor.take(')')) throw new JavaError("Unmatched closing ')'")
     const hasEmptyLoop = this.#emptyLoops > 0
-    if (hasEmptyLoop && this.#hasReference) throw unsupported('A back reference beside a loop over an empty text')
+    if (hasEmptyLoop && this.#hasReference)
+      throw unsupported('A back reference together with a loop over an empty string')
     const indexes = new Map<number, number>()
     const source = marked.replace(MARK, (_, kind: string, id: string) => {
       if (kind === '\\') return `(?:\\${indexes.get(Number(id))})`

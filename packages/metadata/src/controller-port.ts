@@ -294,9 +294,9 @@ export class ControllerPort {
       logger.log(
         'WARN',
         LOGGER,
-        `The active controller at ${host}:${port} does not answer; requests to it are tried again: ${error?.message}`
+        `The active controller at ${host}:${port} does not respond; requests to it are retried: ${error?.message}`
       )
-    else logger.log('INFO', LOGGER, `The active controller at ${host}:${port} answers again`)
+    else logger.log('INFO', LOGGER, `The active controller at ${host}:${port} is responding again`)
   }
 
   #wait(ms: number): Promise<void> {

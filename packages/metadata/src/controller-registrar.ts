@@ -74,7 +74,7 @@ export class ControllerRegistrar {
       world.logger.log(
         'WARN',
         LOGGER,
-        `The registration of this controller was refused with ${errorByCode(errorCode).name}; it is sent again`
+        `The registration of this controller was refused with ${errorByCode(errorCode).name}; it will be retried`
       )
     if (!this.#isMissing()) return
     // The image with the registration may not be published yet.

@@ -21,7 +21,7 @@ export async function hasLostLog(
     'WARN',
     LOGGER,
     `This controller has run before, and ${log.path} was gone. It does not vote until it has copied the log from a leader, so start the other controllers. ` +
-      `If a majority of them is lost for good, run "odradek cluster recover" on a node that has the metadata. ` +
+      `If a majority of them is permanently lost, run "odradek cluster recover" on a node that has the metadata. ` +
       `If none has it, delete ${log.path}/${LOST_LOG_FILE} and start again, which can lose topics, settings and ACLs`
   )
   return true

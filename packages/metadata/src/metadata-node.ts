@@ -477,7 +477,7 @@ export class MetadataNode {
       // A running broker would mistake the topics that the recovered metadata lacks for deleted topics.
       if (!isPartOfVoter()) {
         const message =
-          'The metadata quorum was recovered while this broker ran. Start it again to follow the recovered quorum'
+          'The metadata quorum was recovered while this broker was running. Restart it to follow the recovered quorum'
         return end?.(new OdradekError('QUORUM_SUPERSEDED', message))
       }
       // If the file cannot be written, the next start learns the same from the cluster.

@@ -71,7 +71,7 @@ export class PartitionRaftLog implements RaftLog {
     if (errorCode !== ErrorCode.NONE)
       throw new OdradekError(
         'METADATA_LOG_FAILED',
-        `The metadata log takes no records: ${message} (error ${errorCode}).`
+        `The metadata log does not accept records: ${message} (error ${errorCode}).`
       )
   }
 

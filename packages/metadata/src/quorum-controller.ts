@@ -202,7 +202,7 @@ export class QuorumController {
   #notActive(): ApiError {
     const { leaderId } = this.#options.quorum
     const rest =
-      leaderId < 0 ? ', and it knows no leader of the quorum' : `; the last leader that it knows is node ${leaderId}`
+      leaderId < 0 ? ', and it does not know the quorum leader' : `; the last leader that it knows is node ${leaderId}`
     return apiError('NOT_CONTROLLER', `This controller is not active${rest}.`)
   }
 

@@ -106,7 +106,7 @@ async function checkTieredLogs(
   if (found === undefined) return
   throw unsupported(
     `${found.path} is a log with tiered storage (${REMOTE_STORAGE_ENABLE}=true, and ${found.evidence}). This node has no remote store, ` +
-      'and the remote records would be deleted after a start without it',
+      'and the remote records would be deleted if the node started without it',
     'give it the remote.log.storage.* settings of its cluster (for odradek start: --tier), or first move the replicas of tiered topics to other brokers and remove their folders here'
   )
 }

@@ -64,11 +64,11 @@ test('an unclean election is a warning, and the election of an eligible replica 
       [],
       'WARN Unclean leader election of broker 2, which was not in sync; committed records that it lacks are lost: orders-0'
     ],
-    [[2], 'INFO Broker 2 leads after a time without a leader: orders-0']
+    [[2], 'INFO Broker 2 leads after a period without a leader: orders-0']
   ] as const) {
     const { decide } = controller()
     assert.deepEqual(decide(partitionChange(0, { isr: [1], eligibleLeaderReplicas })), [
-      'INFO Broker 2 left the ISR, because the leader has reported it behind: orders-0'
+      'INFO Broker 2 left the ISR, because the leader reported that it is lagging: orders-0'
     ])
     assert.equal(
       decide(partitionChange(0, { leader: -1 }), brokerChange(1, { fenced: 1 }))[1],

@@ -244,7 +244,7 @@ export class MirrorMaker {
           if (step === 'give up')
             return this.#failed.resolve(new Error(`${task} keeps failing: ${summarizeTrace(trace)}`))
           if (step === 'wait') continue
-          logger.log('WARN', LOGGER, `${task} has failed, and is started again`)
+          logger.log('WARN', LOGGER, `${task} has failed, and is being restarted`)
           await herder
             .restartTask(name, id)
             .catch((error) => logger.log('WARN', LOGGER, `${task} did not start`, error))

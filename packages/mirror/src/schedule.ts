@@ -29,7 +29,7 @@ export async function retryStartup(
       return await start()
     } catch (error) {
       if (!(error instanceof KafkaError && error.retriable)) throw error
-      log(`the start failed, and will be retried: ${error.message}`, 'WARN')
+      log(`startup failed, and will be retried: ${error.message}`, 'WARN')
       await sleep(world, RETRY_MS, signal)
     }
   }

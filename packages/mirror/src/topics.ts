@@ -206,7 +206,7 @@ export class Topics {
     }
     for (const [[name, value], { message }] of refused)
       this.#log(
-        `${copy} does not get ${name}=${value ?? 'its default'} (config.properties.exclude ends this warning): ${message}`,
+        `${copy} does not get ${name}=${value ?? 'its default'} (config.properties.exclude silences this warning): ${message}`,
         'WARN'
       )
     return accepted

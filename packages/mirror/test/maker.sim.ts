@@ -55,7 +55,7 @@ scenario('a task that keeps failing is restarted three times, and then ends the 
   const maker = await flow.start({ 'east.producer.max.request.size': '500' })
 
   assert.match(String(await maker.failure()), /task 0 of MirrorSourceConnector keeps failing.*max\.request\.size/)
-  assert.equal(flow.warnings(/is started again/).length, 3)
+  assert.equal(flow.warnings(/is being restarted/).length, 3)
   assert.equal(maker.status()[0].state, 'FAILED')
   assert.match(await flow.problems(), /MirrorSourceConnector-0 has failed.*max\.request\.size/)
 })

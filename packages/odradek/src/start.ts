@@ -68,7 +68,7 @@ function welcome(
   const schemas = registry === undefined ? '' : `\n  schema registry    ${registry}`
   const overHttp = http === undefined ? '' : `\n  HTTP service       ${http}`
   const scraped = metrics.length === 0 ? '' : `\n  metrics            ${metrics.join()} (GET /metrics)`
-  const settings = variables.length === 0 ? '' : `\n  settings           also those of ${variables.join(', ')}`
+  const settings = variables.length === 0 ? '' : `\n  settings           also loaded from ${variables.join(', ')}`
   // npx would first install a checkout into its cache.
   const folder = process.platform === 'win32' ? 'node_modules\\.bin\\' : 'bin/'
   const run = import.meta.url.endsWith('.ts') ? folder : 'npx '

@@ -316,7 +316,7 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
       assert.match(
         node.output(),
         new RegExp(
-          `bootstrap server   localhost:${port}\n  data               \\S+typed\n  settings           also those of KAFKA_NUM_PARTITIONS\n`
+          `bootstrap server   localhost:${port}\n  data               \\S+typed\n  settings           also loaded from KAFKA_NUM_PARTITIONS\n`
         )
       )
       assert.equal(existsSync(env.KAFKA_LOG_DIRS), false)

@@ -105,7 +105,7 @@ describe('odradek.cores', { skip: process.platform !== 'linux', timeout: 480_000
     assert.ok(!runningServers('kafka').some(({ pid }) => ids.map(node.pid).includes(pid)))
 
     for (const pid of ids.slice(0, 2).map(node.pid)) process.kill(pid, 'SIGKILL')
-    for (const id of ids.slice(0, 2)) await node.printed(new RegExp(`Broker ${id} runs again`))
+    for (const id of ids.slice(0, 2)) await node.printed(new RegExp(`Broker ${id} is running again`))
     await assertWhole(access, ids)
     const page = await (await fetch(`http://127.0.0.1:${port + 2}/metrics`)).text()
     assert.deepEqual(page.match(/(?<=^odradek_broker_restarts_total\S+ ).*/gm), ['1', '1', '0'])

@@ -194,7 +194,7 @@ test('a lost broker is reported', { timeout: 60_000 }, async () => {
   )
   await using shown = await startConsole(client)
   assert.match(await shown.page('/'), /\+ 1 down.*Broker 3<\/td>/s)
-  assert.match(await shown.page('/topics/alone/records'), /records of alone-0 are left out/)
+  assert.match(await shown.page('/topics/alone/records'), /records of alone-0 are omitted/)
 })
 
 test('a broker that refuses connections is reported while the metadata still lists it', async () => {

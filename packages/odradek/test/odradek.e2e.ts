@@ -320,7 +320,7 @@ test('odradek group reset moves a share group', async () => {
 
   const backwards = await run(['group', 'reset', 'workers', '-t', 'queued', '--to', '1'])
   assert.equal(backwards.code, 0)
-  assert.match(backwards.err, /will run the records of queued-0 .* also those that it has finished/)
+  assert.match(backwards.err, /will run the records of queued-0 .* including those that it has finished/)
   const [{ offset, lag }] = lines(await shown()) as { offset: number; lag: number }[]
   assert.deepEqual([offset, lag], [1, 2])
 })
@@ -374,7 +374,7 @@ test('an unreachable broker is reported by its advertised address', async () => 
   assert.equal(code, 1)
   assert.match(
     err,
-    /\nA broker of the cluster names itself localhost:1 \(advertised\.listeners\), which cannot be reached from here\n$/
+    /\nA broker of the cluster advertises localhost:1 \(advertised\.listeners\), which cannot be reached from here\n$/
   )
 })
 
@@ -511,7 +511,7 @@ describe('errors', () => {
     [['config', 'ls', 'user', 'x'], /^user has no settings/],
     [
       ['topic', 'ls', '-X', 'default.api.timeout.ms=500', '-X', 'request.timeout.ms=400', '-b', 'localhost:1'],
-      /^No answer from localhost:1/
+      /^No response from localhost:1/
     ]
   ]
   for (const [args, message] of cases)

@@ -59,7 +59,7 @@ describe('odradek start --brokers', () => {
       assert.equal(consoles.length, 1)
       assert.match(
         await (await fetch(String(consoles[0]))).text(),
-        /Brokers<\/a><\/dt><dd>3<.*Records written a second: <strong>0</s
+        /Brokers<\/a><\/dt><dd>3<.*Records written per second: <strong>0</s
       )
       assert.equal(await cluster.stop(), 0)
       assert.equal(cluster.output().match(/shut down completed/g)?.length, 3)
@@ -114,12 +114,12 @@ describe('odradek start --brokers', () => {
     )
     await producer.close()
     process.kill(cluster.processOf(3), 'SIGKILL')
-    while (!cluster.output().includes('Broker 3 has ended (SIGKILL) and is restarted')) await setTimeout(5)
+    while (!cluster.output().includes('Broker 3 has exited (SIGKILL) and is restarted')) await setTimeout(5)
     while (Number.isNaN(cluster.processOf(3))) await setTimeout(5)
     process.kill(cluster.processOf(3), 'SIGKILL')
     // On a busy machine the second signal may come after the restart.
-    while (!/Broker 3 has ended .* stays down/.test(cluster.output())) await setTimeout(20)
-    assert.match(cluster.output(), /Broker 2 runs again/)
+    while (!/Broker 3 has exited .* stays down/.test(cluster.output())) await setTimeout(20)
+    assert.match(cluster.output(), /Broker 2 is running again/)
     assert.equal(await cluster.stop(), 0)
   })
 

@@ -26,7 +26,7 @@ test('a table is read alike however a spreadsheet has saved it', async () => {
 })
 
 test('a table that cannot be read whole is refused with the cause', async () => {
-  await assert.rejects(rows('id,note\n1,a,b\n'), /Row 2 has 3 cells, and the first row names 2/)
+  await assert.rejects(rows('id,note\n1,a,b\n'), /Row 2 has 3 cells, and the header row has 2/)
   await assert.rejects(rows('id,note\n1\n'), /Row 2 has 1 cell,/)
   await assert.rejects(rows('Orders,\nid,note\n1,a\n'), /Row 2 has 2 cells.*remove a title/)
   await assert.rejects(rows('id,note\n1,a 5" nail\n'), /Line 2, column 2 has a quote/)

@@ -20,7 +20,7 @@ export class PeerLog {
   }
 
   onResponse(name: string): void {
-    if (this.#silent.get(name)?.isLogged === true) this.#world.logger.log('INFO', LOGGER, `${name} answers again`)
+    if (this.#silent.get(name)?.isLogged === true) this.#world.logger.log('INFO', LOGGER, `${name} is responding again`)
     this.#silent.delete(name)
   }
 
@@ -30,7 +30,7 @@ export class PeerLog {
     this.#silent.set(name, silence)
     if (silence.isLogged || nowMs - silence.sinceMs < SILENCE_LOGGED_MS) return
     silence.isLogged = true
-    const message = `${name} does not answer: ${errorText(error)}. Requests to it continue; this is logged once`
+    const message = `${name} does not respond: ${errorText(error)}. Requests to it continue; this is logged once`
     this.#world.logger.log('WARN', LOGGER, message)
   }
 

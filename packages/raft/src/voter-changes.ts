@@ -104,7 +104,7 @@ export class VoterChanges {
     if (isAnotherNode)
       return refused(
         'REQUEST_TIMED_OUT',
-        `The leader finds another node at ${this.#address(voter)}: set the host name of controller ${id} in its advertised.listeners.`
+        `The leader reaches a different node at ${this.#address(voter)}: set the host name of controller ${id} in its advertised.listeners.`
       )
 
     const offset = this.#options.append({ kraftVersion, voters: [...voters, voter] })
@@ -202,7 +202,7 @@ export class VoterChanges {
       const versions = await this.#options.askVersions({ nodeId: node.id, endpoints: node.endpoints })
       return { voter: { ...node, ...versions }, isAnotherNode: (await this.#probe(node)) === ANOTHER_NODE }
     } catch (error) {
-      return refused('REQUEST_TIMED_OUT', `Controller ${given.id} does not answer the leader: ${errorText(error)}`)
+      return refused('REQUEST_TIMED_OUT', `Controller ${given.id} does not respond to the leader: ${errorText(error)}`)
     } finally {
       this.#isAsking = false
     }

@@ -138,7 +138,7 @@ test('an observer finds the address of its stored leader, never stands, and asks
   })
   for (const host of ['n2', 'seed', 'n2', 'seed', 'n2'])
     await member.reply(`Fetch ${host}`, PLANNED).then(() => member.pass(2000))
-  const warnings = member.world.lines.filter(({ message }) => message.includes('n2:1 does not answer'))
+  const warnings = member.world.lines.filter(({ message }) => message.includes('n2:1 does not respond'))
   assert.equal(member.raft.role, 'observer')
   assert.equal(member.raft.leaderId, 2)
   assert.deepEqual(member.failures, [])

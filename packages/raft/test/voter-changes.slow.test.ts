@@ -99,7 +99,7 @@ scenario(
     third.node.kill()
     const away = await add(quorum, third)
     assert.equal(away.errorCode, ErrorCode.REQUEST_TIMED_OUT)
-    assert.match(away.errorMessage ?? '', /^Controller 3 does not answer the leader/)
+    assert.match(away.errorMessage ?? '', /^Controller 3 does not respond to the leader/)
     assert.deepEqual(votersOf(first), [1])
   }
 )

@@ -86,7 +86,7 @@ function readRuleSet(value: unknown): RuleSet | undefined {
   for (const list of RULE_LISTS) {
     const rules = ((given[list] ?? []) as unknown[]).map((each) => fields(each, checks, Code.INVALID_RULE_SET))
     if (new Set(rules.flatMap(({ name }) => name || [])).size < rules.length)
-      refuse(Code.INVALID_RULE_SET, `Each of the ${list} needs a name of its own`)
+      refuse(Code.INVALID_RULE_SET, `Each of the ${list} needs a unique name`)
     given[list] = rules.map((rule) => compact({ ...rule, tags: asSet(rule.tags), disabled: rule.disabled ?? false }))
   }
   return compact<RuleSet>(given) ?? {}

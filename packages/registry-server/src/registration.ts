@@ -76,7 +76,7 @@ export function register(candidate: Candidate): Decision<Version> {
   }
   const { context } = splitSubject(subject)
   const id = request.id ?? state.byContent(context, content)[0]?.id ?? state.maxId(context) + 1
-  if (id > INT_MAX || version > INT_MAX) refuse(Code.OPERATION_NOT_PERMITTED, 'The ids or versions are used up')
+  if (id > INT_MAX || version > INT_MAX) refuse(Code.OPERATION_NOT_PERMITTED, 'The ids or versions are exhausted')
   if ((state.version(subject, version)?.id ?? id) !== id)
     refuse(Code.OPERATION_NOT_PERMITTED, `Version ${version} of ${subject} belongs to another schema`)
   const added: Version = { subject, version, id, ...pickContent(content), deleted: false }

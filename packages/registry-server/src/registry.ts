@@ -96,7 +96,7 @@ export class Registry {
     if (headers.origin !== undefined && method !== 'GET' && !this.#origins.isListed(headers.origin))
       refuse(Code.FORBIDDEN, 'Web pages may not write to the registry')
     if (this.#origins.classify(request).kind === 'unknown-host')
-      refuse(Code.FORBIDDEN, 'This registry is on a loopback address: call it by localhost')
+      refuse(Code.FORBIDDEN, 'This registry is on a loopback address: use the host name localhost')
     const [path, ...search] = url.split('?')
     const query = new URLSearchParams(search.join('?'))
     const all = decodePath(path)

@@ -189,8 +189,8 @@ scenario(
       post('t', { ...LONG, id: 8 }, 42205),
       post('v', INNER, { id: 9 }),
       post('s', { ...INT, id: 2 ** 31 - 1, version: 2 ** 31 - 1 }),
-      post('s', { ...INT, id: 1 }, /used up/),
-      post('w', LONG, /used up/)
+      post('s', { ...INT, id: 1 }, /exhausted/),
+      post('w', LONG, /exhausted/)
     ])
   }
 )

@@ -259,10 +259,10 @@ test('a list that does not go on, an upload without an id and other bytes than w
   const list = () => storage.findSegments(small.segment.topicIdPartition, new Set(), signal)
   const truncated = '<IsTruncated>true</IsTruncated></ListBucketResult>'
   const rows: [string, () => Promise<unknown>, RegExp][] = [
-    [truncated, list, /does not continue/],
-    [`<NextContinuationToken>same</NextContinuationToken>${truncated}`, list, /does not continue/],
+    [truncated, list, /does not return the next page/],
+    [`<NextContinuationToken>same</NextContinuationToken>${truncated}`, list, /does not return the next page/],
     ['', () => storage.copySegment(large.segment, large.data, signal), /without an id/],
-    ['other', () => storage.checkAccess(1, signal), /other bytes/]
+    ['other', () => storage.checkAccess(1, signal), /bytes that differ/]
   ]
   for (const [text, call, message] of rows) {
     bucket.intercept = (request, serve) =>

@@ -92,7 +92,7 @@ export class RegistryConnection {
     const { fetch, tls } = options
     const proxy = options.proxy === undefined ? undefined : parseUrl(options.proxy, 'proxy').href
     if (fetch !== undefined && (tls !== undefined || proxy !== undefined))
-      throw configInvalid('tls and proxy have no effect on a fetch of your own: remove them or it')
+      throw configInvalid('tls and proxy have no effect on a custom fetch: remove either these options or fetch')
     const machine = createNodeWorld({ onHalt: () => {} })
     const network = () => options.world?.network ?? machine.network
     this.#send = (request) =>
@@ -133,7 +133,7 @@ export class RegistryConnection {
     if (last instanceof RegistryError) throw last
     const where = this.#urls.join(', ')
     throw registryUnreachable(
-      `No answer to ${method} ${path} from the schema registry at ${where}: ${describeCause(last)}`,
+      `No response to ${method} ${path} from the schema registry at ${where}: ${describeCause(last)}`,
       last
     )
   }
@@ -166,7 +166,7 @@ export class RegistryConnection {
       ? '. There is no schema registry at this path: Apicurio, for example, uses /apis/ccompat/v7'
       : ''
     throw new RegistryError(
-      `The schema registry at ${url} answered ${method} ${path} with ${response.status} ${reason}${hint}`,
+      `The schema registry at ${url} responded to ${method} ${path} with ${response.status} ${reason}${hint}`,
       {
         status: response.status,
         errorCode: typeof errorCode === 'number' ? errorCode : response.status,

@@ -291,14 +291,14 @@ async function findWriter<T, In>(
 
 function check({ schema, autoRegisterSchemas, useLatestVersion, preloadVersions = 16 }: SerdeOptions): void {
   if (autoRegisterSchemas && useLatestVersion)
-    throw configInvalid('Give autoRegisterSchemas or useLatestVersion: they exclude each other')
+    throw configInvalid('Give autoRegisterSchemas or useLatestVersion: they are mutually exclusive')
   if (autoRegisterSchemas && schema === undefined) throw configInvalid('autoRegisterSchemas needs a schema')
   if (!Number.isInteger(preloadVersions) || preloadVersions < 0 || preloadVersions > 100)
     throw configInvalid('preloadVersions must be a whole number from 0 to 100')
 }
 
 function missingSchema(): never {
-  throw configInvalid('The subject is named by the record of the schema: give a schema, or the strategy TopicName')
+  throw configInvalid("The subject is named after the schema's record: give a schema, or the strategy TopicName")
 }
 
 function checkType<T, In>(format: SchemaFormat<T, In>, schema: ResolvedSchema | undefined): void {

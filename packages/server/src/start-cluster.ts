@@ -158,7 +158,7 @@ class NodeProcess {
         if (message.type !== 'started') return
         this.#startedMs = performance.now()
         this.isUp = true
-        if (this.#isRestarted) this.#log('runs again')
+        if (this.#isRestarted) this.#log('is running again')
         resolve(message.plan)
       }
       this.#child = startBrokerProcess({ nodeId: this.#nodeId, task, onMessage })
@@ -189,15 +189,15 @@ class NodeProcess {
       // Being killed by a signal during a restart does not count as a failure.
       this.hasFailed = !this.#isRestarted || !how.startsWith('SIG')
       this.#log(
-        `has ended (${how}) during its ${this.#isRestarted ? 'restart and stays down: the others continue without it' : 'start'}`
+        `has exited (${how}) during its ${this.#isRestarted ? 'restart and stays down: the others continue without it' : 'start'}`
       )
       this.#failure.resolve(false)
     } else if (this.#task.isEphemeral)
-      this.#log(`has ended (${how}), and its in-memory data is lost: the others continue without it`)
+      this.#log(`has exited (${how}), and its in-memory data is lost: the others continue without it`)
     else if (performance.now() - this.#startedMs < RESTART_UPTIME_MIN_MS)
-      this.#log(`has ended (${how}) right after its start and stays down: the others continue without it`)
+      this.#log(`has exited (${how}) right after startup and stays down: the others continue without it`)
     else {
-      this.#log(`has ended (${how}) and is restarted; the others continue`)
+      this.#log(`has exited (${how}) and is restarted; the others continue`)
       this.#isRestarted = true
       void this.start()
     }

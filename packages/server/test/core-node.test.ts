@@ -229,7 +229,7 @@ test('a broker that ends during its first start is not started again', async (t)
   await children[0].exit(3)
   await pass(60_000)
   assert.equal(children.length, 1)
-  assert.deepEqual(events, ['Broker 7 has ended (exit code 3) during startup'])
+  assert.deepEqual(events, ['Broker 7 has exited (exit code 3) during startup'])
 })
 
 test('the end of a broker is an obstacle to its requests, and its restart formats nothing and ends with a stop', async (t) => {
@@ -240,7 +240,7 @@ test('the end of a broker is an obstacle to its requests, and its restart format
   const request = broker.request(DRAIN)
   await children[0].exit()
   assert.deepEqual({ ...broker }, { nodeId: 7, isUp: false, restartCount: 1, metricsPort: undefined })
-  assert.equal(await request, 'Broker 7 has ended (exit code 1)')
+  assert.equal(await request, 'Broker 7 has exited (exit code 1)')
   assert.equal(await broker.request(DRAIN), 'broker 7 is down')
   await pass(250)
   for (const message of [{ type: 'loaded' }, REGISTERED]) await children[1].report(message)

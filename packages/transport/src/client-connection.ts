@@ -350,7 +350,7 @@ export class ClientConnection {
           `it is not broker ${expectedBroker.nodeId} of cluster ${expectedBroker.clusterId}`
         )
       if (response.errorCode !== ErrorCode.UNSUPPORTED_VERSION || version === 0)
-        throw protocolViolation(this.address, `it answered ApiVersions with error ${response.errorCode}`)
+        throw protocolViolation(this.address, `it responded to ApiVersions with error ${response.errorCode}`)
 
       // The response lists the supported versions. Brokers before 2.4 do not list them, and version 0 always works
       // there.
@@ -646,7 +646,7 @@ export class ClientConnection {
     if (late.length > 0) {
       // Responses arrive in order: when one is missing, all later ones are missing too.
       for (const pending of late) this.#timeOut(pending)
-      this.#fail(connectionClosed(this.address, `no answer to ${late[0].apiName} within ${late[0].timeoutMs} ms`))
+      this.#fail(connectionClosed(this.address, `no response to ${late[0].apiName} within ${late[0].timeoutMs} ms`))
       return
     }
     for (const pending of this.#waiting.filter(({ deadlineMs }) => deadlineMs <= now)) {

@@ -36,9 +36,13 @@ export function connectionBusy(address: string, waiting: number): OdradekError {
 }
 
 export function requestTimeout(address: string, api: string, timeoutMs: number): OdradekError {
-  return new OdradekError('REQUEST_TIMEOUT', `${address} did not answer ${api} within ${Math.round(timeoutMs)} ms`, {
-    retriable: true
-  })
+  return new OdradekError(
+    'REQUEST_TIMEOUT',
+    `${address} did not respond to ${api} within ${Math.round(timeoutMs)} ms`,
+    {
+      retriable: true
+    }
+  )
 }
 
 /** The peer violates the protocol. Its data cannot be trusted, and a retry would not help. */

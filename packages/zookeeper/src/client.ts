@@ -96,7 +96,7 @@ export function parseServers(servers: string): { addresses: { host: string; port
   if (areValid && (root === '' || isValidPath(root)) && !/,.*:\d/.test(root)) return { addresses, root }
   throw new OdradekError(
     'CONFIG_INVALID',
-    `"${servers}" is no address of ZooKeeper: write HOST:PORT,HOST:PORT with one /CHROOT at most, at the end.`
+    `"${servers}" is not a ZooKeeper address: use HOST:PORT,HOST:PORT with one /CHROOT at most, at the end.`
   )
 }
 

@@ -60,7 +60,7 @@ export async function openDirectory({ world, directory, nodeId }: DirectoryOptio
     if ((cause as OdradekError).code !== 'STORAGE_LOCKED') throw cause
     throw new OdradekError(
       'STORAGE_LOCKED',
-      `${directory} is used by another ZooKeeper service: stop it, or name another dataDir.`,
+      `${directory} is used by another ZooKeeper service: stop it, or choose another dataDir.`,
       {
         cause
       }
@@ -85,7 +85,7 @@ export async function readRequiredRecords(
 export async function hasLostLog(log: PartitionLog): Promise<boolean> {
   if (!(await detectLostLog(log, log.logEndOffset === 0))) return false
   const what = `This server has run before, and ${log.path} was gone. It does not vote until it has copied the log from a leader`
-  const remedy = `If a majority is lost for good, delete ${log.path}/${LOST_LOG_FILE} and start again, which can lose znodes`
+  const remedy = `If a majority is permanently lost, delete ${log.path}/${LOST_LOG_FILE} and start again, which can lose znodes`
   log.node.world.logger.log('WARN', LOGGER, `${what}. ${remedy}`)
   return true
 }

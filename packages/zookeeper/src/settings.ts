@@ -108,7 +108,7 @@ export function serviceSettingsFrom(properties: ReadonlyMap<string, string>): Se
   )
   refuseUnsupported((name) => texts[name])
   for (const name of properties.keys()) rejectMisspelledSecuritySetting(name)
-  if (!texts.dataDir) throw invalid('dataDir is missing: name the folder for the data')
+  if (!texts.dataDir) throw invalid('dataDir is missing: specify the folder for the data')
   const given = serviceSettings.read(texts)
   const { dataDir, tickTime: tickMs } = given
   const sessionTimeoutMinMs = given.minSessionTimeout === -1 ? tickMs * 2 : given.minSessionTimeout

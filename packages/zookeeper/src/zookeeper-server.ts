@@ -340,7 +340,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     for (const connection of slowest) {
       if (unreadBytes <= ALL_UNREAD_BYTES_MAX) return
       unreadBytes -= connection.unreadBytes
-      this.onBroken(connection, 'all clients together have too much to read, and this one has the largest part')
+      this.onBroken(connection, 'all clients together have too much unread data, and this one has the largest share')
     }
   }
 
@@ -369,7 +369,7 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     watches.removeAll(largest)
     this.onBroken(
       largest,
-      `all watches together take more than ${this.#watchBytesMax} bytes, and this client has the largest part`
+      `all watches together take more than ${this.#watchBytesMax} bytes, and this client has the largest share`
     )
   }
 
@@ -485,7 +485,7 @@ async function refuseForeignData({ disk }: World, { dataDir, dataLogDir }: Servi
   for (const folder of [dataDir, dataLogDir]) {
     if (!(await disk.exists(`${folder}/version-2`))) continue
     const reason = `${folder} has the data of an Apache ZooKeeper, which this service does not read`
-    throw new OdradekError('DATA_DIR_FOREIGN', `${reason}. Name another dataDir, or move ${folder}/version-2 away.`)
+    throw new OdradekError('DATA_DIR_FOREIGN', `${reason}. Choose another dataDir, or move ${folder}/version-2 away.`)
   }
 }
 

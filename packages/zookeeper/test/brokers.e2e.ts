@@ -74,7 +74,7 @@ describe('brokers that meet', { concurrency: true }, () => {
     for (const texts of [{}, both]) await (await start(0, texts)).registry.client.close()
     await disk.rename('/second', '/away')
     await disk.mkdir('/second')
-    await assert.rejects(start(0, both), /\/second was used at the last start and is empty: mount its disk/)
+    await assert.rejects(start(0, both), /\/second was used at the last startup and is empty: mount its disk/)
     assert.deepEqual(await disk.readdir('/second'), [])
     const path = '/logs0/zookeeper-member.json'
     await disk.writeFileAtomic(path, Buffer.from(String(await disk.readFile(path)).replace(',"/second"', '')))

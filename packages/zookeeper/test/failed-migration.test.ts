@@ -155,10 +155,10 @@ test('directories that were locked, replaced or started since the plan are refus
   await refuses(migrate, /without ZooKeeper/)
   await disk.unlink('/new/meta.properties')
   await migrate()
-  await refuses(migrate, /migrated already/)
+  await refuses(migrate, /already migrated/)
   await disk.unlink('/new/meta.properties')
   await disk.writeFileAtomic('/logs/__cluster_metadata-0/quorum-state', Buffer.of())
-  await refuses(migrate, /migrated already/)
+  await refuses(migrate, /already migrated/)
   await refuses(undo, /The new cluster has run/)
   await disk.writeFileAtomic('/logs/meta.properties', meta)
   await refuses(migrate, /left from an earlier attempt/)
@@ -167,8 +167,8 @@ test('directories that were locked, replaced or started since the plan are refus
 test('a znode that cannot be read is not taken for a missing one, and the view of a KRaft cluster is not migrated', async () => {
   const rows = [
     [new ZooKeeperError(ZkError.connectionLoss, ''), /connectionLoss/],
-    ['{', /is no JSON/],
-    ['{"id":"c","metadata":"odradek"}', /has a metadata log already/]
+    ['{', /is not JSON/],
+    ['{"id":"c","metadata":"odradek"}', /already has a metadata log/]
   ] as const
   for (const [found, message] of rows) {
     const getData = async () => (typeof found === 'string' ? { data: Buffer.from(found) } : Promise.reject(found))

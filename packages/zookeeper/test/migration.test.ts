@@ -117,7 +117,7 @@ test('topics, settings, rules, credentials, quotas and producer ids are carried 
   assert.deepEqual(plan.leftOut, [
     'broker (default): listener.name.ssl.ssl.keystore.password: it is encrypted by the old cluster; set it again',
     'topic orders: message.format.version: Kafka 4 has no such setting',
-    'topic gone: its deletion was under way'
+    'topic gone: its deletion was in progress'
   ])
   await migrateDirectories(given, plan)
   const records = await readBootstrapRecords(world.disk, '/logs')
@@ -184,7 +184,7 @@ test('a migration is done once, can be undone, and then be done again', async (t
   const given = await options()
   const before = await world.disk.readFile('/logs/meta.properties')
   await migrateDirectories(given, await planMigration(given))
-  await assert.rejects(planMigration(given), /is migrated already/)
+  await assert.rejects(planMigration(given), /is already migrated/)
   await undoMigration(world, given.config)
   assert.deepEqual(await world.disk.readFile('/logs/meta.properties'), before)
   assert.deepEqual(
@@ -200,7 +200,7 @@ test('a migration is done once, can be undone, and then be done again', async (t
 test('a running cluster and foreign directories are refused', async (t) => {
   const { world, client, options } = await prepare(t)
   await client.create('/brokers/ids/1', null)
-  await assert.rejects(options().then(planMigration), /The cluster runs: stop the brokers 1 first/)
+  await assert.rejects(options().then(planMigration), /The cluster is running: stop the brokers 1 first/)
   await client.delete('/brokers/ids/1')
   const given = await options()
   const lock = await world.disk.lock('/logs/.lock')
@@ -224,7 +224,7 @@ test('a controller that expects other controllers is not formatted as a quorum o
   for (const servers of ['localhost:9093,other:9093', 'other:9093'])
     await assert.rejects(
       plan({ 'controller.quorum.bootstrap.servers': servers }),
-      /name all controllers in controller.quorum.voters/
+      /list all controllers in controller.quorum.voters/
     )
   assert.deepEqual((await plan({ 'controller.quorum.voters': '0@localhost:9093,1@other:9093' })).directories, ['/logs'])
 })
@@ -260,7 +260,7 @@ test('an in-sync replica without its log is refused; other missing logs and stra
   assert.deepEqual((await planMigration(await options({ 'authorizer.class.name': '' }))).leftOut.slice(3), [
     '2 logs that this broker should have are not in its directories: old-0, orders-0',
     '1 logs that ZooKeeper does not assign to this broker: gone-0',
-    'the enforcement of the rules of access: set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+    'ACL enforcement: set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer'
   ])
 })
 
@@ -313,7 +313,10 @@ test('a migration that failed in its second directory is completed by the next c
 
 test('the log directories alone name the node', async (t) => {
   const { world, disk, options } = await prepare(t)
-  await assert.rejects(configOfDirectories(world, '/nothing'), /no meta\.properties in \/nothing: name the log\.dirs/)
+  await assert.rejects(
+    configOfDirectories(world, '/nothing'),
+    /no meta\.properties in \/nothing: specify the log\.dirs/
+  )
   await disk.writeFileAtomic('/logs/meta.properties', Buffer.from('version=0\nbroker.id=1\n'))
   await migrate({ ...(await options()), config: await configOfDirectories(world, '/new,/logs') })
   for (const folder of ['/new', '/logs'])
@@ -341,8 +344,8 @@ test('settings that would stop Kafka 4 do not reach it', async (t) => {
     'broker (default): listener.name.ssl.ssl.keystore.key: it is encrypted by the old cluster; set it again',
     'broker (default): listeners: set it in server.properties',
     'broker (default): log.segment.bytes: Kafka 4 does not accept 1000 as its dynamic value',
-    'topic orders: segment.bytes=1000: it becomes 1048576, the least that Kafka 4 allows',
-    'topic gone: its deletion was under way',
+    'topic orders: segment.bytes=1000: it becomes 1048576, the minimum that Kafka 4 allows',
+    'topic gone: its deletion was in progress',
     'group billing: its offsets are znodes under /consumers'
   ])
   await put('/config/topics/orders', { config: { 'retention.ms': '-5' } })
@@ -370,5 +373,5 @@ test('credentials, quotas and rules that cannot be carried over are reported', a
     acls: [{ principal: 'User:bob', permissionType: 'Deny', operation: 'Fly', host: '*' }]
   })
   const { leftOut } = await planMigration(await options())
-  for (const what of [/bob: its credential/, /fast is no quota/, /Fly/]) assert.match(leftOut.join('\n'), what)
+  for (const what of [/bob: its credential/, /fast is not a valid quota/, /Fly/]) assert.match(leftOut.join('\n'), what)
 })

@@ -226,7 +226,10 @@ test('chroot: a client that names a path sees only what is below it', async (t) 
 
 test('a second service on the same folder or port is told which setting to change', async (t) => {
   const { disk, server } = await startService(t)
-  await assert.rejects(startService(t, { disk }), /used by another ZooKeeper service: stop it, or name another dataDir/)
+  await assert.rejects(
+    startService(t, { disk }),
+    /used by another ZooKeeper service: stop it, or choose another dataDir/
+  )
   await assert.rejects(
     startService(t, { properties: { clientPort: String(server.port) } }),
     /EADDRINUSE.*change clientPort/

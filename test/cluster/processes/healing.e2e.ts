@@ -30,6 +30,6 @@ test('a killed broker is healed onto one of Apache Kafka, and the events say why
   )
   assert.match(
     stdout + stderr,
-    /process of broker 2 has ended.*because broker 2 has been missing for \d+ s: orders-0.*3,1 completed/s
+    /process of broker 2 has exited.*because broker 2 has been missing for \d+ s: orders-0.*3,1 completed/s
   )
 })

@@ -316,7 +316,7 @@ postgresTest('a copy stops if compaction may have removed a tombstone ahead of i
   await copies.send(toRecord(1, undefined))
   await compactAway(1)
   assert.match((await copies.command()).errors, /no record for 1 of its keys/)
-  await copies.refuse(/items-0 was compacted ahead of the copy.*delete.retention.ms/)
+  await copies.refuse(/items-0 was compacted ahead of the target table.*delete.retention.ms/)
 })
 
 postgresTest('a truncate takes its place among the records of several partitions', async (database, context) => {
@@ -412,7 +412,7 @@ postgresTest(
     const [deleted, other] = ids(20).filter((id) => homeOf(id, 2) === 1)
     await copies.send({ ...toRecord(deleted, 0), partition: 0 }, toRecord(deleted, undefined))
     await copies.compactAway(deleted, { by: other, partition: 1 })
-    await copies.refuse(/keys of items have got another partition or type/)
+    await copies.refuse(/keys of items have changed their partition or type/)
   }
 )
 
@@ -422,7 +422,7 @@ postgresTest('a new copy stops at keys that another partitioner has moved', asyn
   await copies.send(...[deleted, kept].map((id) => ({ ...toRecord(id, 0), partition: 1 })))
   await copies.send(toRecord(deleted, undefined), toRecord(kept, 1))
   await copies.compactAway(deleted, { by: other })
-  await copies.refuse(/keys of items have got another partition or type/)
+  await copies.refuse(/keys of items have changed their partition or type/)
 })
 
 postgresTest('the source sends all rows to a topic that was created again', async (database, context) => {
@@ -475,7 +475,7 @@ postgresTest(
   'a sink stops at a table that was emptied or dropped, but not by its own deletes',
   async (database, context) => {
     const copies = await setUp(database, context)
-    const cause = /was dropped or emptied, but the connector's offsets of items have stayed/
+    const cause = /was dropped or emptied, but the connector's offsets of items were kept/
     await copies.send(toRecord(0, 0))
     await copies.start()
     await copies.hasCommitted('jdbc', 1)
@@ -502,7 +502,7 @@ postgresTest(
   }
 )
 
-postgresTest('a sink stops at another table, and at one that was put back', async (database, context) => {
+postgresTest('a sink stops at another table, and at one that was rolled back', async (database, context) => {
   const copies = await setUp(database, context)
   const [table, backup] = ['lake', 'backup'].map((name) => join(copies.worker.folder, name))
   const advance = async (id: number, more: Record<string, string> = {}) => {
@@ -518,13 +518,13 @@ postgresTest('a sink stops at another table, and at one that was put back', asyn
   await copies.send(toRecord(2, 0))
   const other = { 'table.name.format': 'other', 'iceberg.tables': 'other' }
   await copies.start(other)
-  for (const name of SINKS) await copies.failsWith(name, /other\S* has not got the last records/)
+  for (const name of SINKS) await copies.failsWith(name, /other\S* did not receive the latest records/)
   await copies.stop()
 
   rmSync(table, { recursive: true })
   cpSync(backup, table, { recursive: true })
   await copies.start()
-  await copies.failsWith('lake', /lake was put back to an earlier state/)
+  await copies.failsWith('lake', /lake was rolled back to an earlier state/)
   await copies.stop()
   await copies.worker.request('DELETE', '/connectors/lake/offsets')
   await copies.reach(ids(3).map((id) => ({ id, n: 0 })))
@@ -532,5 +532,5 @@ postgresTest('a sink stops at another table, and at one that was put back', asyn
   await advance(3, { ...other, 'errors.lost.records.until': '2100-01-01T00:00Z' })
   await copies.send(toRecord(4, 0))
   await copies.start()
-  for (const name of SINKS) await copies.failsWith(name, /has not got the last records/)
+  for (const name of SINKS) await copies.failsWith(name, /did not receive the latest records/)
 })

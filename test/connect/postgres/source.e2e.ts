@@ -414,7 +414,7 @@ postgresTest('a signal in a topic is followed once, also after a restart', async
   await signal('shop', 'id = 1')
   await using reader = new Reader(settings)
   await reader.expect('r 1 - 1|a')
-  assert.match(reader.warnings.join(), /offset 1 of shop-signal is no JSON/)
+  assert.match(reader.warnings.join(), /offset 1 of shop-signal is not JSON/)
   const offset = await reader.stop()
   await signal('shop', 'id = 2')
   await using next = new Reader(settings, offset)

@@ -58,7 +58,7 @@ export async function securedUpgrade(release: Release): Promise<void> {
   const values =
     'tls.secretName=tls,sasl.secretName=admin,apply.secretName=users,config.offsets\\.topic\\.num\\.partitions=3'
   await api.helm('install', 'shop', chart, ...WAIT, `--set=${values}`, declare('orders', 'payments'))
-  await kubelet.container('shop-odradek-0').main.printed(/All that is declared exists/)
+  await kubelet.container('shop-odradek-0').main.printed(/All declared resources exist/)
 
   writeFileSync(join(folder, 'bundle.pem'), bundle)
   const load = new LibrdkafkaLoad(api.host, 'orders', {

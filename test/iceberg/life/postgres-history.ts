@@ -169,7 +169,7 @@ export class PostgresHistory implements History {
     const asksForSnapshot = /new table from a new snapshot|new snapshot to a new topic|odradek resnapshot/.test(message)
     if (asksForSnapshot && this.#needsSnapshot) return 'new snapshot'
 
-    const omitted = /Field (\w+) is omitted as unchanged, but .* cannot tell .*reselect=true/.exec(message)?.[1]
+    const omitted = /Field (\w+) is omitted as unchanged, but .* cannot determine .*reselect=true/.exec(message)?.[1]
     return omitted !== undefined && this.#newNames.has(omitted) ? 'reselect' : undefined
   }
 

@@ -58,7 +58,7 @@ export function s3Target(history: History, { format, folder, dice, reader }: Opt
         settings,
         signal: new AbortController().signal,
         reject: (_, error) => Promise.reject(error),
-        log: (text) => leftOut.push(...(/leaves out the field \S*?(\w+),/.exec(text)?.slice(1) ?? []))
+        log: (text) => leftOut.push(...(/omits the field \S*?(\w+),/.exec(text)?.slice(1) ?? []))
       })
       try {
         await task.write(records)

@@ -364,7 +364,7 @@ async function replicate(cluster: ProcessCluster): Promise<void> {
       assert.equal(await principalAt(sending(node, ...messages)), 'bob')
     })
   }
-  assert.doesNotMatch(cluster.node(1).output(), /GSSAPI: |cannot log in|gives no ticket/)
+  assert.doesNotMatch(cluster.node(1).output(), /GSSAPI: |cannot log in|issued no ticket/)
 }
 
 async function waitForSilentKdc(broker: BrokerProcess): Promise<void> {

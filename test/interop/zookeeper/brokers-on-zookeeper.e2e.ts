@@ -103,7 +103,7 @@ test('the second chapter, on Apache ZooKeeper: three brokers start at once, outl
     [0, 1, 2].map(async (id) => ended.use(await oldBroker('odradek', address, { ...quick, 'broker.id': `${id}` })))
   )
   await Promise.all(brokers.map(startOldBroker))
-  const founders = brokers.filter(({ output }) => output.includes('founds the new cluster'))
+  const founders = brokers.filter(({ output }) => output.includes('creates the new cluster'))
   assert.equal(founders.length, 1)
   const [founder] = founders
   const replicas = [0, 1, 2].map((step) => (brokers.indexOf(founder) + step) % 3)

@@ -147,7 +147,7 @@ async function migrateFrom(t: TestContext, release: '2.8' | '3.9'): Promise<void
     // Kafka 2.8 lists users by the escaped names of their znodes.
     before = await describe(kafka, decodeURIComponent)
   }
-  assert.match((await migrate('--execute')).stderr, /The cluster runs: stop the brokers 0 first/)
+  assert.match((await migrate('--execute')).stderr, /The cluster is running: stop the brokers 0 first/)
   await old.stop()
 
   const files = listed(dataDir)
@@ -165,7 +165,7 @@ async function migrateFrom(t: TestContext, release: '2.8' | '3.9'): Promise<void
   assert.deepEqual(readdirSync(work), [])
   const preview = await migrate()
   assert.equal(preview.exitCode, 0, preview.stderr)
-  assert.match(preview.stdout, /3 topics with 7 partitions\n[\s\S]*2 rules of access\n[\s\S]*Nothing is changed yet/)
+  assert.match(preview.stdout, /3 topics with 7 partitions\n[\s\S]*2 ACLs\n[\s\S]*Nothing is changed yet/)
   assert.deepEqual(listed(dataDir), files)
   const { stdout, stderr } = await migrate('--execute')
   assert.match(stdout, /Done: start the node/, stderr)

@@ -498,7 +498,7 @@ const UNCHANGED: [line: string, output: RegExp, ...setups: Setup[]][] = [
   ['odradek acl why ann write topic:orders', /^1.*may not/, USERS],
   ['odradek acl why ann read topic:dead', /allow.everyone/, USERS],
   ['odradek group reset billing --to end', /^1 usage/],
-  ['odradek group ls', /^1 No answer from/, refusing('ListGroups', 'REQUEST_TIMED_OUT')],
+  ['odradek group ls', /^1 No response from/, refusing('ListGroups', 'REQUEST_TIMED_OUT')],
   ['odradek group ls -X clientid=a', /^1 No client has/],
   ['odradek config set topic orders a', /^1 expected/],
   ['odradek config unset topic orders retention.ms --dry-run', /^0 would/],

@@ -67,7 +67,7 @@ const SKIPS = {
   unfinished: 'it is still running, or was interrupted',
   unsaved: 'the backup omitted it',
   later: 'nothing shows that it existed at that time',
-  active: 'it is in use, and a copy leaves such groups alone',
+  active: 'it is in use, and restoring a copy does not change such groups',
   differs: 'the cluster has its own value',
   secret: 'backups contain no secrets, so set it again'
 }

@@ -49,7 +49,10 @@ scenario('what was removed since the backup returns only on request, also withou
   await site.backUp()
 
   await site.restore({ backup: 1 })
-  assert.match(site.story.join(), /--with-settings.*log.retention.ms=5000000000 of all.*of workers.*User:ann.*quotas/s)
+  assert.match(
+    site.story.join(),
+    /--with-settings.*log.retention.ms=5000000000 as a cluster-wide default.*of workers.*User:ann.*quotas/s
+  )
   assert.deepEqual(await listPresent(site), [])
   assertFields((await site.observe('orders')).settings, { 'retention.ms': '5000000000' })
 
@@ -91,7 +94,7 @@ scenario('the topics of another cluster keep their records when it gets the sett
   assertFields((await site.observe('orders')).effective, { 'cleanup.policy': 'compact' })
   await site.nodes.settle()
   assert.deepEqual((await site.observe('ledger')).effective, { ...effective, 'max.message.bytes': '2000000' })
-  assert.match(site.story.join(), /could lose records:\s+log.retention.ms=5000000 of all brokers/)
+  assert.match(site.story.join(), /could lose records:\s+log.retention.ms=5000000 as a cluster-wide default/)
   assert.match(site.story.join(), /The cluster gets message.max.bytes=2000000/)
   assert.match(site.story.join(), /ACLs of User:ann, from the backup/)
 

@@ -63,7 +63,7 @@ async function create(path: string, io: ToolIo): Promise<void> {
     topic: defineInternalTopic(worker, purpose)
   }))
   const bootstrapServer = worker['bootstrap.servers']
-  if (bootstrapServer === undefined) throw new ConfigError(`${path} must name the cluster in bootstrap.servers`)
+  if (bootstrapServer === undefined) throw new ConfigError(`${path} must specify the cluster in bootstrap.servers`)
   io.out('Running create command for internal topics\nAdmin properties loaded for topic admin\n')
   await withAdmin({ bootstrapServer, defaults: ofClients(worker) }, io, async (admin) => {
     for (const { purpose, topic } of topics) {

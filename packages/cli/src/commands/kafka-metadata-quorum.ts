@@ -227,7 +227,7 @@ async function removeController(target: Target, args: Arguments, io: ToolIo): Pr
   } catch (error) {
     if (!(error instanceof OdradekError)) throw error
     throw new ToolError(
-      `Failed to unregister controller ${id}: ${messageOf(error)} It is no voter; repeat this step with kafka-cluster unregister-controller --id ${id}.`
+      `Failed to unregister controller ${id}: ${messageOf(error)} It is not a voter; repeat this step with kafka-cluster unregister-controller --id ${id}.`
     )
   }
   io.out(`${isDryRun ? 'DRY RUN of unregistering ' : 'Unregistered '}KRaft controller ${id}\n`)

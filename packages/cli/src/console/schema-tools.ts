@@ -84,7 +84,7 @@ function plainEncoder(className: string): (text: string) => Buffer {
   const size = INTEGER_BYTES[type]
   return (text) => {
     if (!/^[+-]?\d{1,20}$/.test(text) || BigInt.asIntN(8 * size, BigInt(text)) !== BigInt(text))
-      throw new Error(`it is no ${type}`)
+      throw new Error(`it is not a valid ${type}`)
     const bytes = Buffer.alloc(8)
     bytes.writeBigInt64BE(BigInt(text))
     return bytes.subarray(-size)

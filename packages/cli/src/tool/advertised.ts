@@ -8,7 +8,7 @@ export function advertisedHint(address: string, bootstrapServers: string): strin
   const plain = (text: string): string => text.trim().replace(/^.*:\/\/|[[\]]/g, '')
   const isGiven = bootstrapServers.split(',').some((one) => plain(one) === plain(address))
   if (isGiven) return undefined
-  return `A broker of the cluster names itself ${address} (advertised.listeners), which cannot be reached from here`
+  return `A broker of the cluster advertises ${address} (advertised.listeners), which cannot be reached from here`
 }
 
 /** Watches the connections of this process. `hint` describes the last failed one until `stop` is called. */

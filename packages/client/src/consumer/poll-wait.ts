@@ -77,7 +77,7 @@ export class PollWait {
     this.#isWokenUp = false
     throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
       code: 'WAKEUP',
-      message: `wakeup() ended this ${what}`,
+      message: `wakeup() interrupted this ${what}`,
       retriable: true
     })
   }

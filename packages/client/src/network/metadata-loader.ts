@@ -333,7 +333,7 @@ export class MetadataLoader {
     const final = failures.find(({ retriable }) => retriable) === undefined ? failures[0] : undefined
     if (final !== undefined) return final
     const last = failures.at(-1)
-    const message = `No broker answers (bootstrap.servers=${addresses}): ${last?.message ?? 'none is known'}`
+    const message = `No broker responds (bootstrap.servers=${addresses}): ${last?.message ?? 'none is known'}`
     return new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, { message, cause: last, retriable: true })
   }
 }

@@ -66,7 +66,7 @@ export class RecordPreparer {
     if (partition !== undefined && !(Number.isInteger(partition) && partition >= 0))
       throw invalidConfig(`A partition must be a whole number from 0 on, not ${quoted(partition)}`)
     if (timestamp !== undefined && !(Number.isInteger(timestamp) && timestamp >= 0))
-      throw invalidConfig(`A timestamp must be a whole number of ms from 0 on, not ${quoted(timestamp)}`)
+      throw invalidConfig(`A timestamp must be a whole number of ms of at least 0, not ${quoted(timestamp)}`)
 
     const key: Bytes =
       givenKey === null || givenKey === undefined ? null : toBytes(keySerializer.serialize(givenKey, topic))

@@ -66,7 +66,7 @@ export function checkWorkOptions(given: WorkOptions): WorkOptions {
   requireOptions('The backoff of work()', givenBackoff, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
   const backoff = withTimeouts('The backoff of work()', givenBackoff, ['initialMs', 'maxMs'])
   for (const [name, ms = 0] of Object.entries(backoff)) {
-    if (!(ms >= 0)) throw invalidConfig(`${name} of backoff must be a number of ms from 0 on, not ${quoted(ms)}`)
+    if (!(ms >= 0)) throw invalidConfig(`${name} of backoff must be a number of ms of at least 0, not ${quoted(ms)}`)
   }
 
   requireCount('concurrency', concurrency)

@@ -294,7 +294,7 @@ scenario('calls and settings that do not fit the consumer are refused', async (s
     [() => kafka.consumer({ enableAutoCommit: true }), /needs a group.id/],
     [() => scene.consumer({ groupProtocol: 'consumer', sessionTimeoutMs: 9000 }), /the brokers decide/],
     [() => scene.consumer({ partitionAssignmentStrategy: ['range', JAVA_RANGE] }), /twice/],
-    [() => scene.consumer({ partitionAssignmentStrategy: ['fair'] }), /is none of/],
+    [() => scene.consumer({ partitionAssignmentStrategy: ['fair'] }), /is not one of/],
     [() => kafka.transaction(scene.consumer({ enableAutoCommit: true }), fail), /enable.auto.commit=false/]
   ]
   for (const [attempt, expected] of refusals) await assert.rejects(async () => attempt(), expected)

@@ -161,7 +161,7 @@ function checkRequired(texts: ReadonlyMap<string, string>): void {
   const hint =
     old === undefined
       ? ''
-      : ` ${old} is for ZooKeeper, which Kafka 4 does without: set process.roles=broker,controller, node.id, controller.listener.names=CONTROLLER, a CONTROLLER listener in listeners, and controller.quorum.bootstrap.servers with its address. kafka-server-start runs a file with zookeeper.connect as it is, without formatting.`
+      : ` ${old} is for ZooKeeper, which Kafka 4 does not use: set process.roles=broker,controller, node.id, controller.listener.names=CONTROLLER, a CONTROLLER listener in listeners, and controller.quorum.bootstrap.servers with its address. kafka-server-start runs a file with zookeeper.connect as it is, without formatting.`
   throw missingSetting(missing, hint)
 }
 

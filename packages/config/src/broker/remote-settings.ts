@@ -46,7 +46,7 @@ export function remoteStoreSettings(config: BrokerConfig): RemoteStoreSettings {
     [storageManagers.aiven]: readAivenPlugin,
     [storageManagers.local]: readLocalTieredStorage
   }[className ?? '']
-  if (read === undefined) throw invalidValue(CLASS_NAME, String(className), 'Name one storage manager')
+  if (read === undefined) throw invalidValue(CLASS_NAME, String(className), 'Specify only one storage manager')
   const store = read(settings)
   const unknown = settings.unreadNames
   if (unknown.length > 0)

@@ -148,7 +148,7 @@ function readCredentials(settings: PrefixedSettings): Pick<S3Settings, 'keys' | 
   if (provider !== undefined && !CHAIN_PROVIDERS.test(provider))
     settings.refuse(
       'storage.aws.credentials.provider.class',
-      "Java classes cannot be loaded; leave it out for AWS's chain of providers"
+      "Java classes cannot be loaded; omit this setting to use AWS's default provider chain"
     )
   const credentialsFile = settings.text('storage.aws.credentials.file')
   const [id, secret, token] = [
@@ -158,7 +158,8 @@ function readCredentials(settings: PrefixedSettings): Pick<S3Settings, 'keys' | 
   ]
   if ([id, secret, token].every((name) => settings.text(name) === undefined))
     return { keys: undefined, credentialsFile }
-  if (credentialsFile !== undefined) settings.refuse('storage.aws.credentials.file', 'Name either a file or the keys')
+  if (credentialsFile !== undefined)
+    settings.refuse('storage.aws.credentials.file', 'Specify either a file or the keys')
   const keys = {
     accessKeyId: settings.required(id),
     secretAccessKey: settings.required(secret),

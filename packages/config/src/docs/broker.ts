@@ -157,7 +157,7 @@ export const brokerDocs: Readonly<Record<string, string>> = {
   'log.cleanup.policy': 'How old records are cleaned up: delete, compact, or both. An empty value disables cleanup.',
   'log.dir': 'Where logs are kept, used when log.dirs is not set.',
   'log.dir.failure.timeout.ms':
-    'A broker stops when it cannot tell the controller of a failed log directory within this time.',
+    'A broker stops when it cannot notify the controller of a failed log directory within this time.',
   'log.dirs': 'Directories where logs are kept.',
   'log.flush.interval.messages': 'Number of records after which a log is flushed to disk (fsync).',
   'log.flush.interval.ms': 'Time after which a log is flushed to disk; log.flush.scheduler.interval.ms when unset.',

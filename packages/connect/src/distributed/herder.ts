@@ -240,7 +240,7 @@ export class DistributedHerder implements Herder {
       return this.#group.requestJoin('the config topic could not be written')
     if (this.#group.isLeader) await this.#renewKey()
 
-    this.#requests.stage = 'answering another request'
+    this.#requests.stage = 'handling another request'
     await this.#requests.runNext()
     if (!this.#requests.isEmpty || !this.#changes.isEmpty) return
 
@@ -254,7 +254,7 @@ export class DistributedHerder implements Herder {
 
     if (clock.now() < this.#rejoinAtMs) return
     this.#rejoinAtMs = Infinity
-    this.#group.requestJoin('the time to wait for a worker is over')
+    this.#group.requestJoin('the wait for a missing worker has timed out')
   }
 
   #onChange(change: ConfigChange): void {

@@ -93,7 +93,7 @@ export class TaskConfigs {
         logger.log(
           'WARN',
           LOGGER,
-          `${name}: its work could not be divided into tasks; the next attempt is in ${delayMs} ms`,
+          `${name}: its task configs could not be generated; the next attempt is in ${delayMs} ms`,
           error
         )
         await sleep(world, delayMs, signal)

@@ -267,7 +267,7 @@ export class LossWatch {
     const isDatabase = this.#isDatabase.get(topic) === true
     const hasMovedKeys = this.#movedKeys.has(topic, { isDatabase }) || partitions.some((each) => each.hasMovedKeys)
     if (hasMovedKeys && partitions.some(({ hasGaps }) => hasGaps)) {
-      const cause = `keys of ${topic} have got another partition or type, and the topic was compacted. Compaction keeps their earlier records, but not their tombstones, so the table may get rows that were deleted`
+      const cause = `keys of ${topic} have changed their partition or type, and the topic was compacted. Compaction keeps their earlier records, but not their tombstones, so the table may get rows that were deleted`
       this.#options.onLoss({ kind: 'moved', topic, cause })
     }
 
@@ -325,7 +325,7 @@ export class LossWatch {
       })
     } else if (!isMarker && mayLackTombstones) {
       const since = new Date(safeMs).toISOString()
-      const cause = `${key} was compacted ahead of the copy, which was last up to date at ${since}. The topic keeps tombstones for ${keptMs} ms (delete.retention.ms), so the table may keep rows that were deleted`
+      const cause = `${key} was compacted ahead of the target table, which was last up to date at ${since}. The topic keeps tombstones for ${keptMs} ms (delete.retention.ms), so the table may keep rows that were deleted`
       onLoss({ kind: 'tombstones', topic, cause })
     }
 

@@ -62,10 +62,10 @@ export class TableNotes implements CopyWatch {
     if (state.hasRows && (state.hasEarlierTopic ?? isOtherTopic)) onLoss(recreatedTopicLoss(topic, table))
 
     const isNewlyNamed = known === undefined && (await this.#isNewlyNamed(topic, note, state))
-    const event = isNewlyNamed ? 'has not got the last records' : describeRollback(note, state)
+    const event = isNewlyNamed ? 'did not receive the latest records' : describeRollback(note, state)
     const isInMidTopic = !isOtherTopic && (known !== undefined || isContinued(topic))
     if (event !== undefined && isInMidTopic && isWhole(topic)) {
-      const cause = `the table ${table} ${event}, but the connector's offsets of ${topic} have stayed, so it would lack earlier changes`
+      const cause = `the table ${table} ${event}, but the connector's offsets of ${topic} were kept, so it would lack earlier changes`
       onLoss({ kind: 'emptied', topic, cause })
     }
 
@@ -130,5 +130,5 @@ function describeRollback(
   { hasRows, commits = 0, hasOtherWriters }: CopyState
 ): string | undefined {
   if (note?.hasRows && !hasRows && !hasOtherWriters) return 'was dropped or emptied'
-  return commits < (note?.commits ?? 0) ? 'was put back to an earlier state' : undefined
+  return commits < (note?.commits ?? 0) ? 'was rolled back to an earlier state' : undefined
 }

@@ -26,7 +26,7 @@ const topicSettings = definePluginSettings({
 const dropSettings = definePluginSettings({
   'schema.behavior': {
     ...setting.oneOf(['nullify', 'retain', 'validate', 'force_optional'], 'nullify'),
-    doc: 'What becomes of the schema.'
+    doc: 'How the schema is handled.'
   }
 })
 const tombstoneSettings = definePluginSettings({

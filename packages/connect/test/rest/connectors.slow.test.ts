@@ -121,7 +121,7 @@ onBoth(
 
     workers.hooks.beforeTasks = () => Promise.reject(new Error('no access for hunter2'))
     await worker.put({ 'tasks.max': '1' })
-    assert.match(logged(worker), /no access for|could not be divided/)
+    assert.match(logged(worker), /no access for|could not be generated/)
     assert.doesNotMatch(logged(worker), /hunter2/)
     workers.hooks.beforeTasks = undefined
     await worker.ask('POST /connectors/c/restart')

@@ -20,7 +20,7 @@ const eventSettings = definePluginSettings({
     doc: 'The format of the event: json or avro. Their settings are json.* and avro.*.'
   },
   'data.serializer.type': { ...setting.oneOf(FORMATS, 'json'), hides: ['values'], doc: 'The format of its data.' },
-  'extension.attributes.enable': { ...setting.boolean(true), doc: 'Whether the event names its source.' },
+  'extension.attributes.enable': { ...setting.boolean(true), doc: 'Whether the event includes its source.' },
   'opentelemetry.tracing.attributes.enable': { ...setting.boolean(false), doc: 'Only false is supported.' },
   'schema.name.adjustment.mode': {
     ...setting.oneOf(NAME_ADJUSTMENTS, 'avro'),

@@ -78,7 +78,7 @@ const TYPES_MAX = 100_000
 export function protobufOptions(settings: Settings): ProtobufOptions {
   const { 'optional.for.nullables': isOptional, 'wrapper.for.nullables': isWrapper } = protobufSettings.read(settings)
   if (isOptional && isWrapper)
-    throw new ConfigError('optional.for.nullables and wrapper.for.nullables exclude each other')
+    throw new ConfigError('optional.for.nullables and wrapper.for.nullables are mutually exclusive')
   return {
     isEnhanced: protobufSettings.get(settings, 'enhanced.protobuf.schema.support'),
     scrubsNames: protobufSettings.get(settings, 'scrub.invalid.names'),

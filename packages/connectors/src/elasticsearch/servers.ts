@@ -83,7 +83,7 @@ export class Servers {
       // A template may have given the new index its mapping.
       response = await this.#request('GET', path)
     }
-    const what = `the mapping of ${index} (schema.ignore=true does without)`
+    const what = `the mapping of ${index} (schema.ignore=true skips the mapping)`
     if (!Object.values(expectSuccess(response, what)).some(hasOwnFields)) {
       const mapping = JSON.stringify(toMapping(schema, this.#options.compactsMaps))
       expectSuccess(await this.#request('PUT', path, mapping), what)

@@ -294,7 +294,10 @@ function readDataStream(settings: Settings): DataStream | undefined {
 function readIndexNames(settings: Settings): (topic: string) => string {
   const setting = MAPPINGS.find((name) => name in settings)
   if (usesExisting(settings) !== (setting !== undefined))
-    refuse(setting ?? MAPPINGS['existing.resource.type' in settings ? 1 : 0], 'set the names together with their kind')
+    refuse(
+      setting ?? MAPPINGS['existing.resource.type' in settings ? 1 : 0],
+      'set the resource mapping together with its resource type'
+    )
   const named = new Map(readPairs(settings, setting ?? 'topic.index.map'))
   const { 'data.stream.type': type, 'data.stream.dataset': dataset, 'data.stream.prefix': prefix } = settings
   const hasPrefix = prefix !== undefined && openSearch.get(settings, 'data.stream.enabled')

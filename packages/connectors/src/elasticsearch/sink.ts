@@ -199,7 +199,7 @@ class ElasticsearchSink implements Sink {
     }
     if (duplicates.length > 0) await this.#onDuplicates(duplicates)
     for (const index of missing) await this.#servers.create(index)
-    if (obstacle !== undefined) throw new RetriableError(`the server does not accept some documents now: ${obstacle}`)
+    if (obstacle !== undefined) throw new RetriableError(`the server temporarily rejects some documents: ${obstacle}`)
   }
 
   #settle(operation: Operation): void {
@@ -256,7 +256,7 @@ class ElasticsearchSink implements Sink {
       const hasKey = this.#options.idStrategy(operation.record.topic) === 'record.key'
       if (timeMs === storedMs || operation.isForced) this.#settle(operation)
       else if (hasKey || Number.isNaN(timeMs + storedMs))
-        this.#skip(operation.record, `${operation.index} has a document with its id already`)
+        this.#skip(operation.record, `${operation.index} already has a document with its id`)
       else renamed.push({ ...operation, id: `${operation.id}+${timeMs}`, isForced: true })
     }
     if (renamed.length > 0) await this.#send(renamed)

@@ -69,8 +69,7 @@ function fillUrl(template: string, record: SinkRecord): string {
     const value = name === 'topic' || name === 'key' ? record[name] : name.split('.').reduce(nestedField, record.value)
     const text = value === null ? '' : javaText(name === 'key' ? record.keySchema : null, value)
     // An empty, `.` or `..` segment would send the request to the collection or its parent.
-    if (/^\.{0,2}$/.test(text))
-      throw new DataError(`the record has nothing for ${variable} that can be a part of a URL`)
+    if (/^\.{0,2}$/.test(text)) throw new DataError(`the record has no value for ${variable} that can be used in a URL`)
     return encodeURIComponent(text.toWellFormed())
   })
 }

@@ -31,7 +31,7 @@ export async function requestToken(
     // Drop the status, because a 500 from the token endpoint is never a record's fault.
     throw new RetriableError(`no token: ${error.message}`, { cause: error, retryAfterMs: error.retryAfterMs })
   })
-  if (response.status >= 300) throw new Error(`the server of tokens refuses the client (HTTP ${response.status})`)
+  if (response.status >= 300) throw new Error(`the OAuth token endpoint rejects the client (HTTP ${response.status})`)
 
   const field = settings['oauth2.response.token.property']
   const token = parseTokenResponse(response, field)

@@ -17,7 +17,7 @@ const TEXT_BYTES_MAX = 100_000
 const reportSettings = definePluginSettings({
   [SERVERS]: {
     ...setting.listOrEmpty(),
-    doc: 'The cluster for responses, with reporter.admin.* and reporter.producer.*.'
+    doc: 'The cluster that receives the responses, with reporter.admin.* and reporter.producer.*.'
   },
   'report.errors.as': {
     ...setting.oneOf(['error_string', 'http_response'], 'error_string'),

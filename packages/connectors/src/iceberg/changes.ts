@@ -88,7 +88,7 @@ export function createRouter(
       return names
     }
     const problem = findNameProblem(route, settings)
-    if (problem !== undefined) throw new DataError(`Field ${field} names no table: ${problem}`)
+    if (problem !== undefined) throw new DataError(`Field ${field} is not a valid table name: ${problem}`)
     return [route.toLowerCase()]
   }
 }

@@ -249,7 +249,8 @@ type Values = ReturnType<typeof definitions.read>
 function readColumnRules(settings: Settings, values: Values): Settings {
   const recordRules = values['iceberg.tables.record-columns'].map((name) => {
     const known = RECORD_COLUMNS.find((each) => each === name.replace(/^_/, ''))
-    if (known === undefined) refuse('iceberg.tables.record-columns', `${name} is none of ${RECORD_COLUMNS.join(', ')}`)
+    if (known === undefined)
+      refuse('iceberg.tables.record-columns', `${name} is not one of ${RECORD_COLUMNS.join(', ')}`)
     return [`_${known}`, 'record']
   })
   const given = Object.entries(withPrefix(settings, COLUMN_SETTING)).map(([path, text]) => [path, text.toLowerCase()])
@@ -267,7 +268,7 @@ function refuseExchange(formerNames: ReadonlyMap<string, string>): void {
     if (name === former || formerNames.get(parent + former) !== name) continue
 
     throw new ConfigError(
-      `The renames of ${former} to ${name} and back contradict each other. For a rollback give only the later one. ` +
+      `The renames of ${former} to ${name} and back contradict each other. For a rollback, give only the later one. ` +
         'If two columns have exchanged their names, give neither, and have the source send all rows again'
     )
   }

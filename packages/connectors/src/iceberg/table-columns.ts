@@ -53,7 +53,7 @@ function readStored(name: string, metadata: TableMetadata | undefined): Stored {
   const text = metadata?.properties[PROPERTY]
   const stored: Stored = text === undefined ? { version: VERSION } : JSON.parse(text)
   if (stored.version !== VERSION)
-    throw new Error(`${PROPERTY} of ${name} has version ${stored.version}: use a later Odradek`)
+    throw new Error(`${PROPERTY} of ${name} has version ${stored.version}: upgrade Odradek`)
   return stored
 }
 

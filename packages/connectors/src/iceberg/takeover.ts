@@ -149,7 +149,7 @@ async function adopt(
     .map((file) => createFileDecoder(table.metadata, findSpecId(table, file))(file))
   if (added.length > 0 && summary === undefined && wasCommittedTo)
     throw new Error(
-      `Apache's sink has announced ${added[0].file_path}, and the snapshots that tell whether ${table.name} has its rows have expired: check that, then set iceberg.control.topic to an unused name`
+      `Apache's sink has announced ${added[0].file_path}, and the snapshots that show whether ${table.name} has its rows have expired: check that, then set iceberg.control.topic to an unused name`
     )
   // Orphan file cleanup may have removed a file, and a missing file would break every query.
   for (const { file_path: path } of added) {

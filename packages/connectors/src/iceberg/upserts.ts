@@ -245,7 +245,7 @@ export class Upserts {
         row[position] = earlier.row[fields.indexOf(former)]
       else
         return new DataError(
-          `Field ${name} is omitted as unchanged, but ${this.#table.name} cannot tell its earlier value. ${RESELECT}`
+          `Field ${name} is omitted as unchanged, but ${this.#table.name} cannot determine its earlier value. ${RESELECT}`
         )
     }
     return { row, gaps: stillOpen.length === 0 ? undefined : { positions: stillOpen, absent, record } }

@@ -355,7 +355,7 @@ export class Changes {
     const { settings, warn } = this.#session
     if (settings.skipped.has('t')) {
       warn(
-        `${relation.schema}.${relation.name} was truncated, but consumers keep its rows. With skipped.operations=none the source sends truncates, and with unlogged.changes=snapshot it also makes up for this one`
+        `${relation.schema}.${relation.name} was truncated, but consumers keep its rows. With skipped.operations=none the source sends truncates, and with unlogged.changes=snapshot it also repairs this one with a new snapshot`
       )
       this.position = withOwed(this.position, Drift.ROWS, relation.id)
     }

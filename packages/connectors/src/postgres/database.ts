@@ -217,7 +217,7 @@ async function openFirstFitting(
     try {
       database = await Database.open({ ...access, address: { ...access.address, ...server, choice: undefined } })
       if (serverType === 'any' || (await database.query('SHOW transaction_read_only'))[0][0] === wanted) return database
-      failures.push(new RetriableError(`PostgreSQL at ${server.host}:${server.port} is no ${serverType}`))
+      failures.push(new RetriableError(`PostgreSQL at ${server.host}:${server.port} is not a ${serverType}`))
     } catch (error) {
       failures.push(error as Error)
     }

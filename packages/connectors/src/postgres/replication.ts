@@ -100,7 +100,7 @@ export class ReplicationStream {
     this.#sendStatus(this.#options.storedLsn())
     if (this.#queueBytes < QUEUE_BYTES_MAX) this.#silenceMs += TICK_MS
     if (this.#silenceMs > SILENCE_MS_MAX)
-      this.#fail(new RetriableError(`PostgreSQL has not answered for ${SILENCE_MS_MAX} ms`))
+      this.#fail(new RetriableError(`PostgreSQL has not responded for ${SILENCE_MS_MAX} ms`))
     this.#wake()
   }
 

@@ -55,7 +55,7 @@ export class SignalTopic {
       position = { ...position, nextSignal: `${this.#topic}:${offset + 1}` }
       if (rawKey?.toString() !== session.settings.prefix || !rawValue?.length) continue
       const signal = parseSignal(rawValue.toString(), offset)
-      if (signal === undefined) session.warn(`the signal at offset ${offset} of ${this.#topic} is no JSON with a type`)
+      if (signal === undefined) session.warn(`the signal at offset ${offset} of ${this.#topic} is not JSON with a type`)
       else position = await followSignal(session, position, signal)
     }
     return position

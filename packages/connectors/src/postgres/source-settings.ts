@@ -240,7 +240,7 @@ function readSignalChannels(read: Reader, settings: Settings, mayHaveRun: boolea
     throw ConfigError.forSetting({
       setting: name,
       value: channels.join(),
-      problem: 'There are source, and kafka with signal.kafka.bootstrap.servers'
+      problem: 'The supported channels are source, and kafka with signal.kafka.bootstrap.servers'
     })
   if (!isServed) read.unknown.push(name)
   // The author of a connector must not read the worker's files through further providers.

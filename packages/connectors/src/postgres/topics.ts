@@ -16,7 +16,7 @@ export function claimTopic({ settings, topicOwners }: Source, table: Pick<Relati
   const owner = topicOwners.get(topic) ?? name
   if (owner !== name)
     throw new Error(
-      `the tables of ${owner} and ${name} would share the topic ${topic}. Set topic.escape.enabled=true, which gives other topics to all tables with such characters, or capture only one of them`
+      `the tables of ${owner} and ${name} would share the topic ${topic}. Set topic.escape.enabled=true, which changes the topics of all tables with such characters, or capture only one of them`
     )
 
   if (topicOwners.size < TOPICS_MAX) topicOwners.set(topic, name)

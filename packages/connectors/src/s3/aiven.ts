@@ -130,7 +130,7 @@ export function translateAiven(given: Settings): Settings {
   }
   const known = Object.entries(given).filter(([name]) => name in current || name.startsWith('errors.'))
   const own: Settings = { ...defaults, ...renamed(OLD_NAMES, given), ...Object.fromEntries(known) }
-  if (own['aws.s3.bucket.name'] === undefined) refuse('aws.s3.bucket.name', 'name the bucket')
+  if (own['aws.s3.bucket.name'] === undefined) refuse('aws.s3.bucket.name', 'specify the bucket')
   checkProviderClass(own, 'aws.credentials.provider')
   if (!/^(https:\/\/)?sts(\.[\w-]+)?\.amazonaws\.com\/?$/.test(own['aws.sts.config.endpoint'] ?? 'sts.amazonaws.com'))
     refuse('aws.sts.config.endpoint', 'set another service with AWS_ENDPOINT_URL_STS in the environment of the worker')
@@ -190,7 +190,7 @@ export function fieldsFormat(settings: Settings): Format {
   const type = aivenSettings.get(settings, 'format.output.type')
   const hasEnvelope = type === 'csv' || aivenSettings.get(settings, 'format.output.envelope')
   if (fields.length === 0 || (!hasEnvelope && fields.length > 1))
-    refuse('format.output.fields', 'name at least one field, and only one with format.output.envelope=false')
+    refuse('format.output.fields', 'specify at least one field, and only one with format.output.envelope=false')
   const { extension, apply } = COMPRESSIONS[aivenSettings.get(settings, 'file.compression.type')]
   const valueEncoding =
     aivenSettings.get(settings, 'format.output.fields.value.encoding') === 'none' ? 'latin1' : 'base64'

@@ -125,7 +125,7 @@ function fieldFolder(value: ConnectValue, name: string): string {
   if (!isObject(value))
     throw new DataError(`the FieldPartitioner needs a value with fields, not ${describeKind(value)}`)
   if (typeof field === 'object' && field !== null)
-    throw new DataError(`the field ${name} is ${describeKind(field)}, which cannot name a folder`)
+    throw new DataError(`the field ${name} is ${describeKind(field)}, which cannot be used as a folder name`)
   return `${name}=${String(field)
     .toWellFormed()
     .replace(/[\p{Cc}%/\\=]/gu, encodeURIComponent)}`

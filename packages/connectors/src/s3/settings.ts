@@ -260,8 +260,8 @@ export function checkStore(settings: Settings, names: Settings = {}): void {
   const named = (name: string): string => names[name] ?? name
   // Both become part of the URL, where other characters could redirect to another host.
   if (!/^\w[\w.-]*$/.test(s3Settings.get(settings, 's3.bucket.name')))
-    refuse(named('s3.bucket.name'), 'give the name alone, without s3:// or folders')
-  if (!/^[\w-]+$/.test(settings['s3.region'])) refuse(named('s3.region'), 'give a name such as eu-central-1')
+    refuse(named('s3.bucket.name'), 'specify only the bucket name, without s3:// or folders')
+  if (!/^[\w-]+$/.test(settings['s3.region'])) refuse(named('s3.region'), 'specify a name such as eu-central-1')
   if ('aws.access.key.id' in settings !== 'aws.secret.access.key' in settings)
     refuse('aws.access.key.id', 'set it together with aws.secret.access.key')
   // Validate now, because the error for an invalid header would reveal its value.

@@ -243,7 +243,7 @@ class S3Sink implements Sink {
       if (this.#droppedFields.has(path)) continue
       this.#droppedFields.add(path)
       this.#options.log(
-        `schema.compatibility=${this.#compatibility} leaves out the field ${path}, which the schema of the open file lacks; NONE keeps all fields`,
+        `schema.compatibility=${this.#compatibility} omits the field ${path}, which the schema of the open file lacks; NONE keeps all fields`,
         'WARN'
       )
     }

@@ -269,7 +269,7 @@ test('settings that contradict each other or the version of the registry are ref
   assert.throws(() => converter('avro.Avro', { 'schema.registry.url': 'localhost:1' }), /http or https/)
   assert.throws(
     () => protobufWith({ 'optional.for.nullables': 'true', 'wrapper.for.nullables': 'true' }),
-    /exclude each other/
+    /are mutually exclusive/
   )
 })
 

@@ -8,5 +8,5 @@ async function* keys(...ids: number[]) {
 
 test('keys that are too many to compare are not taken for different ones', async () => {
   assert.equal(await findEqualKeys(keys(1, 2, 3), 3), undefined)
-  assert.match(String(await findEqualKeys(keys(1, 2, 3, 4), 3)), /too many to check/)
+  assert.match(String(await findEqualKeys(keys(1, 2, 3, 4), 3)), /too many rows to check/)
 })

@@ -250,7 +250,8 @@ test('a record without a usable key, name or field is refused with its reason', 
     [{ ...TOLERANT, 'topics.to.tables.mapping': 'u:t' }, { value: { id: 1 } }, /no table for the topic t/],
     [{ ...TOLERANT, ...UPSERTS }, { key: '!42P10', value: {} }, /needs a primary key or a unique index on "id"/]
   ]
-  for (const name of ['', 'a\0', 'é'.repeat(32)]) cases.push([EVOLVES, { value: { [name]: 1 } }, /is no name/])
+  for (const name of ['', 'a\0', 'é'.repeat(32)])
+    cases.push([EVOLVES, { value: { [name]: 1 } }, /is not a valid PostgreSQL name/])
   for (const [settings, record, message] of cases)
     await assert.rejects((await new FakeTarget(t).openSink(settings)).write([record]), message)
 })

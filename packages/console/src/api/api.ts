@@ -140,7 +140,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/checkup',
-    about: 'Everything that is wrong, with advice; takes some seconds',
+    about: 'All detected problems, with advice; takes a few seconds',
     response: named('Checkup'),
     run: async ({ clients }) => ({ body: await examineCluster(clients) })
   },
@@ -177,11 +177,11 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/topics',
-    about: 'Topics by name, 50 a page',
+    about: 'Topics by name, 50 per page',
     response: named('TopicList'),
     query: {
       search: text('part of the name'),
-      page: whole('from 1 on'),
+      page: whole('at least 1'),
       sort: text('name (default), partitions, replicas, records or bytes; descending after a minus'),
       internal: flag('true: topics of Kafka itself too')
     },
@@ -374,7 +374,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     about: 'Sends JSON lines, as export writes them',
     response: named('Imported'),
     fields: {
-      lines: text('a record a line'),
+      lines: text('one record per line'),
       firstLine: whole('the number of the first line, for messages'),
       keepsPartitions: flag('false: choose partitions by key; default: those that the lines name')
     },
@@ -480,7 +480,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: 'GET',
     path: '/api/access',
     about:
-      'ACLs, users with SCRAM passwords and quotas; a text with the reason replaces each list that the cluster refuses',
+      'ACLs, users with SCRAM passwords and quotas; a string with the reason replaces each list that the cluster refuses',
     response: named('Access'),
     run: async ({ clients }) => ({ body: await readAccess(clients) })
   },
@@ -567,7 +567,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/groups/{group}/checkup',
-    about: 'The reasons why a group stands still; takes some seconds',
+    about: 'The reasons why a group makes no progress; takes a few seconds',
     response: listOf(named('Finding')),
     run: async ({ clients, params }) => ({ body: await examineGroup(clients, params.group) })
   },

@@ -40,7 +40,7 @@ function successResponse({ response, isStream, fileTypes }: Operation): object {
   const content = { 'text/event-stream': { schema: { type: 'string' }, 'x-data-schema': response } }
   return {
     description:
-      'Events named records; the data of each is JSON, as x-data-schema describes it. Events named silent list the partitions that do not answer',
+      'Events named records; the data of each is JSON, as x-data-schema describes it. Events named silent list the partitions that do not respond',
     content
   }
 }

@@ -16,7 +16,7 @@ export function readBoolean(fields: Fields, name: string, otherwise: boolean): b
 export function parseSkip(group: string, field: (name: string) => string): Skip {
   const [partition, offset] = ['partition', 'offset'].map((name) => wholeNumber(field(name), name))
   if (partition === undefined || offset === undefined)
-    throw new HttpError(400, 'Name the partition and the offset of the record')
+    throw new HttpError(400, 'Specify the partition and the offset of the record')
   return { group, topic: field('topic'), partition, offset, deadLetterTopic: field('deadLetterTopic') || undefined }
 }
 

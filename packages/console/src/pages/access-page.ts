@@ -76,7 +76,7 @@ const presetForm = (preset: string, more: Html): Html =>
     `Allow a ${preset}`,
     html`<form method="post" action="${ROOT}/access/acls/preset"><input type="hidden" name="preset" value="${preset}">
 <label>Principal<input name="principal" placeholder="User:alice" required></label><label>Topic<input name="TOPIC" placeholder="orders, or * for all" required></label>${more}
-<label class="check"><input type="checkbox" name="patternType" value="PREFIXED">All names that begin so</label><button class="main">Allow</button></form>`
+<label class="check"><input type="checkbox" name="patternType" value="PREFIXED">All names with this prefix</label><button class="main">Allow</button></form>`
   )
 
 const options = (names: readonly string[]): Html[] => names.map((name) => html`<option>${name}</option>`)
@@ -112,7 +112,7 @@ ${action(
 <label>Operation<select name="operation">${options(operations)}</select></label>
 <label>Resource<select name="resourceType">${options(resourceTypes)}</select></label>
 <label>Name<input name="resourceName" placeholder="orders, or * for all"></label>
-<label>Which is<select name="patternType"><option value="LITERAL">the whole name</option><option value="PREFIXED">the beginning of names</option></select></label>
+<label>Which is<select name="patternType"><option value="LITERAL">the whole name</option><option value="PREFIXED">a prefix of names</option></select></label>
 <label>Host<input name="host" placeholder="*"></label><button class="main">Add</button></form>`
 )}</div>`
 }
@@ -152,6 +152,6 @@ ${action(
 <label>For<input name="entity" placeholder="user=alice, client-id=*" required></label>
 <label>Quota<select name="name">${options(quotaNames)}</select></label>
 <label>Value<input name="value" inputmode="decimal" required></label><button class="main">Set</button>
-<p class="hint">Bytes a second for each broker, or per cent of a thread. A * is the default for all that have no quota of their own.</p></form>`
+<p class="hint">Bytes per second for each broker, or per cent of a thread. A * is the default for all that have no quota of their own.</p></form>`
 )}`
 }

@@ -34,7 +34,7 @@ export function chart(
   if (series === undefined) return undefined
   const { values: day, missingBrokers, silentBrokers } = series
   const unknown =
-    silentBrokers.length > 0 && html`<strong>unknown</strong> while broker ${silentBrokers.join(', ')} does not answer`
+    silentBrokers.length > 0 && html`<strong>unknown</strong> while broker ${silentBrokers.join(', ')} does not respond`
   const minutes = day.length - day.findIndex((value) => value !== null)
   const [length, ago] =
     Object.entries(RANGES).find(([name]) => name === query.get('range'))?.[1] ??

@@ -92,7 +92,7 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
   const latencyTitle = latency?.source === 'brokers' ? 'Write latency, p99 in ms' : 'Latency of a small request in ms'
   const rows = brokers.map((one) => [
     html`<a href="${rooted(address('brokers', one.id))}">Broker ${one.id}</a>`,
-    html`${one.address}${one.rack !== null && html` <span class="tag">rack ${one.rack}</span>`}${one.isSilent && html` <span class="tag error">does not answer</span>`}`,
+    html`${one.address}${one.rack !== null && html` <span class="tag">rack ${one.rack}</span>`}${one.isSilent && html` <span class="tag error">does not respond</span>`}`,
     number(one.leaders),
     number(one.replicas)
   ])
@@ -118,10 +118,10 @@ ${isOutdated && html`<p class="note">The partitions are being checked. This page
 ${findingList(problems)}${stuck}${failedJobs}
 ${problems.length + stuck.length === 0 && !isOutdated && healthyNote(view.hiddenTopics)}
 ${listedAt(listedAtMs, query)}
-<p class="hint"><a href="${ROOT}/checkup">Run a checkup</a> of disks, the quorum, stuck groups and transactions. It takes some seconds.</p>
+<p class="hint"><a href="${ROOT}/checkup">Run a checkup</a> of disks, the quorum, stuck groups and transactions. It takes a few seconds.</p>
 <div class="pair">${leaders(lags, busiest)}</div>
-${records && rangeLinks(query)}<div class="charts">${chart('Records written a second', records, { query })}${chart('Lag of all groups', lag, { query })}${chart(latencyTitle, latency, { query })}
-${chart('Bytes in a second', bytesIn, { query, isBytes: true })}${chart('Bytes out a second', bytesOut, { query, isBytes: true })}</div>
+${records && rangeLinks(query)}<div class="charts">${chart('Records written per second', records, { query })}${chart('Lag of all groups', lag, { query })}${chart(latencyTitle, latency, { query })}
+${chart('Bytes in per second', bytesIn, { query, isBytes: true })}${chart('Bytes out per second', bytesOut, { query, isBytes: true })}</div>
 <h2 id="brokers">Brokers <small><a href="${ROOT}/reassignments">Reassignments and balance</a></small></h2>
 ${table(['Broker', 'Address', '#Leader of', '#Replicas'], rows)}
 ${quorum && quorumPart(quorum)}`
@@ -158,7 +158,7 @@ function leaders(lags: readonly GroupLag[] | undefined, busiest: readonly (reado
       rounded(rate)
     ])
   return html`<section><h2>Most behind</h2>${table(['Group', '#Lag', '#Oldest unread'], groups, lags === undefined ? 'See the page of groups.' : 'No group is behind.')}</section>
-<section><h2>Busiest topics</h2>${table(['Topic', '#Records a second'], topics, 'No records were counted in the last minute.')}</section>`
+<section><h2>Busiest topics</h2>${table(['Topic', '#Records per second'], topics, 'No records were counted in the last minute.')}</section>`
 }
 
 async function brokerPage({ clients, params, query }: Call): Promise<Page> {

@@ -162,7 +162,7 @@ function settingsForm({ name, className, isNew }: Subject, settings: readonly Co
 <label><code>name *</code><input name="name" value="${name}" required${!isNew && html` readonly`}></label>
 ${others.filter(isFirst).map(settingField)}
 <details class="wide"><summary>More settings</summary><div class="settings">${others.filter((one) => !isFirst(one)).map(settingField)}
-<label class="wide">Further settings, one name=value a line<textarea name="${EXTRA_SETTINGS_FIELD}" rows="3" placeholder="value.converter.schemas.enable=false"></textarea></label></div></details>
+<label class="wide">Further settings, one name=value per line<textarea name="${EXTRA_SETTINGS_FIELD}" rows="3" placeholder="value.converter.schemas.enable=false"></textarea></label></div></details>
 <button class="main">Save</button></form>`
 }
 

@@ -89,7 +89,7 @@ async function groupsPage({ clients, query }: Call): Promise<Page> {
       ? 'There are no groups yet. A consumer creates its group when it starts.'
       : state === ''
         ? `No group has ${search} in its name.`
-        : 'No group fits.'
+        : 'No group matches.'
   const stateOptions = Object.keys(STATES).map(
     (name) => html`<option value="${name}"${name === state && html` selected`}>${name || 'all groups'}</option>`
   )
@@ -115,7 +115,7 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
   }
   const groups = (await clients.lags.read(clients)).filter(({ groupId }) => names.includes(groupId))
   const label = `Delete ${counted(names.length, 'group')}`
-  const effect = 'These groups would lose their offsets. Their consumers then start where auto.offset.reset says.'
+  const effect = 'These groups would lose their offsets. Their consumers then start according to auto.offset.reset.'
   const more = table(
     ['Group', '#Lag'],
     groups.map((group) => [groupLink(group), lagCell(group)])

@@ -203,12 +203,12 @@ function explainLag(
 ): readonly [tone: string, text: string] {
   const named = (some: readonly Partition[]): string =>
     `${some.slice(0, 3).map(topicPartitionKey).join(', ')}${some.length > 3 ? ' and more' : ''}`
-  if (lag === undefined) return ['error', 'Some partitions do not answer, so the lag is unknown.']
+  if (lag === undefined) return ['error', 'Some partitions do not respond, so the lag is unknown.']
   const beyond = partitions.filter(({ offset = 0, end = offset }) => offset > end)
   if (beyond.length > 0)
     return [
       'warning',
-      `The offset is beyond the end of ${named(beyond)}: consumers will continue where auto.offset.reset says.`
+      `The offset is beyond the end of ${named(beyond)}: consumers will continue according to auto.offset.reset.`
     ]
   if (lag === 0 && partitions.some(({ offset, end }) => offset === undefined && end !== 0))
     return ['', 'Some partitions have no committed offset yet.']

@@ -28,7 +28,7 @@ const LABELS = {
   minIsr: 'Minimum ISR',
   node: 'Old node',
   successor: 'New node',
-  throttle: 'Bytes that a broker may copy a second'
+  throttle: 'Bytes that a broker may copy per second'
 }
 type NumberField = keyof typeof LABELS
 
@@ -169,7 +169,7 @@ function taskPage({ clients }: Call): Page | Redirect {
     return {
       title,
       main: html`<h1>${title}</h1><p class="note ${outcome.isDone ? 'good' : 'warning'}">${outcome.text}</p>
-<p>${!outcome.isDone && 'What has finished stays. Start the task again to continue. '}<a href="${ROOT}/nodes">Back to the nodes</a></p>`
+<p>${!outcome.isDone && 'Completed steps are kept. Start the task again to continue. '}<a href="${ROOT}/nodes">Back to the nodes</a></p>`
     }
   const { step, share, leftMs, obstacle } = progress ?? {}
   return {
@@ -179,7 +179,7 @@ function taskPage({ clients }: Call): Page | Redirect {
     main: html`<h1>${title}</h1><p>${step}</p>
 ${share !== undefined && html`<p><progress aria-label="Copied" max="1" value="${share}"></progress> ${progressText(share, leftMs)}</p>`}
 ${obstacle !== undefined && html`<p class="note warning">${obstacle}</p>`}
-${confirmButton('Cancel', { path: '/nodes/cancel', question: 'Cancel the running moves? Those that have finished stay.' })}
-<p class="hint">Keep this page open: a console without visitors starts no further moves after some minutes.</p>`
+${confirmButton('Cancel', { path: '/nodes/cancel', question: 'Cancel the running moves? Completed moves are kept.' })}
+<p class="hint">Keep this page open: a console without visitors starts no further moves after a few minutes.</p>`
   }
 }

@@ -182,7 +182,7 @@ async function resolve(
 ): Promise<Redirect> {
   const form = parseForm(request.body)
   const ids = form.get('all') === 'true' ? 'all' : form.getAll('id')
-  if (ids.length === 0) throw new HttpError(400, 'Name a failed job by its id')
+  if (ids.length === 0) throw new HttpError(400, 'Specify the id of a failed job')
 
   const count = await resolveFailedJobs(clients, { queue, action, ids })
   return { location: `${statePath(queue, 'failed')}&${action}=${count}` }

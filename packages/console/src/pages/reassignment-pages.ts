@@ -38,7 +38,7 @@ export const reassignmentRoutes: readonly Route<Page | Redirect>[] = [
       const [topics, brokers] = [form.getAll('topic'), form.getAll('brokers')]
       const moves = form.getAll('partition').map((text, at) => {
         const partition = wholeNumber(text, 'partition')
-        if (partition === undefined) throw new HttpError(400, 'Name the partition')
+        if (partition === undefined) throw new HttpError(400, 'Specify the partition')
         return {
           topic: topics[at]?.trim() ?? '',
           partition,

@@ -158,7 +158,7 @@ function list(
     html`<p class="hint" id="progress" data-scanned="${scanned}" data-remaining="${remaining}"><span>${counted(scanned, 'record')} searched${rest}.</span></p>`
   const head = html`<thead><tr><th class="time">Time</th><th class="number">Partition</th><th class="number">Offset</th><th class="key">Key</th>${titles}<th>Value</th></tr></thead>`
   const rows = records.map((record) => recordRow(record, { base, columns, search }))
-  return html`${offline.length > 0 && html`<p class="note error">The records of ${offline.map((partition) => `${topic}-${partition}`).join(', ')} are left out: no leader is running.</p>`}
+  return html`${offline.length > 0 && html`<p class="note error">The records of ${offline.map((partition) => `${topic}-${partition}`).join(', ')} are omitted: no leader is running.</p>`}
 ${problem !== undefined && html`<p class="note">Some records are not decoded. ${problem}.</p>`}${hint !== undefined && html`<p class="note">${hint}</p>`}
 ${progress}
 <div class="scroll"><table id="records" data-records="${rooted(base)}">${head}<tbody>${rows}</tbody></table></div>
@@ -173,7 +173,7 @@ async function replayPage({ clients, params: { topic }, request }: Call): Promis
   const title = `Dead letters of ${topic}`
   const stay = others > 0 && ` ${counted(others, 'other record')} will not be sent.`
   if (isDryRun && letters > 0) {
-    const effect = html`${counted(letters, 'dead letter')} would return to ${topics.join(', ')}, where every group reads them again. Those that this button has sent back before are left out.${stay}`
+    const effect = html`${counted(letters, 'dead letter')} would return to ${topics.join(', ')}, where every group reads them again. Those that this button has sent back before are skipped.${stay}`
     return confirmationPage({
       title,
       effect,

@@ -171,7 +171,7 @@ ${more}${edited && targetField(edited.topic)}
 <label class="check"><input type="checkbox" name="plain" value="true">Without a schema</label>
 <label class="wide">Value<textarea name="value">
 ${value}</textarea></label>
-<label class="wide">Headers, one a line<textarea name="headers" placeholder="source: web" rows="2">
+<label class="wide">Headers, one per line<textarea name="headers" placeholder="source: web" rows="2">
 ${headers}</textarea></label><button class="main">Send</button></form>`
 }
 

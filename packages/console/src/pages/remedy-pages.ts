@@ -92,7 +92,7 @@ async function checkupPage({ clients, params: { group: name }, request }: Call):
   return {
     title: name,
     main: html`${heading('groups', name, 'Why is it behind?')}${findings.length === 0 ? fine : findingList(reported)}
-${obstacles.length > 0 && html`<h2>Where it stands</h2>`}
+${obstacles.length > 0 && html`<h2>Current position</h2>`}
 ${obstacles.length > 0 && hasMembers && html`<p class="hint changing">To skip a record, stop the members first: Kafka moves only the offsets of a group without members.</p>`}
 ${obstacles.some(wouldRepeat) && html`<p class="hint changing">Where later records are finished, skipping one would run them again. Let a worker reject it.</p>`}
 ${obstacles.map((obstacle) => obstacleCard(name, obstacle, !hasMembers && !wouldRepeat(obstacle)))}`
@@ -141,7 +141,7 @@ async function resetPage({ clients, params: { group }, query }: Call): Promise<P
   ])
   const effect =
     described.type === 'share'
-      ? 'it would skip all unfinished records before them, and run all records from there on, also finished ones'
+      ? 'it would skip all unfinished records before them, and run all records from there on, including finished ones'
       : `it would skip ${counted(skipped, 'record')} and read ${number(repeated)} again`
   // For a single partition, the form submits the exact offset, so that `end` does not skip records that arrive in the
   // meantime.

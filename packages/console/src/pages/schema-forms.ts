@@ -44,7 +44,7 @@ function formPage(subject: string, draft: ShownSchema | undefined, preview?: Par
     main: html`<h1>${title}</h1><div class="pair"><form method="post" action="${ROOT}/new-schema">
 <label>Subject<input name="subject" value="${subject}" placeholder="orders-value" required></label><label>Format<select name="schemaType">${formats}</select></label>
 <label class="wide">Schema<textarea name="schema" rows="14" spellcheck="false" placeholder="${EXAMPLE}" required>\n${draft?.schema}</textarea></label>
-<label class="wide">References, one NAME=SUBJECT:VERSION a line<textarea name="references" rows="2" placeholder="money.proto=money:1">${references?.join('\n')}</textarea></label>
+<label class="wide">References, one NAME=SUBJECT:VERSION per line<textarea name="references" rows="2" placeholder="money.proto=money:1">${references?.join('\n')}</textarea></label>
 <button>Preview</button><button class="main" name="confirmed" value="true">Register</button></form>${preview && html`<div>${preview}</div>`}</div>`
   }
 }
@@ -79,7 +79,7 @@ const reasons = (messages: readonly string[]): string[] =>
 export async function registerDraft(registry: SchemaSource, { request }: Call): Promise<Page | Redirect> {
   const form = parseForm(request.body)
   const [subject, draft] = [form.get('subject')?.trim() ?? '', parseDraft(form)]
-  if (subject === '') throw new HttpError(400, 'Name the subject, such as orders-value for the values of orders')
+  if (subject === '') throw new HttpError(400, 'Specify the subject, such as orders-value for the values of orders')
   if (form.has('confirmed')) {
     try {
       await registry.register(subject, draft)

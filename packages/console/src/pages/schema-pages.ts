@@ -109,7 +109,7 @@ function changes(subject: string, version: number, level: string | undefined): H
     ([name, meaning]) => html`<option value="${name}"${name === level && html` selected`}>${name}: ${meaning}</option>`
   )
   return html`<div class="buttons changing"><a class="button" href="${ROOT}/new-schema?subject=${encodeURIComponent(subject)}">New version…</a>
-${action('Set the level', html`<form method="post" action="${base}/level"><label>What a new version must meet<select name="level">${levels}</select></label><button class="main">Set</button></form>`)}
+${action('Set the level', html`<form method="post" action="${base}/level"><label>Compatibility level<select name="level">${levels}</select></label><button class="main">Set</button></form>`)}
 <form method="post" action="${base}/delete"><button class="bad" name="version" value="${version}">Delete version ${version}…</button><button class="bad">Delete the subject…</button></form></div>`
 }
 

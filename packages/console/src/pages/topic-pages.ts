@@ -207,10 +207,10 @@ async function emptyPage({ clients, params: { topic }, request }: Call): Promise
   }
   const count = recordCount(view)
   if (count === undefined)
-    throw new HttpError(503, `A partition of ${topic} does not answer: try again when it has a leader`)
+    throw new HttpError(503, `A partition of ${topic} does not respond: try again when it has a leader`)
   const fields = view.partitions.map(({ end }) => ['end', String(end)] as const)
   const lost = mayDelay(view.configs) ? 'all records but the delayed ones' : recordsText(count)
-  const effect = `${lost[0].toUpperCase()}${lost.slice(1)} would be deleted. The topic keeps its settings, and its offsets go on.`
+  const effect = `${lost[0].toUpperCase()}${lost.slice(1)} would be deleted. The topic keeps its settings, and its offsets are not reset.`
   return confirmationPage({
     title: `Empty ${topic}`,
     effect,
@@ -337,7 +337,7 @@ function topicPage(view: TopicView, rates: Series | undefined, query: URLSearchP
     main: html`${heading('topics', name, 'Overview')}
 ${tiles(figures, figureLinks)}
 ${heldUp && html`<p class="note"><span class="tag warning">Tiered storage is held up</span> ${heldUp}. Local segments are kept until they are copied.</p>`}
-${rates && rangeLinks(query)}${chart('Records written a second', rates, { query })}
+${rates && rangeLinks(query)}${chart('Records written per second', rates, { query })}
 <h2>Partitions</h2>
 ${table(['Partition', 'Leader', 'Replicas', '#First offset', '#Next offset', ...Object.keys(sizes).map((title) => `#${title}`)], rows)}
 <p class="hint">Records are counted by their offsets, which include transaction markers and compacted records. Sizes are those of one replica.</p>

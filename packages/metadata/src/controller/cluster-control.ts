@@ -389,7 +389,7 @@ export function fenceEndedBroker(
   state.sessions.remove(brokerId)
   const broker = state.image.brokers.get(brokerId)
   if (broker === undefined || broker.fenced) return { records: [], response: undefined }
-  const reason = `The process of broker ${brokerId} has ended: its connection closed, and ${host}:${port} refuses new ones`
+  const reason = `The process of broker ${brokerId} has exited: its connection closed, and ${host}:${port} refuses new ones`
   return { records: [noteRecord(warning('broker-ended', reason)), ...fenceRecords(state, broker)], response: undefined }
 }
 

@@ -33,7 +33,7 @@ function isProtected(config: BrokerConfig, topic: string, configs: Texts): boole
 export function internalPartitionsProblem(config: BrokerConfig, topic: string, configs: Texts): ApiError | undefined {
   if (!isProtected(config, topic, configs)) return undefined
   const finders = topic === REMOTE_LOG_METADATA_TOPIC ? 'brokers' : 'coordinators'
-  const why = !holdsBrokerState(topic) ? 'reads one partition' : `${finders} find by the number of partitions`
+  const why = !holdsBrokerState(topic) ? 'reads one partition' : `${finders} locate by the number of partitions`
   return apiError(
     'INVALID_PARTITIONS',
     `More partitions for ${topic} would lose ${stateIn(topic)}, which ${why}. ${override(topic)}`

@@ -58,7 +58,7 @@ export function fenceUnreachableBroker(
   const broker = state.image.brokers.get(brokerId)
   if (broker === undefined || broker.fenced) return { records: [], response: undefined }
   state.sessions.markFenced(brokerId)
-  const reason = `Broker ${brokerId} is unreachable: it stopped sending requests, and ${host}:${port} does not answer connection attempts`
+  const reason = `Broker ${brokerId} is unreachable: it stopped sending requests, and ${host}:${port} does not respond to connection attempts`
   const note = noteRecord(warning('broker-unreachable', reason))
   return { records: [note, ...fenceRecords(state, broker)], response: undefined }
 }

@@ -18,7 +18,7 @@ interface Count {
 }
 
 export class DecisionLog implements MetadataPublisher {
-  readonly name = 'the log of decisions'
+  readonly name = 'the decision log'
   readonly #world: World
   readonly #isActive: () => boolean
   readonly #counts = new Map<string, Count>()

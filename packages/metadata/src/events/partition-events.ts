@@ -46,7 +46,7 @@ function brokerCause(delta: MetadataDelta, image: MetadataImage, id: number): st
   const after = image.brokers.get(id)
   if (after === undefined) return `broker ${id} was removed`
   if (before?.epoch !== after.epoch) return `broker ${id} has restarted`
-  if (after.inControlledShutdown) return `broker ${id} shuts down`
+  if (after.inControlledShutdown) return `broker ${id} is shutting down`
   if (after.fenced) return `broker ${id} is fenced`
   if (after.directories.length < before.directories.length) return `a log directory of broker ${id} has failed`
   return undefined
@@ -70,11 +70,12 @@ function leaderEvent({ before, after, cause, isStopping }: Change): ClusterEvent
     return warning(
       'unclean-election',
       wasLast
-        ? `Unclean recovery by broker ${leader}, after all replicas in sync stopped uncleanly; records that had not reached its disk are lost`
+        ? `Unclean recovery by broker ${leader}, after all in-sync replicas stopped uncleanly; records that had not reached its disk are lost`
         : `Unclean leader election of broker ${leader}, which was not in sync; committed records that it lacks are lost`
     )
   }
-  if (before.leader === NO_LEADER) return info('leader-changed', `Broker ${leader} leads after a time without a leader`)
+  if (before.leader === NO_LEADER)
+    return info('leader-changed', `Broker ${leader} leads after a period without a leader`)
   const reason = !after.replicas.includes(before.leader)
     ? 'of a reassignment'
     : (cause(before.leader) ?? (leader === after.replicas[0] ? 'it is the preferred leader' : undefined))
@@ -86,7 +87,8 @@ function isrEvent({ before, after, cause }: Change): ClusterEvent | undefined {
   const left = without(before.isr, after.isr).filter((id) => after.replicas.includes(id))
   const joined = without(after.isr, before.isr).filter((id) => id !== after.leader)
   if (left.length > 0) {
-    const reason = cause(left[0]) ?? (after.leader === before.leader ? 'the leader has reported it behind' : undefined)
+    const reason =
+      cause(left[0]) ?? (after.leader === before.leader ? 'the leader reported that it is lagging' : undefined)
     return info('isr-shrunk', `Broker ${left.join()} left the ISR${because(reason)}`)
   }
   return joined.length === 0 ? undefined : info('isr-expanded', `Broker ${joined.join()} joined the ISR`)

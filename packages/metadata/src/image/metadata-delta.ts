@@ -285,7 +285,7 @@ export class MetadataDelta {
   #producerIds(record: Data<'ProducerIdsRecord'>): void {
     if (record.nextProducerId <= this.#next.nextProducerId) {
       throw invalid(
-        `A ProducerIdsRecord goes from ${this.#next.nextProducerId} to ${record.nextProducerId}: ids would be given twice.`
+        `A ProducerIdsRecord goes from ${this.#next.nextProducerId} to ${record.nextProducerId}: ids would be assigned twice.`
       )
     }
     this.#next.nextProducerId = record.nextProducerId

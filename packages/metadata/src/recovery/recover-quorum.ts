@@ -37,7 +37,7 @@ export function recoverQuorum(world: World, request: RecoveryRequest): Promise<R
       const [own, ...others] = plan.copies
       const newer = others.find(({ image }) => image.provenance.timestampMs > own.image.provenance.timestampMs)
       if (newer !== undefined)
-        throw refused(`This node is recovered already, and cannot use ${newer.directory} any more`)
+        throw refused(`This node is already recovered, and cannot use ${newer.directory} any more`)
       return { state: 'recoveredBefore' }
     }
     await checkRecovery(world, request, plan)

@@ -63,7 +63,9 @@ export async function planRecovery({ disk }: World, request: RecoveryRequest): P
 
   const best = copies.sort(compareCopies).at(0)
   if (best === undefined) {
-    throw refused(`${directories[0]} has no readable metadata: recover on another node, or name its copy with --from`)
+    throw refused(
+      `${directories[0]} has no readable metadata: recover on another node, or specify its copy with --from`
+    )
   }
 
   const { image, voters, voterIds } = best
@@ -97,10 +99,11 @@ export async function checkRecovery(world: World, request: RecoveryRequest, plan
   const { voter, formerVoters, copies } = plan
   const nodeId = machineId(voter.id)
 
-  if (nodeId !== voter.id) throw refused(`${directories[0]} belongs to a core: name the directory of node ${nodeId}`)
-  if (lost.includes(nodeId)) throw refused(`This is node ${nodeId}, which --lost names: run the command on a survivor`)
-  if (formerVoters.length === 0) throw refused('The files name no voters: give the settings of the node with --config')
-  if (plan.generation > GENERATION_MAX) throw refused('The epochs of this cluster are used up: restore a backup')
+  if (nodeId !== voter.id) throw refused(`${directories[0]} belongs to a core: specify the directory of node ${nodeId}`)
+  if (lost.includes(nodeId))
+    throw refused(`This is node ${nodeId}, which is listed in --lost: run the command on a surviving node`)
+  if (formerVoters.length === 0) throw refused('The files list no voters: pass the settings of the node with --config')
+  if (plan.generation > GENERATION_MAX) throw refused('The epochs of this cluster are exhausted: restore a backup')
 
   const { brokers, controllers } = copies[0].image
   const unknown = lost.find((id) => !formerVoters.includes(id) && !brokers.has(id) && !controllers.has(id))
@@ -111,7 +114,7 @@ export async function checkRecovery(world: World, request: RecoveryRequest, plan
   const running = await findRunningNodes(world, request, plan)
   if (running.length > 0) {
     throw refused(
-      `Other nodes of this cluster answer: ${running.join(', ')}. If a majority of the voters runs, or another node ` +
+      `Other nodes of this cluster are responding: ${running.join(', ')}. If a majority of the voters is running, or another node ` +
         'was recovered, start this node as it is. Otherwise stop all nodes first'
     )
   }
@@ -120,8 +123,8 @@ export async function checkRecovery(world: World, request: RecoveryRequest, plan
   const left = formerVoters.filter((id) => (id === nodeId ? hasOwnLog : !lost.includes(id)))
   if (left.length > formerVoters.length / 2 && !isOvertaken(request, plan)) {
     throw refused(
-      `Of the voters ${formerVoters.join(', ')} a majority is not lost (${left.join(', ')}). ` +
-        'Start those, which loses nothing, or name all lost nodes with --lost'
+      `A majority of the voters ${formerVoters.join(', ')} is not lost (${left.join(', ')}). ` +
+        'Start those voters, which loses no data, or list all lost nodes with --lost'
     )
   }
 }

@@ -24,7 +24,7 @@ export function prepareRejoin(disk: Disk, request: RejoinRequest): Promise<{ nod
     if (generation === 0) {
       if (await disk.exists(lostLogFile)) return { nodeId }
       throw refused(
-        `Node ${nodeId} has not met a recovered quorum, so its metadata may still be needed. ` +
+        `Node ${nodeId} has not connected to a recovered quorum, so its metadata may still be needed. ` +
           'Start it while the recovered cluster runs: it exits with a message if it has to rejoin'
       )
     }

@@ -19,7 +19,7 @@ export async function whileStopped<T>(disk: Disk, directories: readonly string[]
     for (const directory of directories) {
       await readIdentity(disk, directory)
       const lock = await disk.lock(`${directory}/.lock`).catch((error: unknown) => {
-        throw systemErrorCode(error) === 'EBUSY' ? refused(`The node in ${directory} runs: stop it first`) : error
+        throw systemErrorCode(error) === 'EBUSY' ? refused(`The node in ${directory} is running: stop it first`) : error
       })
       locks.push(lock)
     }

@@ -42,7 +42,7 @@ test('a copy that gains nothing is named once', () => {
   const cluster = healing(4)
   cluster.bytesPerTick = 0
   cluster.tick(60)
-  assert.equal(noted(cluster, /gained nothing.* t-0 to broker 4$/), 1)
+  assert.equal(noted(cluster, /made no progress.* t-0 to broker 4$/), 1)
 })
 
 test('the next controller continues a move, and heals nothing twice', () => {

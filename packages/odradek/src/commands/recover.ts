@@ -22,12 +22,12 @@ export const recover: Verb = {
   spec: {
     usage: 'cluster recover --lost IDS',
     about:
-      'Makes this stopped node the only voter, after a majority of the voters is lost for good.\n' +
+      'Makes this stopped node the only voter, after a majority of the voters is permanently lost.\n' +
       'Stop all nodes, compare the survivors with --dry-run, and run it on one of them.',
     options: {
       lost: { value: 'IDS', isMany: true, help: 'all nodes that are gone with their disks, as in 1,2; or none' },
       from: { value: 'DIR', isMany: true, help: "a copy of another survivor's metadata, which is used if it is newer" },
-      again: { help: 'another node was recovered before, and is lost too: count on above its epochs' },
+      again: { help: 'another node was recovered earlier and is also lost: continue above its epochs' },
       ...nodeOptions
     }
   },
@@ -41,7 +41,7 @@ export const recover: Verb = {
     const outcome = await recoverQuorum(createNodeWorld({ logLevel: 'OFF' }), request)
 
     if (outcome.state === 'recoveredBefore') {
-      io.out(`This node is recovered already: start it. ${NOTHING_CHANGED}`)
+      io.out(`This node is already recovered: start it. ${NOTHING_CHANGED}`)
       return 0
     }
 
@@ -72,7 +72,7 @@ Recover no other node. Next:
 export const rejoin: Verb = {
   spec: {
     usage: 'node rejoin',
-    about: 'Sets the metadata of this stopped voter aside, after the quorum was recovered without it.',
+    about: 'Archives the outdated metadata of this stopped voter, after the quorum was recovered without it.',
     options: nodeOptions
   },
   async run(args, io) {
@@ -91,7 +91,7 @@ export const rejoin: Verb = {
       : `--voter --join BROKER --replace ${nodeId}`
     io.out(
       `Node ${nodeId} can rejoin: start it with ${startWith}.\n` +
-        'Its replicas then follow the present leaders. Records that those lack move to folders that end in -stray.\n' +
+        'Its replicas then follow the current leaders. Records that the leaders lack move to folders that end in -stray.\n' +
         'odradek doctor DIR lists the folders, and odradek topic salvage sends their records to a topic.\n'
     )
     return 0
@@ -103,15 +103,19 @@ function parseLost(texts: readonly string[]): number[] {
   if (list === 'none') return []
 
   const ids = list.split(',').map((text) => wholeNumber(text.trim()))
-  if (ids.some(Number.isNaN)) throw usageError('Name the ids of all nodes that are gone for good, as in --lost 1,2')
+  if (ids.some(Number.isNaN))
+    throw usageError('Specify the ids of all nodes that are permanently lost, as in --lost 1,2')
   return ids
 }
 
 async function findNode(args: Arguments, io: CommandIo) {
   if (args.has('brokers') || args.has('profile')) {
-    throw usageError('This command changes files on this machine: name the node with --data or --config, not a cluster')
+    throw usageError(
+      'This command changes files on this machine: specify the node with --data or --config, not a cluster'
+    )
   }
-  if (args.has('config') && args.has('data')) throw usageError('Name the node with --data or with --config, not both')
+  if (args.has('config') && args.has('data'))
+    throw usageError('Specify the node with --data or with --config, not both')
 
   const file = args.text('config')
   const config = file === undefined ? undefined : await readConfig(resolve(io.cwd, file), io)

@@ -131,7 +131,7 @@ test('values with a schema of a registry are shown as JSON', async (t) => {
   })
   const text = await decoding.page('/topics/avro/records')
   assert.match(text, /{&quot;item&quot;:&quot;tea&quot;,&quot;total&quot;:3}/)
-  assert.match(text, /may name schema 8, but the registry does not provide it.*AAAAAAj\//s)
+  assert.match(text, /may refer to schema 8, but the registry does not provide it.*AAAAAAj\//s)
   assert.match(text, /{&quot;item&quot;:&quot;salt&quot;,&quot;total&quot;:5} <small class="tag">Protobuf, schema 9/)
   // An id that the subject lacks is looked for without it, once for both records.
   assert.deepEqual(asked.toSorted(), ['7?subject=avro-value', '8', '8?subject=avro-value', '9?subject=avro-value'])

@@ -299,7 +299,7 @@ describe('the HTTP interface', () => {
       await told('POST', '/acls', { principal: 'User:a', resourceName: 'a', permissionType: 'DENY' }),
       /^400 .*no field permissionType/
     )
-    assert.match(await told('PUT', '/topics'), /^405 .*answers GET, POST, not PUT/)
+    assert.match(await told('PUT', '/topics'), /^405 .*accepts GET, POST, not PUT/)
     assert.match(await told('GET', '/topics/%zz'), /^400 /)
   })
 

@@ -74,7 +74,7 @@ test('a secured node with two cores has its topics, users and schemas when it is
   const login = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" password="secret";'
   await using alice = open({ 'sasl.mechanism': 'SCRAM-SHA-512', 'sasl.jaas.config': login })
   assert.deepEqual(await shapeOf(alice.admin(), 'orders'), { partitions: 4, replicas: 1, leaders: 2, configs: COMPACT })
-  await node.printed(/orders-value.*All that is declared exists/s)
+  await node.printed(/orders-value.*All declared resources exist/s)
   await sending
   assert.equal(await node.stop(), 0)
 })
@@ -101,7 +101,7 @@ test('a topic waits for its second broker, also across a restart, while the firs
   await sending
   const { partitions, replicas, configs } = await eventually(() => shapeOf(kafka.admin(), 'orders'))
   assert.deepEqual({ partitions, replicas, configs }, { partitions: 4, replicas: 2, configs: COMPACT })
-  await first.printed(/All that is declared exists/)
+  await first.printed(/All declared resources exist/)
   await second.printed(READY)
   assert.equal(await second.stop(), 0)
 })

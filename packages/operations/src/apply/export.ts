@@ -311,7 +311,7 @@ async function exportSubjects({ clients, pattern, select, omissions }: ExportCon
 
   if (resources.length > 0) {
     omissions.push(
-      'the ids of schemas, which records name, and the modes, metadata, rules and other settings of subjects'
+      'the ids of schemas, which records refer to, and the modes, metadata, rules and other settings of subjects'
     )
   }
   const inherited = inheriting.length === 0 ? undefined : await registry.compatibilityLevel(inheriting[0])

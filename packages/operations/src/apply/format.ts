@@ -24,7 +24,7 @@ export function formatPlan(plan: Plan, { address }: { readonly address?: string 
   const paragraphs = [
     [`Cluster ${clusterId ?? 'without an id'}${address === undefined ? '' : ` at ${address}`}`],
     changes.map(formatChange),
-    titled('Different, and left as it is:', differences.map(formatChange)),
+    titled('Different, but left unchanged:', differences.map(formatChange)),
     titled(
       'Failed, until it is restarted or its settings change:',
       faults.map((fault) => `  ${formatProblem(fault)}`)

@@ -44,8 +44,8 @@ export async function backupFindings(clients: Clients, reachable: readonly numbe
   const isOverdue = ageMs === undefined ? limitMs !== undefined : ageMs > (limitMs ?? defaultBackupAgeMsMax(intervalMs))
   if (!isOverdue || limitMs === -1) return []
 
-  const what = ageMs === undefined ? 'The cluster knows of no good backup' : describeAge(ageMs)
-  const advice = `Run odradek backup LOCATION, and read what it reports. Partial backups and those with --topic do not count. ${AGE_SETTING} sets the limit, and -1 ends this warning.`
+  const what = ageMs === undefined ? 'The cluster has no record of a good backup' : describeAge(ageMs)
+  const advice = `Run odradek backup LOCATION, and read what it reports. Partial backups and those with --topic do not count. ${AGE_SETTING} sets the limit, and -1 disables this warning.`
   return [{ check: 'backup-overdue', severity: 'warning', what, advice, examples: [] }]
 }
 

@@ -30,7 +30,7 @@ export function unreachableBrokerFindings(brokers: readonly (number | string)[],
   const ids = brokers.map(String)
   const addresses = nodes.filter(({ id }) => ids.includes(String(id))).map(formatAddress)
   return createFinding('brokers-silent', 'error', ids, () => ({
-    what: `${counted(ids.length, 'broker does', 'brokers do')} not answer`,
+    what: `${counted(ids.length, 'broker does', 'brokers do')} not respond`,
     advice: `Check their processes and logs, and whether their advertised.listeners (${addresses.slice(0, EXAMPLES_MAX).join(', ')}) can be reached from here.`
   }))
 }

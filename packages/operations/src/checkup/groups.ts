@@ -110,7 +110,7 @@ function transientFindings(rebalancing: readonly GroupStatus[], waiting: readonl
       () => ({
         what: 'Records were deleted before the group had read them',
         advice:
-          'Its consumers continue where auto.offset.reset says. Raise the retention of the topic if the group needs more time.'
+          'Its consumers continue according to auto.offset.reset. Raise the retention of the topic if the group needs more time.'
       })
     )
   ]

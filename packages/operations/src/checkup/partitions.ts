@@ -65,7 +65,7 @@ function leaderAdvice(offline: readonly PartitionInfo[]): string {
   const lastResort =
     withSurvivor === undefined
       ? ''
-      : ` If its data is gone for good, elect a replica that may lack records, for each partition: kafka-leader-election --election-type unclean --topic ${withSurvivor.topic} --partition ${withSurvivor.partition}`
+      : ` If its data is permanently lost, elect a replica that may lack records, for each partition: kafka-leader-election --election-type unclean --topic ${withSurvivor.topic} --partition ${withSurvivor.partition}`
   if (down.length > 0) return `Start a broker that has the replicas: broker ${listed(down)}.${lastResort}`
   const withoutLog = offline.flatMap(({ offlineReplicas }) => offlineReplicas.map(({ id }) => id))
   if (withoutLog.length > 0)
@@ -80,9 +80,9 @@ export function unreachableLeaderFindings(
 ): Finding[] {
   const found = partitions.filter(({ leader }) => leader !== undefined && unreachable.includes(leader.id))
   return createFinding('partitions-leader-silent', 'error', names(found), () => ({
-    what: `${counted(found.length, 'partition has', 'partitions have')} a leader that does not answer`,
+    what: `${counted(found.length, 'partition has', 'partitions have')} a leader that does not respond`,
     advice:
-      'If the broker is down, another replica in sync takes over within broker.session.timeout.ms. Run the check again then.'
+      'If the broker is down, another in-sync replica takes over within broker.session.timeout.ms. Run the check again then.'
   }))
 }
 

@@ -46,7 +46,7 @@ export async function checkShareMove(admin: Admin, { groupId, targets, isToStart
       `Nothing was changed: the share group ${groupId} could run records of ${partitions} again that it has finished out of order. Let a worker reject the unwanted records, or reset the group to the end. kafka-share-groups --reset-offsets moves it without this check`
     )
   }
-  return `The share group ${groupId} will run the records of ${partitions} from the new offsets on, also those that it has finished`
+  return `The share group ${groupId} will run the records of ${partitions} from the new offsets on, including those that it has finished`
 }
 
 /** Rejects deleting a queue's group, because the next worker would start from the oldest stored job. */

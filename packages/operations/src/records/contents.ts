@@ -132,7 +132,9 @@ function guessed(content: Content | null, bytes: Buffer | null, reason = NO_REGI
   const decoded = guess(bytes)
   const id = readSchemaId(bytes)
   if (decoded !== undefined) return { ...content, decoded }
-  return id === undefined ? content : { ...content, problem: `The first bytes may name schema ${id}, but ${reason}` }
+  return id === undefined
+    ? content
+    : { ...content, problem: `The first bytes may refer to schema ${id}, but ${reason}` }
 }
 
 /** Truncates the decoded key and value for a list, after a search has examined them in full. */

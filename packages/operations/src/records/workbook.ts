@@ -9,7 +9,7 @@ const CELL_LENGTH_MAX = 32_767
 const BYTES_MAX = 2 ** 31
 const CHUNK_LENGTH = 65_536
 const TRUNCATED = '… (truncated: export as JSON lines for the full value)'
-const FULL = 'The sheet is full, and further records are left out: export them as CSV or JSON lines.'
+const FULL = 'The sheet is full, and further records are omitted: export them as CSV or JSON lines.'
 
 const SCHEMAS = 'http://schemas.openxmlformats.org'
 const MAIN = `xmlns="${SCHEMAS}/spreadsheetml/2006/main"`

@@ -62,7 +62,7 @@ async function planCopies(clients: TaskClients, change: ReplicationChange) {
   if (usable.length < factor)
     throw new Refusal(
       'CONFLICT',
-      `${factor} replicas need ${factor} brokers that run and accept replicas, and the cluster has ${usable.length}`,
+      `${factor} replicas need ${factor} brokers that are running and accept replicas, and the cluster has ${usable.length}`,
       { command: 'add one with odradek start --join', page: 'add a node as described on the Nodes page' }
     )
   const chosen = partitions.filter(({ topic }) => topics.has(topic))

@@ -36,5 +36,5 @@ export function describeTolerance(
   const writes = `writes with acks=all${weakest.length === spare.size ? '' : ` to ${weakest[0]}${more}`}`
 
   if (least === 0) return `No node may stop: with one down, ${writes} are refused.`
-  return `${counted(least, 'node')} may stop, if most voters still run: with ${least + 1} down, ${writes} are refused.`
+  return `${counted(least, 'node')} may stop, if most voters are still running: with ${least + 1} down, ${writes} are refused.`
 }

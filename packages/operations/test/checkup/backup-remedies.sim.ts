@@ -22,7 +22,7 @@ scenario('the remedies for an overdue backup', { brokers: 1, isCombined: true, s
   await using job = openJob(site)
 
   await follow(site, 'backup-overdue', /Run odradek backup/, () => backUp(job))
-  await follow(site, 'backup-overdue', /(\S+) sets the limit, and (-1) ends/, (name, value) =>
+  await follow(site, 'backup-overdue', /(\S+) sets the limit, and (-1) disables/, (name, value) =>
     job.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: [{ name, value }] }])
   )
 })

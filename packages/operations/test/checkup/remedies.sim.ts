@@ -219,7 +219,7 @@ scenario('the remedies for one group', ONE, async (site) => {
   const third = kafka.consumer(options)
   third.subscribe([TOPIC])
   await follow(site, 'groups-without-members', /Start the consumers/, async () => {
-    await follow(group, 'groups-records-deleted', /continue where auto.offset.reset says/, () => work(third))
+    await follow(group, 'groups-records-deleted', /continue according to auto.offset.reset/, () => work(third))
   })
   const producer = kafka.producer({ transactionalId: 'open' })
   await producer.initTransactions()

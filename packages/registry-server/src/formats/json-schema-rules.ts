@@ -134,7 +134,7 @@ class Comparison {
       if (writer[keyword] === undefined)
         reasons.push(...reason(`${upper(keyword)}_ADDED`, path, `only the reader has ${keyword}`))
       else if (!this.#isEquivalent(reader[keyword], writer[keyword], path))
-        reasons.push(...reason(`${upper(keyword)}_CHANGED`, path, `the reader has another ${keyword}`))
+        reasons.push(...reason(`${upper(keyword)}_CHANGED`, path, `the reader has a different ${keyword}`))
     }
     if (reader.not !== undefined && this.schemas(writer.not ?? false, reader.not, `${path}/not`).length > 0)
       reasons.push(...reason('NOT_TYPE_EXTENDED', path, 'the reader excludes more'))
@@ -242,7 +242,8 @@ class Comparison {
         const isKept = Array.isArray(needs)
           ? needs.every((each) => asList(old).includes(each))
           : this.schemas(needs, Array.isArray(old) ? true : (old ?? true), path).length === 0
-        if (!isKept) reasons.push(...reason('DEPENDENCY_EXTENDED', path, `the reader asks for more beside ${name}`))
+        if (!isKept)
+          reasons.push(...reason('DEPENDENCY_EXTENDED', path, `the reader requires more properties alongside ${name}`))
       }
     }
     return reasons

@@ -43,7 +43,7 @@ export function decodeCustomMetadata(bytes: Buffer): Partial<SegmentKey> {
       if (tag.value === tags.OBJECT_KEY) key.path = text()
     }
   } catch (error) {
-    throw remoteCorrupt('The custom metadata of a segment is of another storage manager', error)
+    throw remoteCorrupt('The custom metadata of a segment belongs to another storage manager', error)
   }
   return key
 }

@@ -34,7 +34,7 @@ export async function checkAccess(
   const content = Buffer.from(objectName(key))
   await store.put(key, content, signal)
   if (!content.equals(await store.get(key, signal)))
-    throw remoteCorrupt(`${store.location} returns other bytes than were written`)
+    throw remoteCorrupt(`${store.location} returns bytes that differ from those written`)
   await store.delete(key, signal)
 }
 

@@ -31,7 +31,7 @@ const range = ({ min, max, byDefault }: typeof LIMIT) => ({
 const unavailable = { ...listOf({ type: 'integer' }), description: 'The partitions whose leaders do not respond.' }
 const text = { type: 'string' }
 const integer = { type: 'integer' }
-const textOrNull = { type: ['string', 'null'], description: 'UTF-8. Null differs from the empty text.' }
+const textOrNull = { type: ['string', 'null'], description: 'UTF-8. Null differs from the empty string.' }
 const base64 = { ...text, contentEncoding: 'base64', description: 'In place of the text, for any bytes.' }
 const contents = { key: textOrNull, keyBase64: base64, value: textOrNull, valueBase64: base64 }
 
@@ -84,7 +84,10 @@ const schemas = {
       code: text,
       message: text,
       records: listOf({ oneOf: [ref('Stored'), ref('NotStored')] }),
-      stored: { const: 'no', description: "Tells a send's status above 500 without records from that of a gateway." }
+      stored: {
+        const: 'no',
+        description: "Distinguishes a send's status above 500 without records from a gateway's response."
+      }
     },
     ['code', 'message']
   )
@@ -115,10 +118,14 @@ const reading = [
     enum: ['all', 'key'],
     default: 'all'
   }),
-  query('maxReplay', 'The most offsets to replay. Beyond it, and after any other gap, reading continues at the end.', {
-    ...integer,
-    minimum: 0
-  }),
+  query(
+    'maxReplay',
+    'The maximum number of offsets to replay. Beyond it, and after any other gap, reading continues at the end.',
+    {
+      ...integer,
+      minimum: 0
+    }
+  ),
   query('isolation', 'Whether open and aborted transactions are read.', {
     enum: ['read_committed', 'read_uncommitted'],
     default: 'read_committed'
@@ -150,7 +157,7 @@ const paths: Readonly<Record<string, Readonly<Record<string, Operation>>>> = {
       parameters: [
         ...reading,
         query('waitMs', 'How long to wait for a first record.', range(WAIT_MS)),
-        query('limit', 'The most events of the response.', range(LIMIT))
+        query('limit', 'The maximum number of events in the response.', range(LIMIT))
       ],
       responses: {
         200: json(

@@ -100,7 +100,7 @@ export class Consumers {
 
     const key = instanceKey(call, name)
     if (this.#entries.has(key))
-      throw new ProxyError(ProxyCode.INSTANCE_EXISTS, `The group ${params.group} has an instance ${name} already`)
+      throw new ProxyError(ProxyCode.INSTANCE_EXISTS, `The group ${params.group} already has an instance ${name}`)
     const releaseShare = this.#shares.take(caller.name)
     if (releaseShare === undefined) throw new ProxyError(429, 'Too many consumer instances: delete one')
 

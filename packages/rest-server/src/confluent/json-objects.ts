@@ -55,7 +55,8 @@ class Scanner {
       } else if (byte === OPEN) {
         this.#depth++
       } else if (this.#depth === 0) {
-        if (byte > SPACE) throw new ProxyError(ProxyCode.BAD_REQUEST, 'Records are JSON objects without commas between')
+        if (byte > SPACE)
+          throw new ProxyError(ProxyCode.BAD_REQUEST, 'Records are JSON objects without commas between them')
       } else if (byte === QUOTE) {
         this.#isInString = true
       } else if (byte === CLOSE && --this.#depth === 0) {

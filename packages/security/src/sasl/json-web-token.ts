@@ -96,7 +96,7 @@ function checkClaims(claims: Readonly<Record<string, unknown>>, rules: TokenRule
   if (typeof iat !== 'number') throw refused('it has no time of issue')
   if (nbf !== undefined && (typeof nbf !== 'number' || nbf * 1000 > nowMs + skewMs))
     throw refused('it is not valid yet')
-  if (rules.issuer !== null && iss !== rules.issuer) throw refused('it has another issuer')
+  if (rules.issuer !== null && iss !== rules.issuer) throw refused('it has a different issuer')
   if (rules.audiences.length === 0 && aud !== undefined && rules.allowsUnverifiedAudience !== true)
     throw refused('it has an audience, and sasl.oauthbearer.expected.audience is not set')
   const audiences = [aud].flat()

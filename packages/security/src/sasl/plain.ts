@@ -10,7 +10,7 @@ export function plainMechanism(username: string, password: string): SaslMechanis
         step(challenge) {
           if (challenge === undefined) return Buffer.from(`\0${username}\0${password}`, 'utf8')
           if (challenge.length > 0)
-            throw authenticationFailed('The broker answered PLAIN with a challenge, but PLAIN has none')
+            throw authenticationFailed('The broker responded to PLAIN with a challenge, but PLAIN has none')
           isComplete = true
           return undefined
         },

@@ -92,7 +92,7 @@ export function checkClientAuth(worker: Settings, setting: ListenersSetting): vo
   const isHidden = !(name in worker) && (worker[CLIENT_AUTH]?.trim().toLowerCase() ?? 'none') !== 'none'
   if (isHidden)
     throw new ConfigError(
-      `${CLIENT_AUTH} has no effect on ${setting} beside settings with the prefix ${prefix}: set ${name}`
+      `${CLIENT_AUTH} has no effect on ${setting} alongside settings with the prefix ${prefix}: set ${name}`
     )
 }
 

@@ -99,7 +99,7 @@ export class CoreBroker {
       if (!this.#hasServed) await this.#options.onRegistered?.(message.clusterId, message.voters)
       this.#send({ type: 'serve' })
     } else if (message.type === 'started') {
-      if (this.#hasServed) this.#options.logger.log('INFO', CORES_LOGGER, `Broker ${this.nodeId} runs again`)
+      if (this.#hasServed) this.#options.logger.log('INFO', CORES_LOGGER, `Broker ${this.nodeId} is running again`)
       this.#hasServed = true
       this.isUp = true
       this.#started.resolve(message.plan)
@@ -108,7 +108,7 @@ export class CoreBroker {
 
   #onExit(how: string, uptimeMs: number): void {
     const { task, logger, onFailed } = this.#options
-    const ended = `Broker ${this.nodeId} has ended (${how})`
+    const ended = `Broker ${this.nodeId} has exited (${how})`
     this.isUp = false
     this.metricsPort = undefined
     this.#onProgress?.(ended)

@@ -180,7 +180,7 @@ export class Declared {
     }
     for (const { text } of failures)
       logger.log('ERROR', APPLY_LOGGER, `A declaration could not be applied and will be retried: ${text}`)
-    if (isDone) logger.log('INFO', APPLY_LOGGER, 'All that is declared exists')
+    if (isDone) logger.log('INFO', APPLY_LOGGER, 'All declared resources exist')
     return isDone
   }
 

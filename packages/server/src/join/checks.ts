@@ -110,6 +110,6 @@ async function checkAdvertisedHost(
   const address = formatAddress({ host, port })
   const advertised = config.textOf('advertised.listeners') ?? `${listenerName}://${address}`
   const advice = `set --host to this machine's host name. If only other machines reach it by that name, add --override advertised.listeners=${advertised}`
-  if (socket) throw refused(`${address} does not lead to this machine: ${advice}`)
+  if (socket) throw refused(`${address} does not resolve to this machine: ${advice}`)
   print(`WARNING: This machine cannot reach itself at ${address}: ${advice}`)
 }

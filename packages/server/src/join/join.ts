@@ -66,7 +66,7 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
     return joined && nodeSettings(command, joined)
   }
   if (join.isDryRun) {
-    print(`This machine has joined already, as node ${stored.id}.`)
+    print(`This machine has already joined as node ${stored.id}.`)
     return undefined
   }
 
@@ -107,7 +107,7 @@ async function joinForFirstTime(
   if (isEmpty) checkCores(admission, planned)
 
   const id = fixedId ?? (isDryRun ? admission.id : await claimNodeId(clients, admission.id))
-  const role = isVoter ? 'with a vote' : 'without a vote'
+  const role = isVoter ? 'as a voter' : 'as a non-voter'
   print(`This machine ${isDryRun ? 'would join' : 'joins'} cluster ${clusterId} as node ${id}, ${role}.`)
   for (const [name, text] of takenOver) print(`It inherits ${name}=${text}.`)
   if (isEmpty) warnOfLostPartitions(command, admission)

@@ -71,7 +71,7 @@ export async function readRestProperties(properties: Properties) {
   checkLogins(settings, { hasSasl: protocol.startsWith('SASL'), access })
   checkValues(producer, producerConfigDefinitions)
   checkValues(consumer, consumerConfigDefinitions)
-  if (producer.acks?.trim() === '0') invalid('With acks=0 a response could not say that a record is stored')
+  if (producer.acks?.trim() === '0') invalid('With acks=0 a response could not confirm that a record is stored')
 
   const hasKey = Object.keys(tls).length > 0
   if (settings.address.hasTls && !hasKey) invalid('A listener with https needs ssl.keystore.location')
@@ -116,7 +116,9 @@ function sort(properties: Properties): Sections {
   }
 
   if (unsupported.length > 0)
-    invalid(`The HTTP service does not support ${unsupported.join(', ')}: remove what you can do without`)
+    invalid(
+      `The HTTP service does not support ${unsupported.join(', ')}: remove these settings if you do not need them`
+    )
   return sections
 }
 

@@ -16,7 +16,7 @@ scenario('a machine that does not fit is refused, and like a dry run changes not
   const joining = { join: first, settings }
 
   await assert.rejects(second.start({ join: first }), /has an authorizer and tiered storage/)
-  await assert.rejects(second.start({ ...joining, host: 'kafka-1' }), /does not lead to this machine/)
+  await assert.rejects(second.start({ ...joining, host: 'kafka-1' }), /does not resolve to this machine/)
   await assert.rejects(second.start({ join: first, settings: { 'node.id': '1' } }), /add --replace 1/)
   await assert.rejects(second.start({ join: machines[4] }), { code: 'JOIN_REFUSED' })
   const file = {
@@ -29,7 +29,7 @@ scenario('a machine that does not fit is refused, and like a dry run changes not
   await assert.rejects(second.start({ ...joining, file }), /PLAINTEXT between brokers and the listener CONTROLLER/)
 
   await second.start({ ...joining, isVoter: true, isDryRun: true })
-  assert.match(second.printed.join(), /would join cluster \S+ as node 2, with a vote/)
+  assert.match(second.printed.join(), /would join cluster \S+ as node 2, as a voter/)
   assert.equal(await second.node.world.disk.exists('/data'), false)
   assert.equal((await admin.listTopics({ listInternal: true })).size, 0)
 })

@@ -201,6 +201,6 @@ function readOptimisations(given: string | readonly string[]): Set<Optimisation>
   if (names.includes('all')) return new Set(optimisations)
   const unknown = names.find((name) => name !== 'none' && !optimisations.includes(name as Optimisation))
   if (unknown !== undefined)
-    throw topologyInvalid(`topology.optimization: "${unknown}" is none of all, none, ${optimisations.join(', ')}`)
+    throw topologyInvalid(`topology.optimization: "${unknown}" is not one of all, none, ${optimisations.join(', ')}`)
   return new Set(names.filter((name): name is Optimisation => name !== 'none'))
 }

@@ -265,7 +265,7 @@ export function responseJoin(
             // response to later subscriptions without a match. The outdated response cannot simply be applied, because
             // a newer response from another partition may have overtaken it, so the row is resubscribed instead.
             if (!isLeft && value.foreignValue === null) resubscribe(record, found, to, hash)
-            return context.dropped('the value that it answers has changed since', 'superseded')
+            return context.dropped('the value that it responds to has changed since', 'superseded')
           }
         }
         const hasResult = value.foreignValue !== null || (isLeft && found !== undefined)

@@ -306,7 +306,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
     options?: { readonly startMs?: number }
   ): Cancellable {
     if (!(intervalMs >= 1))
-      throw topologyInvalid(`${this.name} schedules a punctuation every ${intervalMs} ms: the least is 1`)
+      throw topologyInvalid(`${this.name} schedules a punctuation every ${intervalMs} ms: the minimum is 1`)
     return this.#task.schedule(this, { intervalMs, type, startMs: options?.startMs }, (timestamp) => {
       this.#agenda.processorDepth++
       try {

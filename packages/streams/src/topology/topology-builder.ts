@@ -228,7 +228,7 @@ export class TopologyBuilder {
   #requireUnread(topic: string): void {
     for (const node of this.nodes.values()) {
       if (node.kind === 'source' && (node.topics.includes(topic) || matches(node.pattern, topic))) {
-        throw topologyInvalid(`Topic ${topic} is read by source ${node.name} already`)
+        throw topologyInvalid(`Topic ${topic} is already read by source ${node.name}`)
       }
     }
   }

@@ -63,8 +63,8 @@ const readList = (digits: string) => Serdes.ListSerde(string()).deserialize(hex(
 
 const REFUSALS: [RegExp, () => unknown][] = [
   [/has no topics/, () => topology().addSource('x', [])],
-  [/read by source source already/, () => topology().addSource('x', 'in')],
-  [/read by source x already/, () => topology().addSource('x', /a.*/).addSource('y', 'ab')],
+  [/already read by source source/, () => topology().addSource('x', 'in')],
+  [/already read by source x/, () => topology().addSource('x', /a.*/).addSource('y', 'ab')],
   [/matches a topic that source source reads/, () => topology().addSource('x', /i./)],
   [/another node named p/, () => topology().addSource('p', 'other')],
   [/another node named sink/, () => topology().addProcessor('sink', idle, 'p')],
@@ -72,7 +72,7 @@ const REFUSALS: [RegExp, () => unknown][] = [
   [/parent y of z does not exist/, () => topology().addSink('z', 'x', 'y')],
   [/node named p/, () => withGlobal(topology(), { source: 'p' })],
   [/node named sink/, () => withGlobal(topology(), { processor: 'sink' })],
-  [/by source source already/, () => withGlobal(topology(), { topic: 'in' })],
+  [/already read by source source/, () => withGlobal(topology(), { topic: 'in' })],
   [/another store named g/, () => withGlobal(withGlobal(topology(), {}), { source: 'a', topic: 'b', processor: 'c' })],
   [/has no parents/, () => topology().addProcessor('x', idle, [])],
   [/parent y of x does not exist/, () => topology().addProcessor('x', idle, 'y')],
@@ -118,9 +118,9 @@ const REFUSALS: [RegExp, () => unknown][] = [
   ],
   [/global table has no versions/, () => run((builder) => builder.globalTable('in', { store: 's', historyMs: 1 }))],
   [/synchronous iterable/, () => run((builder) => builder.stream('in', text).flatMapValues(() => 1 as never))],
-  [/"most" is none of/, () => new StreamsBuilder().build({ topologyOptimization: 'most' })],
+  [/"most" is not one of/, () => new StreamsBuilder().build({ topologyOptimization: 'most' })],
   [/not connected to a store named s/, () => inProcessor((context) => context.getStateStore('s'))],
-  [/the least is 1/, () => inProcessor((context) => context.schedule(0, 'STREAM_TIME', () => {}))],
+  [/the minimum is 1/, () => inProcessor((context) => context.schedule(0, 'STREAM_TIME', () => {}))],
   [/not one of its children/, () => inProcessor((context) => context.forward(new StreamRecord('k', 'v', 1), 'sink'))],
   [/needs an applicationId/, () => readOptions({ applicationId: '' })],
   [

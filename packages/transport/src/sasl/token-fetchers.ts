@@ -101,7 +101,7 @@ async function fromEndpoint(
       if (token !== undefined) return token.value
 
       const { status } = response
-      if (status < 300) throw loginFailed('the answer of the endpoint is not JSON, or has no access_token')
+      if (status < 300) throw loginFailed('the response of the endpoint is not JSON, or has no access_token')
       failure = loginFailed(`${url.host} answered with status ${status}`)
       if (status < 500 && status !== 429 && status !== 408) throw failure
     } catch (error) {

@@ -39,7 +39,7 @@ export interface KeyUse {
 const PURPOSES = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' }
 const ANY_PURPOSE = '2.5.29.37.0'
 const WEAK_HINT =
-  '. OpenSSL wants RSA keys of 2,048 bits and signatures with SHA-256: create new certificates, or accept weak ones with ' +
+  '. OpenSSL requires RSA keys of 2,048 bits and signatures with SHA-256: create new certificates, or accept weak ones with ' +
   'NODE_OPTIONS=--tls-cipher-list=DEFAULT@SECLEVEL=0'
 const versions: readonly string[] = ['TLSv1.2', 'TLSv1.3'] satisfies Version[]
 
@@ -139,7 +139,7 @@ async function loadOwn(
   const keyPassword = settings['ssl.key.password'] ?? undefined
   if (inlineKey !== null || chain !== null) {
     if (inlineKey === null || chain === null)
-      throw storeInvalid(`${prefix}ssl.keystore.key and ${prefix}ssl.keystore.certificate.chain need each other`)
+      throw storeInvalid(`${prefix}ssl.keystore.key and ${prefix}ssl.keystore.certificate.chain must be set together`)
     if (location !== null)
       throw storeInvalid(`${prefix}ssl.keystore.key and ${prefix}ssl.keystore.location are both given: give one`)
     requireType(settings, { prefix, store: 'ssl.keystore', wanted: 'PEM' })

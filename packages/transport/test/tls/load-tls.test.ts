@@ -247,7 +247,7 @@ test('settings that contradict each other or lack their partner are named', asyn
   const rows: [Given, RegExp][] = [
     [{ 'ssl.truststore.certificates': 'x', 'ssl.truststore.location': 'store' }, /are both given/],
     [{ ...inline, 'ssl.keystore.location': 'store' }, /are both given/],
-    [{ 'ssl.keystore.key': 'x' }, /need each other/],
+    [{ 'ssl.keystore.key': 'x' }, /must be set together/],
     [{ ...inline, 'ssl.keystore.type': 'JKS' }, /set ssl.keystore.type=PEM/],
     [{ ...inline, 'ssl.keystore.key': leafKeyEncryptedPem, 'ssl.key.password': 'key-secret' }, /holds no certificate/],
     [inline, /holds no private key in PEM/],

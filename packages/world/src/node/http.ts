@@ -130,7 +130,7 @@ class TunnelAgent extends https.Agent {
       connect.on('error', reject).on('connect', ({ statusCode }, socket) => {
         if (statusCode === 200) return resolve(socket)
         socket.destroy()
-        reject(new Error(`the proxy ${this.#proxy.host} answered with status ${statusCode} for ${authority}`))
+        reject(new Error(`the proxy ${this.#proxy.host} responded with status ${statusCode} for ${authority}`))
       })
     })
     tunnel
@@ -174,7 +174,7 @@ function readResponse(response: http.IncomingMessage, { bodyBytesMax, allocate }
       if (target === undefined) chunks.push(chunk)
       else chunk.copy(target, bytes)
       bytes += chunk.length
-      if (bytes > bodyBytesMax) response.destroy(new Error(`the answer is longer than ${bodyBytesMax} bytes`))
+      if (bytes > bodyBytesMax) response.destroy(new Error(`the response is longer than ${bodyBytesMax} bytes`))
     })
     response.on('error', reject)
     response.on('end', () => {
@@ -202,5 +202,5 @@ function redirected(request: HttpRequest, { status, headers }: HttpResponse): Ht
 
 function timedOut({ url, timeoutMs }: HttpRequest): Error {
   const { host } = new URL(url)
-  return Object.assign(new Error(`${host} did not answer within ${timeoutMs} ms`), { code: 'ETIMEDOUT' })
+  return Object.assign(new Error(`${host} did not respond within ${timeoutMs} ms`), { code: 'ETIMEDOUT' })
 }

@@ -226,7 +226,7 @@ describe('Kerberos', { skip: process.platform === 'win32' }, () => {
       ['127.0.0.1', 'b.example'],
       ['alias', 'alias']
     ]) {
-      await assert.rejects(contexts.initiate(LOGIN, { ...TARGET, host }), /gives no ticket/)
+      await assert.rejects(contexts.initiate(LOGIN, { ...TARGET, host }), /issued no ticket/)
       assert.deepEqual(
         model.names.splice(0).filter((name) => name !== 'ann'),
         [host.toLowerCase(), second].map((name) => `kafka/${name}@R`)

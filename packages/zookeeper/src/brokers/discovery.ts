@@ -154,7 +154,7 @@ async function join(
   const directories = storageDirectories(config)
   if (String(member.directories) !== String(directories))
     await writeMember(world.disk, config, { ...member, peers, hasJoined: true, directories })
-  const step = isBootstrapper ? 'founds the new' : 'joins the'
+  const step = isBootstrapper ? 'creates the new' : 'joins the'
   world.logger.log(
     'INFO',
     LOGGER,

@@ -53,7 +53,7 @@ export async function readLocalDirectories(disk: Disk, config: BrokerConfig): Pr
       )
     else if (member?.directories?.includes(directory))
       throw refused(
-        `${directory} was used at the last start and is empty: mount its disk. ` +
+        `${directory} was used at the last startup and is empty: mount its disk. ` +
           `If the disk was replaced, remove its path from ${metadataLogDir}/${ZOOKEEPER_MEMBER_FILE}.`
       )
   }

@@ -53,7 +53,7 @@ export function clusterRecords(cluster: OldCluster, metadataVersion: MetadataVer
     records.push(
       metadataRecord('ProducerIdsRecord', 0, { brokerId: -1, brokerEpoch: -1, nextProducerId: cluster.nextProducerId })
     )
-  for (const name of cluster.deletedTopics) leftOut.push(`topic ${name}: its deletion was under way`)
+  for (const name of cluster.deletedTopics) leftOut.push(`topic ${name}: its deletion was in progress`)
   if (cluster.delegationTokens > 0) leftOut.push(`${cluster.delegationTokens} delegation tokens: recreate them`)
   for (const group of cluster.groupsInZooKeeper ?? [])
     leftOut.push(`group ${group}: its offsets are znodes under /consumers`)
@@ -110,7 +110,7 @@ function settingsRecords(
     const quota = Number(value)
     if (Number.isFinite(quota))
       return [metadataRecord('ClientQuotaRecord', 0, { entity: entityData, key, value: quota })]
-    leftOut.push(`${JSON.stringify(entity)}: ${key}=${value} is no quota`)
+    leftOut.push(`${JSON.stringify(entity)}: ${key}=${value} is not a valid quota`)
     return []
   })
 }
@@ -126,7 +126,7 @@ function topicSetting(topic: string, [name, given]: [string, string], leftOut: s
   }
   const isRaised = name === 'segment.bytes' && Number(given) < SEGMENT_BYTES_MIN
   const value = isRaised ? String(SEGMENT_BYTES_MIN) : given
-  if (isRaised) leftOut.push(`topic ${topic}: ${name}=${given}: it becomes ${value}, the least that Kafka 4 allows`)
+  if (isRaised) leftOut.push(`topic ${topic}: ${name}=${given}: it becomes ${value}, the minimum that Kafka 4 allows`)
   const problem = validateTopicConfig(name, value)
   if (problem !== undefined)
     throw new OdradekError(
@@ -188,7 +188,7 @@ function aclRecord(acl: OldAcl, id: Uuid, leftOut: string[]): MetadataRecord[] {
   const permissionType = lookUpCode(AclPermissionType, acl.permissionType)
   if (resourceType === undefined || operation === undefined || permissionType === undefined) {
     leftOut.push(
-      `rule for ${principal}: ${acl.permissionType} ${acl.operation} on ${acl.resourceType} ${resourceName} is not known`
+      `ACL for ${principal}: ${acl.permissionType} ${acl.operation} on ${acl.resourceType} ${resourceName} is not known`
     )
     return []
   }

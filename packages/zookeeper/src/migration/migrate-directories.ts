@@ -64,8 +64,8 @@ export async function planMigration({
 }: MigrationOptions): Promise<MigrationPlan> {
   const { liveBrokers } = cluster
   if (liveBrokers.length > 0) {
-    const soon = 'a broker that has just stopped is registered until its session is over'
-    throw refused(`The cluster runs: stop the brokers ${liveBrokers.join(', ')} first (${soon}).`)
+    const soon = 'a broker that has just stopped is registered until its session expires'
+    throw refused(`The cluster is running: stop the brokers ${liveBrokers.join(', ')} first (${soon}).`)
   }
   checkOneQuorum(config, cluster)
   const version =
@@ -84,14 +84,12 @@ export async function planMigration({
     // The --zookeeper tools of older releases erase the id in ZooKeeper, and the controller then assigns a new one.
     else if (found !== topicId)
       throw refused(
-        `${path} has the topic id ${found}, which topic ${topic} does not have in ZooKeeper, so the new broker would set this log aside. ` +
+        `${path} has the topic id ${found}, which topic ${topic} does not have in ZooKeeper, so the new broker would treat this log as a stray log. ` +
           `If it is a log of that topic, delete its ${PARTITION_METADATA}; if it is left from a deleted topic, move the folder away.`
       )
   }
   if (cluster.acls.length > 0 && !config.get('authorizer.class.name'))
-    leftOut.push(
-      'the enforcement of the rules of access: set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer'
-    )
+    leftOut.push('ACL enforcement: set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer')
   return { records, directories, withoutId, summary: summarize(cluster, records, own.size, config), leftOut }
 }
 
@@ -110,7 +108,7 @@ export async function configOfDirectories(world: World, logDirs: string): Promis
     const meta = (await readMetaProperties(world.disk, directory)) ?? (await readOldMetaProperties(world, directory))
     if (meta !== undefined) return nodeConfig(meta.nodeId)
   }
-  throw refused(`There is no ${META_PROPERTIES} in ${logDirs}: name the log.dirs of the old broker.`)
+  throw refused(`There is no ${META_PROPERTIES} in ${logDirs}: specify the log.dirs of the old broker.`)
 }
 
 const isStandalone = (config: BrokerConfig): boolean => config.isController && config.quorumVoters.length === 0
@@ -126,7 +124,7 @@ function checkOneQuorum(config: BrokerConfig, { topics }: OldCluster): void {
   )
   if (servers.length > 1 || (hasOthers && !namesItself))
     throw refused(
-      'This controller would become a cluster of its own: name all controllers in controller.quorum.voters, on every node.'
+      'This controller would become a cluster of its own: list all controllers in controller.quorum.voters, on every node.'
     )
 }
 
@@ -173,7 +171,7 @@ function findAssignedLogs(
   }
   if (lost.length > 0)
     throw refused(
-      `Broker ${nodeId} is an in-sync replica of ${lost.length} logs that are not in its directories: ${listSome(lost)}. Name all log.dirs of the ` +
+      `Broker ${nodeId} is an in-sync replica of ${lost.length} logs that are not in its directories: ${listSome(lost)}. List all log.dirs of the ` +
         'old broker. If a log is lost, copy it from another replica, or create its empty folder to give its records up.'
     )
   if (missing.length > 0)
@@ -214,7 +212,7 @@ async function checkDirectories(world: World, config: BrokerConfig, { clusterId 
     done.length === directories.length ||
     (done.length > 0 && (await findStartedDirectory(world, directories)) !== undefined)
   )
-    throw refused(`${done[0]} is migrated already.`)
+    throw refused(`${done[0]} is already migrated.`)
   if (!hasOld && config.isBroker)
     throw refused(`None of ${directories.join(', ')} was a log directory of this cluster.`)
 }
@@ -244,7 +242,7 @@ function summarize(
     `cluster ${clusterId}, node ${nodeId} with ${logs} logs`,
     `${topics.length} topics with ${count('PartitionRecord')} partitions`,
     `${count('ConfigRecord')} settings of topics and brokers`,
-    `${count('AccessControlEntryRecord')} rules of access`,
+    `${count('AccessControlEntryRecord')} ACLs`,
     `${count('UserScramCredentialRecord')} credentials and ${count('ClientQuotaRecord')} quotas`
   ]
 }

@@ -84,7 +84,7 @@ async function readCluster(client: ZooKeeperClient): Promise<OldCluster> {
   if (cluster.metadata === 'odradek')
     throw new OdradekError(
       'MIGRATION_REFUSED',
-      'These znodes are the view of an Odradek cluster, which has a metadata log already.'
+      'These znodes are the view of an Odradek cluster, which already has a metadata log.'
     )
   const deletedTopics = await listChildren(client, '/admin/delete_topics')
   const names = (await listChildren(client, '/brokers/topics')).filter((name) => !deletedTopics.includes(name))
@@ -120,7 +120,7 @@ async function readJson(client: ZooKeeperClient, path: string): Promise<unknown>
   } catch (error) {
     if (error instanceof ZooKeeperError && error.errorCode === ZkError.noNode) return undefined
     if (error instanceof SyntaxError)
-      throw new OdradekError('MIGRATION_REFUSED', `${path} is no JSON: ${error.message}.`, { cause: error })
+      throw new OdradekError('MIGRATION_REFUSED', `${path} is not JSON: ${error.message}.`, { cause: error })
     throw error
   }
 }

@@ -12,7 +12,7 @@ const sasl = (mechanism: string): Texts => ({
 test('settings that cannot work are refused by name', () => {
   const cases: [Texts, RegExp][] = [
     ...['', 'a:99999', 'a:port', '"a:2181"', 'http://a:2181', 'a:1/x//y', 'a:1/kafka,b:1/kafka'].map(
-      (text): [Texts, RegExp] => [{ 'zookeeper.connect': text }, /is no address of ZooKeeper/]
+      (text): [Texts, RegExp] => [{ 'zookeeper.connect': text }, /is not a ZooKeeper address/]
     ),
     [{ 'zookeeper.set.acl': 'true' }, /zookeeper.set.acl=true is not supported/],
     [{ 'zookeeper.session.timeout.ms': '18s' }, /18s for configuration zookeeper.session.timeout.ms/],

@@ -168,7 +168,7 @@ function withoutUnsafeDefaults({ cluster: { brokers }, findings }: Context, addi
   const isSafe = (name: string, value: string): boolean => {
     const changed = brokers.with({ [name]: value }).inherited
     if (brokers.inherited.every((now, index) => isEmpty(findWeakenedSettings(now, [changed[index]])))) return true
-    findings.push({ code: 'SETTINGS_WITHHELD', items: [`${name}=${value} of all brokers`], cause: 'unsafe' })
+    findings.push({ code: 'SETTINGS_WITHHELD', items: [`${name}=${value} as a cluster-wide default`], cause: 'unsafe' })
     return false
   }
   const configs = additions.configs

@@ -28,7 +28,7 @@ export async function offsetsForTimes(
   // Negative timestamps are sentinels in ListOffsets (-1 is the log end), so they are not valid times.
   for (const { timestamp } of times) {
     if (!Number.isSafeInteger(timestamp) || timestamp < 0) {
-      throw invalidConfig(`A time must be a whole number of ms from 0 on, not ${quoted(timestamp)}`)
+      throw invalidConfig(`A time must be a whole number of ms of at least 0, not ${quoted(timestamp)}`)
     }
   }
   const queries = times.map(({ topic, partition, timestamp }) => ({ topic, partition, spec: { timestamp } }))

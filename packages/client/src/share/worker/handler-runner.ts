@@ -114,7 +114,7 @@ export function checkRunOptions({ concurrency = 1, retry, deadLetter }: WorkerRu
   if (Number.isInteger(concurrency) && concurrency >= 1) return
 
   const given = typeof concurrency === 'object' ? 'an object' : concurrency
-  throw invalidConfig(`concurrency is ${given}: it must be a whole number from 1 on`)
+  throw invalidConfig(`concurrency is ${given}: it must be a whole number of at least 1`)
 }
 
 /** Rejects retry topics if the group would start reading at their end, and so skip the first retries. */

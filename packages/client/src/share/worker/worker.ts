@@ -332,7 +332,7 @@ export class ShareWorker {
 
     const remedy = isQueue ? 'lower attempts or backoff' : 'limit retry and set deadLetter'
     this.#warn(
-      `This worker takes no more jobs, because it holds ${this.deliveries.size} in memory that are running or waiting for a retry: add workers, or ${remedy}`
+      `This worker accepts no more jobs, because it holds ${this.deliveries.size} in memory that are running or waiting for a retry: add workers, or ${remedy}`
     )
   }
 

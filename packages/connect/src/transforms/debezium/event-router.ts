@@ -76,7 +76,8 @@ export function eventRouter(settings: Settings): Transform {
         .filter(({ target, field }) => target === wanted && (!skipsMissing || row.has(field)))
         .map(({ field, name }) => ({ name, ...row.get(field) }))
     const kind = row.get(columns.route).value
-    if (typeof kind !== 'string') throw new DataError(`the column ${columns.route} names the topic, and must be text`)
+    if (typeof kind !== 'string')
+      throw new DataError(`the column ${columns.route} holds the topic name, and must be a string`)
     const text = row.get(columns.payload)
     const payload =
       (expansion && typeof text.value === 'string' && expandJson(text.value, columns.payload, expansion)) || text

@@ -63,7 +63,7 @@ export function contains(list: Content, item: Content): boolean {
 function toText(content: Content): string {
   const { value } = content
   if (isFloat(content) || (typeof value === 'object' && value !== null && !(value instanceof Decimal)))
-    return fail('make a text of', content)
+    return fail('make a string from', content)
   return String(value)
 }
 
@@ -82,7 +82,7 @@ export function readField(content: Content, name: string): Content {
 }
 
 function text(content: Content): string {
-  return typeof content.value === 'string' ? content.value : fail('use as a text', content)
+  return typeof content.value === 'string' ? content.value : fail('use as a string', content)
 }
 
 /** A schema or a field is a struct with only a name, so that reading anything else is an error. */

@@ -58,7 +58,9 @@ export function extractNewRecordState(settings: Settings, context?: TransformCon
     if (event === null) return keepsTombstones ? { ...record, headers: [...record.headers, ...tombstoneHeaders] } : null
     if (!isChangeEvent(event)) return record
     if (event.op === 't')
-      context?.warn?.(`ExtractNewRecordState drops a truncate of ${record.topic}, so a copy keeps the rows before it`)
+      context?.warn?.(
+        `ExtractNewRecordState drops a truncate of ${record.topic}, so a target table keeps the rows before it`
+      )
 
     const isDelete = !isObject(event.after)
     const row = isDelete ? event.before : event.after
@@ -87,7 +89,7 @@ export function extractNewRecordState(settings: Settings, context?: TransformCon
 
 function routeTopic(value: ConnectValue, field: string): string | undefined {
   if (value !== null && typeof value !== 'string')
-    throw new DataError(`route.by.field names ${field}, which is no text`)
+    throw new DataError(`route.by.field refers to ${field}, which is not a string`)
   return value?.trim() ? value : undefined
 }
 

@@ -10,7 +10,7 @@ import { scriptSettings } from './settings.ts'
 
 export function scriptFilter(settings: Settings): Transform {
   return scripted(settings, 'condition', (record, result) => {
-    if (typeof result !== 'boolean') throw new DataError(`The condition gives ${describeKind(result)}, not a boolean`)
+    if (typeof result !== 'boolean') throw new DataError(`The condition returns ${describeKind(result)}, not a boolean`)
     return result ? record : null
   })
 }
@@ -18,7 +18,8 @@ export function scriptFilter(settings: Settings): Transform {
 export function contentBasedRouter(settings: Settings): Transform {
   return scripted(settings, 'topic.expression', (record, topic) => {
     if (topic === null) return record
-    if (typeof topic !== 'string') throw new DataError(`The topic expression gives ${describeKind(topic)}, not a text`)
+    if (typeof topic !== 'string')
+      throw new DataError(`The topic expression returns ${describeKind(topic)}, not a string`)
     return { ...record, topic }
   })
 }

@@ -115,7 +115,7 @@ export async function findEqualKeys(
   for await (const values of rows) {
     const text = tupleText(values)
     if (keys.has(text)) return 'several rows have the same values'
-    if (keys.add(text).size > rowsMax) return 'the rows are too many to check that they differ'
+    if (keys.add(text).size > rowsMax) return 'there are too many rows to check for duplicates'
   }
   return undefined
 }

@@ -102,7 +102,7 @@ function encodeAvro(type: AvroType, value: unknown): Buffer {
 export async function readAvroFile<T>(bytes: Buffer, owner: Owner): Promise<T[]> {
   const pause = owner.slices()
   const input = new AvroInput(bytes)
-  if (!input.take(AVRO_MAGIC.length).equals(AVRO_MAGIC)) throw new Error('a manifest of the table is no Avro file')
+  if (!input.take(AVRO_MAGIC.length).equals(AVRO_MAGIC)) throw new Error('a manifest of the table is not an Avro file')
   const header = new Map(input.items(() => [input.take().toString(), input.take().toString()]))
   const marker = input.take(AVRO_MARKER_BYTES)
   const inflate = CODECS.get(header.get('avro.codec') ?? 'null')

@@ -217,7 +217,7 @@ export class RestCatalog implements Catalog {
       defaults?: Settings
       overrides?: Settings
       endpoints?: string[] | null
-    }>(response, 'give its configuration')
+    }>(response, 'return its configuration')
 
     const properties = { ...defaults, ...this.#given, ...overrides }
     this.#session.configure(properties)

@@ -79,7 +79,7 @@ function createAccess(table: RestTable, location: string): Access {
 
   const vending = table.session.advise([`iceberg.catalog.header.${DELEGATION}`, 'vended-credentials'])
   const signing = table.session.advise([`iceberg.catalog.${REMOTE_SIGNING}`, 'true'])
-  const advice = `if the catalog is to give the access, ${vending} or ${signing}`
+  const advice = `if the catalog should provide the credentials, ${vending} or ${signing}`
   const withAdvice = (error: unknown): never => {
     throw error instanceof RetriableError ? error : new Error(`${errorText(error)}; ${advice}`, { cause: error })
   }

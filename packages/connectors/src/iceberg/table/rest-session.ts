@@ -176,6 +176,6 @@ export class RestSession {
     const { status, body } = response
     const lacksScope = parseJsonFields(body.toString()).error === 'invalid_scope'
     const advice = lacksScope ? `; ${this.advise(['iceberg.catalog.scope', 'SCOPE'])}` : ''
-    throw new Error(`the server of tokens refuses ${what} (HTTP ${status})${findReason(body)}${advice}`)
+    throw new Error(`the OAuth token endpoint rejects ${what} (HTTP ${status})${findReason(body)}${advice}`)
   }
 }

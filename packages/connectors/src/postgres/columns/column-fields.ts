@@ -46,7 +46,7 @@ export function columnField(
   if (mapping === undefined) {
     if (settings.hasColumn(fullName))
       warn(
-        `the column ${fullName} is left out for its type ${base?.name}: see include.unknown.datatypes and array.handling.mode`
+        `the column ${fullName} is excluded for its type ${base?.name}: see include.unknown.datatypes and array.handling.mode`
       )
     return undefined
   }

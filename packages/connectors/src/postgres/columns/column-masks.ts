@@ -41,7 +41,7 @@ function readMask(name: string): ColumnMask['fit'] {
   const [, v2, javaName = '', salt] = /^column\.mask\.hash\.(v2\.)?([^.]+)\.with\.salt\.(.+)$/.exec(name) ?? []
   const algorithm = javaName.toLowerCase().replace(/^sha-/, 'sha').replace('/', '-')
   if (!getHashes().includes(algorithm))
-    throw ConfigError.forSetting({ setting: name, problem: 'This is no known mask or hash algorithm' })
+    throw ConfigError.forSetting({ setting: name, problem: 'This is not a known mask or hash algorithm' })
   const digest = (text: string): string =>
     createHash(algorithm)
       .update(salt)

@@ -159,7 +159,7 @@ function numericMapping(modifier: number, { numericMapping: mode, isAiven }: Pol
         (value.scale <= kept
           ? value.unscaled * 10n ** BigInt(kept - value.scale)
           : new Decimal(value.unscaled, value.scale - kept).toWhole())
-      if (unscaled === undefined) throw new DataError(`the value is no decimal with the scale ${kept}`)
+      if (unscaled === undefined) throw new DataError(`the value is not a decimal with the scale ${kept}`)
       return new Decimal(unscaled, kept)
     }
   }

@@ -98,7 +98,7 @@ export class Order {
   #find(given: string, types: readonly string[]): number {
     const name = this.#settings.isFolding ? given.toLowerCase() : given
     const index = this.#columns.findIndex((column) => column.name === name)
-    if (index < 0) throw new ConfigError(`${this.#input.name} has no column ${name}; the case of the name counts`)
+    if (index < 0) throw new ConfigError(`${this.#input.name} has no column ${name}; names are case-sensitive`)
     const { type } = this.#columns[index]
     if (!types.includes(type))
       throw new ConfigError(

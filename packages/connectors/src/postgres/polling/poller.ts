@@ -116,7 +116,7 @@ export class Poller {
       if (mapping !== undefined)
         return [{ name, index, parse: mapping.parse, schema: { ...mapping.schema, optional: !isNotNull } }]
       warn(
-        `the column ${name} of ${input.name} is left out, since its type ${type} has no field; a query can cast it to text`
+        `the column ${name} of ${input.name} is excluded, since its type ${type} has no field; a query can cast it to text`
       )
       return []
     })

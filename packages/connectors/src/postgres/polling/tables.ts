@@ -56,7 +56,7 @@ export function chooseTables(
     return whitelist.length + included.length === 0 || whitelist.some(isNamed) || included.some(isMatch)
   })
   reportUnmatched(found, settings, warn)
-  if (chosen.length === 0) warn('no table is chosen, so the source waits for one')
+  if (chosen.length === 0) warn('no table is selected, so the source waits for one')
   const byName = new Map<string, FoundTable>()
   for (const table of chosen) {
     const other = byName.get(table.name)
@@ -96,7 +96,7 @@ function reportUnmatched(
     if (matches.some(({ kind }) => settings.kinds.includes(kind))) return
     const type = [...TABLE_KINDS].find(([, kind]) => kind === matches[0]?.kind)?.[0]
     warn(
-      `${item} matches no table; ${type === undefined ? 'the whole name and its case count' : `table.types lacks ${type}`}`
+      `${item} matches no table; ${type === undefined ? 'the whole name must match, including its case' : `table.types lacks ${type}`}`
     )
   }
   for (const list of ['whitelist', 'blacklist'] as const) {

@@ -64,7 +64,7 @@ export function tableNames(topic: string, variable: (name: string) => string, se
 export function checkedName(name: string): string {
   if (name === '' || /[\0\p{Surrogate}]/u.test(name) || Buffer.byteLength(name) > NAME_BYTES_MAX)
     throw new DataError(
-      `${JSON.stringify(name.slice(0, 100))} is no name in PostgreSQL, which takes 1 to ${NAME_BYTES_MAX} bytes of text`
+      `${JSON.stringify(name.slice(0, 100))} is not a valid PostgreSQL name, which must have 1 to ${NAME_BYTES_MAX} bytes of text`
     )
   return name
 }

@@ -14,7 +14,7 @@ export function geometryText(value: ConnectObject, type: string): string | undef
     return `${typeof value.srid === 'number' ? `SRID=${value.srid};` : ''}${bytes.toString('hex')}`
   if (!['box', 'lseg', 'path', 'polygon'].includes(type)) return undefined
   const start = type === 'box' || type === 'polygon' ? 13 : 9
-  if (bytes[0] !== 1 || (bytes.length - start) % 16 !== 0) throw new DataError(`the geometry is no ${type}`)
+  if (bytes[0] !== 1 || (bytes.length - start) % 16 !== 0) throw new DataError(`the geometry is not a valid ${type}`)
   const points: string[] = []
   for (let at = start; at < bytes.length; at += 16)
     points.push(`(${bytes.readDoubleLE(at)},${bytes.readDoubleLE(at + 8)})`)

@@ -75,7 +75,7 @@ export class RestoreWatch {
 
     const hasRestarted = present.startedAt !== earlier.startedAt
     if (hasRestarted && BigInt(present.recoveredLsn ?? present.lsn) < BigInt(earlier.lsn))
-      this.#options.onLoss('the server has lost transactions, as by a restore or a failover')
+      this.#options.onLoss('the server has lost transactions, for example through a restore or a failover')
   }
 
   /** Before rows are written to the table. */

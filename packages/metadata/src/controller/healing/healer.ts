@@ -202,11 +202,11 @@ function findObstacles({ clusterLoad, blocked, wantsBalance }: Round): ClusterEv
     ['Healing waits, because no other broker can take a replica; add one for', lacking('broker')],
     ['Healing waits, because no disk has room; add space for', lacking('space')],
     [
-      'Balancing waits, because no broker of Odradek with odradek.balance.enable reports the size of',
+      'Balancing waits, because no Odradek broker with odradek.balance.enable reports the size of',
       wantsBalance ? clusterLoad.unmeasured : []
     ],
     [
-      `Copies have gained nothing in ${STALL_MS / 1000} s; check the network, or raise odradek.move.bytes.per.second, for`,
+      `Replica moves have made no progress in ${STALL_MS / 1000} s; check the network, or raise odradek.move.bytes.per.second, for`,
       clusterLoad.stalled
     ]
   ]

@@ -124,7 +124,7 @@ export async function withKafka<T>(
     if (code === 'REQUEST_TIMED_OUT')
       throw new OdradekError(
         'CLUSTER_UNREACHABLE',
-        `No answer from ${brokers}: ${message}\n${advertised.hint() ?? 'Is a broker running there? Use --brokers to specify a different address.'}`,
+        `No response from ${brokers}: ${message}\n${advertised.hint() ?? 'Is a broker running there? Use --brokers to specify a different address.'}`,
         { cause: error }
       )
     throw error

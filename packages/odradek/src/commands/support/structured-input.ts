@@ -153,7 +153,7 @@ export async function* csvLines(
       if (names === undefined) names = columnNames(cells.slice(0, width))
       else if (width > names.length || cells.length < names.length)
         throw invalid(
-          `Row ${rowNumber} has ${counted(Math.max(width, cells.length), 'cell')}, and the first row names ${names.length}${names.length === 1 ? ': remove a title above the names of the columns' : ''}`
+          `Row ${rowNumber} has ${counted(Math.max(width, cells.length), 'cell')}, and the header row has ${names.length}${names.length === 1 ? ': remove a title above the names of the columns' : ''}`
         )
       else
         yield [

@@ -219,7 +219,7 @@ function checkName(draft: Draft, user: DeclaredUser): void {
   if (start === undefined) return
 
   const meant = name.slice(start.length)
-  if (user.isDeleted) draft.notes.push({ kind: 'user', name, text: `this names User:${name}, not User:${meant}` })
+  if (user.isDeleted) draft.notes.push({ kind: 'user', name, text: `this refers to User:${name}, not User:${meant}` })
   else draft.refuse(user, `the principal would be User:${name}: leave ${start} out of the name`)
 }
 

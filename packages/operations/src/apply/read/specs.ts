@@ -113,7 +113,7 @@ export function readSubject({ declared, spec, annotations }: Resource, sources: 
 
   if (!fields.mode.isAbsent) fields.mode.refuse('is not supported: a run neither compares nor sets modes')
   if (fields.compatibilityLevel.isNull) {
-    fields.compatibilityLevel.refuse('cannot be reset with null: name a level, or leave it out to keep the current one')
+    fields.compatibilityLevel.refuse('cannot be reset with null: specify a level, or omit it to keep the current one')
   }
   for (const name of ['schema-id', 'schema-version']) {
     const field = annotations.get(`schemaregistry.jikkou.io/${name}`)
@@ -152,6 +152,6 @@ function readSchema(schema: Field, sources: ProviderSources): string | undefined
     const isElsewhere = sources.kindOf(beside) === undefined && sources.kindOf(path) !== undefined
     return sources.readText(isElsewhere ? path : beside).replace(/\r\n?/g, '\n')
   } catch (error) {
-    return reference.refuse(`names ${beside}, which cannot be read: ${errorText(error)}`)
+    return reference.refuse(`refers to ${beside}, which cannot be read: ${errorText(error)}`)
   }
 }

@@ -139,7 +139,7 @@ export class Contexts implements KerberosCalls {
       const request = [credential, context, library.name(scope, principal)[0], null, GSS_C_INTEG_FLAG, 0]
       await library.gssOnThread('init_sec_context', ...request, null, null, null, output, null, null)
     } catch (error) {
-      throw KerberosError.about(`The KDC gives no ticket for ${principal}`, error)
+      throw KerberosError.about(`The KDC issued no ticket for ${principal}`, error)
     }
     return this.#keep(context, library.take(output))
   }

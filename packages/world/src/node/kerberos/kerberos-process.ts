@@ -74,7 +74,7 @@ export class KerberosProcess {
     if (child !== this.#child) return
     this.#child = undefined
     if (child.pid !== undefined) child.kill('SIGKILL')
-    const failure = `The process of the Kerberos library has ended: ${reason}`
+    const failure = `The process of the Kerberos library has exited: ${reason}`
     for (const [id, settle] of this.#waiting) settle({ id, failure, retriable: true })
   }
 }
@@ -104,6 +104,6 @@ function findProgram(): string {
     ...own.map((file) => path.join(file, '..', PROGRAM)),
     ...folders.flatMap((folder) => PACKAGES.map((name) => path.join(folder, name, 'lib/world', PROGRAM)))
   ].find(existsSync)
-  if (found === undefined) throw failed('Kerberos needs the package odradek in node_modules, also beside a bundle')
+  if (found === undefined) throw failed('Kerberos needs the package odradek in node_modules, even next to a bundle')
   return found
 }

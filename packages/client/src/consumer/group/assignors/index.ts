@@ -29,7 +29,7 @@ export function resolveAssignors(given: readonly unknown[]): ConsumerAssignor[] 
     const make = byName[name]
     if (make === undefined)
       throw invalidConfig(
-        `partition.assignment.strategy: "${String(each)}" is none of ${Object.keys(byName).join(', ')}`
+        `partition.assignment.strategy: "${String(each)}" is not one of ${Object.keys(byName).join(', ')}`
       )
     return make()
   })

@@ -187,7 +187,7 @@ export class ColumnMatcher extends NameIndex {
       const [path, newName] = [childPath(struct.path, name), fieldNames(other)[0]]
       const rename = (to: string): string => advise([RENAME_SETTING + path, to])
       throw new DataError(
-        `Field ${path} may be the field that is ${newName} now, or the new field of its name, and its schema version does not identify which. For the first, ${rename(newName)}; for the second, ${rename(name)}`
+        `Field ${path} may be the field that is now ${newName}, or the new field with the same name, and its schema version does not identify which. For the first, ${rename(newName)}; for the second, ${rename(name)}`
       )
     }
   }

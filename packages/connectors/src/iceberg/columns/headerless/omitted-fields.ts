@@ -136,7 +136,7 @@ export class OmittedFields {
 
     return new ConfigError(
       `The excluded field ${gone.join(', ')} may have another name in some records. These new columns may have its values: ${named}. ` +
-        `Leave out each that has them; for ${likeliest.join(' and ')}, ${omitting}. If none has them, ${consent}`
+        `Exclude each column that has them; for ${likeliest.join(' and ')}, ${omitting}. If none has them, ${consent}`
     )
   }
 }
