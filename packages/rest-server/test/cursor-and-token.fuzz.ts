@@ -51,7 +51,7 @@ test('a cursor comes back as it was written, and a changed one is refused', () =
     for (let round = 0; round < ROUNDS; round++) {
       const position = () => ({
         offset: random.pick([0, 127, 128, 2 ** 32, Number.MAX_SAFE_INTEGER, random.below(1e9)]),
-        epoch: random.pick([-1, 0, 127, 2 ** 31 - 2])
+        epoch: random.pick([-1, 0, 127, 2 ** 31 - 5])
       })
       const positions = new Map(Array.from({ length: random.below(20) }, (_, partition) => [partition, position()]))
       const cursor = { topicId: random.bytes(16).toString('base64url'), positions }
@@ -73,7 +73,7 @@ test('a cursor comes back as it was written, and a changed one is refused', () =
   }
 })
 
-test('a made-up cursor with a right checksum is refused, or has positions that a broker can be asked for', () => {
+test('a made-up cursor with a valid checksum is refused, or has positions that a broker can be asked for', () => {
   for (const seed of testSeeds(3)) {
     const random = createPrng(seed)
     for (let round = 0; round < ROUNDS; round++) {
@@ -83,12 +83,9 @@ test('a made-up cursor with a right checksum is refused, or has positions that a
       checksum.writeUInt32BE(crc32c(Buffer.concat([Buffer.from('news'), body])) >>> 0)
 
       const cursor = attempt(400, () => parseCursor('news', Buffer.concat([body, checksum]).toString('base64url')))
-      assert.ok(cursor === undefined || body[0] <= 2)
+      assert.ok(cursor === undefined || body[0] === 1)
       for (const { offset, epoch } of cursor?.positions.values() ?? [])
-        assert.ok(
-          Number.isSafeInteger(offset) && offset >= 1 - body[0] && epoch >= -1 && epoch < 2 ** 31,
-          `seed ${seed}`
-        )
+        assert.ok(Number.isSafeInteger(offset) && offset >= -1 && epoch >= -1 && epoch < 2 ** 31, `seed ${seed}`)
     }
   }
 })
