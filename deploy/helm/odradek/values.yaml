@@ -1,7 +1,7 @@
 # docs/guides/kubernetes.md explains upgrades, scaling and credential rotation.
 image:
   repository: odradek
-  # Default: the appVersion of the chart. The image must not be older than the chart.
+  # Default: the appVersion of the chart. The chart also runs the image of release 0.5, but no older one.
   tag: ""
   pullPolicy: IfNotPresent
 

@@ -53,6 +53,9 @@
 {{- if and .Values.serviceAccount.annotations (not (include "odradek.createsServiceAccount" .)) -}}
   {{- $warnings = append $warnings "serviceAccount.annotations has no effect without serviceAccount.create." -}}
 {{- end -}}
+{{- if include "odradek.isImage05" . -}}
+  {{- $warnings = append $warnings (printf "image.tag=%v keeps the brokers on release 0.5, so upgrades are not checked and readiness does not wait for replicas. Set image.tag=%s to upgrade them." .Values.image.tag .Chart.AppVersion) -}}
+{{- end -}}
 {{- toJson $warnings -}}
 {{- end -}}
 
@@ -64,9 +67,9 @@
 
 {{/* Fails for a change that cannot work, however healthy the cluster is. */}}
 {{- define "odradek.checkChange" -}}
-{{- /* Images up to 0.5 lack /live and /ready. Only a release's own tag identifies one. */ -}}
+{{- /* Images up to 0.4 cannot run under this chart. Only a release's own tag identifies one. */ -}}
 {{- $tag := toString .Values.image.tag -}}
-{{- if and (regexMatch "^v?0\\.[1-5](\\.0)?$" $tag) (semverCompare (print "<" .Chart.AppVersion) $tag) -}}
+{{- if regexMatch "^v?0\\.[1-4](\\.0)?$" $tag -}}
   {{- fail (printf "image.tag=%s is older than this chart, and its pods would never become ready. Set image.tag=%s, or use the chart of that release. If the tag is your own number for a current image, append the digest: %[1]s@sha256:DIGEST." $tag .Chart.AppVersion) -}}
 {{- end -}}
 {{- if and .Values.http.enabled (not (or .Values.sasl.secretName .Values.http.config .Values.http.secretName)) -}}

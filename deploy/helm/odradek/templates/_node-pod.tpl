@@ -61,9 +61,18 @@ spec:
         - { name: metrics, containerPort: {{ $metricsPort }} }
         {{- end }}
       {{- /* Startup may take a day, because a restart would begin log recovery again. */}}
+      {{- if include "odradek.isImage05" . }}
+      startupProbe:
+        exec: { command: [bash, -c, "odradek cluster info -b $HOSTNAME.{{ include "odradek.domain" . }}:9092 --command-config /tmp/client.properties"] }
+        periodSeconds: 5
+        timeoutSeconds: 20
+        failureThreshold: 17280
+      readinessProbe: { tcpSocket: { port: kafka }, periodSeconds: 5 }
+      {{- else }}
       startupProbe: { {{ include "odradek.probe" (list $metrics "/live") }}, periodSeconds: 2, timeoutSeconds: 10, failureThreshold: 43200 }
       livenessProbe: { {{ include "odradek.probe" (list $metrics "/live") }}, periodSeconds: 20, timeoutSeconds: 20, failureThreshold: 9 }
       readinessProbe: { {{ include "odradek.probe" (list $metrics "/ready") }}, periodSeconds: 3, timeoutSeconds: 10 }
+      {{- end }}
       {{- /* Covers a pod that fails during a rollout. Kubernetes continues whatever the result is. */}}
       lifecycle:
         preStop:

@@ -9,7 +9,7 @@
   {{- $isNeeded = and $isNeeded .replicas $stopsPods -}}
   {{- $addsVoters = lt (int .voters) (int (include "odradek.voterCount" $)) -}}
 {{- end -}}
-{{- if $isNeeded }}
+{{- if and $isNeeded (not (include "odradek.isImage05" .)) }}
 apiVersion: batch/v1
 kind: Job
 metadata:
