@@ -44,7 +44,7 @@ export const httpMutants: MutantsBySimulation = {
       edits: [['separate: createSeparation(this.#options.world.clock), ', '']],
       killedBy: {
         file: 'packages/rest-server/test/records.sim.ts',
-        title: 'invalid records fail alone also when the broker does not name them'
+        title: 'invalid records fail alone even when the broker does not name them'
       }
     },
     {

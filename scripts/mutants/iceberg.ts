@@ -61,7 +61,7 @@ export const icebergMutants: MutantsBySimulation = {
       edits: [['!hasAll || ', '']],
       killedBy: {
         file: 'test/iceberg/maintenance.sim.ts',
-        title: 'a merge that another has overtaken doubles no row, leaves no file, and begins again'
+        title: 'a merge that another has overtaken duplicates no row, leaves no file, and begins again'
       }
     },
     {
@@ -81,7 +81,7 @@ export const icebergMutants: MutantsBySimulation = {
       edits: [['this.environment.context.rewind?.()', '']],
       killedBy: {
         file: 'test/iceberg/task.sim.ts',
-        title: 'a lost partition with held records drops all uncommitted ones, also in the middle of a write'
+        title: 'a lost partition with held records drops all uncommitted ones, even in the middle of a write'
       }
     },
     {

@@ -153,7 +153,7 @@ export const replicationMutants: MutantsBySimulation = {
       killedBy: {
         file: 'packages/broker/test/fetch/fetch-failures.test.ts',
         title:
-          'a fetch commits nothing when its follower has diverged, restarted, is no replica or uses another listener'
+          'a fetch commits nothing when its follower has diverged, restarted, is not a replica or uses another listener'
       }
     },
     {
@@ -166,7 +166,7 @@ export const replicationMutants: MutantsBySimulation = {
       killedBy: {
         file: 'packages/broker/test/fetch/fetch-failures.test.ts',
         title:
-          'a fetch commits nothing when its follower has diverged, restarted, is no replica or uses another listener'
+          'a fetch commits nothing when its follower has diverged, restarted, is not a replica or uses another listener'
       }
     },
     {

@@ -87,7 +87,7 @@ async function startSecured(kind: BrokerKind) {
 }
 
 for (const kind of ['apache', 'odradek'] as const) {
-  test(`the life of a file on ${kind}`, { timeout: 600_000 }, async (t) => {
+  test(`the lifecycle of a declaration file on ${kind}`, { timeout: 600_000 }, async (t) => {
     await using cluster = await startSecured(kind)
     const { witness, odradek } = cluster
     const apply = async (text: string, code: number, ...flags: string[]): Promise<string> => {
@@ -152,7 +152,7 @@ for (const kind of ['apache', 'odradek'] as const) {
       await apply(second, 0, '--check')
     })
 
-    await t.test('a loss of records, fewer partitions and a user without rights are refused', async () => {
+    await t.test('a loss of records, fewer partitions and a user without permissions are refused', async () => {
       const before = await everything()
       assert.match(await apply(orders('config: { retention.ms: 1 }'), 1), /\b3 records/)
       assert.match(await apply(orders('partitions: 2'), 1, '--allow-loss'), /partitions/)

@@ -137,7 +137,7 @@ scenario('a topic that may not be read is not planned', async ({ cluster, apply 
 })
 
 scenario(
-  'a dead broker and a running move are no difference',
+  'a dead broker and a running move do not count as differences',
   async ({ cluster, apply, refuse, configure, configsOf }) => {
     const { admin } = cluster
     await admin.createTopics([
@@ -215,7 +215,7 @@ scenario('a loss is counted, and needs consent', async ({ cluster, apply, refuse
 })
 
 scenario(
-  "a reset is judged by the brokers' retention, and an export names that",
+  "a reset is judged by the brokers' retention, and an export reports that",
   async ({ cluster, apply, refuse }) => {
     await apply(topic('orders', 'config: { retention.ms: 86400000 }') + topic('plain', ''))
     await sendOldRecords(cluster, 'orders', 7)
@@ -237,7 +237,7 @@ scenario(
   { 'log.retention.hours': '1' }
 )
 
-scenario('a user does not leave its rights behind under the other form of its name', async (scene) => {
+scenario('a user does not leave its permissions behind under the other form of its name', async (scene) => {
   const { cluster, apply, refuse } = scene
   await apply(user('ann', allowing('Read group g')))
 
@@ -332,7 +332,7 @@ scenario('a plan keeps the secret that a connector has got since', async ({ clus
   assertFields(await services.read(), { 'connector idle db.password': 'new', 'connector idle rate': '2' })
 })
 
-scenario('a plan names a level that stays, and a connector that starts over', async ({ cluster, apply }) => {
+scenario('a plan reports a level that stays, and a connector that starts over', async ({ cluster, apply }) => {
   const services = await Services.start(cluster.sim)
   await services.call('registry', 'PUT /config/item', { compatibility: 'NONE' })
   const item = subject('item', { schemaType: 'AVRO', schema: '"int"' })
@@ -343,7 +343,7 @@ scenario('a plan names a level that stays, and a connector that starts over', as
   assert.match(await apply(renamed, `${services.flags} --allow-delete`), /connector new: starts over, .* of old/)
 })
 
-scenario('a subject that another run deletes while this one plans is no problem', async ({ cluster, apply }) => {
+scenario('a subject that another run deletes while this one plans is tolerated', async ({ cluster, apply }) => {
   const services = await Services.start(cluster.sim)
   await apply(subject('item', { schemaType: 'AVRO', schema: '"int"' }), services.flags)
 
@@ -359,7 +359,7 @@ scenario('a subject that another run deletes while this one plans is no problem'
   assert.match(await apply(subject('item deleted', ''), `${services.flags} --allow-delete`), /No changes/)
 })
 
-scenario('an export leaves out the subjects that depend on an omitted one', async ({ cluster }) => {
+scenario('an export omits the subjects that depend on an omitted one', async ({ cluster }) => {
   const services = await Services.start(cluster.sim)
   const register = (name: string, fields: object[], referenced?: string) =>
     services.call('registry', `POST /subjects/${name}/versions`, {
@@ -511,7 +511,7 @@ scenario('a plan that only creates undoes nothing', async ({ cluster, clients, a
   assert.deepEqual(await readFacts(cluster), before)
 })
 
-scenario('a minimum ISR above the replicas is named, by apply and by config set', async ({ cluster, apply }) => {
+scenario('a minimum ISR above the replicas is reported, by apply and by config set', async ({ cluster, apply }) => {
   await apply(ORDERS)
   const risk = /orders:? has only 1 replica, so min.insync.replicas=\d does not give \d copies/
   const set = async (value: number) =>
@@ -601,7 +601,7 @@ scenario('a change that breaks the owner of a topic is refused, and a repair is 
   await refuse(topic('_schemas deleted', ''), /holds the state of the schema registry/, '--allow-delete')
 })
 
-scenario('an export names in its text what it cannot express', async ({ cluster, clients, apply }) => {
+scenario('an export lists in its output what it cannot express', async ({ cluster, clients, apply }) => {
   const { admin } = cluster
   const upsert = { password: 'secret' }
   await admin.alterUserScramCredentials([{ user: 'ann', mechanism: 'SCRAM-SHA-256', upsert }])
@@ -626,7 +626,7 @@ scenario('an export names in its text what it cannot express', async ({ cluster,
   assert.deepEqual((await executePlan(plan, { signal })).failures, [])
 })
 
-scenario('an ACL that no request can match is named', async ({ apply }) => {
+scenario('an ACL that no request can match is reported', async ({ apply }) => {
   const rule = (name: string, more = {}) => ({ resource: { type: 'topic', name }, operations: ['Read'], ...more })
   const acls = [rule('pay*'), rule('a', { type: 'deny', host: 'laptop' }), rule('b', { host: '10.0.0.1' })]
 
@@ -640,7 +640,7 @@ scenario('an ACL that no request can match is named', async ({ apply }) => {
 const withAcls = (name: string, ...acls: object[]) => user(name, { authorization: { type: 'simple', acls } })
 const reading = (more: object) => ({ resource: { type: 'topic', name: 'a' }, operations: ['Read'], ...more })
 
-scenario('hosts and names that only look right are named', async ({ apply }) => {
+scenario('hosts and names that only look right are reported', async ({ apply }) => {
   const idle = [
     ...['127.0.0.1:9092', '127.0.0', '127.0.0.01', '::ffff:127.0.0.1', '::1'].map((host) => ({ host })),
     { resource: { type: 'topic', name: 'a,b' } },
@@ -656,7 +656,7 @@ scenario('hosts and names that only look right are named', async ({ apply }) => 
   assert.match(output, /knows this address as 0:0:0:0:0:0:0:1/)
 })
 
-scenario('no right is granted without the denial that limits it', async ({ cluster, apply, refuse }) => {
+scenario('no permission is granted without the denial that limits it', async ({ cluster, apply, refuse }) => {
   const denying = (host: string) => withAcls('ann', reading({}), reading({ type: 'deny', host }))
   await refuse(denying('10.0.0.0/8'), /a subnet needs metadata.version 4.4-IV1/)
   await refuse(denying('10.0.0/8'), /a subnet is written as/, '--dry-run')
@@ -709,22 +709,25 @@ scenario('a hidden subject is not taken for an absent one', async ({ cluster, ap
   )
 })
 
-scenario('an export keeps odd values, and names the references that must be renumbered', async ({ cluster, apply }) => {
-  const { flags } = await Services.start(cluster.sim)
-  const config = { a: 'Hello {{name}}', b: ' \n', c: 'x\n \n', d: '\n\n', e: 'x\r\ny' }
-  const item = (...symbols: string[]) =>
-    subject('item', { schemaType: 'AVRO', schema: { type: 'enum', name: 'item', symbols } })
-  const references = [{ name: 'item', subject: 'item', version: 2 }]
-  await apply(connector('feed', { class: 'idle', config }) + item('A'), flags)
-  await apply(item('A', 'B') + subject('order', { schemaType: 'AVRO', schema: ['null', 'item'], references }), flags)
+scenario(
+  'an export keeps odd values, and reports the references that must be renumbered',
+  async ({ cluster, apply }) => {
+    const { flags } = await Services.start(cluster.sim)
+    const config = { a: 'Hello {{name}}', b: ' \n', c: 'x\n \n', d: '\n\n', e: 'x\r\ny' }
+    const item = (...symbols: string[]) =>
+      subject('item', { schemaType: 'AVRO', schema: { type: 'enum', name: 'item', symbols } })
+    const references = [{ name: 'item', subject: 'item', version: 2 }]
+    await apply(connector('feed', { class: 'idle', config }) + item('A'), flags)
+    await apply(item('A', 'B') + subject('order', { schemaType: 'AVRO', schema: ['null', 'item'], references }), flags)
 
-  const { out } = await odradek(cluster, `export ${flags}`)
-  await apply(out, `${flags} --check`)
-  assert.match(out, /Left out: the number 2 of item: for an empty registry, let order refer to version 1/)
-})
+    const { out } = await odradek(cluster, `export ${flags}`)
+    await apply(out, `${flags} --check`)
+    assert.match(out, /Left out: the number 2 of item: for an empty registry, let order refer to version 1/)
+  }
+)
 
 scenario(
-  'the replicas of a queue are those of its jobs that are set aside too',
+  'the replica count of a queue also applies to its parked jobs',
   async ({ cluster, clients }) => {
     await cluster.kafka.queue('mail', { replicationFactor: 1 }).setUp()
     await cluster.admin.createTopics([

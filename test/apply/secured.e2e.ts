@@ -142,7 +142,7 @@ test('a changed password takes effect, none changes by itself, and none is shown
   assert.equal(await canLogIn('ann', 'second-secret'), false)
 })
 
-test('a user that is no super user keeps its rights, and may change its own password', async () => {
+test('a user that is not a super user keeps its permissions, and may change its own password', async () => {
   const withRights = (...rights: string[]) => user('ci', { ...withPassword, ...allowing(...rights) })
   const file = withRights('Alter cluster', 'DescribeConfigs cluster', 'All topic team')
   assert.match(await apply(file, '', { env: { PASSWORD: 'one' } }), /^0/)

@@ -23,7 +23,7 @@ scenario('a declared user is complete, and other principals stay', async ({ clus
   assert.deepEqual((await readFacts(cluster)).acls, ['ALLOW bob READ GROUP g'])
 })
 
-scenario('a quota of a user for its client ids is named, since it overrides the declared one', async (scene) => {
+scenario('a quota of a user for its client ids is reported, since it overrides the declared one', async (scene) => {
   const entity = { user: 'ann', 'client-id': null }
   await scene.cluster.admin.alterClientQuotas([{ entity, ops: { producer_byte_rate: 999 } }])
 
@@ -32,7 +32,7 @@ scenario('a quota of a user for its client ids is named, since it overrides the 
   assert.match(await scene.apply(file, '--check'), /No changes/)
 })
 
-scenario('a quota for * is named, since it is no default', async ({ apply }) => {
+scenario('a quota for * is reported, since it is not a default', async ({ apply }) => {
   assert.match(await apply(user('"*"', { quotas: { producerByteRate: 5 } })), /user \*: its quotas limit no other user/)
 })
 
@@ -80,7 +80,7 @@ const loggingInAs = (name: string) => ({
   'source.sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="${name}" password="secret";`
 })
 
-scenario('a plan names the connectors that a new password would stop', async ({ cluster, clients }) => {
+scenario('a plan reports the connectors that a new password would stop', async ({ cluster, clients }) => {
   await Services.start(cluster.sim)
   const plan = (rate: number, login = {}, state = 'running') => {
     const ann = user('ann', { authentication: { type: 'scram-sha-512', password: `\${env:P}` } })

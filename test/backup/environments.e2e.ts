@@ -52,7 +52,7 @@ test('schemas come back from S3 with their ids, after pruning', LONG, async (t) 
 })
 
 test(
-  'a backup is private, the doctor and a metric tell its age after a restart, and --list shows a hold',
+  'a backup is private, the doctor and a metric report its age after a restart, and --list shows a hold',
   LONG,
   async () => {
     const metricsAddress = `127.0.0.1:${await freePort()}`

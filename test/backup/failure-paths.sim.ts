@@ -52,7 +52,7 @@ scenario('a restore with a spool needs each chunk once, and leaves no file behin
   assert.deepEqual(await fixture.read('copy'), await fixture.read('orders'))
 })
 
-scenario('a restore does without a spool whose disk fails', async (fixture) => {
+scenario("a restore continues without its spool when the spool's disk fails", async (fixture) => {
   await fixture.backUp()
 
   for (const operation of ['open', 'write', 'read'] as const) {
@@ -62,7 +62,7 @@ scenario('a restore does without a spool whose disk fails', async (fixture) => {
   }
 })
 
-scenario('a restore whose request is refused says so, and is finished by the next one', async (fixture) => {
+scenario('a restore whose request is refused reports it, and is finished by the next one', async (fixture) => {
   await fixture.admin.alterConsumerGroupOffsets('billing', [{ ...ORDERS, offset: 2 }])
   await fixture.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])
   await fixture.backUp()

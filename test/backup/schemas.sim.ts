@@ -38,16 +38,20 @@ async function backUpAndReplace(site: Fixture): Promise<void> {
   await site.replaceCluster()
 }
 
-scenario('a copy brings its schemas into a running registry, and a full restore can follow', {}, async (site) => {
-  await backUpAndReplace(site)
-  await using registry = openRegistry(site)
-  assert.deepEqual(await registry.call('GET', '/subjects'), [])
+scenario(
+  'a restored copy brings its schemas into a running registry, and a full restore can follow',
+  {},
+  async (site) => {
+    await backUpAndReplace(site)
+    await using registry = openRegistry(site)
+    assert.deepEqual(await registry.call('GET', '/subjects'), [])
 
-  await site.restore({ ...ORDERS, newName: 'copy' })
-  assert.equal(await registry.register('new', record('New')), 3)
-  await site.restore()
-  assert.deepEqual(await registry.call('GET', '/subjects'), ['money', 'new', 'orders-value'])
-})
+    await site.restore({ ...ORDERS, newName: 'copy' })
+    assert.equal(await registry.register('new', record('New')), 3)
+    await site.restore()
+    assert.deepEqual(await registry.call('GET', '/subjects'), ['money', 'new', 'orders-value'])
+  }
+)
 
 scenario('a registry that has some of the schemas gets the others', {}, async (site) => {
   await backUpAndReplace(site)

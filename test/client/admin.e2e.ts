@@ -155,7 +155,7 @@ describe(`the admin against ${defaultKind}`, { skip: withoutKafka(), timeout: 30
     assert.equal((await at('earliest')).get('orders-0')?.offset, 2)
   })
 
-  test('names a missing partition in its error, and answers for the others', async () => {
+  test('reports a missing partition in its error, and answers for the others', async () => {
     const queries = [0, 99].map((partition) => ({ topic: 'orders', partition, spec: 'latest' as const }))
     const { values, errors } = await admin.listOffsets(queries).outcomes()
     assert.equal(values.get('orders-0')?.offset, 3)

@@ -188,7 +188,7 @@ scenario('the config of a topic applies in the form of startKafka too', async ({
 })
 
 scenario(
-  'unknown names inside arguments are named once, and a lost DENY or password is refused',
+  'unknown names inside arguments are reported once, and a lost DENY or password is refused',
   async ({ kafka, warnings }) => {
     const record = { value: 'a', deliverAt: 5 }
     await kafka.producer().sendBatch('orders', [record, record])
@@ -226,7 +226,7 @@ scenario('a key keeps its bytes, and a value gets the defaults of its schema', a
 
 for (const groupProtocol of ['classic', 'consumer'] as const) {
   scenario(
-    `a consumer that waits for a dead member says so: ${groupProtocol}`,
+    `a consumer that waits for a dead member reports it: ${groupProtocol}`,
     async ({ cluster, kafka, warnings }) => {
       const machine = cluster.sim.node('predecessor')
       const dead = new Kafka({ brokers: cluster.brokers, world: machine.world }).consumer({

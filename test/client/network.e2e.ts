@@ -12,7 +12,7 @@ describe(`a client of ${defaultKind}`, { skip: withoutKafka(), timeout: 300_000 
   const own = brokerOfSuite({ dataDir })
   after(() => rmSync(dataDir, { recursive: true, force: true }))
 
-  test('continues after the broker was killed and started again, also with a call begun while it was down', async () => {
+  test('continues after the broker was killed and started again, even with a call begun while it was down', async () => {
     const { port } = own.broker
     await using kafka = new Kafka({ brokers: `localhost:${port}`, requestTimeoutMs: 5_000 })
     const admin = kafka.admin()
@@ -24,7 +24,7 @@ describe(`a client of ${defaultKind}`, { skip: withoutKafka(), timeout: 300_000 
     assert.ok((await admin.listTopics()).has('kept'))
   })
 
-  test('ends in a typed error in bounded time while no broker answers, and by its signal before', async () => {
+  test('ends in a typed error in bounded time while no broker responds, and by its signal before', async () => {
     await using kafka = new Kafka({ brokers: `localhost:${await freePort()}` })
     const admin = kafka.admin()
     const began = performance.now()

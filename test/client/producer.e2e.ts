@@ -227,7 +227,7 @@ for (const kind of ['odradek', 'apache'] as const satisfies BrokerKind[]) {
           await old.close()
         })
 
-        test('transaction() of a replaced producer rejects with PRODUCER_FENCED, also if its function ignores the failed send', async () => {
+        test('transaction() of a replaced producer rejects with PRODUCER_FENCED, even if its function ignores the failed send', async () => {
           for (const ignoresFailure of [false, true]) {
             await using old = own.kafka.producer({ transactionalId: 'replaced' })
             await old.transaction((tx) => tx.send('tx', { value: 'old' }))

@@ -73,20 +73,17 @@ test(
     })
 )
 
-test(
-  'a service whose broker is gone ends its process, although its last record cannot be sent',
-  { skip: withoutKafka() },
-  () =>
-    withTopic(async (broker, _, topic) => {
-      const services = await Promise.all(['run kafka', 'loop kafka'].map((kind) => start(broker, topic, kind)))
-      await broker.kill()
-      const startMs = performance.now()
-      for (const { child } of services) child.kill('SIGTERM')
-      const [run, loop] = await Promise.all(services.map(({ ended }) => ended))
-      // stopping.sim.ts holds the 9 s exactly, in virtual time; a send that is waited for would take two minutes.
-      assert.ok(performance.now() - startMs < 30_000, `${performance.now() - startMs} ms`)
-      assert.equal(run.code, 0)
-      // The loop gets the error of its send.
-      assert.match(loop.errors, /CLIENT_CLOSED/)
-    })
+test('a service whose broker is gone exits, although its last record cannot be sent', { skip: withoutKafka() }, () =>
+  withTopic(async (broker, _, topic) => {
+    const services = await Promise.all(['run kafka', 'loop kafka'].map((kind) => start(broker, topic, kind)))
+    await broker.kill()
+    const startMs = performance.now()
+    for (const { child } of services) child.kill('SIGTERM')
+    const [run, loop] = await Promise.all(services.map(({ ended }) => ended))
+    // stopping.sim.ts holds the 9 s exactly, in virtual time; a send that is waited for would take two minutes.
+    assert.ok(performance.now() - startMs < 30_000, `${performance.now() - startMs} ms`)
+    assert.equal(run.code, 0)
+    // The loop gets the error of its send.
+    assert.match(loop.errors, /CLIENT_CLOSED/)
+  })
 )

@@ -99,7 +99,7 @@ for (const [name, shift] of [
   ['new addresses', () => 3],
   ['the addresses of each other', (id: number) => (id === 3 ? -2 : 1)]
 ] as const)
-  test(`clients go on when all brokers advertise the addresses of their pods, and return with ${name}`, async () => {
+  test(`clients continue when all brokers advertise the addresses of their pods, and return with ${name}`, async () => {
     const sim = new Simulation({ seed: 1 })
     const settings = { ...common, ...STATIC, 'num.partitions': '3', 'offsets.topic.num.partitions': '1' }
     const servers = IDS.map((id) => new SimServer(sim, id, settings))

@@ -55,7 +55,7 @@ for (const isCombined of [true, false]) {
   })
 }
 
-sweepSeeds('refusals during a fail-over say which controller is active', { seeds: 1 }, async (sim) => {
+sweepSeeds('refusals during a fail-over report which controller is active', { seeds: 1 }, async (sim) => {
   const cluster = await SimCluster.start(sim, { brokers: 3, isCombined: true })
   const [active, other, last] = cluster.brokers.toSorted(
     (a, b) => Number(b.server?.metadata.isLeader) - Number(a.server?.metadata.isLeader)

@@ -156,7 +156,7 @@ incident(
   }
 )
 
-incident('a log on a disk that fails at the start is not created on the other disk', options, async (steps) => {
+incident('a log on a disk that fails at startup is not created on the other disk', options, async (steps) => {
   await steps.create([
     [1, 2, 3],
     [1, 2, 3],
@@ -362,7 +362,7 @@ sweepSeeds(
   }
 )
 
-incident('a withdrawal that is applied after its disk has recovered is taken back', oneDisk, async (steps) => {
+incident('a withdrawal that is applied after its disk has recovered is reverted', oneDisk, async (steps) => {
   await steps.create([[1, 2, 3]], { 'min.insync.replicas': '2' })
   await steps.commit(['before'])
   await steps.cluster.sim.advance(5_000)

@@ -29,7 +29,7 @@ incident('the last leader is not elected with an empty disk', { brokers: 3, sett
 
 for (const releaseVersion of [undefined, '3.9']) {
   incident(
-    `an empty replica waits for the others without a limit, and the controller says so (${releaseVersion ?? 'ELR'})`,
+    `an empty replica waits for the others without a limit, and the controller reports it (${releaseVersion ?? 'ELR'})`,
     { brokers: 3, settings: QUICK, releaseVersion },
     async (steps) => {
       await killAll(steps, {})
@@ -123,7 +123,7 @@ incident('a diverged replica catches up when the log starts within a batch', { b
   assert.equal(steps.replica(1)?.log.logStartOffset, 15)
 })
 
-incident('a replica that cannot copy a damaged batch says so once', { brokers: 2 }, async (steps) => {
+incident('a replica that cannot copy a damaged batch reports it once', { brokers: 2 }, async (steps) => {
   await steps.create([[1, 2]])
   await steps.stop(2)
   await steps.commit(['a'])
@@ -141,7 +141,7 @@ incident('a replica that cannot copy a damaged batch says so once', { brokers: 2
 })
 
 incident(
-  'a leader sums up the shrinking ISRs of many partitions, and names the cause',
+  'a leader sums up the shrinking ISRs of many partitions, and reports the cause',
   { brokers: 2 },
   async (steps) => {
     const { sim } = steps.cluster
@@ -193,7 +193,7 @@ incident(
 )
 
 incident(
-  'a controlled shutdown goes on while the controller responds',
+  'a controlled shutdown continues while the controller responds',
   { brokers: 2, settings: { 'broker.session.timeout.ms': '20000' } },
   async (steps) => {
     const { sim, brokers } = steps.cluster

@@ -13,7 +13,9 @@ const TOPIC = 'sequence'
 const IDS = [1, 2, 3]
 const STEP_MS = 90_000
 
-test('the nodes of an Apache Kafka cluster are replaced under load, and put back', { timeout: 600_000 }, async (t) => {
+test('the nodes of an Apache Kafka cluster are replaced under load, and switched back', {
+  timeout: 600_000
+}, async (t) => {
   const writer = toolchain(t, 'Java with Maven', () => compiledJava('SequenceWriter'))
   if (writer === undefined) return
   await using cluster = await ProcessCluster.start(IDS.map(() => ({ kind: 'apache' })))

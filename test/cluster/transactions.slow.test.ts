@@ -60,7 +60,7 @@ async function untilClosed({ nodes }: TestCluster, topics: readonly string[]): P
   }
 }
 
-test('a transaction over three brokers ends everywhere, also when topics were truncated, deleted and recreated meanwhile', async () => {
+test('a transaction over three brokers ends everywhere, even when topics were truncated, deleted and recreated meanwhile', async () => {
   const { cluster, kafka } = await start()
   await using _cluster = cluster
   await using _kafka = kafka

@@ -46,7 +46,7 @@ test('an update removes what passes, calls new failures faults, and enters the c
   ])
 })
 
-test('the counts have each test once, also without a result, and excuse nothing that the list does not explain', () => {
+test('the counts have each test once, even without a result, and excuse nothing that the list does not explain', () => {
   const { areas, withoutControl } = countByArea([...run.keys(), 'QuotaTest#never'], run, known)
   assert.deepEqual(areas.Quotas, { pass: 2, wording: 0, intended: 1, fault: 2, 'not applicable': 1, 'no result': 1 })
   assert.equal(withoutControl, 1)

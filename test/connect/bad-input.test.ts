@@ -50,7 +50,7 @@ async function endOf({ kafka }: TestWorker, topic: string): Promise<number | und
 }
 
 describe('requests', () => {
-  test('one answer has the errors of all settings, each under its name', async () => {
+  test('one response has the errors of all settings, each under its name', async () => {
     await using worker = await start()
     const wrong = {
       'tasks.max': '0',
@@ -104,7 +104,7 @@ describe('requests', () => {
     assert.equal((await worker.request('GET', '/connectors/c/status/')).status, 200)
   })
 
-  test('oversize, deep and crooked requests are refused, and the server goes on', async () => {
+  test('oversize, deep and malformed requests are refused, and the server continues', async () => {
     await using worker = await start()
     const server = new RestServer({ world: createNodeWorld({ logLevel: 'OFF' }) })
     await using _ = { [Symbol.asyncDispose]: () => server.close() }
@@ -135,7 +135,7 @@ describe('requests', () => {
 })
 
 describe('connectors', { concurrency: true }, () => {
-  test('a source that hangs is ended, and the offsets of its records are stored', async () => {
+  test('a source that hangs is killed, and the offsets of its records are stored', async () => {
     const hanging = source(async function* () {
       yield numbered(1)
       await never
@@ -155,7 +155,7 @@ describe('connectors', { concurrency: true }, () => {
     )
   })
 
-  test('a sink that hangs is ended, and its records come again', async () => {
+  test('a sink that hangs is killed, and its records come again', async () => {
     const writes: unknown[] = []
     await using worker = await start(
       [sink(() => ({ write: ([{ value }]) => (writes.push(value) === 1 ? never : undefined) }))],

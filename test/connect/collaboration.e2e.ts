@@ -125,7 +125,7 @@ describe('the chat example', { skip: missing !== undefined && `${missing} is not
     await hasArchived([first, second])
   })
 
-  test('4. the others go on while a group is stopped', async () => {
+  test('4. the others continue while a group is stopped', async () => {
     await click('#search [value=stop]')
     await shows('#search output', ['stopped, up to date'])
     await send(third)

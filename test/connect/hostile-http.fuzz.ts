@@ -230,7 +230,7 @@ after(async () => {
 
 const options = { timeout: (seconds + 600) * 1000 }
 
-test(`no request ends or stalls a Connect worker, FUZZ_SEED=${seed}`, options, async (t) => {
+test(`no request crashes or stalls a Connect worker, FUZZ_SEED=${seed}`, options, async (t) => {
   const [users, jaas, file] = ['users', 'jaas.conf', 'worker.properties'].map((name) => join(folder, name))
   writeFileSync(users, 'admin: secret\n')
   writeFileSync(jaas, `KafkaConnect { ${BASIC}.PropertyFileLoginModule required file="${users}"; };`)
@@ -262,7 +262,7 @@ for (const hasLogin of [false, true]) {
   const variant = `${hasLogin ? 'with' : 'without'} a login, FUZZ_SEED=${seed}`
   const logins = hasLogin ? [undefined, 'admin:secret'] : [undefined]
 
-  test(`no request ends the console or stalls its broker, ${variant}`, options, async (t) => {
+  test(`no request crashes the console or stalls its broker, ${variant}`, options, async (t) => {
     const { broker, consolePort, auth } = hasLogin ? secured : open
     const description = await fetch(`http://127.0.0.1:${open.consolePort}/api/openapi.json`)
     const { paths } = (await description.json()) as { paths: Record<string, object> }
@@ -277,7 +277,7 @@ for (const hasLogin of [false, true]) {
     await fuzz(t, broker, consolePort, inputs, isServingAt(consolePort, '/api/topics', auth))
   })
 
-  test(`no request ends the schema registry or stalls its broker, ${variant}`, options, async (t) => {
+  test(`no request crashes the schema registry or stalls its broker, ${variant}`, options, async (t) => {
     const { broker, registryPort, auth } = hasLogin ? secured : open
     const isServing = isServingAt(registryPort, '/subjects', auth)
     await eventually(isServing, 120_000)

@@ -108,7 +108,7 @@ test("a worker checks the name and the authority in its leader's certificate", a
   }
 })
 
-test('ssl.client.auth decides which clients get an answer', async () => {
+test('ssl.client.auth decides which clients get a response', async () => {
   const expected = { none: [200, 200, 200], requested: [200, 200, 'refused'], required: [200, 'refused', 'refused'] }
   for (const [mode, outcomes] of Object.entries(expected)) {
     await using rest = await listening({ listeners: HTTPS, ...stores('', { 'ssl.client.auth': mode }) })

@@ -98,14 +98,14 @@ async function replay(
   return wrong
 }
 
-test("the REST interface of a standalone worker answers as Apache Kafka's does", async () => {
+test("the REST interface of a standalone worker responds as Apache Kafka's does", async () => {
   const goldens = openGoldens()
   await using worker = await TestWorker.start({ connectors })
   const wrong = await replay(goldens.lines<Line>('connect-rest.ndjson'), worker.herder, worker.folder, different)
   assert.equal(wrong.length, 0, wrong.join('\n\n'))
 })
 
-test("the REST interface of a distributed worker answers as Apache Kafka's does", async () => {
+test("the REST interface of a distributed worker responds as Apache Kafka's does", async () => {
   const goldens = openGoldens()
   await using cluster = await TestCluster.start({ connectors })
   const { herder } = await cluster.add()

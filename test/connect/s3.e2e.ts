@@ -147,7 +147,7 @@ test('Avro and Parquet keep every type in every codec, and a new schema starts a
   )
 })
 
-test('lines are compressed, and a missing bucket is named', { skip }, async () => {
+test('lines are compressed, and a missing bucket is reported', { skip }, async () => {
   const bucket = await createBucket(server!, 'lines')
   const settings = { ...bucket.settings, 'flush.size': '2', 's3.compression.type': 'gzip', 'topics.dir': 'ž ?#' }
   const records = [{ value: { text: 'ž\n' } }, { value: 2n ** 60n }]

@@ -27,7 +27,7 @@ async function start(sink: Sink) {
   }
 }
 
-test('held records are committed only after the sink releases them, also when a commit is refused first', async () => {
+test('held records are committed only after the sink releases them, even when a commit is refused first', async () => {
   let held: number | undefined = 1
   await using running = await start({ write: () => undefined, heldFrom: () => held })
   await running.shows('offsets', /"kafka_offset":1/)

@@ -76,7 +76,7 @@ async function assertReplicates(client: TestHost, brokers: string, replicas: num
 }
 
 describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () => {
-  test('a dynamic quorum without advertised hosts grows over a slow link, beside Apache Kafka', {
+  test('a dynamic quorum without advertised hosts grows over a slow link, alongside Apache Kafka', {
     timeout,
     skip: missingForDelay()
   }, async (t) => {
@@ -151,7 +151,7 @@ describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () =>
     assert.match(read, /^tea\ncake$/m)
   })
 
-  test('the start and the doctor name a broker that advertises localhost to other brokers', { timeout }, async () => {
+  test('startup and the doctor report a broker that advertises localhost to other brokers', { timeout }, async () => {
     await using network = await TestNetwork.create()
     const [a, b, client] = await addHosts(network, 'a', 'b', 'client')
     const listeners = (inside: string, outside: string) => ({

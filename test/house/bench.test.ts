@@ -31,7 +31,7 @@ test('the table has medians with their spread, the verdict, and the change since
   ])
 })
 
-test('beside Apache Kafka, a line has the ratio of the medians, its verdict and its own floor', () => {
+test('compared with Apache Kafka, a line has the ratio of the medians, its verdict and its own floor', () => {
   const [load] = LOADS
   const passes = (...times: number[]): Pass[] =>
     times.map((seconds) => new Map([[load.name, { amount: 1200, seconds, cpuSeconds: seconds * 0.012 }]]))

@@ -139,7 +139,7 @@ test('only node/ and handlers/ know the whole broker', () => {
   assert.equal(wrong('packages/broker/src/handlers/00-produce.ts', text), 0)
 })
 
-test('the broker has no circle of imports, not even of types', () => {
+test('the broker has no import cycle, not even of types', () => {
   assert.deepEqual(findCircles(new Map(Object.entries({ a: ['b'], b: ['c', 'd'], c: ['a'], d: [] }))), [
     ['a', 'b', 'c']
   ])

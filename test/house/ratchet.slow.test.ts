@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { compare, measure, ratchetFile } from '../../scripts/check/ratchet.ts'
 
-test('files, functions and circles of imports stay within the limits, or within their entries in ratchet.json', () => {
+test('files, functions and import cycles stay within the limits, or within their entries in ratchet.json', () => {
   assert.deepEqual(compare(JSON.parse(readFileSync(ratchetFile, 'utf8')), measure()), [])
 })
 

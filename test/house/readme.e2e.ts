@@ -44,7 +44,7 @@ test('setting up is exactly two commands', () => {
   assert.deepEqual(blocks[0].lines, ['npm start', 'npm test'])
 })
 
-test('npm start serves the kafkajs example, and ends when npm is stopped', { timeout: 180_000 }, async () => {
+test('npm start serves the kafkajs example, and exits when npm is stopped', { timeout: 180_000 }, async () => {
   const port = await freePort()
   const npm = spawn('npm', ['start', '--', '--port', String(port), '--data', join(folder, 'start')], {
     cwd: root,

@@ -506,7 +506,7 @@ test("the catalog's overrides win over the settings, and those over its defaults
   assert.equal(lake.requests.find(isCommit)?.headers['x-a'], 'a')
 })
 
-test('each branch has its own offsets, and a snapshot with deletes is no append', async () => {
+test('each branch has its own offsets, and a snapshot with deletes is not an append', async () => {
   const lake = new VirtualLake()
   for (const branch of ['main', 'dev'])
     await (await lake.open({ ...UPSERTS, 'iceberg.tables.default-commit-branch': branch })).commit({ id: 0 })
@@ -516,7 +516,7 @@ test('each branch has its own offsets, and a snapshot with deletes is no append'
   )
 })
 
-test('a lost response is recognized among older snapshots, also for a change without offsets', async () => {
+test('a lost response is recognized among older snapshots, even for a change without offsets', async () => {
   const { lake, commit, load } = await open()
   await commit()
   lake.before(isCommit, (request) => ({ ...lake.handle(request), status: 503 }))
@@ -550,7 +550,7 @@ test('files stay for an attempt that may still be applied, although an earlier a
   assert.deepEqual(await lake.ids(), [0])
 })
 
-test('a missing bucket is no missing file, and offsets of a later version are not overwritten', async () => {
+test('a missing bucket is not a missing file, and offsets of a later version are not overwritten', async () => {
   const { lake, commit, load } = await open()
   const { files } = await load()
   lake.before(

@@ -48,7 +48,7 @@ async function framed(
   return Buffer.concat([Buffer.of(0, 0, 0, 0, id), payload])
 }
 
-test('a preview writes nothing, and a table remembers what it was told about its columns', async () => {
+test('a preview writes nothing, and a table remembers its column settings', async () => {
   const value = '{"id":1,"user":{"name":"Ann","password":"secret"},"extra":{"a":[1]}}'
   await producer.send('events', { key: 'k', value, timestamp: 86_400_000, headers: { trace: 'x' } })
   const options =
@@ -76,7 +76,7 @@ test('a preview writes nothing, and a table remembers what it was told about its
   assert.deepEqual(second, { id: 2, user: ['Bo'], extra: '"text"', _offset: 1, _headers: [] })
 })
 
-test('the message about a changed type has the option that goes on, quoted for the shell', async () => {
+test('the message about a changed type includes the option that resolves it, quoted for the shell', async () => {
   await send('codes', '{"id":1,"$(zip)":10115}')
   await table('codes')
   await send('codes', '{"id":2,"$(zip)":"01067"}')

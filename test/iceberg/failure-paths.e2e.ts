@@ -40,7 +40,7 @@ async function open(given: Settings = {}, { lake = new FakeLake() } = {}) {
   })
 }
 
-test('a commit with an unknown outcome keeps its files, also after an attempt that another writer has overtaken', async () => {
+test('a commit with an unknown outcome keeps its files, even after an attempt that another writer has overtaken', async () => {
   const task = await open()
   await task.commit({ id: 0 })
   let attempts = 0
@@ -76,13 +76,13 @@ test('files for a dropped table do not get into a new table of its name', async 
   assert.deepEqual([task.rewinds, await task.rows()], [1, [{ price: 9 }]])
 })
 
-test('the records before a misfit that ends the task are committed', async () => {
+test('the records before an incompatible record that stops the task are committed', async () => {
   const task = await open()
   await assert.rejects(task.commit({ id: 0 }, { id: 'x' }, { id: 2 }), /Field id/)
   assert.deepEqual(await task.rows(), [{ id: 0 }])
 })
 
-test('invalid metadata is named with its field, and nothing is committed on top of it', async () => {
+test('invalid metadata is reported with its field, and nothing is committed on top of it', async () => {
   const task = await open()
   await task.commit({ id: 0 })
   const table = task.lake.tables.get('db.t') ?? assert.fail()

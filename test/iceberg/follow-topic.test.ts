@@ -202,7 +202,7 @@ test('a command without a catalog holds its lease while it reads, and gives it u
   assert.equal(topic.lake.objects.size, 0)
 })
 
-test('an integer beyond 64 bits is a bad record also in an envelope or a choice of types', async () => {
+test('an integer beyond 64 bits is a bad record even in an envelope or a choice of types', async () => {
   const object = { type: 'object', properties: { n: { type: 'integer' } } }
   const root = { properties: { id: { oneOf: [{ type: 'string' }, { type: 'integer' }, object] } } }
   const schema = { schemaType: 'JSON', schema: JSON.stringify(root), imports: [], references: [] } as const
@@ -277,7 +277,7 @@ test('a running command counts each partition, and starts again in a topic that 
   assert.deepEqual([(await topic.lake.complete(running)).read, await topic.lake.ids()], [4, [0, 1, 2, 3]])
 })
 
-test('each partition goes on from its own offset, and one that begins late costs the others no record', async () => {
+test('each partition resumes from its own offset, and one that begins late costs the others no record', async () => {
   const topic = new Topic(rows(0, 1, 2), rows(3), [])
   await topic.follow()
   topic.logs[1].push(...rows(4, 5, 6))
@@ -304,7 +304,7 @@ test("a key's schema is looked for under its own subject, and a missing one is t
   assert.deepEqual(getById.mock.calls[0].arguments, [7, { subject: 't-key' }])
 })
 
-test('a run without new records stores its settings for columns, and says what it cannot do', async () => {
+test('a run without new records stores its settings for columns, and reports what it cannot do', async () => {
   const topic = new Topic(['{"id":0,"pin":1}'])
   await topic.follow()
   await topic.follow({
@@ -322,7 +322,7 @@ test('a run without new records stores its settings for columns, and says what i
   ])
 })
 
-test('the advice of a new table names the settings that only the old one remembers', async () => {
+test('the advice of a new table lists the settings that only the old one remembers', async () => {
   const topic = new Topic(['{"id":0,"pin":1}'])
   const settings = { 'iceberg.tables.upsert-mode-enabled': 'true', 'iceberg.tables.evolve-schema-enabled': 'true' }
   const first = {
@@ -345,7 +345,7 @@ test('the advice of a new table names the settings that only the old one remembe
   )
 })
 
-test('the advice of a new table names each unit that a time has had, and no field that was never left out', async () => {
+test('the advice of a new table lists each unit that a time has had, and no field that was never excluded', async () => {
   const topic = new Topic(['{"id":0,"at":1700000000}'])
   await topic.follow({ 'iceberg.tables.column.at': 'timestamptz:s', 'iceberg.tables.column.note': 'auto' })
   topic.logs[0].push('{"id":1,"at":1700000000123}')
@@ -392,7 +392,7 @@ test('a renamed field of JSON can get its name back, or leave it to a new field'
 const columnRules = (rules: Record<string, string>) =>
   Object.fromEntries(Object.entries(rules).map(([path, rule]) => [`iceberg.tables.column.${path}`, rule]))
 
-test('a field stays out of the items of a declared map, and of an object whose names are numbers', async () => {
+test('a field stays excluded from the items of a declared map, and of an object whose names are numbers', async () => {
   const item = (n: number) => ({ card: 'secret', n })
   const topic = new Topic([JSON.stringify({ a: { k: item(1), card: 'secret' }, b: { 0: item(2) } })])
   await topic.follow(columnRules({ a: 'map', 'a.card': 'omit', 'a.crad': 'omit', 'b.card': 'omit' }))
@@ -402,7 +402,7 @@ test('a field stays out of the items of a declared map, and of an object whose n
   assert.deepEqual(topic.warnings.join().match(/(?<=has the field )a\.\w+/g), ['a.crad'])
 })
 
-test('the items of a declared map are no maps themselves', async () => {
+test('the items of a declared map are not maps themselves', async () => {
   const topic = new Topic([JSON.stringify({ m: { k: { name: 'secret', product: { name: 'tea' } } } })])
   const rules = { m: 'map', 'm.name': 'omit' }
   await assert.rejects(topic.follow(columnRules(rules)), /m.product.name has the name of the excluded m.name/)

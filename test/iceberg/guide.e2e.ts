@@ -62,7 +62,7 @@ async function openShell(stack: AsyncDisposableStack, python: string) {
   }
 }
 
-test('the guide has no command or block of settings that these tests leave out', () => {
+test('the guide has no command or block of settings that these tests omit', () => {
   assert.deepEqual(blocks(guide, 'sh').flat(), Object.values(COMMANDS))
   assert.equal(blocks(guide, 'properties').length, 1)
 })
@@ -104,7 +104,7 @@ test('the examples for a folder, a bucket, a catalog and Connect give their rows
   await soon(async () => assert.match((await sh('odradek consume orders-bad --from-beginning -e')).stdout, /many/))
 })
 
-postgresTest('the copy of a PostgreSQL table does what the guide says', async (database, t) => {
+postgresTest('the replication of a PostgreSQL table works as the guide describes', async (database, t) => {
   const judges = toolchain(t, 'Apache Iceberg and DuckDB', installJudges)
   if (judges === undefined) return
   await using stack = new AsyncDisposableStack()

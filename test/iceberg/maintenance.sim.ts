@@ -108,7 +108,7 @@ test('an update that is committed during a merge still replaces its row', async 
   ])
 })
 
-test('a merge that another has overtaken doubles no row, leaves no file, and begins again', async () => {
+test('a merge that another has overtaken duplicates no row, leaves no file, and begins again', async () => {
   for (const moment of [isCommit, ({ url }: { url: string }) => url.endsWith('.parquet')]) {
     const { lake, maintenance, commit } = await withUpdate()
     const other = await lake.open({ 'iceberg.upkeep.snapshots': '1' })
@@ -130,7 +130,7 @@ test('a merge that another has overtaken doubles no row, leaves no file, and beg
   }
 })
 
-test("files that another writer's deletes may refer to are not rewritten, also when those come during the merge", async () => {
+test("files that another writer's deletes may refer to are not rewritten, even when those come during the merge", async () => {
   for (const foreign of [{ content: 1 }, { file_path: 's3://lake/theirs' }, { equality_ids: [1, 99] }] as const) {
     const { lake, maintenance } = await withUpdate()
     const [table, files, paths] = [await lake.table(), await lake.files(), lake.parquetPaths]
@@ -173,7 +173,7 @@ test('five small files of one partition are merged, but not fewer or larger ones
   assert.deepEqual((await lake.files()).map((file) => file.record_count).sort(), [1, 1, 1, 1, 5])
 })
 
-test('maintenance follows every tenth commit and each that leaves equality deletes, runs alone, and rests also after a failure', async () => {
+test('maintenance follows every tenth commit and each that leaves equality deletes, runs alone, and pauses even after a failure', async () => {
   const { lake, sink, commit, warnings } = await new VirtualLake().open({ ...UPSERTS, 'iceberg.upkeep.commits': '3' })
   const loads: PromiseWithResolvers<undefined>[] = []
   const load = () => loads[loads.push(Promise.withResolvers()) - 1].promise
@@ -231,7 +231,7 @@ test("expiry keeps a file that has moved to another manifest, and another writer
   ])
 })
 
-test("beside another writer's data small files are merged, but that data and the deletes for it stay", async () => {
+test("alongside another writer's data small files are merged, but that data and the deletes for it stay", async () => {
   const { lake, commit, maintenance } = await new VirtualLake().open(UPSERTS)
   await commit({ id: 0 })
   const [table, files] = [await lake.table(), await lake.files()]
@@ -317,7 +317,7 @@ test('omitted values, merges and expiry are those of the branch that is written'
   assert.equal(lake.metadata.snapshots.at(-1)?.summary?.['total-delete-files'], '0')
 })
 
-test('a manifest has files of one content and one partition spec, also after a merge', async () => {
+test('a manifest has files of one content and one partition spec, even after a merge', async () => {
   const { lake } = await withUpdate({ 'iceberg.tables.default-partition-by': 'id' })
   const [table, [file]] = [await lake.table(), await lake.files()]
   const kinds = [

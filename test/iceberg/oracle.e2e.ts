@@ -248,7 +248,7 @@ async function readUpserts({ dir, catalog, ours, producer, settings, until, meta
   assert.deepEqual(await catalog.wrongFilters('ours.merged'), [])
 }
 
-test("the Iceberg sink beside Apache's", { timeout: 480_000 }, async (t) => {
+test("the Iceberg sink compared with Apache's", { timeout: 480_000 }, async (t) => {
   if (!toolchain(t, 'Apache Iceberg', installJudges)) return
   await using stack = new AsyncDisposableStack()
   const lake = await startLake(stack)
@@ -261,7 +261,7 @@ test("the Iceberg sink beside Apache's", { timeout: 480_000 }, async (t) => {
   }
   for (const name of NAMES)
     await t.test(`Java finds the same schema, rows, partitions and bounds in ${name}`, () => compareInJava(lake, name))
-  await t.test('pyiceberg reads the same types and rows, also with filters', () => compareInPython(lake))
+  await t.test('pyiceberg reads the same types and rows, with and without filters', () => compareInPython(lake))
   await t.test("our sink continues the tables of Apache's", () => continueApache(lake))
   await t.test('Java reads upserts and deletes, and pyiceberg too after their merge', () => readUpserts(lake))
 })

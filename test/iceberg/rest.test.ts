@@ -21,7 +21,7 @@ function last(lake: VirtualLake, matches: (request: HttpRequest) => boolean): Ht
   return lake.requests.findLast(matches) ?? assert.fail('there was no such request')
 }
 
-test("the catalog's configuration can add headers and a token, and can leave out the creation of namespaces", async () => {
+test("the catalog's configuration can add headers and a token, and can omit the creation of namespaces", async () => {
   const { lake, commit } = await new VirtualLake().open({ 'iceberg.catalog.header.X-A': 'given' })
   const overrides = { prefix: 'p', 'header.X-A': 'overridden', token: 'new' }
   const endpoints = ['POST /v1/{prefix}/namespaces/{namespace}/tables']
@@ -78,7 +78,7 @@ test('a busy catalog is asked again only after the time that it names', async ()
   }
 })
 
-test("a catalog that wants a table's location gets it from the namespace or the settings, or the setting is named", async () => {
+test("a catalog that wants a table's location gets it from the namespace or the settings, or the setting is reported", async () => {
   const create = async (properties: Settings, settings: Settings = {}) => {
     const { lake, commit } = await new VirtualLake().open(settings)
     const location = () => JSON.parse(String(last(lake, isCreation).body)).location
@@ -93,7 +93,7 @@ test("a catalog that wants a table's location gets it from the namespace or the 
   assert.match(await create({}), /cannot be null; .* set iceberg.catalog.new-tables.location=/)
 })
 
-test('the catalog is asked for keys only when the sink has none, and the header is named when that is refused', async (t) => {
+test('the catalog is asked for keys only when the sink has none, and the header is reported when that is refused', async (t) => {
   const own = await new VirtualLake().open()
   await own.commit({ id: 0 })
   assert.deepEqual(own.lake.requests.filter(delegation), [])

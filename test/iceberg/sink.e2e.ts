@@ -85,7 +85,7 @@ test('offsets are stored in version 1, and other versions of them or of the tabl
   await assert.rejects(task.commit({ id: 1 }), /db.t has format version 3/)
 })
 
-test('after a rebalance the late task commits nothing, leaves no file, and goes on writing', async () => {
+test('after a rebalance the late task commits nothing, leaves no file, and continues writing', async () => {
   const late = await open()
   await late.write({ value: { id: 0 } }, { value: { id: 1 } })
   await (await open({}, { lake: late.lake })).commit({ id: 0 })
@@ -138,7 +138,7 @@ test('only the first records of a new topic can be restored ones, and the user s
   }
 })
 
-test('a misfit is named, and offsets pass it only when its dead letter is stored', async () => {
+test('an incompatible record is reported, and offsets pass it only when its dead letter is stored', async () => {
   const task = await open({}, { flushRejected: () => Promise.reject(new Error('no dead letters')) })
   await assert.rejects(task.commit({ id: 0 }, { id: 'x' }, { id: 2 }), /no dead letters/)
   assert.match(task.rejected.join(), /^t-0, offset 1: Field id .*\(table db.t\)$/)
@@ -165,7 +165,7 @@ test('records are routed to tables and branches, and a route is never a path', a
   assert.deepEqual([[...dynamic.lake.tables.keys()], dynamic.rejected.length], [['db.x'], 4])
 })
 
-test('schemas evolve under two tasks at once, also for a nested field that is still null', async () => {
+test('schemas evolve under two tasks at once, even for a nested field that is still null', async () => {
   const first = await open()
   await first.write({ value: { id: 0, at: { x: 1 } } })
   const struct = (name: string, schema: Schema): Schema => ({
@@ -242,7 +242,7 @@ test("maintenance merges small files and removes its old ones, but neither a tag
   )
 })
 
-test('the manifests of 100 commits are merged into few, also without maintenance', async () => {
+test('the manifests of 100 commits are merged into few, even without maintenance', async () => {
   const task = await open()
   for (let id = 0; id < 100; id++) await task.commit({ id })
   const table = await task.table()

@@ -43,7 +43,7 @@ class Copy {
   }
 }
 
-test('a primary key that grows stops the copy, which then goes on with all rows', async () => {
+test('a primary key that grows stops the sink, which then continues with all rows', async () => {
   const copy = new Copy()
   await copy.run([put('id', { id: 1, tenant: 1, n: 0 })])
 
@@ -55,7 +55,7 @@ test('a primary key that grows stops the copy, which then goes on with all rows'
   assert.deepEqual(rows, [{ id: 1, tenant: 1, n: 1 }])
 })
 
-test('a key that the settings name stops the copy too when it was the primary key, or when the source has none left', async () => {
+test('a key that the settings name stops the sink too when it was the primary key, or when the source has none left', async () => {
   const settings = { 'iceberg.tables.default-id-columns': 'id' }
   const copy = new Copy()
   await copy.run([put('id', { id: 1, tenant: 1 })], settings)
@@ -144,7 +144,7 @@ for (const hasSchema of [true, false]) {
     ])
   })
 
-  test(`a column that is added beside the former name is no rename, ${form} a schema`, async () => {
+  test(`a column that is added alongside the former name is not a rename, ${form} a schema`, async () => {
     const changes = [at(1, { id: 1, a: 'x' }), at(2, { id: 2, a: 'y', name: 'z' })]
     const { rows, warnings } = await new Copy().run(changes, { 'iceberg.tables.rename.a': 'name' })
 
@@ -168,7 +168,7 @@ for (const hasSchema of [true, false]) {
   })
 }
 
-test('a rename that comes after a rollback which the copy has not followed is warned of', async () => {
+test('a rename that comes after a rollback which the sink has not followed causes a warning', async () => {
   const at = (timeMs: number, row: ConnectObject) => changeAt(timeMs, row, { hasSchema: true })
   const settings = { 'iceberg.tables.rename.a': 'name' }
   const copy = new Copy()
@@ -197,7 +197,7 @@ test('a key does not follow its renamed column when another column takes its nam
   }
 })
 
-test('a later key with the former name of the key is another key, also in a delete', async () => {
+test('a later key with the former name of the key is another key, even in a delete', async () => {
   const changes = [withTime(1, put('id', { id: 1 })), withTime(2, put('legacy', { legacy: 2, id: 1 }))]
   const { rows } = await new Copy().run(changes, { 'iceberg.tables.rename.id': 'legacy' })
   assert.deepEqual(rows, [{ legacy: 1 }, { legacy: 2, id: 1 }])
@@ -222,7 +222,7 @@ test('a source may repeat its records from before the rename of a key', async ()
   await assert.rejects(copy.run([put('uid,n', { uid: 2, n: 2 })]), /changed from \(uid\) to \(uid, n\)/)
 })
 
-test('producers with the former and the new name of a key may take turns', async () => {
+test('producers with the former and the new name of a key may alternate', async () => {
   const keyed = (name: string, n: number) => ({ key: { [name]: 1 }, value: { [name]: 1, n } })
   const copy = new Copy()
   await copy.run([keyed('id', 0), keyed('uid', 1)], { 'iceberg.tables.rename.id': 'uid' })
@@ -242,7 +242,7 @@ test('a tombstone cannot show that the former name of a key is still that key', 
   assert.deepEqual((await copy.run([], { 'iceberg.tables.rename.uid': 'id' })).rows, [{ id: 2 }])
 })
 
-test('a key of a map with a schema can be left out', async () => {
+test('a key of a map with a schema can be excluded', async () => {
   const text: Schema = { type: 'STRING', optional: true }
   const valueSchema: Schema = {
     type: 'STRUCT',
@@ -264,7 +264,7 @@ test('a delete may be the first record with the renamed key', async () => {
   assert.deepEqual((await new Copy().run(records, { 'iceberg.tables.rename.id': 'uid' })).rows, [{ uid: 2 }])
 })
 
-test('each change of the columns is said once, when it happens', async () => {
+test('each change of the columns is logged once, when it happens', async () => {
   const copy = new Copy()
   const said = async (row: ConnectObject) => (await copy.run([put('id', row), put('id', row)])).warnings
 
@@ -287,7 +287,7 @@ test('an unchanged large value follows its renamed column, and never becomes nul
   )
 })
 
-test("with another key than the primary one, the tombstone after Debezium's delete is no bad record", async () => {
+test("with another key than the primary one, the tombstone after Debezium's delete is not a bad record", async () => {
   const settings = { 'iceberg.tables.default-id-columns': 'login' }
   const [a, b] = [
     { id: 1, login: 'a' },
@@ -383,7 +383,7 @@ test('the setting of a field goes with it when a new field takes its name, and n
   }
 })
 
-test('a field that is left out stays out when it or its parent is renamed', async () => {
+test('a field that is excluded stays excluded when it or its parent is renamed', async () => {
   const appends = { 'iceberg.tables.upsert-mode-enabled': 'false' }
   const omit = (path: string) => ({ ...appends, [`iceberg.tables.column.${path}`]: 'omit' })
   const record = (name: string, { aliases, tag }: { aliases?: string[]; tag?: string }): GivenRecord => {
@@ -413,7 +413,7 @@ test('a field that is left out stays out when it or its parent is renamed', asyn
   assert.deepEqual((await copy.run(customer, appends)).rows, Array(3).fill({ customer: [1] }))
 })
 
-test('a field that is left out under its new name stays out when an older producer sends the former one', async () => {
+test('a field that is excluded under its new name stays excluded when an older producer sends the former one', async () => {
   const [copy, settings] = [new Copy(), keyOf('id')]
   await copy.run(plain({ id: 1, pin: 1 }), settings)
   await copy.run(plain({ id: 1, code: 1 }), { ...settings, 'iceberg.tables.rename.pin': 'code' })
@@ -447,7 +447,7 @@ test('no new column takes the place of an excluded field before the user has dec
   }
 })
 
-test('the rename of an excluded column is noticed at once after the setting, and beside other changes', async () => {
+test('the rename of an excluded column is noticed at once after the setting, and alongside other changes', async () => {
   const omit = { 'iceberg.tables.column.pw': 'omit', 'iceberg.tables.column.ssn': 'omit' }
   const first = put('id', { id: 1, pw: 'x', note: 'n' })
   const migrations: [before: Settings, row: ConnectObject][] = [
@@ -466,7 +466,7 @@ test('the rename of an excluded column is noticed at once after the setting, and
   }
 })
 
-test('an excluded column that its database drops stops the copy, since another may have its values', async () => {
+test('an excluded column that its database drops stops the sink, since another may have its values', async () => {
   const copy = new Copy()
   await copy.run([put('id', { id: 1, pw: 'x', note: 'n' })], { 'iceberg.tables.column.pw': 'omit' })
   await assert.rejects(
@@ -478,7 +478,7 @@ test('an excluded column that its database drops stops the copy, since another m
   assert.deepEqual(rows, [{ id: 1 }])
 })
 
-test('a field within a text of JSON cannot be excluded', async () => {
+test('a field within a JSON string cannot be excluded', async () => {
   const copy = new Copy()
   await copy.run([put('id', { id: 1, doc: '{"a":1}' })], { 'iceberg.tables.column.doc.pw': 'omit' })
   await assert.rejects(
@@ -563,7 +563,7 @@ test('a field that is renamed twice keeps its last setting', async () => {
   }
 })
 
-test('a primary key that is dropped, and added again with more columns, stops the copy at both steps', async () => {
+test('a primary key that is dropped, and added again with more columns, stops the sink at both steps', async () => {
   for (const settings of [{}, keyOf('id')]) {
     const copy = new Copy()
     await copy.run([put('id', { id: 1, tenant: 1 })])
@@ -576,7 +576,7 @@ test('a primary key that is dropped, and added again with more columns, stops th
   }
 })
 
-test('a primary key that comes back as it was, or beside a key of the settings, does not stop the copy', async () => {
+test('a primary key that comes back as it was, or alongside a key of the settings, does not stop the sink', async () => {
   const [keyed, keyless] = ['id', ''].map((key) => put(key, { id: 1, login: 'a' }))
   const copy = new Copy()
   await copy.run([keyed, keyless], { ...keyOf('id'), ...REKEY })

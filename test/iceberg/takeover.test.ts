@@ -81,7 +81,7 @@ async function open() {
   return { lake, warnings, adopt, commitAsApache, summary: () => lake.metadata.snapshots.at(-1)?.summary?.[SUMMARY] }
 }
 
-test('a file is adopted once, also when it is announced again or has left the table since', async () => {
+test('a file is adopted once, even when it is announced again or has left the table since', async () => {
   const { adopt, commitAsApache, summary } = await open()
   const events = [written('a'), written('a'), event({ delete_files: files('b', { content: 2 }) }), written('a')]
   assert.deepEqual([await adopt(events.slice(0, 2)), await adopt(events), summary()], ['a', 'ab', '{"0":4}'])
@@ -103,7 +103,7 @@ test('files of another group or table, empty ones and those of a complete commit
   assert.equal(await (await open()).adopt(events), '')
 })
 
-test("the offsets in Apache's last snapshot say which files of a partial or another commit are missing", async () => {
+test("the offsets in Apache's last snapshot determine which files of a partial or another commit are missing", async () => {
   for (const commit of [{}, { valid_through_ts: 1, commit_id: Buffer.of(2) }])
     for (const [next, expected] of [
       [1, ['b', '{"0":2}']],

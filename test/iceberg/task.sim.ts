@@ -59,7 +59,7 @@ test('held records are committed when their offsets go back, and records that th
   assert.deepEqual(await lake.ids(), [0, 1, 2, 3])
 })
 
-test('a lost partition with held records drops all uncommitted ones, also in the middle of a write', async () => {
+test('a lost partition with held records drops all uncommitted ones, even in the middle of a write', async () => {
   const task = await open()
   const { lake, sink } = task
   await task.write(row(0))
@@ -129,7 +129,7 @@ test("nothing is written before the search for the files of Apache's sink has su
   assert.deepEqual([createConsumer.mock.callCount(), await lake.ids()], [2, [1]])
 })
 
-test('a failure between two tables doubles no row, and a misfit of one table still reaches the other', async () => {
+test('a failure between two tables duplicates no row, and an incompatible record of one table still reaches the other', async () => {
   const lake = new VirtualLake()
   await (await lake.open({ name: 'other', 'iceberg.tables': 'db.u' })).commit({ id: '-1' })
   const task = await lake.open({ 'iceberg.tables': 'db.t,db.u' })
@@ -168,7 +168,7 @@ test('a catalog that loses a new table or a new column is tried again, and no re
   assert.deepEqual(rejected, [])
 })
 
-test('a topic that looks restored ends the task, but another topic with old times does not', async () => {
+test('a topic that looks restored stops the task, but another topic with old times does not', async () => {
   const { write, commit } = await open()
   await write(row(0, { timestamp: 7 }), row(1, { timestamp: 5 }))
   await commit()

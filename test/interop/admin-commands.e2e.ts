@@ -70,7 +70,7 @@ function text(tool: string, output: string): string {
     .replace(/\n+$/, '\n')
 }
 
-test("commands that administer a cluster answer as Apache Kafka's tools do", { timeout: 300_000 }, async (t) => {
+test("commands that administer a cluster respond as Apache Kafka's tools do", { timeout: 300_000 }, async (t) => {
   if (toolchain(t, 'Java and Apache Kafka', kafkaClassPath) === undefined) return
   const folder = temporaryDir('commands')
   t.after(() => rmSync(folder, { recursive: true }))

@@ -127,7 +127,7 @@ function comparableText(text: string, { ids, broker }: Side): string {
   return text.replaceAll(broker.dataDir, 'data').replaceAll(`:${broker.port}`, ':port')
 }
 
-describe('the answers of Apache Kafka and of Odradek', { timeout: 600_000 }, () => {
+describe('the responses of Apache Kafka and of Odradek', { timeout: 600_000 }, () => {
   for (const api of new Set(answerCases.map((each) => each.api))) {
     test(`to ${api} agree`, async (t) => {
       if (present === undefined) return t.skip('Java with Maven is not present')

@@ -105,7 +105,7 @@ async function loadAndKill(
   }
 }
 
-test('three nodes keep every byte, in all replicas, also for Java and librdkafka', {
+test('three nodes keep every byte, in all replicas, including for Java and librdkafka', {
   skip,
   timeout: 600_000
 }, async (t) => {

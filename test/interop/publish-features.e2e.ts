@@ -126,7 +126,7 @@ describe('the package odradek', () => {
     await compile(compilerOptions, files)
   })
 
-  test('runs a connector of a package in processes of its own, also on the oldest supported Node', async (t) => {
+  test('runs a connector of a package in processes of its own, even on the oldest supported Node', async (t) => {
     const runtimes = toolchain(t, 'Node 22, Bun and Deno from npm', otherRuntimes)
     if (runtimes === undefined) return
     await using broker = await startBroker({ kind: 'odradek' })
@@ -292,7 +292,7 @@ describe('the package odradek', () => {
     })
 
   // The code that reads a module goes to its thread as text, which the build must leave whole.
-  test('creates the topics of a module at a start, and finds them unchanged with apply', async () => {
+  test('creates the topics of a module at startup, and finds them unchanged with apply', async () => {
     const module = file('topics.mts')
     writeFileSync(module, "import { topic } from 'odradek'\nexport const all = [Promise.resolve(topic('declared'))]\n")
 

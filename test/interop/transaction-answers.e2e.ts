@@ -279,7 +279,7 @@ const kinds: readonly BrokerKind[] = ['apache', 'odradek']
 const overrides = { 'transaction.abort.timed.out.transaction.cleanup.interval.ms': '100' }
 const hasJava = toolchain({ skip: () => {} }, 'Java with Maven', kafkaClassPath) !== undefined
 
-describe('transactions get the same answers as from Apache Kafka', { skip: !hasJava, timeout: 600_000 }, () => {
+describe('transactions get the same responses as from Apache Kafka', { skip: !hasJava, timeout: 600_000 }, () => {
   const brokers = new Map<BrokerKind, BrokerProcess>()
   before(async () => {
     for (const kind of kinds) brokers.set(kind, await startBroker({ kind, overrides }))

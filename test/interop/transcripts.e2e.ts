@@ -17,7 +17,7 @@ useKafka43()
 
 const asked = process.env.TRANSCRIPT_TOOLS?.split(',')
 
-test("our commands answer as Apache Kafka 4.3's do, against Apache Kafka", { timeout: 600_000 }, async (t) => {
+test("our commands respond as Apache Kafka 4.3's do, against Apache Kafka", { timeout: 600_000 }, async (t) => {
   const goldens = openGoldens()
   if (toolchain(t, 'Java and Apache Kafka', kafkaClassPath) === undefined) return
   await runTranscripts(t, goldens, {

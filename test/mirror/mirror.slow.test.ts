@@ -73,7 +73,7 @@ test('a group continues in the other cluster at its position, and misses no reco
   await maker.stop()
 })
 
-test('clusters that copy each other do not send records in a circle, and report their heartbeats', async () => {
+test('clusters that copy each other do not send records in a loop, and report their heartbeats', async () => {
   await using all = await clusters({ 'west->east.enabled': 'true', 'east->west.enabled': 'true' })
   const { west, east } = all
   await west.producer().send('orders', { value: 'from west' })

@@ -242,7 +242,7 @@ describe('MirrorMaker', { concurrency: 3 }, () => {
     assert.match(all.warnings.join(), /offsets 2 to 2 of orders-0 were deleted before they were copied/)
   })
 
-  test('wrong settings are refused at the start', async () => {
+  test('wrong settings are refused at startup', async () => {
     await using all = await clusters(oneWay)
     const wrong = {
       topics: '(',

@@ -97,7 +97,7 @@ scenario('a node is removed only when it is unregistered', { ...SINGLE, brokers:
   assert.equal(await site.nodes(), `1 ${5 - id} 100*`)
 })
 
-scenario('a move between disks that a broker refuses or gives up is no success', { brokers: 1 }, async (site) => {
+scenario('a move between disks that a broker refuses or gives up is not a success', { brokers: 1 }, async (site) => {
   await site.clients.admin.createTopics(['a'])
   for (const topic of [TOPIC, 'a']) await site.fill(1500, topic)
   await site.stop(1)
@@ -121,7 +121,7 @@ scenario('the console shows why its task has failed, after the clean-up', { brok
 })
 
 scenario(
-  'a checkup names what it may not examine, and not what an older cluster lacks',
+  'a checkup reports what it may not examine, and not what an older cluster lacks',
   { brokers: 1 },
   async (site) => {
     const unchecked = async (api: ApiName, error: ErrorName) => {

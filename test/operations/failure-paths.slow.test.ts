@@ -124,7 +124,7 @@ const CHANGES: readonly (readonly [line: string, ...writes: string[]])[] = [
 ]
 
 for (const [line, ...expected] of CHANGES)
-  test(`whichever request is refused, it succeeds whole or stops and says so: ${line}`, async () => {
+  test(`whichever request is refused, it succeeds completely or stops and reports it: ${line}`, async () => {
     let name = await bench.prepare()
     for (let index = 0; ; index++) {
       const { isSuccess, text, writes, refused, hasChanged } = await bench.run(line, name, index)

@@ -48,7 +48,7 @@ async function followRemedy(site: Disaster): Promise<void> {
   assert.deepEqual(await Array.fromAsync(kept.records(), ({ value }) => String(value)), ['in the second cluster'])
 }
 
-sweepSeeds('the remedy for a second cluster', { seeds: 1, simulation: { onHalt: SimCluster.onHalt } }, async (sim) => {
+sweepSeeds('the remedy for a split brain', { seeds: 1, simulation: { onHalt: SimCluster.onHalt } }, async (sim) => {
   const settings = { 'controller.quorum.auto.join.enable': 'true', 'remote.log.storage.system.enable': 'false' }
   await sim.complete(followRemedy(await Disaster.start(sim, { brokers: 3, settings })), { maxVirtualMs: 600_000 })
 })

@@ -38,7 +38,7 @@ async function salvage(site: Disaster, folder: string, options: Partial<SalvageS
   return { values: values.join(''), leftOut: log.leftOut.join() }
 }
 
-scenario('salvage names the offsets of a missing segment', async (site) => {
+scenario('salvage reports the offsets of a missing segment', async (site) => {
   await fill(site, { startOffset: 0 })
   await site.shell(3).disk.unlink(`${FOLDER}/${offsetName(2)}.log`)
 
@@ -89,7 +89,7 @@ scenario('deleted records do not return from a stopped node, nor from a stray fo
   assert.match((await salvage(site, stray)).leftOut, /offsets 4 to 5/)
 })
 
-scenario('a lost last segment is named, also after the log has become a stray', async (site) => {
+scenario('a lost last segment is reported, even after the log has become a stray', async (site) => {
   await site.server(2).server?.shutdown()
   await fill(site, { startOffset: 0 })
   await loseEnd(site, FOLDER)

@@ -43,7 +43,7 @@ async function replaceDisks(site: Disaster, ids: number[]): Promise<void> {
   await site.until('the cluster is whole', () => ids.every(knowsThreeVoters) && site.cluster.isInSync)
 }
 
-scenario('a page of the console that times out leads to the checkup, which names the lost majority', async (site) => {
+scenario('a page of the console that times out leads to the checkup, which reports the lost majority', async (site) => {
   const shown = new Console({ clients: new Site(site.cluster).clients })
   const visit = async (url: string): Promise<string> => {
     const request = { method: 'GET', url, body: '', headers: { host: 'localhost' } }
@@ -93,7 +93,7 @@ scenario('a needless or mistaken recovery is refused, and changes nothing', asyn
   await assert.rejects(site.recover(2, { lost: [1, 3] }), /are responding: node 3 /)
 })
 
-scenario('the plan names the partitions that lose records', async (site) => {
+scenario('the plan lists the partitions that lose records', async (site) => {
   await using kafka = site.connect(1)
   await kafka.admin().createTopics([{ name: 'elsewhere', replicasAssignments: { 0: lost } }])
   await site.server(3).server?.shutdown()
@@ -135,7 +135,7 @@ for (const kind of ['kill', 'power-loss'] as const) {
   })
 }
 
-scenario('a transactional producer goes on through two recoveries', async (site) => {
+scenario('a transactional producer continues through two recoveries', async (site) => {
   await using kafka = site.connect(1, 2, 3)
   const producer = kafka.producer({ transactionalId: 'billing' })
   await producer.initTransactions()
@@ -394,7 +394,7 @@ async function fillStore(site: Disaster): Promise<void> {
   await site.until('the record is only in the store', () => log()?.localLogStartOffset === 1)
 }
 
-scenario('the recovery of a clone leaves no mark that would end the original', async (site) => {
+scenario('the recovery of a clone leaves no marker that would stop the original', async (site) => {
   await fillStore(site)
   const { marks } = site.store
   const findMark = (pattern: RegExp) => marks.keys().find((name) => pattern.test(name))

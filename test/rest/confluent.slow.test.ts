@@ -43,7 +43,7 @@ async function sendV3(topic: string, body: unknown) {
   return text.split('\r\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)))
 }
 
-test('v2 stores a text key with its quotes, every digit, and null apart from empty', async () => {
+test('v2 stores a string key with its quotes, every digit, and null apart from empty', async () => {
   const body = '{"records":[{"key":"a","value":{"n":9007199254740993,"d":1.10}},{"value":""},{"key":0,"value":null}]}'
   assert.deepEqual((await proxy.send('whole', 'json', body)).json, {
     offsets: [0, 1, 2].map((offset) => ({ partition: 0, offset, error_code: null, error: null })),
@@ -105,7 +105,7 @@ test('a request of v2 with a wrong record stores nothing', async () => {
   assert.deepEqual(await stored('refused'), [])
 })
 
-test('a record that the broker refuses has its own error, beside those that are stored', async () => {
+test('a record that the broker refuses has its own error, alongside those that are stored', async () => {
   await broker.createTopics([{ name: 'small', partitions: 2, config: { 'max.message.bytes': 500 } }])
   const records = [{ value: 1 }, { value: 'x'.repeat(1000), partition: 1 }]
   const { status, json } = await proxy.send('small/partitions/0', 'json', { records })
@@ -187,7 +187,7 @@ for (const [format, [schema, value]] of Object.entries(schemas)) {
   })
 }
 
-test('a stream of v3 gets each report before its next record, also after a wrong one', async () => {
+test('a stream of v3 gets each report before its next record, even after a wrong one', async () => {
   const stream = request(`${broker.httpUrl}/kafka${V3}/topics/stream/records`, { method: 'POST', headers: JSON_TYPE })
   stream.write('{"timestamp":"2021-02-05T19:14:42Z","value":{"type":"JSON","data":"}\\\\"}} {"value":{"ty')
   const [response] = await once(stream, 'response')
@@ -256,7 +256,7 @@ test('the lists describe the cluster, and other routes are refused by name', asy
   assert.match((await proxy.request(`DELETE ${V3}/topics/listed`)).text, /501.*deleting topics/)
 })
 
-test('a record above max_bytes is delivered, and one that cannot be decoded is named', async () => {
+test('a record above max_bytes is delivered, and one that cannot be decoded is reported', async () => {
   await fill('mixed', ['"a long text"', '2', 'no JSON', '4'])
   const instance = await proxy.consumer('mixed', 'mixed')
   assert.deepEqual(values(await proxy.read(instance, '?max_bytes=1')), ['a long text'])

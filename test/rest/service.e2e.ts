@@ -144,7 +144,7 @@ test('a node refuses wrong settings of the service before it starts, by the name
   assert.equal(existsSync(join(cwd, 'early/meta.properties')), false)
 })
 
-test('a node warns only if it accepts cluster passwords beside signed tokens by default', async (t) => {
+test('a node warns only if it accepts cluster passwords alongside signed tokens by default', async (t) => {
   const properties = parseProperties(readFileSync(join(cwd, 'data-secure/server.properties')))
   const { publicKey } = await generateTokenKeys()
   const key = { 'token.key.app': publicKey, 'token.key.app.username': 'ann', 'token.key.app.password': 'pw' }

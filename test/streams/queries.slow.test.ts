@@ -150,7 +150,7 @@ describe('applications that are asked', { timeout: 300_000 }, () => {
       }
   })
 
-  test('instances tell each other IPv6 addresses, and the leader names one that others cannot reach', async () => {
+  test('instances exchange IPv6 addresses, and the leader reports one that others cannot reach', async () => {
     const warnings: string[] = []
     const logger = { warn: (...parts: unknown[]) => void warnings.push(parts.join(' ')) }
     await using far = open('apart', { applicationServer: '[fd00::1]:80', logger }, shop())

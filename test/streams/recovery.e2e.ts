@@ -126,7 +126,7 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
     assert.deepEqual([...heard], ['start', 'batch'])
   })
 
-  test('a store gets the changes behind the open transaction of a crashed owner, and answers nothing before', async () => {
+  test('a store gets the changes behind the open transaction of a crashed owner, and serves no queries before', async () => {
     const { create } = await application('open', 2)
     const changelog = { ...counts, name: 'open-s-changelog' }
     await kafka.admin().createTopics([{ name: changelog.name, numPartitions: 2 }])

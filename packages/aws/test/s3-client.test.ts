@@ -93,7 +93,7 @@ test('the code of an error decides whether keys are renewed and whether a retry 
   }
 })
 
-test("requests are signed with the store's time once it has refused this machine's, also without a body", async () => {
+test("requests are signed with the store's time once it has refused this machine's, even without a body", async () => {
   for (const code of ['RequestTimeTooSkewed', undefined]) {
     const { client, counts } = connect(({ headers }) =>
       headers['x-amz-date'] === '20231114T230000Z'

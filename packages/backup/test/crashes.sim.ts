@@ -181,7 +181,7 @@ class Trial {
 }
 
 sweepSeeds(
-  'a restore has the whole transactions of its time, at their offsets, with their positions',
+  'a restore has the complete transactions as of its time, at their offsets, with their committed offsets',
   { seeds: 2 },
   async (sim, seed) => {
     const fixture = await BackupFixture.start(sim, { brokers: 3, releaseVersion: seed % 2 === 1 ? '3.9' : undefined })

@@ -57,12 +57,12 @@ const waiting = encodeBatch({
   records: ['00', link(5), link(new RecordBatch(next, 0).crc)].map((hex) => ({ value: Buffer.from(hex, 'hex') }))
 })
 
-test('only waiting records that named the next batch get its new CRC', async () => {
+test('only delayed records that referred to the next batch get its new CRC', async () => {
   const [control, data] = await restored([waiting, next])
   assert.deepEqual(values(control), ['00', link(5), link(data.crc)])
 })
 
-test('waiting records are left out with their batch, and a second run does not repeat them', async () => {
+test('delayed records are omitted with their batch, and a second run does not repeat them', async () => {
   const counts = async (options: object) => (await restored([waiting, next], options)).map(({ count }) => count)
   assert.deepEqual(await counts({ keptBelow: 3 }), [0, 1], 'an empty batch and a marker')
   assert.deepEqual(await counts({ fromOffset: 3 }), [1], 'only the batch after them')

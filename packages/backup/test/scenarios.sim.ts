@@ -214,32 +214,35 @@ scenario('producers wait for an interrupted restore, and their markers take none
   assert.equal(await contents(fixture), '0:a 1:b 2:c')
 })
 
-scenario('a partial backup is named and continued, and damage is named before anything is written', async (fixture) => {
-  await create(fixture)
-  await write(fixture, 'a')
-  await interrupt(fixture, 'Copying', () => fixture.backUp())
-  await assert.rejects(fixture.restore(), /has no finished backup/)
-  assert.match(fixture.notes.join(), /Skipping backup 1/)
-  assert.equal((await fixture.backUp()).bytes, 0)
-  await fixture.delete('orders')
-  const keys = await fixture.run(async ({ archive }) => {
-    const [listed] = (await archive.list()).finished
-    const [chunk] = await archive.listChunks((await archive.readManifest(listed)).topics.flatMap(savedLogs).at(-1)!)
-    return [chunk.key, `backups/00000001-${listed.sha256}.json`]
-  })
-  const store = new FolderStore(fixture.tool.world.disk, { type: 'folder', root: FOLDER, createsRoot: false })
-  for (const key of keys) {
-    const whole = await store.get(key, signal)
-    // The eighth byte of a chunk is in a base offset, which the CRC of its batch does not cover.
-    for (const damaged of [Buffer.from(whole).fill(9, 7, 8), whole.subarray(0, -1), undefined]) {
-      await (damaged === undefined ? store.delete(key, signal) : store.put(key, damaged, signal))
-      await assert.rejects(fixture.restore(), { code: 'BACKUP_DAMAGED', message: /orders-0, offsets 0|\.json/ })
-      assert.deepEqual([(await fixture.run(verify)).problems.length, await fixture.topics()], [1, []])
+scenario(
+  'a partial backup is reported and resumed, and damage is reported before anything is written',
+  async (fixture) => {
+    await create(fixture)
+    await write(fixture, 'a')
+    await interrupt(fixture, 'Copying', () => fixture.backUp())
+    await assert.rejects(fixture.restore(), /has no finished backup/)
+    assert.match(fixture.notes.join(), /Skipping backup 1/)
+    assert.equal((await fixture.backUp()).bytes, 0)
+    await fixture.delete('orders')
+    const keys = await fixture.run(async ({ archive }) => {
+      const [listed] = (await archive.list()).finished
+      const [chunk] = await archive.listChunks((await archive.readManifest(listed)).topics.flatMap(savedLogs).at(-1)!)
+      return [chunk.key, `backups/00000001-${listed.sha256}.json`]
+    })
+    const store = new FolderStore(fixture.tool.world.disk, { type: 'folder', root: FOLDER, createsRoot: false })
+    for (const key of keys) {
+      const whole = await store.get(key, signal)
+      // The eighth byte of a chunk is in a base offset, which the CRC of its batch does not cover.
+      for (const damaged of [Buffer.from(whole).fill(9, 7, 8), whole.subarray(0, -1), undefined]) {
+        await (damaged === undefined ? store.delete(key, signal) : store.put(key, damaged, signal))
+        await assert.rejects(fixture.restore(), { code: 'BACKUP_DAMAGED', message: /orders-0, offsets 0|\.json/ })
+        assert.deepEqual([(await fixture.run(verify)).problems.length, await fixture.topics()], [1, []])
+      }
+      await store.put(key, whole, signal)
     }
-    await store.put(key, whole, signal)
+    assert.deepEqual((await fixture.run(verify)).problems, [])
   }
-  assert.deepEqual((await fixture.run(verify)).problems, [])
-})
+)
 
 scenario('a key is not lost when compaction replaces its value between the cut and the copy', async (fixture) => {
   await create(fixture, { 'cleanup.policy': 'compact', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0' })

@@ -102,7 +102,7 @@ for (const kind of [
   })
 }
 
-test('a batch that begins within the one before it is named and left out', () => {
+test('a batch that begins within the one before it is reported and omitted', () => {
   const selection = new Selection({ ...LOG, cutOffset: LOG.endOffset }, new Commits(Infinity))
   const records = [{ value: 'a' }, { value: 'b' }]
   const batches = [0, 1, 3].map((baseOffset) => new RecordBatch(encodeBatch({ baseOffset, records, timestamp: 1 }), 0))

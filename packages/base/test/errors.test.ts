@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm'
 import { copyReason, errorText, hasReason, OdradekError } from '../src/errors.ts'
 import { FieldReader } from '../src/fields.ts'
 
-test('an error of another realm, a list of errors and any thrown value have a text', () => {
+test('an error of another realm, a list of errors and any thrown value have a message', () => {
   const thrown = [
     runInNewContext('new Error("a")'),
     new DOMException('b'),

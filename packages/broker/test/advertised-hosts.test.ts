@@ -40,7 +40,7 @@ test('a listener without a host gets a host that the other nodes can use', async
   }
 })
 
-test('the start names each listener that other nodes cannot reach, and the setting to change', async () => {
+test('startup reports each listener that other nodes cannot reach, and the setting to change', async () => {
   const known: Record<string, string[]> = { a: ['10.0.0.1'], debian: ['127.0.1.1'] }
   const warnings = async (settings: Record<string, string>) => {
     const lines: string[] = []

@@ -202,7 +202,7 @@ describe('the console commands', { timeout: 540_000 }, () => {
     }
   })
 
-  test('a broker that does not answer is reported while the command keeps trying', async () => {
+  test('a broker that does not respond is reported while the command keeps trying', async () => {
     const consumer = start('kafka-console-consumer', [
       '--bootstrap-server',
       'localhost:1',

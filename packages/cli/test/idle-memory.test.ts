@@ -80,7 +80,7 @@ test('a release returns freed buffers that lie between buffers in use', { skip: 
   assert.ok(Number(stdout) > 50 * MB, `${stdout}${stderr}`)
 })
 
-test('a server starts where /proc is hidden, so that Node cannot tell its memory', () => {
+test('a server starts where /proc is hidden, so that Node cannot determine its memory', () => {
   const program = `import { watchLoads } from '${MODULE}'
     const fail = () => { throw new Error('ENOENT: no such file or directory, uv_resident_set_memory') }
     process.memoryUsage = Object.assign(fail, { rss: fail })

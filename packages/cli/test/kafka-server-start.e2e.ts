@@ -92,7 +92,7 @@ test('a broker without reachable controllers stops at once on SIGTERM', { timeou
   assert.ok(performance.now() - since < 8_000)
 })
 
-test('a background node serves clients when the command ends, writes kafkaServer.out, and is found by kafka-server-stop', async () => {
+test('a background node serves clients when the command exits, writes kafkaServer.out, and is found by kafka-server-stop', async () => {
   const { status, stderr } = run('kafka-server-start.mjs', '-daemon', properties)
   assert.deepEqual([status, stderr], [0, ''])
   const output = join(folder, 'logs/kafkaServer.out')

@@ -26,7 +26,7 @@ async function run(args: readonly string[]): Promise<{ exitCode: number; stdout:
   return { exitCode, stdout, stderr }
 }
 
-test('kafka-storage answers as Apache Kafka 4.3 does', async (t) => {
+test('kafka-storage responds as Apache Kafka 4.3 does', async (t) => {
   const goldens = openGoldens()
   const folder = mkdtempSync(join(tmpdir(), 'kafka-storage-')).replaceAll('\\', '/')
   t.after(() => rmSync(folder, { recursive: true }))

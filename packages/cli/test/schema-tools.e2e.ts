@@ -78,7 +78,7 @@ test('Protobuf has references, a chosen message, and longs in quotes', async () 
   assert.match(await consume(1, 'preserve.json.field.name=true'), /net_sum/)
 })
 
-test('a JSON Schema checks each line, beside a key without a schema', async () => {
+test('a JSON Schema checks each line, alongside a key without a schema', async () => {
   const { produce, consume } = tools('json-schema', 'events')
   const integer = 'org.apache.kafka.common.serialization.Integer'
   const properties = [

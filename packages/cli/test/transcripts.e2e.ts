@@ -7,7 +7,7 @@ import { isRunHere, runTranscripts } from './support/run-transcripts.ts'
 
 const asked = process.env.TRANSCRIPT_TOOLS?.split(',')
 
-test("the commands answer as Apache Kafka 4.3's do", { timeout: 300_000 }, async (t) => {
+test("the commands respond as Apache Kafka 4.3's do", { timeout: 300_000 }, async (t) => {
   const goldens = openGoldens()
   await runTranscripts(t, goldens, {
     isCompared: ({ tool }) => isRunHere(tool) && (asked === undefined || asked.includes(tool)),

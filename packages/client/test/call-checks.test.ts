@@ -106,7 +106,7 @@ describe('a call', () => {
     assert.equal(said, 'deleteRecords(): each entry needs topic, partition, beforeOffset; one has no beforeOffset')
   })
 
-  test('is refused for text in place of a number, and the error quotes the text', async () => {
+  test('is refused for a string in place of a number, and the error quotes the string', async () => {
     const topicPartition = { topic: 't', partition: 0 }
     for (const [call, message] of [
       [
@@ -134,7 +134,7 @@ describe('a call', () => {
       assert.equal(await refusal(call), message)
   })
 
-  test('is refused for a time limit that is no number, an unknown choice, or a number that the protocol cannot hold', async () => {
+  test('is refused for a time limit that is not a number, an unknown choice, or a number that the protocol cannot hold', async () => {
     const limit = 'timeoutMs must be a number of ms, not'
     for (const [call, message] of [
       [() => admin.listTopics({ timeoutMs: '3s' }), `listTopics(): ${limit} "3s"`],

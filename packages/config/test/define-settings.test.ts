@@ -13,7 +13,7 @@ const settings = defineSettings(
   ({ name, text, expected }) => new Error(`${name}=${text} must be ${expected}`)
 )
 
-test('texts and values are read with their types, and missing settings get their defaults', () => {
+test('strings and values are read with their types, and missing settings get their defaults', () => {
   const defaults = { path: undefined, port: 80, enabled: true, store: 'in_memory', tags: [] }
   assert.deepEqual([settings.defaults, settings.read({ port: null, other: 'x' })], [defaults, defaults])
   const wanted = { path: '', port: 99, enabled: false, store: 'rocksDB', tags: ['a', 'b'] }

@@ -74,7 +74,7 @@ function toRows(entries: ConfigEntry[]): Row[] {
 }
 
 for (const state of facts.states) {
-  describe(`DescribeConfigs answers as Apache Kafka 4.3.1 does, state ${state.name}`, () => {
+  describe(`DescribeConfigs responds as Apache Kafka 4.3.1 does, state ${state.name}`, () => {
     const { config } = loadBrokerConfig({ properties: facts.static })
     config.reconfigure({ perBroker: map(state.perBroker), clusterWide: map(state.clusterWide) })
 
@@ -103,7 +103,7 @@ test('only the requested names are described', () => {
   )
 })
 
-test('the value of a topic override is described exactly, without blanks and signs', () => {
+test('the value of a topic override is described exactly, without whitespace or special characters', () => {
   const { config } = loadBrokerConfig({ properties: facts.static })
   const overrides = map({
     preallocate: ' TRUE ',

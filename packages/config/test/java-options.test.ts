@@ -9,7 +9,7 @@ const load = (options: string, overrides: Record<string, string> = {}) =>
     overrides
   })
 
-test('the list of URLs in KAFKA_OPTS allows its own and no others, also in dynamic settings', () => {
+test('the list of URLs in KAFKA_OPTS allows its own and no others, including in dynamic settings', () => {
   const key = 'listener.name.clients.sasl.oauthbearer.jwks.endpoint.url'
   const listed = '-Xmx1g -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file:/a,http://login.example/keys'
   assert.throws(() => load('', { [key]: 'http://login.example/keys' }), /or be listed in/)
@@ -21,7 +21,7 @@ test('the list of URLs in KAFKA_OPTS allows its own and no others, also in dynam
   )
 })
 
-test('a missing JAAS file is named when a listener needs it', () => {
+test('a missing JAAS file is reported when a listener needs it', () => {
   const { config } = load('-Djava.security.auth.login.config=/etc/jaas.conf')
   assert.throws(
     () => config.jaasConfig('CLIENTS', 'PLAIN'),
@@ -50,7 +50,7 @@ test('the settings of the former network threads are accepted, and point to odra
   )
 })
 
-test('a security setting that is misspelled or not supported stops the start', () => {
+test('a security setting that is misspelled or not supported stops startup', () => {
   const refused: [string, string, RegExp][] = [
     ['authoriser.class.name', 'x', /did you mean authorizer.class.name.*does not start/],
     ['ssl.client.authentication', 'required', /unknown security setting/],

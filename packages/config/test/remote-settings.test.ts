@@ -54,7 +54,7 @@ test("the settings of Aiven's plug-in and of LocalTieredStorage load without a w
   assertFields(remoteStoreSettings(other.config), { store: { root: '/remote/kafka-tiered-storage' } })
 })
 
-test('a copy lag beyond the local retention is reported at the start', () => {
+test('a copy lag beyond the local retention is reported at startup', () => {
   const warnings = (lagMs: string) =>
     load({ ...aiven, 'log.retention.hours': '1', 'log.remote.copy.lag.ms': lagMs }).warnings.join()
   assert.doesNotMatch(warnings('3600000'), /copy\.lag/)
@@ -108,7 +108,7 @@ test('an option that is not served is refused by its name', () => {
     assert.throws(() => load({ ...base, [name]: value }), { code: 'CONFIG_INVALID', message: new RegExp(name) }, name)
 })
 
-test('a broker without a storage manager has no tiered storage, and says so', () => {
+test('a broker without a storage manager has no tiered storage, and reports it', () => {
   const { config, warnings } = load(enabled)
   assert.equal(hasRemoteStorage(config), false)
   assert.match(warnings.join(), /has no effect without remote.log.storage.manager.class.name/)

@@ -120,7 +120,7 @@ test('an offset file with a damaged structure is refused', () => {
   }
 })
 
-test('a temporary error of another installation is recognized by its name, but is no instance of a subclass', () => {
+test('a temporary error of another installation is recognized by its name, but is not an instance of a subclass', () => {
   class Own extends RetriableError {}
   const errors = [Object.assign(new Error(), { name: 'RetriableException' }), new Own(), { name: 'RetriableException' }]
   assert.deepEqual(
@@ -129,7 +129,7 @@ test('a temporary error of another installation is recognized by its name, but i
   )
 })
 
-test('a text that is not Base64 is not read as bytes or as a decimal', () => {
+test('a string that is not Base64 is not read as bytes or as a decimal', () => {
   assert.deepEqual(json.readValue(logical('Decimal'), 'BOI='), new Decimal(1250n, 2))
   for (const text of ['12.50', '-125', '125'])
     assert.throws(() => json.readValue(logical('Decimal'), text), /not Base64/, text)

@@ -64,7 +64,7 @@ test('a whole float without a schema stays a float', () => {
   assert.equal(String(converter.fromConnect(null, row)), '{"price":10.0}')
 })
 
-test('a field of the row names the topic, also for a delete', () => {
+test('a field of the row names the topic, including for a delete', () => {
   const transform = extractNewRecordState({ 'route.by.field': 'to' })
   const events: ConnectValue[] = [
     { op: 'c', source, after: { to: 'north' } },
@@ -106,7 +106,7 @@ test('expanded JSON keeps all fields and digits, or stays text', () => {
     assert.equal(expand(text), undefined)
 })
 
-test('joined tables keep their keys apart, also in tombstones', () => {
+test('joined tables keep their keys apart, including in tombstones', () => {
   const transform = logicalTableRouter({ 'topic.regex': '(.*)_\\d', 'topic.replacement': '$1' })
   const { topic, key } = transform({ ...record, topic: 'items_1', key: { id: 1 } }) ?? assert.fail()
   assert.equal(topic, 'items')

@@ -32,7 +32,7 @@ test("numbers and dates leave the JsonConverter and the transforms as they leave
   assert.equal(wrong.length, 0, wrong.slice(0, 40).join('\n'))
 })
 
-test('a text of a whole number and an ISO time keep their value where Java refuses their form', () => {
+test('a string of a whole number and an ISO time keep their value where Java refuses their form', () => {
   const convert = (text: string, step: string): string => runPipeline(`{"a":"${text}"}\t${step}`)
   const cast = (text: string): string => convert(text, 'Cast$Value;spec=a:int16')
   for (const text of ['1000.0', ' 1000 ', '1e3']) assert.equal(cast(text), '[null,{"a":1000}]')

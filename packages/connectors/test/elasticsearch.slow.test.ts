@@ -183,7 +183,7 @@ test('a retry repeats neither written documents nor dead letters', async () => {
   assert.deepEqual([run.rejected, run.bodies()[1].match(/"_id":"\w"/g)], [[1], ['"_id":"c"']])
 })
 
-test("Confluent's class deletes for a tombstone, waits for its server, and needs no right to read mappings", async () => {
+test("Confluent's class deletes for a tombstone, waits for its server, and needs no permission to read mappings", async () => {
   const run = await open({}, createIndex().respond, CONFLUENT)
   await run.write([{ key: 'a', value: null }])
   assert.match(run.bodies()[0], /^{"delete"/)
@@ -252,7 +252,7 @@ test("Aiven's classes have the defaults of their originals", async () => {
   assert.deepEqual(away.waitsMs, [100, 200, 400, 800, 1600])
 })
 
-test('an index without a mapping gets that of the schema, and maps without text keys become entries', async () => {
+test('an index without a mapping gets that of the schema, and maps without string keys become entries', async () => {
   const counts: Schema = { type: 'MAP', keys: { type: 'INT32' }, values: { type: 'FLOAT64' } }
   const valueSchema: Schema = {
     type: 'STRUCT',
@@ -294,7 +294,7 @@ test('settings that contradict each other or are not served are refused by name'
     )
 })
 
-test('a response without a result for each document is no delivery', async () => {
+test('a response without a result for each document does not count as delivery', async () => {
   const records = ['a', 'b'].map((key) => ({ key, value: {} }))
   for (const body of [{}, { items: [{ index: { status: 200 } }] }]) {
     const run = await open({}, () => ({ status: 200, body }))
@@ -364,7 +364,7 @@ test('a missing index is created for a document, and only a passing refusal of t
   await assert.rejects((await open(existing, missing)).write([{ key: 'a', value: {} }]), /kept does not exist/)
 })
 
-test('a conflict without versions is repeated, and a refused mapping ends the task', async () => {
+test('a conflict without versions is repeated, and a refused mapping stops the task', async () => {
   const conflict = bulkServer(() => ({ status: 409, error: { type: 'version_conflict_engine_exception' } }))
   await assert.rejects(
     (await open({ 'key.ignore': 'true', 'max.retries': '1' }, conflict)).write([{ value: {} }]),
@@ -479,7 +479,7 @@ test('a deletion is repeated after an earlier document that has to wait', async 
   assert.equal(run.bodies()[1], run.bodies()[0])
 })
 
-test('a malformed document ends the task by default, and a skipped one still reaches the dead letter queue', async () => {
+test('a malformed document stops the task by default, and a skipped one still reaches the dead letter queue', async () => {
   await assert.rejects((await open({}, results(MALFORMED))).write(keyed('a')), /mapper_parsing/)
   const skips = { 'behavior.on.malformed.documents': 'ignore' }
   const run = await open({ ...skips, 'errors.tolerance': 'all' }, results(MALFORMED))
@@ -634,7 +634,7 @@ test('conflicts are kept apart by partition and by index, and requests have the 
   assert.equal(run.requests[0].headers.authorization, 'Basic dTpw')
 })
 
-test('a mapping is left alone when any index behind the name has a field beside its time', async () => {
+test('a mapping is left alone when any index behind the name has a field alongside its time', async () => {
   const body = { a: {}, b: { mappings: { properties: { '@timestamp': {}, own: {} } } } }
   const run = await open(
     {},

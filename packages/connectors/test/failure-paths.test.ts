@@ -248,7 +248,7 @@ test('a stream gives its messages before its failure, and confirms only stored p
   }
 })
 
-test('a stream with a full queue rests, which is no silence of the server', async () => {
+test('a stream with a full queue pauses, which does not count as server silence', async () => {
   const { seen, stream, keepAlive, wait } = replicate()
   keepAlive(18)
   assert.equal(seen.isPaused, false)

@@ -80,7 +80,7 @@ test('offsets that the source cannot continue at are refused', () => {
   assert.throws(() => source.checkOffsets?.({}, [{ partition: {}, offset: null }]), /filename/)
 })
 
-test('two sinks append to one file in turns, and a part of a line that cannot be removed ends the task', async (t) => {
+test('two sinks append to one file in turns, and a part of a line that cannot be removed stops the task', async (t) => {
   const disk = createMemoryDisk()
   const connector = fileSink(createNodeWorld({ disk }), '1')
   const write = async (value: string, file = '/lines') =>

@@ -99,7 +99,7 @@ test('settings that are invalid or not served are refused by name', async () => 
   await assert.rejects(open({ 'reporter.error.topic.name': 'errors' }), /reporter.bootstrap.servers/)
 })
 
-test('a delete names its key also when the URL has none, and never goes to the whole collection', async () => {
+test('a delete names its key even when the URL has none, and never goes to the whole collection', async () => {
   for (const [path, deleted] of [
     ['/all', '/all/a%2F'],
     ['/all/?v=1', '/all/a%2F?v=1'],

@@ -30,7 +30,7 @@ test('values are posted as lists; when a list is refused only its invalid values
   assert.deepEqual(run.rejected, [1])
 })
 
-test('a status that does not blame the record ends the task, also when errors are tolerated', async () => {
+test('a status that does not blame the record stops the task, even when errors are tolerated', async () => {
   for (const name of ['HttpSink', AIVEN])
     for (const status of [302, 401, 402, 404, 410, 415, 431]) {
       const run = await open(tolerant, () => ({ status }), name)
@@ -66,7 +66,7 @@ test('max.retries and errors.retry.timeout end an outage with the task, without 
   }
 })
 
-test('a record that alone keeps getting 500 is rejected, and a server that fails for all ends the task', async () => {
+test('a record that alone keeps getting 500 is rejected, and a server that fails for all stops the task', async () => {
   const settings: Settings[] = [
     { 'max.retries': '1' },
     { 'errors.retry.timeout': '10' },
@@ -140,7 +140,7 @@ test('requests go through the proxy of the settings', async () => {
   assert.equal(run.requests[0].proxy, 'http://p:3128/')
 })
 
-test('requests share a connection, and one that the server has dropped is no failure', async () => {
+test('requests share a connection, and one that the server has dropped is not a failure', async () => {
   const ports: unknown[] = []
   await using server = createServer((request, response) => {
     if (ports.push(request.socket.remotePort) === 3) request.socket.destroy()
@@ -236,7 +236,7 @@ test('a refused batch is not sent as a whole again when one of its records has t
   assert.deepEqual(run.bodies(), ['[1,2,3]', '[1]', '[2]', '[2]', '[3]'])
 })
 
-test('a suspect record waits for its dead letter, and is forgotten with its partition', async () => {
+test('a suspected poison record waits for its dead letter, and is forgotten with its partition', async () => {
   const run = await open({ ...tolerant, 'max.retries': '0' }, echo)
   await assert.rejects(run.write(values('500', '503')), /503/)
   run.sink.release?.([])

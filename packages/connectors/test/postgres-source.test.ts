@@ -105,7 +105,7 @@ test('an offset without a format keeps the keys of its topics', async () => {
   for (const one of [position, { ...START, tables: '7', scope: 'x' }]) assert.deepEqual(fromOffset(toOffset(one)), one)
 })
 
-test('changes of a table that is not copied are left out only during the first snapshot', async () => {
+test('changes of a table that is not copied are omitted only during the first snapshot', async () => {
   assert.equal((await stream([INSERT], { position: { tables: '5' } })).length, 0)
   assert.equal((await stream([INSERT], { position: { tables: '5', scope: '' } })).length, 1)
   const settings = { 'snapshot.include.collection.list': 'public.other' }

@@ -49,7 +49,7 @@ test("Debezium's infinities become the greatest value of their type in Parquet, 
   }
 })
 
-test('Parquet keeps -0 beside 0, and has no bounds by which a reader would skip NaN', async () => {
+test('Parquet keeps -0 alongside 0, and has no bounds by which a reader would skip NaN', async () => {
   const values = Array.from({ length: 100 }, (_, at) => [0, -0, Number.NaN, 3][at % 4])
   const file = await writeFile(PARQUET, column({ type: 'FLOAT32' }, ...values))
   assert.deepEqual(

@@ -361,7 +361,7 @@ test('credentials come from the environment, and are read again when the store r
   assert.equal(uploads(run).length, 1)
 })
 
-test('files of keys and headers have the rows of their file of values, also after a crash between them', async () => {
+test('files of keys and headers have the rows of their file of values, even after a crash between them', async () => {
   let isDown = () => false
   const store = createStore(() => isDown())
   const settings = {
@@ -674,7 +674,7 @@ test('a release leaves the other partitions of its topic, and the same partition
   )
 })
 
-test('a time that the files have without its unit is named once', async () => {
+test('a time that the files have without its unit is reported once', async () => {
   const at = { type: 'INT64', name: 'io.debezium.time.MicroTimestamp' } as const
   const record = { valueSchema: { type: 'STRUCT', fields: [{ name: 'at', schema: at }] }, value: { at: 1 } } as const
   for (const [format, hasTypes, count] of [

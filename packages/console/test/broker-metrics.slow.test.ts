@@ -50,7 +50,7 @@ test('a console that is opened late shows the past of its broker', patient, asyn
   assert.doesNotMatch(await shown.page('/brokers/1'), /figures/)
 })
 
-test('the overview names the cluster, and ranks groups by lag and topics by traffic', patient, async () => {
+test('the overview shows the cluster name, and ranks groups by lag and topics by traffic', patient, async () => {
   await using kafka = await startKafka({ topics: ['calm', 'hot'] })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
   const nextMinute = () => kafka.clock.advance(MINUTE_MS - (kafka.clock.now() % MINUTE_MS) + 10)
@@ -200,7 +200,7 @@ test('a large cluster is sampled rarely until a chart is read, and one with a hi
   assert.equal(await samplesIn(100), 0)
 })
 
-test('the counts and pages of a broker equal those of a listing, also with a broker down', patient, async (t) => {
+test('the counts and pages of a broker equal those of a listing, even with a broker down', patient, async (t) => {
   await using kafka = await startKafka({ brokers: 3, logLevel: 'OFF' })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
   const names = Array.from({ length: 60 }, (_, index) => `Topic-${index}`)

@@ -40,32 +40,38 @@ test('a record for a missing partition is refused, and no other one', patient, a
   assert.match(await shown.submit('/topics/two/records', { value: 'a', partition: '2' }), /^404 .*no partition 2/s)
 })
 
-test('pages, resets and sent keys follow the changes of a topic, also those of another tool', patient, async () => {
-  const admin = client.admin()
-  const expect = async (count: number): Promise<void> => {
-    const { partitions } = await call('GET', '/topics/growing')
-    assert.equal(partitions.filter(({ end }: { end?: number }) => end !== undefined).length, count)
-    assert.ok(count - 1 in (await call('POST', '/groups/none/reset', { topic: 'growing', to: 'end', isDryRun: true })))
-    await using producer = client.producer()
-    for (const key of 'abcd') {
-      const { partition } = await call('POST', '/topics/growing/records', { key, value: '' })
-      assert.equal(partition, (await producer.send('growing', { key, value: '' })).partition)
+test(
+  'pages, resets and sent keys follow the changes of a topic, including those of another tool',
+  patient,
+  async () => {
+    const admin = client.admin()
+    const expect = async (count: number): Promise<void> => {
+      const { partitions } = await call('GET', '/topics/growing')
+      assert.equal(partitions.filter(({ end }: { end?: number }) => end !== undefined).length, count)
+      assert.ok(
+        count - 1 in (await call('POST', '/groups/none/reset', { topic: 'growing', to: 'end', isDryRun: true }))
+      )
+      await using producer = client.producer()
+      for (const key of 'abcd') {
+        const { partition } = await call('POST', '/topics/growing/records', { key, value: '' })
+        assert.equal(partition, (await producer.send('growing', { key, value: '' })).partition)
+      }
     }
+    await expect(1)
+    await shown.submit('/topics/growing/partitions', { count: '3' })
+    await expect(3)
+    await admin.createPartitions({ growing: 5 })
+    while ((await admin.describeTopics(['growing'])).get('growing')?.partitions.length !== 5);
+    await expect(5)
+    await admin.deleteTopics(['growing'])
+    while ((await admin.listTopics()).has('growing'));
+    for (const rest of ['', '/groups', '/producers'])
+      assert.equal((await call('GET', `/topics/growing${rest}`)).status, 404)
+    assert.equal((await call('POST', '/topics/growing/records', { value: '' })).status, 404)
+    await call('POST', '/topics', { name: 'growing', partitions: 2 })
+    await expect(2)
   }
-  await expect(1)
-  await shown.submit('/topics/growing/partitions', { count: '3' })
-  await expect(3)
-  await admin.createPartitions({ growing: 5 })
-  while ((await admin.describeTopics(['growing'])).get('growing')?.partitions.length !== 5);
-  await expect(5)
-  await admin.deleteTopics(['growing'])
-  while ((await admin.listTopics()).has('growing'));
-  for (const rest of ['', '/groups', '/producers'])
-    assert.equal((await call('GET', `/topics/growing${rest}`)).status, 404)
-  assert.equal((await call('POST', '/topics/growing/records', { value: '' })).status, 404)
-  await call('POST', '/topics', { name: 'growing', partitions: 2 })
-  await expect(2)
-})
+)
 
 test('an edited record keeps the bytes of its untouched fields', patient, async () => {
   const headers = [
@@ -141,7 +147,7 @@ test('the checkup reports a share group without consumers', patient, async () =>
   assert.match(await shown.page('/checkup'), /without a running consumer.*workers \(2 records\)/s)
 })
 
-test('the page of a group tells that records of its member have waited for long', patient, async () => {
+test('the page of a group shows that records of its member have waited for long', patient, async () => {
   await client.producer().sendBatch(
     'old',
     [...'abc'].map((value) => ({ value, timestamp: Date.now() - 3_600_000 }))
@@ -197,7 +203,7 @@ test('the overview has no good verdict while the groups cannot be listed', patie
   ])
 })
 
-test('a live stream tells when its broker has gone, and when it is back', { timeout: 60_000 }, async () => {
+test('a live stream reports when its broker has gone, and when it is back', { timeout: 60_000 }, async () => {
   const request = {
     method: 'GET',
     url: '/api/topics/two/live',

@@ -35,7 +35,7 @@ test('a full disk is an error, and a grown internal topic a warning', async () =
   await eventually(async () => assert.deepEqual(await checks(), ['error disks-full', 'warning internal-topics-grown']))
 })
 
-test('a directory that hangs is told from one that has failed', async () => {
+test('a directory that hangs is distinguished from one that has failed', async () => {
   const directories = ['REQUEST_TIMED_OUT', 'KAFKA_STORAGE_ERROR'].map((code, index) => ({
     path: `/${index}`,
     error: { code }
@@ -72,7 +72,7 @@ test('the advice for a partition without a leader depends on whether its brokers
   assert.match(advice('up', []), /waits until it knows the most complete log/)
 })
 
-test('a controller that has returned with a new disk is named', () => {
+test('a controller that has returned with a new disk is reported', () => {
   const seen = (replicaId: number, at: number) => ({ replicaId, lastFetchTimestamp: at, lastCaughtUpTimestamp: at })
   const quorum = {
     leaderId: 1,

@@ -212,7 +212,7 @@ test('the topics of the schema registry and of tiered storage are guarded too', 
   assert.match(await shown.submit('/topics/_schemas/empty', { confirmed: 'true', end: '0' }), /^403/)
 })
 
-test('a topic that another program seems to own is changed only after a question that says so', async () => {
+test('a topic that another program seems to own is changed only after a confirmation that explains this', async () => {
   const compacted = (name: string) => ({ name, configs: { 'cleanup.policy': 'compact' } })
   await client.admin().createTopics(['sales-sold-changelog', ...['etl', 'types', 'prices'].map(compacted)])
   await send('etl', [{ key: '["files",{"filename":"a"}]', value: '{"position":1}' }])

@@ -18,7 +18,7 @@ const get = (shown: Console, url: string, { user = '', signal = new AbortControl
     signal
   })
 
-test('the open streams of one user leave room for pages and for other users, and a list leaves out a flood of headers', async () => {
+test('the open streams of one user leave room for pages and for other users, and a list omits a flood of headers', async () => {
   await using kafka = await startKafka({ topics: ['events'] })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
   const clients = clientsOf(client, {})

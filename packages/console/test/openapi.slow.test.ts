@@ -72,7 +72,7 @@ async function firstRecords({ body }: Response): Promise<string> {
   return assert.fail('the stream has ended without records')
 }
 
-test('every operation answers as its description says', { timeout: 120_000 }, async () => {
+test('every operation responds as its description says', { timeout: 120_000 }, async () => {
   const config = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS'

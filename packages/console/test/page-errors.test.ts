@@ -29,7 +29,7 @@ test('the menu leads to the nodes, and marks them on the pages of their tasks', 
   }
 })
 
-test('a wrong or empty field is named by its label', async () => {
+test('a wrong or empty field is reported by its label', async () => {
   assert.equal(readFailure(await shown.page('/nodes/replicas?factor=')), 'Fill in Replicas')
   assert.equal(
     readFailure(await shown.page('/nodes/replicas?factor=1&minIsr=two')),

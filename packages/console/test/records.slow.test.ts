@@ -129,7 +129,7 @@ test('integers and Protobuf are read without a schema, and other bytes are marke
   assert.match(await shown.page('/topics/bytes/records/0/4'), /0000 {2}89 50 4e 47 ff +\.PNG\./)
 })
 
-test('records of aborted and open transactions can be left out', patient, async () => {
+test('records of aborted and open transactions can be omitted', patient, async () => {
   await using producer = client.producer({ transactionalId: 'undecided' })
   await producer.initTransactions()
   for (const key of ['committed', 'aborted', 'open']) {
@@ -143,7 +143,7 @@ test('records of aborted and open transactions can be left out', patient, async 
 })
 
 test(
-  'a live stream has the records of a partition that was added, also while its client was away',
+  'a live stream has the records of a partition that was added, even while its client was away',
   patient,
   async () => {
     const console = new Console({ clients: clientsOf(client, {}) })

@@ -65,7 +65,7 @@ test('another host name, another origin and a socket of another site are refused
   })
 })
 
-test('every inserted text is escaped once, also in lists', () => {
+test('every inserted text is escaped once, including in lists', () => {
   const escaped = '&lt;&gt;&amp;&quot;&#39;'
   const text = `<>&"'`
   assert.equal(html`<p>${[text, html`<b>${text}</b>`, 0, false]}</p>`.text, `<p>${escaped}<b>${escaped}</b>0</p>`)
@@ -154,7 +154,7 @@ test('an empty password and a quota that is not positive are refused, and * is t
   assert.throws(() => parseQuotaEntity('group=a'), { code: 'USAGE' })
 })
 
-test("a worker's refusal or a foreign page is no success, and shows no login", async () => {
+test("a worker's refusal or a foreign page is not a success, and shows no login", async () => {
   const connectUrl = 'http://ann:secret@127.0.0.1:1'
   const refusal = JSON.stringify({ message: connectUrl })
   for (const [action, status, body, shown] of [

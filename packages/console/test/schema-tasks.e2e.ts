@@ -35,7 +35,7 @@ function steps(browser: Browser) {
   }
 }
 
-test('a schema is registered, evolved, used and deleted, and a connector names the record that it fails at', {
+test('a schema is registered, evolved, used and deleted, and a connector reports the record that it fails at', {
   skip: program === undefined && 'no Chromium is installed',
   timeout: 240_000
 }, async () => {

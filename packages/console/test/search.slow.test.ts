@@ -70,7 +70,7 @@ test('the pages of a read or a search have every matching record once, in the or
     }
 })
 
-test('a search that has not reached the end does not deny a record, and says how much is left', async () => {
+test('a search that has not reached the end does not deny a record, and reports how much is left', async () => {
   await client.producer().sendBatch(
     'far',
     Array.from({ length: 21_000 }, (_, index) => ({ key: `o-${index}`, value: '' }))
@@ -112,7 +112,7 @@ test('a search that looks like a condition and is none gets a hint', () => {
   ])
 })
 
-test('text is told from other bytes at every position', () => {
+test('text is distinguished from other bytes at every position', () => {
   for (let at = 0; at < 10; at++)
     for (let byte = 0; byte < 256; byte++) {
       const bytes = Buffer.from(' ~ \x7f    é ')

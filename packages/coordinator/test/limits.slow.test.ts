@@ -152,7 +152,7 @@ function initAs(bench: TransactionBench, owner: string, transactionalId: string)
   )
 }
 
-test('a job with a new transactional id for each checkpoint runs on, also after a failover, and its old producers stay fenced', async () => {
+test('a job with a new transactional id for each checkpoint runs on, even after a failover, and its old producers stay fenced', async () => {
   const bench = await TransactionBench.start({ stateBytesMax })
   const exists = (id: string) => bench.state(id)?.errorCode === NONE
   await initAs(bench, 'alice', 'shop')

@@ -60,7 +60,7 @@ test('the times of a fault count for all brokers together', async () => {
   )
 })
 
-test('a pause holds delayed requests and late responses, also when it begins again at once', async () => {
+test('a pause holds delayed requests and late responses, even when it begins again at once', async () => {
   const { brokers, faults, response, send, after } = setUp()
   send(faults, { proceed: async () => response })
   injectInto(brokers, 'Produce', { delayMs: 10, times: 1 })

@@ -14,7 +14,7 @@ import { startKafka } from '../src/start-kafka.ts'
 const host = '127.0.0.1'
 const logLevel = 'OFF'
 
-test('a start that fails for a broker, a topic or the console leaves nothing running', async () => {
+test('a startup that fails for a broker, a topic or the console leaves nothing running', async () => {
   const port = await freePort()
   const assertFree = async (...ports: number[]): Promise<void> => {
     for (const each of ports) assert.equal(await isInUse({ host, port: each }), false, `port ${each}`)

@@ -132,7 +132,7 @@ test('validateOnly reaches the broker, and no leader is awaited', async (t) => {
   assert.deepEqual(calls('describeTopics'), [])
 })
 
-test('existing topics are no error, unless another topic has one', async (t) => {
+test('existing topics are not an error, unless another topic has one', async (t) => {
   const { admin, native } = start(t)
   const create = () => admin.createTopics({ topics: [{ topic }, { topic: 'b' }] })
   native.createTopics = () => keyed({}, { a: 'TOPIC_ALREADY_EXISTS' })

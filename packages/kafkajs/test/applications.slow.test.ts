@@ -168,7 +168,7 @@ test('a missing offset does not send a group back to its beginning', async () =>
   assert.equal(await committed(), '2')
 })
 
-test('a partitioner may return text, and gets an error at once for a missing partition', async () => {
+test('a partitioner may return a string, and gets an error at once for a missing partition', async () => {
   await newTopic('partitioners')
   const sendTo = async (partition: unknown) => {
     const sender = await producer({ createPartitioner: () => () => partition as number })
@@ -209,7 +209,7 @@ test('every event can have listeners, and requests without a response are report
   )
 })
 
-test('settings may be null, or text from the environment', async () => {
+test('settings may be null, or strings from the environment', async () => {
   const open = {
     clientId: null,
     ssl: null,

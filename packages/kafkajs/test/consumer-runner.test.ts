@@ -193,7 +193,7 @@ for (const code of [
   'UNKNOWN_MEMBER_ID',
   'GROUP_AUTHORIZATION_FAILED'
 ] as const)
-  test(`a commit that gets ${code} leaves its offset uncommitted, and only a rebalance is no crash`, async (t) => {
+  test(`a commit that gets ${code} leaves its offset uncommitted, and only a rebalance does not cause a crash`, async (t) => {
     const commitSync = t.mock.fn(refuse(code))
     const { runner } = run(t, {}, { onCrash() {} }, { commitSync })
     await until(() => commitSync.mock.callCount() > 0)
@@ -220,7 +220,7 @@ for (const [event, committed] of [
   ['onRevoked', [1]],
   ['onLost', []]
 ] as const)
-  test(`after ${event} the heartbeat of a handler fails, and its error is no crash`, async (t) => {
+  test(`after ${event} the heartbeat of a handler fails, and its error does not cause a crash`, async (t) => {
     const { runner, payload, handler, notify, commits } = await holdBatch(t)
     await payload.heartbeat()
     const notified = notify(event)

@@ -153,7 +153,7 @@ test('a handler of a lost partition neither commits nor seeks after the partitio
   assert.deepEqual(seeks, [])
 })
 
-test('a rebalance waits for its commit, and goes on when that fails', async (t) => {
+test('a rebalance waits for its commit, and continues when that fails', async (t) => {
   const { native, notify, advance } = await running(t, {}, false)
   const response = Promise.withResolvers<void>()
   native.commitSync = () => response.promise
@@ -303,7 +303,7 @@ test('a batch from before a seek resolves nothing, and commits only the offsets 
   assert.deepEqual(commits, ['1@7'])
 })
 
-test('the last message commits the markers after it, and a commit that the group has overtaken is no crash', async (t) => {
+test('the last message commits the markers after it, and a commit that the group has overtaken does not cause a crash', async (t) => {
   const { native, deliver, finish, commits, crashes } = await running(t)
   native.consumedOffsets = () => [{ ...ASSIGNED[0], offset: 9 }]
   await deliver({ 0: [4] }).then(() => finish())

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseOffset, parsePartition, parseTimestamp } from '../src/numbers.ts'
 
-test('offsets and partitions are numbers or whole numbers in text', () => {
+test('offsets and partitions are numbers or whole numbers in strings', () => {
   assert.deepEqual(['7', 7, 7n, ' 7 ', '-2'].map(parseOffset), [7, 7, 7, 7, -2])
   assert.deepEqual(['0', 3].map(parsePartition), [0, 3])
 })

@@ -36,7 +36,7 @@ test('only a snapshot with all committed records makes the log unnecessary', asy
   assert.equal(await required(), 0)
 })
 
-test('a committed offset with a damaged digit does not stop the start', async () => {
+test('a committed offset with a damaged digit does not stop startup', async () => {
   const { disk, required } = await afterCommit(20)
   await disk.writeFileAtomic(`${FOLDER}/committed-offset`, Buffer.from(`${offsetName(920)}\n${offsetName(20)}\n`))
   assert.equal(await required(), 0)

@@ -67,7 +67,7 @@ test('a further directory is formatted only on request, for the same cluster and
   assert.deepEqual(await world.disk.readFile('/data/meta.properties'), before)
 })
 
-test('a directory with a log beside the files of its formatting is not half formatted', async () => {
+test('a directory with a log alongside the files of its formatting is not half formatted', async () => {
   for (const name of ['t-0', '__cluster_metadata-0/00000000000000000000.log']) {
     const world = testWorld()
     await formatStorage(world, { config: dynamic, clusterId, standalone: true })

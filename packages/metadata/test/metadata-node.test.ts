@@ -197,7 +197,7 @@ test('a log without its beginning and without a snapshot is not mistaken for an 
   await assert.rejects(openNode(testWorld({ disk })))
 })
 
-test('a damaged quorum-state stops the start with a clear error', async () => {
+test('a damaged quorum-state stops startup with a clear error', async () => {
   const disk = createMemoryDisk()
   {
     await using opened = await openNode(testWorld({ disk }))
@@ -229,7 +229,7 @@ test('an operation too large for one batch is refused, and the node keeps runnin
   assert.equal((await node.call('createTopics', create('still-here'))).topics[0].errorCode, 0)
 })
 
-test('a closed node answers that it is not the controller', async () => {
+test('a closed node responds that it is not the controller', async () => {
   const opened = await openNode(testWorld())
   await joinBroker(opened.node)
   await opened[Symbol.asyncDispose]()

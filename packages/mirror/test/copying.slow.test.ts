@@ -109,7 +109,7 @@ scenario(
   }
 )
 
-scenario('a topic that is replaced between two searches is copied from its start, beside another', async (flow) => {
+scenario('a topic that is replaced between two searches is copied from its start, alongside another', async (flow) => {
   await flow.createTopic('a', 'ab')
   await flow.createTopic('b', 'x')
   await flow.start({ 'west.consumer.auto.offset.reset': 'latest' })
@@ -193,19 +193,22 @@ scenario('a gap begins after the last copied record, and a quiet partition does 
   assert.match(flow.warnings(/were deleted/).join('\n'), /^.*offsets 2 to 2 of gap-0.*$/)
 })
 
-scenario('the last offset of each partition is published, also after a lost pair and for a new topic', async (flow) => {
-  await flow.createTopic('a', 'abc', 2)
-  await flow.send('a', 'de', 1)
-  await flow.start()
-  await flow.expectCopy('a', 'abcde')
-  await flow.west.sleep(1500)
-  assert.deepEqual(await readSyncs(flow, 'a', 0), ['0>0', '2>2'])
-  assert.deepEqual(await readSyncs(flow, 'a', 1), ['0>0', '1>1'])
+scenario(
+  'the last offset of each partition is published, including after a lost pair and for a new topic',
+  async (flow) => {
+    await flow.createTopic('a', 'abc', 2)
+    await flow.send('a', 'de', 1)
+    await flow.start()
+    await flow.expectCopy('a', 'abcde')
+    await flow.west.sleep(1500)
+    assert.deepEqual(await readSyncs(flow, 'a', 0), ['0>0', '2>2'])
+    assert.deepEqual(await readSyncs(flow, 'a', 1), ['0>0', '1>1'])
 
-  flow.west.inject('Produce', { error: 'INVALID_RECORD', times: 1 })
-  await flow.createTopic('a', 'fghi', 2)
-  await flow.west.until(async () => (await readSyncs(flow, 'a')).at(-1) === '3>6')
-})
+    flow.west.inject('Produce', { error: 'INVALID_RECORD', times: 1 })
+    await flow.createTopic('a', 'fghi', 2)
+    await flow.west.until(async () => (await readSyncs(flow, 'a')).at(-1) === '3>6')
+  }
+)
 
 scenario('the last offset of a quiet topic is published while another topic fills every poll', async (flow) => {
   await flow.createTopic('quiet', 'abc')

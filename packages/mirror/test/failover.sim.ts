@@ -95,7 +95,7 @@ scenario('each partition and topic of a group is translated by its own pairs', a
 })
 
 scenario(
-  'the groups of a replaced topic are translated with its own pairs only, also when its copy is new',
+  'the groups of a replaced topic are translated with its own pairs only, even when its copy is new',
   async (flow) => {
     await createCopyAhead(flow, 'west.a', [5])
     await flow.createTopic('a', 'a')

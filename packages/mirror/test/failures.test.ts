@@ -10,7 +10,7 @@ import { TaskRestarts } from '../src/task-restarts.ts'
 import { Topics } from '../src/topics.ts'
 import { createPair, failure, outcomes, topics, world } from './pairs.ts'
 
-test('a partition that delivers nothing between two checks is reported once, also while others deliver', () => {
+test('a partition that delivers nothing between two checks is reported once, even while others deliver', () => {
   const record = (topic: string, offset: number) => ({
     value: null,
     partition: { topic, partition: 0 },
@@ -75,7 +75,7 @@ test('settings without effect are reported by name', () => {
   )
 })
 
-test('a start that fails for good is not repeated', async () => {
+test('a start that fails permanently is not repeated', async () => {
   const denied = failure('TOPIC_AUTHORIZATION_FAILED', false)
   const context = { signal: new AbortController().signal, log: (message: string) => assert.fail(message) }
   await assert.rejects(
@@ -84,7 +84,7 @@ test('a start that fails for good is not repeated', async () => {
   )
 })
 
-test('a refused partition waits, is reported once, and goes on from its first refused record in growing tries', () => {
+test('a refused partition waits, is reported once, and continues from its first refused record with an increasing backoff', () => {
   let nowMs = 0
   const calls: string[] = []
   const consumer = {
@@ -123,7 +123,7 @@ test('a refused partition waits, is reported once, and goes on from its first re
   assert.equal(admit(0), 3)
 })
 
-test('a start is repeated after a temporary error, polls that keep failing pause, and a bug ends scheduled work', async (t) => {
+test('startup is repeated after a temporary error, polls that keep failing pause, and a bug ends scheduled work', async (t) => {
   const schedule = t.mock.fn((_: number, run: () => void) => world.timers.schedule(0, run))
   const quick = { ...world, timers: { ...world.timers, schedule } }
   const context = { signal: t.signal, log() {}, settings: {}, timeoutMs: 0 }

@@ -146,7 +146,7 @@ for (const [side, api] of [
 }
 
 scenario(
-  'denied ACLs are reported once and wait for their interval, and a missing authorizer is no problem',
+  'denied ACLs are reported once and wait for their interval, and a missing authorizer is tolerated',
   async (flow) => {
     await flow.createTopic('a', 'a')
     const first = await flow.start()
@@ -197,7 +197,7 @@ scenario('three processes start together on clusters whose metadata lags, and co
 })
 
 scenario(
-  'the status skips foreign records, and names a position beyond the end and a cluster that is away',
+  'the status skips foreign records, and reports a position beyond the end and a cluster that is away',
   async (flow) => {
     await flow.createTopic('a', 'abcdefg', 2)
     await flow.storeOffset(offsetKey('a'), { offset: 4 })

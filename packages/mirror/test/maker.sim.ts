@@ -21,7 +21,7 @@ async function refuseConnectors(flow: Flow, times: number): Promise<void> {
 }
 
 scenario(
-  'the leader writes changed connectors and deletes disabled ones, and a password is no change',
+  'the leader writes changed connectors and deletes disabled ones, and a password does not count as a change',
   async (flow) => {
     const checkpoints = { 'emit.checkpoints.enabled': 'true' }
     const countWrites = async () =>
@@ -43,13 +43,13 @@ scenario('a connector that cannot be written at first is written later', async (
   assert.match(flow.machine.errors.join(), /could not be configured/)
 })
 
-scenario('a connector that can never be written ends the process', async (flow) => {
+scenario('a connector that can never be written makes the process exit', async (flow) => {
   await refuseConnectors(flow, 100)
   const maker = await flow.start()
   assert.match(String(await maker.failure()), /west->east: MirrorSourceConnector could not be configured/)
 })
 
-scenario('a task that keeps failing is restarted three times, and then ends the process', async (flow) => {
+scenario('a task that keeps failing is restarted three times, and then makes the process exit', async (flow) => {
   await flow.createTopic('a')
   await flow.west.kafka.producer().send('a', { value: 'x'.repeat(1000) })
   const maker = await flow.start({ 'east.producer.max.request.size': '500' })
@@ -66,7 +66,7 @@ scenario('a worker that its group refuses is a failure of the process', async (f
   assert.match(String(await maker.failure()), /authoriz/i)
 })
 
-scenario('a start that fails or is stopped leaves no worker and no clients', async (flow) => {
+scenario('a startup that fails or is stopped leaves no worker and no clients', async (flow) => {
   for (const api of ['CreateTopics', 'JoinGroup'] as const) {
     using _ = flow.east.inject(api, { error: 'GROUP_AUTHORIZATION_FAILED' })
     const maker = flow.create()
@@ -83,7 +83,7 @@ scenario('a start that fails or is stopped leaves no worker and no clients', asy
 })
 
 scenario(
-  'a new flow with wrong settings creates nothing, and one that has run goes on with a misspelled setting',
+  'a new flow with wrong settings creates nothing, and one that has run continues with a misspelled setting',
   async (flow) => {
     const wrong: Settings[] = [
       { 'topics.exlude': 'secret' },

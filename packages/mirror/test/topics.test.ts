@@ -25,7 +25,7 @@ test("internal topics and the target's own records are not copied", () => {
   assert.deepEqual(names.filter(createPair({ topics: 'order' }).topicFilter()), ['heartbeats'])
 })
 
-test('a topic with a temporary error keeps being copied beside the others, and unused patterns are found', async () => {
+test('a topic with a temporary error keeps being copied alongside the others, and unused patterns are found', async () => {
   const responses = [outcomes({ a: partitions(1), b: partitions(2) }), outcomes({ a: partitions(3) }, { b: unknown })]
   const source = { listTopics: topics('a', 'b'), describeTopics: () => responses.shift() }
   const found = new Topics(createPair({ topics: 'a, b, c.*' }, source), () => undefined)
@@ -93,7 +93,7 @@ test('no copied ACL allows writing, and denials stay whole', async () => {
   )
 })
 
-test('an internal topic that another process has just created is no error', async () => {
+test('an internal topic that another process has just created is not an error', async () => {
   const admin = (code: string) => ({
     listTopics: topics(),
     createTopics: () => outcomes({}, { t: failure(code, false) })

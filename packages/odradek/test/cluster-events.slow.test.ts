@@ -17,7 +17,7 @@ async function events(...args: string[]): Promise<string[]> {
   return text.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line).message.replace(/ \([\w-]{22}\)/, '')))
 }
 
-test('topics, settings and reassignments are told in order, without secrets', async () => {
+test('topics, settings and reassignments are listed in order, without secrets', async () => {
   await using cluster = await startKafka({ brokers: 2 })
   await using kafka = new Kafka({ brokers: cluster.bootstrapServers })
   const admin = kafka.admin()
@@ -59,7 +59,7 @@ test('topics, settings and reassignments are told in order, without secrets', as
   await assert.rejects(Array.fromAsync(outdated), { code: 'METADATA_LOG_UNREADABLE', message: /FENCED_LEADER_EPOCH/ })
 })
 
-test('a log whose beginning is deleted is told from its oldest snapshot on, over the network and from the disk', async (t) => {
+test('a log whose beginning is deleted is listed from its oldest snapshot on, over the network and from the disk', async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'odradek-events-'))
   t.after(() => rmSync(dataDir, { recursive: true }))
   const config = {

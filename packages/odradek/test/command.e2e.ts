@@ -127,7 +127,7 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     assert.doesNotMatch(without.output(), /console:? +http:/i)
   })
 
-  test('ends with a message when the port that was chosen for the console is taken', async () => {
+  test('exits with a message when the port that was chosen for the console is taken', async () => {
     const { port, server } = await listening()
     const { status, stderr } = run(bin, 'start', '--ephemeral', '--port', '0', '--console', String(port))
     server.close()
@@ -151,7 +151,7 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     assert.equal(await node.stop(), 0)
   })
 
-  test('the admin of --secure reads the events, and the doctor gives a user without rights no verdict', async (t) => {
+  test('the admin of --secure reads the events, and the doctor gives a user without permissions no verdict', async (t) => {
     const data = join(folder, 'secure-events')
     const port = await freePort()
     const listeners = `listeners=SASL_SSL://127.0.0.1:${port},CONTROLLER://127.0.0.1:${await freePort()}`
@@ -207,7 +207,7 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     ['npm', { npm_lifecycle_script: "'odradek'" }],
     ['Yarn 1', { npm_lifecycle_script: undefined, npm_lifecycle_event: 'odradek' }]
   ] as const)
-    test(`stops cleanly when the shell that ${manager} runs it in ends`, async () => {
+    test(`stops cleanly when the shell that ${manager} runs it in exits`, async () => {
       const data = join(folder, `of ${manager}`)
       const env = { ...process.env, ...variables }
       const shell = spawn('sh', ['-c', `'${bin}' --data '${data}' --port 0; exit`], {
@@ -245,7 +245,7 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     for (const path of shown) assert.ok(existsSync(join(import.meta.dirname, '../../..', path.trim())), path)
   })
 
-  test('limits the heap of a broker, also without a command, and not that of a tool', () => {
+  test('limits the heap of a broker, even without a command, and not that of a tool', () => {
     // The launcher listens for the start of a server before it loads any.
     const report = `data:text/javascript,process.on('newListener',(name)=>name==='odradek:started'&&process.exit(7))`
     const status = (...args: string[]) =>
@@ -289,7 +289,7 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     assert.equal(await node.stop(), 0)
   })
 
-  test('starts no new cluster beside the logs of one whose metadata is gone', async () => {
+  test('starts no new cluster alongside the logs of one whose metadata is gone', async () => {
     const [data, more] = [join(folder, 'gone'), join(folder, 'more')]
     const args = ['start', '--data', data, '--port', '0', '--override', `log.dirs=${data},${more}`]
     await (await started(bin, ...args)).stop()

@@ -69,7 +69,7 @@ describe('one broker', () => {
     await producer.send('orders', { partition, timestamp, value: 'x' })
   }
 
-  test('has no findings, also while a group reads', async () => {
+  test('has no findings, even while a group reads', async () => {
     await send(0)
     await using consumer = client.consumer({ groupId: 'at-work', autoOffsetReset: 'earliest' })
     consumer.subscribe(['orders'])
@@ -138,7 +138,7 @@ describe('one broker', () => {
     await producer.abortTransaction()
   })
 
-  test('tells that a group waits for its rebalance, but only when asked about that group', {
+  test('reports that a group waits for its rebalance, but only when asked about that group', {
     timeout: 60_000
   }, async () => {
     const admin = client.admin()

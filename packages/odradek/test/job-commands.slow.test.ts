@@ -88,7 +88,7 @@ test('the options of backup and restore have their effect', async () => {
   assert.match(await succeed('restore saved --backup 1 --skip-existing'), /it already exists.*Restored 0 topics/s)
 })
 
-test('a damaged backup fails its verification, and an interrupted command says how to go on', async () => {
+test('a damaged backup fails its verification, and an interrupted command explains how to resume', async () => {
   await succeed('produce logs', 'line\n')
   await succeed('backup damaged --topic logs')
   await assertFails('backup damaged --verify', /Run the same command again/, { signal: AbortSignal.abort() })

@@ -92,7 +92,7 @@ test('open and late transactions are reported, and groups by their protocol', { 
   await producer.abortTransaction()
 })
 
-test('the lag of a share group leaves out the records that it has accepted', { timeout: 120_000 }, async () => {
+test('the lag of a share group omits the records that it has accepted', { timeout: 120_000 }, async () => {
   await using kafka = await startKafka({ topics: ['jobs'], config: metricsConfig })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
   const send = (count: number) => client.producer().sendBatch('jobs', Array(count).fill({ value: 'x' }))

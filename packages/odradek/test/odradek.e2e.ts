@@ -74,7 +74,7 @@ const lines = (text: string): unknown[] =>
     .map((line) => JSON.parse(line))
 
 describe('odradek topic', () => {
-  test('creates, lists, describes, extends and deletes topics, and names the one that failed', async () => {
+  test('creates, lists, describes, extends and deletes topics, and reports the one that failed', async () => {
     assert.deepEqual(await run(['topic', 'create', 'a', 'b', '-p', '2', '-c', 'retention.ms=1000']), {
       code: 0,
       out: 'created a\ncreated b\n',

@@ -32,7 +32,7 @@ describe('a record as a line of JSON', () => {
     ])
   })
 
-  test('has its time in ms or ISO 8601, and its partition, also when they are written as strings', () => {
+  test('has its time in ms or ISO 8601, and its partition, even when they are written as strings', () => {
     const at = Date.UTC(2024, 2, 5, 10)
     for (const timestamp of ['"2024-03-05T10:00:00Z"', '"1709632800000"', '1709632800000'])
       assert.equal(read(`{"value":"","timestamp":${timestamp}}`).timestamp, at)

@@ -77,7 +77,7 @@ describe('odradek start --brokers', () => {
     assert.match(refusal(), /three holds a cluster: start it with --brokers N/)
   })
 
-  test('gives each broker a port for metrics, restarts a killed one with its records, and tells when one stays down', {
+  test('gives each broker a port for metrics, restarts a killed one with its records, and reports when one stays down', {
     timeout: 120_000
   }, async () => {
     const port = await freePort('127.0.0.1', 9)
@@ -123,7 +123,7 @@ describe('odradek start --brokers', () => {
     assert.equal(await cluster.stop(), 0)
   })
 
-  test('ends with the message of a broker that cannot start', async () => {
+  test('exits with the message of a broker that cannot start', async () => {
     const child = spawnSync(
       process.execPath,
       [bin, 'start', '--brokers', '3', '--ephemeral', '--port', '0', '--override', 'num.partitions=x'],

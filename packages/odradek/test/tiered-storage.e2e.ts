@@ -27,7 +27,7 @@ async function odradek(...args: readonly string[]): Promise<Record<string, unkno
     .map((line) => JSON.parse(line))
 }
 
-test('the console and the commands say why tiered storage is held up, and show the sizes when it works again', async (t) => {
+test('the console and the commands explain why tiered storage is held up, and show the sizes when it works again', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'odradek-tier-'))
   t.after(() => rmSync(folder, { recursive: true }))
   const tier = join(folder, 'store')
@@ -79,7 +79,7 @@ test('the console and the commands say why tiered storage is held up, and show t
   })
 })
 
-test('the doctor names remote records without a copy until they are given up', async (t) => {
+test('the doctor reports remote records without a copy until they are given up', async (t) => {
   const tier = mkdtempSync(join(tmpdir(), 'odradek-tier-'))
   t.after(() => rmSync(tier, { recursive: true }))
   const topics = [{ name: 'ledger', config: { 'local.retention.ms': 1 } }]

@@ -32,7 +32,7 @@ test('a request to the scrubbers is withdrawn when the wait for it fails', async
   assert.deepEqual([...settings], [])
 })
 
-test('a scrub names the brokers that have not checked all their logs', async () => {
+test('a scrub reports the brokers that have not checked all their logs', async () => {
   for (const [served, expected] of [
     [{ request: 'now', failures: 0 }, /^$/],
     [{ request: 'now', failures: 2 }, /2 logs were skipped/],

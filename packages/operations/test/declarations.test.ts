@@ -178,7 +178,7 @@ test('what a run would ignore is refused', () => {
   for (const name of ['kafka-cluster', '"*"']) assert.equal(parse(onCluster(name)).users[0].acls.length, 1)
 })
 
-test('a name without a value removes no rights, quotas or settings', () => {
+test('a name without a value removes no permissions, quotas or settings', () => {
   for (const spec of [
     '',
     '\n  quotas:',
@@ -200,7 +200,7 @@ test('the resources of two clusters are not applied to one', () => {
   )
 })
 
-test('a folder is read with its subfolders, and what is skipped is named', async () => {
+test('a folder is read with its subfolders, and what is skipped is reported', async () => {
   const { topics, subjects, skipped } = await read(
     {
       'k/a/topic.YML': TOPIC,
@@ -326,7 +326,7 @@ test('a module declares a topic however an export holds it', async () => {
   assert.deepEqual(skipped, [])
 })
 
-test('an export that looks like a declaration and is none is named', async () => {
+test('an export that looks like a declaration but is not one is reported', async () => {
   const { skipped } = await read({
     'a.mjs': `${DEFINE_TOPIC}export const a = topic('a'), format = (text) => text.trim()
       export const later = () => topic('b')

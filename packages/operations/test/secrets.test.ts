@@ -16,7 +16,7 @@ test('a secret is known by its name or by its value', () => {
   for (const [name, value] of Object.entries(secrets)) assert.ok(isSecret(name, value), name)
 })
 
-test('ordinary settings are no secrets', () => {
+test('ordinary settings are not secrets', () => {
   const settings = {
     'cache.bypass': 'true',
     'connection.url': 'jdbc:oracle:thin:@db:1521/shop',

@@ -224,7 +224,7 @@ test('the native decoders stream in this Node, and the fallback without their ha
   }
 })
 
-test('the fallback decoder tells a large output from a damaged input, and begins each frame at its start', () => {
+test('the fallback decoder distinguishes a large output from a damaged input, and begins each frame at its start', () => {
   const input = zstdCompressSync('abc')
   const open = (start: number, outputBytesMax: number) =>
     openNativeDecoder({ kind: 'zstd', input, start, end: input.length, outputBytesMax, withoutHandle: true })

@@ -18,7 +18,7 @@ import { LeaderChangeMessage, OffsetCommitValue, TopicRecord, VotersRecord } fro
 
 const hex = (text: string) => Buffer.from(text, 'hex')
 
-test('values keep their bytes while others are encoded, also after one that has failed halfway', () => {
+test('values keep their bytes while others are encoded, even after one that has failed halfway', () => {
   const values = Array.from({ length: 300 }, (_, offset) => ({ offset, metadata: 'm'.repeat((offset * 37) % 3000) }))
   const encoded = values.map((value) => {
     if (value.offset % 3 === 0)

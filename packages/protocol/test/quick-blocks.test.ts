@@ -152,7 +152,7 @@ function decodeBlocks(
 }
 
 for (const type of ['lz4', 'snappy'] as const) {
-  test(`${type}: blocks that are too large for the quick decoder give the same bytes, also beside a small one`, () => {
+  test(`${type}: blocks that are too large for the quick decoder give the same bytes, even alongside a small one`, () => {
     for (let seed = 0; seed < 5; seed++) {
       const elements = randomElements(createPrng(seed))
       const start = Buffer.from(decodeSnappy(Buffer.from(elements.snappy)) ?? assert.fail())

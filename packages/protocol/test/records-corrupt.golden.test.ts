@@ -134,7 +134,7 @@ test('every damaged batch is read as far as in Apache Kafka, and refused with th
   }
 })
 
-test('every damaged batch gets the broker answer of Apache Kafka', () => {
+test('every damaged batch gets the broker response of Apache Kafka', () => {
   for (const line of lines()) {
     const got = broker(Buffer.from(line.hex, 'hex'))
     const { broker: expected } = line

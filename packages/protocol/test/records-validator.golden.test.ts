@@ -99,7 +99,7 @@ function check(line: Line): void {
   }
 }
 
-test('the validator answers each golden case as Apache Kafka does', () => {
+test('the validator responds each golden case as Apache Kafka does', () => {
   const goldens = openGoldens()
   const lines = goldens.lines<Line>('record-batches-validator.ndjson.gz')
   assert.ok(lines.length >= 671)

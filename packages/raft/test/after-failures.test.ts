@@ -7,7 +7,7 @@ import { simulate, watchOpenFiles } from '@odradek/testkit'
 import { DEFAULT_QUORUM_SETTINGS } from '../src/quorum-settings.ts'
 import { type QuorumMember, SimQuorum } from './support/quorum.ts'
 
-test('a voter is added after another one has not answered', async () => {
+test('a voter is added after another one has not responded', async () => {
   await simulate({ seed: 7 }, async (sim) => {
     const quorum = new SimQuorum(sim, { voters: 1, observers: 2, isDynamic: true, joinsQuorum: false })
     const [leader, present, absent] = quorum.members

@@ -98,7 +98,7 @@ test('a complete snapshot is read back, and a truncated or changed one refused',
   }
 })
 
-test('a snapshot gets its name only when it is complete, and unfinished files are deleted at the next start', async () => {
+test('a snapshot gets its name only when it is complete, and unfinished files are deleted at the next startup', async () => {
   const disk = createMemoryDisk()
   await disk.mkdir('/log')
   const store = await SnapshotStore.open(disk, '/log')

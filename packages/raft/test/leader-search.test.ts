@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ZERO_UUID } from '@odradek/base'
 import { LeaderSearch } from '../src/leader-search.ts'
 
-test('voters that joined later are asked beside the bootstrap servers, each address once a round', () => {
+test('voters that joined later are asked alongside the bootstrap servers, each address once a round', () => {
   const at = (port: number) => ({ name: 'CONTROLLER', host: 'localhost', port })
   const voters = [1, 2, 3].map((id) => ({
     id,

@@ -52,7 +52,7 @@ test('a prospective voter returns to its leader when it is refused, times out or
   }
 })
 
-test('a late pre-vote or one of another epoch is no vote, and a lost request for a vote is repeated', async () => {
+test('a late pre-vote or one of another epoch does not count as a vote, and a lost request for a vote is repeated', async () => {
   const member = await until(new ScriptedMember(), 'prospective')
   const late = member.sent.find(({ name }) => name === 'Vote n3')
   await member.reply('Vote n2', ballot(0, true))

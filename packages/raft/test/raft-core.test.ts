@@ -183,7 +183,7 @@ test('a leader that resigned appends no more and commits no more', () => {
   assert.equal(core.leaderId, -1)
 })
 
-test('an answer about an older state changes nothing', () => {
+test('a response about an older state changes nothing', () => {
   const { core, step } = member()
   step({ type: 'start' })
   assert.deepEqual(
@@ -499,7 +499,7 @@ test('a follower installs only the snapshot that it waits for, and only once', (
   assert.deepEqual([installs(40).length, installs(50).length, installs(50).length], [0, 1, 0])
 })
 
-test('a request that names a second leader of the epoch is refused, and the member goes on', () => {
+test('a request that names a second leader of the epoch is refused, and the member continues', () => {
   const second = { epoch: 1, leaderId: 3, endpoints: [] }
   const leading = leader()
   for (const event of [

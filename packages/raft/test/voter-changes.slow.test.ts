@@ -239,7 +239,7 @@ scenario(
 )
 
 scenario(
-  'a voter does not keep localhost beside other machines while its name has no address yet',
+  'a voter does not keep localhost alongside other machines while its name has no address yet',
   { voters: 3 },
   async (quorum) => {
     const leader = leaderOf(quorum)

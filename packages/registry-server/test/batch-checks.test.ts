@@ -70,7 +70,7 @@ test('an acceptance lasts five seconds for its subject and level, and a refusal 
   assert.match((await run.errors(records, [DECODES])).join(), /does not decode/)
 })
 
-test('a schema is compiled again only when its id has another text, and a failure to compile is no verdict', async () => {
+test('a schema is compiled again only when its id has a different definition, and a failure to compile is not a verdict', async () => {
   const run = open()
   const errors = (change: object) =>
     Object.assign(run, { nowMs: run.nowMs + 5000 }, change)

@@ -96,7 +96,7 @@ test('the level decode refuses bytes that do not fit, and no verdict rests on a 
   for (const status of [401, 404, 500]) await assert.rejects(judge([framed(1)], { status }))
 })
 
-test('the rights on a subject are those on its topic', async () => {
+test('the permissions on a subject are those on its topic', async () => {
   const statuses = (granted: string[], requests: [string, unknown?][]) => {
     const rights: Rights = (operation, topic = 'cluster') => granted.includes(`${operation} ${topic}`)
     return Promise.all(

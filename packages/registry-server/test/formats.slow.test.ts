@@ -260,7 +260,7 @@ test('each keyword of a JSON Schema may be kept and widened, and not narrowed', 
   )
 })
 
-test("Avro has the promotions of its specification, also for items, and follows only the reader's aliases", () => {
+test("Avro has the promotions of its specification, including for items, and follows only the reader's aliases", () => {
   const numbers = ['int', 'long', 'float', 'double']
   for (const [from, written] of numbers.entries())
     for (const [to, read] of numbers.entries()) {

@@ -346,7 +346,7 @@ scenario(
 )
 
 scenario(
-  'each route needs its own right and no other, and lists leave out what the user may not describe',
+  'each route needs its own permission and no other, and lists omit what the user may not describe',
   async (newTopic) => {
     const { registry, topic } = await open(newTopic(), [
       post('t-key', INNER),
@@ -428,17 +428,24 @@ scenario('a record whose key and value do not fit is skipped, and leaves the ear
   await expect(registry, [['GET /subjects/s/versions?deleted=true&deletedAsNegative=true', [-1, 2]]])
 })
 
-scenario('a restarted registry resolves a schema in its first request, and a fraction is no id', async (newTopic) => {
-  const { topic, unchangedBy } = await open(newTopic(), [post('r', INNER), post('u', outer('r')), mode('i', 'IMPORT')])
-  await expect(topic.open(), [['GET /schemas/ids/2?format=resolved', /int/]])
-  await unchangedBy([
-    post('i', { ...INT, id: 7.5 }, 42201),
-    post('s', { ...INT, schemaType: 'XML' }, /Invalid schema type XML/)
-  ])
-})
+scenario(
+  'a restarted registry resolves a schema in its first request, and a fraction is not an id',
+  async (newTopic) => {
+    const { topic, unchangedBy } = await open(newTopic(), [
+      post('r', INNER),
+      post('u', outer('r')),
+      mode('i', 'IMPORT')
+    ])
+    await expect(topic.open(), [['GET /schemas/ids/2?format=resolved', /int/]])
+    await unchangedBy([
+      post('i', { ...INT, id: 7.5 }, 42201),
+      post('s', { ...INT, schemaType: 'XML' }, /Invalid schema type XML/)
+    ])
+  }
+)
 
 scenario(
-  'a local registry takes only local names, a web page may only read, and references lend their right in a chain',
+  'a local registry takes only local names, a web page may only read, and references pass on their permission in a chain',
   async (newTopic) => {
     const chained = { ...INT, references: [{ name: 'Outer', subject: 'middle', version: 1 }] }
     const { topic } = await open(newTopic(), [post('r', INNER), post('middle', outer('r')), post('t-value', chained)])
@@ -523,22 +530,25 @@ scenario('a soft-deleted version passes on no metadata, and gets no new referenc
   ])
 })
 
-scenario("each reference needs a right in its own context, and an import needs the cluster's", async (newTopic) => {
-  const { registry } = await open(newTopic(), [
-    post('r', INNER),
-    post('t-key', outer('r')),
-    post(':.c:r', INNER),
-    post('secret', INT)
-  ])
-  const status = async (method: string, url: string, body: object) =>
-    (await registry.handle({ method, url, headers: {}, body: JSON.stringify(body) }, (_, topic) => topic === 't'))
-      .status
-  const references = [...outer('r').references, { name: 'S', subject: 'secret', version: 1 }]
-  assert.equal(await status('PUT', '/mode/t-value', { mode: 'IMPORT' }), 403)
-  assert.equal(await status('POST', '/subjects/t-value/versions', { ...outer('r'), references }), 403)
-  assert.equal(await status('POST', '/subjects/:.c:t-value/versions', outer('r')), 403)
-  assert.equal(await status('POST', '/subjects/t-value/versions', outer('r')), 200)
-})
+scenario(
+  "each reference needs a permission in its own context, and an import needs the cluster's",
+  async (newTopic) => {
+    const { registry } = await open(newTopic(), [
+      post('r', INNER),
+      post('t-key', outer('r')),
+      post(':.c:r', INNER),
+      post('secret', INT)
+    ])
+    const status = async (method: string, url: string, body: object) =>
+      (await registry.handle({ method, url, headers: {}, body: JSON.stringify(body) }, (_, topic) => topic === 't'))
+        .status
+    const references = [...outer('r').references, { name: 'S', subject: 'secret', version: 1 }]
+    assert.equal(await status('PUT', '/mode/t-value', { mode: 'IMPORT' }), 403)
+    assert.equal(await status('POST', '/subjects/t-value/versions', { ...outer('r'), references }), 403)
+    assert.equal(await status('POST', '/subjects/:.c:t-value/versions', outer('r')), 403)
+    assert.equal(await status('POST', '/subjects/t-value/versions', outer('r')), 200)
+  }
+)
 
 scenario('an alias, the highest id and the id of a GUID belong to their context', async (newTopic) => {
   const { registry } = await open(newTopic(), [

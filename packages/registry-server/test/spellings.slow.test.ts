@@ -51,7 +51,7 @@ test('the numbers of a JSON Schema count by their exact values, and with normali
   assertGroups(json.parse, (names) => `{"const":{"required":${names}}}`, [['["a","b"]'], ['["b","a"]']])
 })
 
-test('the literals of a Protobuf file count by their values, also in its descriptor', () => {
+test('the literals of a Protobuf file count by their values, including in its descriptor', () => {
   const withDefault = (type: string) => (value: string) => `message M { optional ${type} a = 1 [default = ${value}]; }`
   const withOption = (type: string) => (value: string) =>
     `import "google/protobuf/descriptor.proto"; message L { optional ${type} max = 1; }

@@ -21,7 +21,7 @@ test('an id stays with its first schema', () => {
   assert.deepEqual(state.byId('.', 9), [version])
 })
 
-test("Redpanda's records count as they do there, also in a copy of its topic", () => {
+test("Redpanda's records count as they do there, even in a copy of its topic", () => {
   for (const shift of [0, 100]) {
     const state = new State()
     const schema = (seq: number, subject: string, id: number) => {

@@ -166,7 +166,7 @@ scenario('a write is tried until its deadline, or until the registry closes', as
   assert.equal(await topic.recordCount(), 0)
 })
 
-scenario('a slow read goes on while it makes progress', async (newTopic, cluster) => {
+scenario('a slow read continues while it makes progress', async (newTopic, cluster) => {
   const topic = newTopic()
   // A fetch has room for one of these records.
   for (const subject of 'abc') {
@@ -240,7 +240,7 @@ scenario('a deleted topic is reported, and not created again', async (newTopic, 
 })
 
 scenario(
-  'a new topic has the wanted replicas if there are brokers for them, also on brokers that describe no transactions',
+  'a new topic has the wanted replicas if there are brokers for them, even on brokers that describe no transactions',
   async (newTopic, cluster) => {
     cluster.inject('DescribeTransactions', { error: 'UNSUPPORTED_VERSION' })
     for (const { wanted, expected } of [
@@ -321,7 +321,7 @@ scenario('a write fails at once when it is denied, or another kind of registry r
   assert.match((await register(newTopic().open(), 's')).message, /Another registry/)
 })
 
-scenario('a reader goes on when the broker has lost records, but a writer does not', async (newTopic, cluster) => {
+scenario('a reader continues when the broker has lost records, but a writer does not', async (newTopic, cluster) => {
   const topic = newTopic()
   const registry = topic.open()
   for (const subject of 'stu') await register(registry, subject)

@@ -91,7 +91,7 @@ test("Java's spelling of a map is a map, whose entry has an index unless the sch
   assert.deepEqual(asList.deserialize(bytes, 'other'), { tags: [{ key: 'a', value: 'b' }] })
 })
 
-test('a stored file is found in any spelling and read, also if its import is missing', async () => {
+test('a stored file is found in any spelling and read, even if its import is missing', async () => {
   const file = (option: string) => proto(`import "validate.proto"; message M { string a = 1 [${option}]; }`)
   await registry.register('first', { schema: '"int"' })
   const [readable, broken] = [file('(rules).text.in = "a" /* so */'), proto('message {')]

@@ -31,7 +31,7 @@ for (const [system, name] of [
       return sim.complete(scenario())
     }).then(() => undefined))
 
-test('a store that was copied from Windows goes on in its substitute folder', async () => {
+test('a store that was copied from Windows continues in its substitute folder', async () => {
   await simulate({ seed: 1 }, async (sim) => {
     const store = open(sim.node('a').world.disk)
     await sim.complete(store.put('prefix/+aux.events-id+1/0/a', Buffer.from('a'), signal))

@@ -98,7 +98,7 @@ test('only a missing key is "not found", and a request is tried three times', as
   }
 })
 
-test('another range than the requested one is refused, also for a segment without checksums', async () => {
+test('another range than the requested one is refused, even for a segment without checksums', async () => {
   const bucket = new MemoryBucket()
   const storage = await bucket.open()
   await storage.copySegment(small.segment, small.data, signal)
@@ -141,7 +141,7 @@ test('a file of credentials is read again when its keys are refused', async () =
   assert.equal(bucket.requests.at(-1)?.headers['x-amz-security-token'], 'c')
 })
 
-test('segments are found on all pages of a list, and a response that is no list is refused', async () => {
+test('segments are found on all pages of a list, and a response that is not a list is refused', async () => {
   const bucket = new MemoryBucket()
   const storage = await bucket.open()
   const copies = [1, 2, 3].map((seed) => createSegmentData(seed, 100))
@@ -163,7 +163,7 @@ test('the check of access leaves nothing, and fails without any of the permissio
   }
 })
 
-test('an endpoint of the environment that is no URL is named, and gets no request', async (t) => {
+test('an endpoint of the environment that is not a URL is reported, and gets no request', async (t) => {
   const before = process.env
   t.after(() => {
     process.env = before
@@ -253,7 +253,7 @@ test('a request is not repeated after storage.s3.api.call.timeout', async (t) =>
   assert.equal(attempts, 1)
 })
 
-test('a list that does not go on, an upload without an id and other bytes than were written are corrupt', async () => {
+test('a listing without its next page, an upload without an id and bytes that differ from those written count as corruption', async () => {
   const bucket = new MemoryBucket()
   const storage = await bucket.open()
   const list = () => storage.findSegments(small.segment.topicIdPartition, new Set(), signal)

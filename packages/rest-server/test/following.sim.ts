@@ -10,7 +10,7 @@ import { EVENTS, RECORDS, scenario, summarize, take, values } from './scenario.t
 const WITH_KEY = { 'token.key.app': keys.publicKey }
 const ALL = [{ topic: 'news', verbs: ['read', 'send'] }] as const
 
-scenario('any instance goes on at a cursor, also in a partition that was added since', async (cluster) => {
+scenario('any instance resumes at a cursor, including in a partition that was added since', async (cluster) => {
   const [first, second] = ['one', 'two'].map((name) => new Instance(cluster, {}, name))
   await first.client().send('news', { value: 'old' })
   const { cursor } = await first.client().read('news', { from: 'earliest' })
@@ -168,25 +168,28 @@ async function copyFiles(cluster: SimulatedCluster): Promise<() => Promise<void>
     })
 }
 
-scenario('a return to older files is a gap for a cursor of a leader epoch that has not come again', async (cluster) => {
-  const client = new Instance(cluster).client()
-  await client.send('news', { value: 'kept' })
-  const goBack = await copyFiles(cluster)
-  await cluster.stopBroker(1)
-  await cluster.restartBroker(1)
-  await client.sendBatch('news', values('lost', 'lost too'))
-  const events = client.follow('news', { from: 'earliest' })
-  assert.deepEqual(await take(events, 3), ['kept', 'lost', 'lost too'])
-  const { cursor } = await client.read('news')
+scenario(
+  'a data directory rollback is a gap for a cursor of a leader epoch that has not come again',
+  async (cluster) => {
+    const client = new Instance(cluster).client()
+    await client.send('news', { value: 'kept' })
+    const goBack = await copyFiles(cluster)
+    await cluster.stopBroker(1)
+    await cluster.restartBroker(1)
+    await client.sendBatch('news', values('lost', 'lost too'))
+    const events = client.follow('news', { from: 'earliest' })
+    assert.deepEqual(await take(events, 3), ['kept', 'lost', 'lost too'])
+    const { cursor } = await client.read('news')
 
-  await goBack()
-  const other = new Instance(cluster, {}, 'other').client()
-  await other.sendBatch('news', values('a', 'b', 'c'))
-  for (const stream of [other.follow('news', { cursor }), events]) {
-    assert.deepEqual(await take(stream, 1), ['truncated 3 0'])
-    assert.deepEqual(await take(stream, 4), ['kept', 'a', 'b', 'c'])
+    await goBack()
+    const other = new Instance(cluster, {}, 'other').client()
+    await other.sendBatch('news', values('a', 'b', 'c'))
+    for (const stream of [other.follow('news', { cursor }), events]) {
+      assert.deepEqual(await take(stream, 1), ['truncated 3 0'])
+      assert.deepEqual(await take(stream, 4), ['kept', 'a', 'b', 'c'])
+    }
   }
-})
+)
 
 scenario(
   'a former leader that has not heard of its successor causes no gap',
@@ -259,7 +262,7 @@ scenario('a read that waits ends with its token, and loses nothing by that', asy
   assert.deepEqual((await renewed.read('news', { cursor })).events.map(summarize), ['later'])
 })
 
-scenario('a stream ends with its token, and the client goes on with a new one', async (cluster) => {
+scenario('a stream ends with its token, and the client continues with a new one', async (cluster) => {
   const http = new Instance(cluster, WITH_KEY)
   const startMs = cluster.sim.nowMs
   const text = await (await http.fetch(`${EVENTS}?token=${http.token('ann', ALL, 5000)}`)).text()
@@ -331,7 +334,7 @@ scenario('many streams share one reader and one replay, and leave nothing open',
   assert.equal(await http.machine.openConnections(), 0)
 })
 
-scenario('streams are limited for the service and for a subject, and a place is given back', async (cluster) => {
+scenario('streams are limited for the service and for a subject, and a slot is released', async (cluster) => {
   const http = new Instance(cluster, { ...WITH_KEY, 'streams.max': 3, 'streams.per.subject.max': 2 })
   const open = (subject: string, headers = {}) => http.fetch(`${EVENTS}?token=${http.token(subject, ALL)}`, { headers })
 

@@ -8,7 +8,7 @@ import { EVENTS, RECORDS, scenario, summarize, take, values } from './scenario.t
 
 const outcomes = (error: KafkaHttpError) => [error.status, error.records?.map(({ stored }) => stored)]
 
-scenario('success means stored: without brokers a send fails, and says what may be in the log', async (cluster) => {
+scenario('success means stored: without brokers a send fails, and reports what may be in the log', async (cluster) => {
   const client = new Instance(cluster).client()
   assert.equal((await client.send('news', { value: 'tea' })).offset, 0)
 
@@ -17,7 +17,7 @@ scenario('success means stored: without brokers a send fails, and says what may 
   assert.deepEqual(await client.sendBatch('news', values('pie')).catch(outcomes), [504, ['no']])
 })
 
-scenario("after a gateway's error a send is unknown, also when the error looks like the service's", async (cluster) => {
+scenario("after a gateway's error a send is unknown, even when the error looks like the service's", async (cluster) => {
   const http = new Instance(cluster)
   const fetch = async (url: string, init: object) => {
     await http.fetch(url, init)
@@ -27,31 +27,34 @@ scenario("after a gateway's error a send is unknown, also when the error looks l
   assert.equal((await cluster.read('news')).length, 1)
 })
 
-scenario('a send names the parameter that it does not take', async (cluster) => {
+scenario('a send reports a parameter that it does not accept', async (cluster) => {
   const { status, body } = await new Instance(cluster).ask(`${RECORDS}?partition=1`, { body: '{"value":"tea"}' })
   assert.deepEqual([status, body.message], [400, 'This route has no parameter partition'])
 })
 
-scenario('a hopeless record is refused at once, and a list says which of its records are stored', async (cluster) => {
-  await cluster.admin.createTopics([{ name: 'table', configs: { 'cleanup.policy': 'compact' } }])
-  const client = new Instance(cluster).client()
-  const startMs = cluster.sim.nowMs
+scenario(
+  'a record that can never be stored is refused at once, and a list reports which of its records are stored',
+  async (cluster) => {
+    await cluster.admin.createTopics([{ name: 'table', configs: { 'cleanup.policy': 'compact' } }])
+    const client = new Instance(cluster).client()
+    const startMs = cluster.sim.nowMs
 
-  assert.deepEqual(await client.sendBatch('absent', values('a')).catch(outcomes), [404, ['no']])
-  assert.deepEqual(await client.sendBatch('table', values('a')).catch(outcomes), [400, ['no']])
-  assert.deepEqual(await client.sendBatch('news', [{ value: 'a' }, { value: 'b', partition: 1 }]).catch(outcomes), [
-    404,
-    ['no', 'no']
-  ])
-  assert.deepEqual(await client.sendBatch('news', values('a', 'x'.repeat(2 << 20), 'c')).catch(outcomes), [
-    413,
-    ['yes', 'no', 'yes']
-  ])
+    assert.deepEqual(await client.sendBatch('absent', values('a')).catch(outcomes), [404, ['no']])
+    assert.deepEqual(await client.sendBatch('table', values('a')).catch(outcomes), [400, ['no']])
+    assert.deepEqual(await client.sendBatch('news', [{ value: 'a' }, { value: 'b', partition: 1 }]).catch(outcomes), [
+      404,
+      ['no', 'no']
+    ])
+    assert.deepEqual(await client.sendBatch('news', values('a', 'x'.repeat(2 << 20), 'c')).catch(outcomes), [
+      413,
+      ['yes', 'no', 'yes']
+    ])
 
-  assert.ok(cluster.sim.nowMs - startMs < 2000)
-  assert.deepEqual(await cluster.values('news'), ['a', 'c'])
-  assert.deepEqual([...(await cluster.admin.listTopics()).keys()].sort(), ['news', 'table'])
-})
+    assert.ok(cluster.sim.nowMs - startMs < 2000)
+    assert.deepEqual(await cluster.values('news'), ['a', 'c'])
+    assert.deepEqual([...(await cluster.admin.listTopics()).keys()].sort(), ['news', 'table'])
+  }
+)
 
 scenario('a request with an invalid record stores nothing', async (cluster) => {
   const http = new Instance(cluster, { 'request.max.bytes': 1024 })
@@ -203,7 +206,7 @@ scenario('open and aborted transactions are read only on request', async (cluste
   assert.deepEqual(await read({}), ['plain', true])
 })
 
-scenario('a damaged record ends a stream after those before it, and is named', async (cluster) => {
+scenario('a damaged record ends a stream after those before it, and is reported', async (cluster) => {
   const client = new Instance(cluster).client()
   for (const value of ['first', 'DAMAGED', 'last']) await client.send('news', { value })
   cluster.intercept = async (_, handle) => damage(await handle())
@@ -284,7 +287,7 @@ for (const [kind, flood] of Object.entries(FLOODS)) {
   })
 }
 
-scenario('invalid records fail alone also when the broker does not name them', async (cluster) => {
+scenario('invalid records fail alone even when the broker does not name them', async (cluster) => {
   cluster.intercept = async (_, handle) => forgetRecordErrors(await handle())
   assert.ok((await sendBesideFlood(cluster, KEYLESS, 30)) < 200)
 })
@@ -339,7 +342,7 @@ scenario('soon after the partitions have changed, a key goes where a new produce
   }
 })
 
-scenario('settings that no producer or consumer takes stop the start, which connects to nothing', async (cluster) => {
+scenario('settings that no producer or consumer takes stop startup, which connects to nothing', async (cluster) => {
   const machine = cluster.machine('http')
   const client = { brokers: cluster.brokers, 'security.protocol': 'SASL_PLAINTEXT' } as const
   const start = (options: Partial<RestServiceOptions>) =>

@@ -48,7 +48,7 @@ async function startSecured(cluster: SimulatedCluster, settings: Record<string, 
 }
 
 scenario(
-  'a password has the rights of its user, and a stream ends when they are taken away',
+  'a password has the permissions of its user, and a stream ends when they are revoked',
   async (cluster) => {
     const http = await startSecured(cluster, { 'authentication.method': 'BASIC' })
     const [ann, bob] = [http.client(ANN), http.client(BOB)]
@@ -92,7 +92,7 @@ function oauthToken({ machine }: Instance, claims: object): string {
 }
 
 scenario(
-  'an OAuth token has the rights of its subject',
+  'an OAuth token has the permissions of its subject',
   async (cluster) => {
     const http = await startSecured(cluster, { 'authentication.method': 'OAUTH', 'token.key.app': keys.publicKey })
     const withClaims = (claims: object) => http.client({ token: oauthToken(http, claims) })
@@ -121,7 +121,7 @@ function callProxy(http: Instance, claims: object) {
 }
 
 scenario(
-  "an OAuth token sends and lists with its subject's rights on the routes of the REST proxy",
+  "an OAuth token sends and lists with its subject's permissions on the routes of the REST proxy",
   async (cluster) => {
     const http = await startSecured(cluster, { 'authentication.method': 'OAUTH' })
     const [bob, eve, nobody] = [{ sub: 'bob' }, { sub: 'eve' }, {}].map((claims) => callProxy(http, claims))
@@ -147,7 +147,7 @@ scenario(
 )
 
 scenario(
-  "a consumer of v2 has the rights of its OAuth token's subject, and no other caller finds it",
+  "a consumer of v2 has the permissions of its OAuth token's subject, and no other caller finds it",
   async (cluster) => {
     const http = await startSecured(cluster, { 'authentication.method': 'OAUTH' })
     await cluster.admin.createAcls(
@@ -187,7 +187,7 @@ scenario(
 )
 
 scenario(
-  "a signed token narrows the rights of its key's principal, and nothing widens them",
+  "a signed token narrows the permissions of its key's principal, and nothing widens them",
   async (cluster) => {
     const http = await startSecured(cluster, {
       'token.key.app': keys.publicKey,
@@ -308,7 +308,7 @@ scenario('only listed pages and its own may use the service, and a preflight nee
   assert.deepEqual([refused.status, refused.headers.get('access-control-allow-origin')], [401, headers.origin])
 })
 
-test('without a login the service is for this machine only, unless it is told otherwise', () => {
+test('without a login the service is for this machine only, unless it is configured otherwise', () => {
   const everywhere = { listeners: 'http://0.0.0.0:8082' }
   assert.equal(readRestSettings({}).address.host, '127.0.0.1')
   for (const open of [

@@ -69,7 +69,7 @@ test("Protobuf: Confluent's variant needs no reference", async () => {
   })
 })
 
-test('Avro: names of fields and symbols need not be identifiers, and keys of maps and texts stay as they are', async () => {
+test('Avro: names of fields and symbols need not be identifiers, and keys of maps and strings stay as they are', async () => {
   const record = (name: string, ...fields: object[]) => ({ type: 'record', name, fields })
   const state = { type: 'enum', name: 'State', symbols: ['in-stock', '2nd'] }
   const inner = record('Inner', { name: 'größe', type: ['null', state] })

@@ -6,7 +6,7 @@ import { scripted } from './scripted-registry.ts'
 
 const url = ['http://a:b@127.0.0.1:1', 'http://127.0.0.1:2']
 
-test('each round asks all addresses with their own logins, after a pause that doubles up to a second', async () => {
+test('each round asks all addresses with their own logins, with exponential backoff of up to a second', async () => {
   for (const [failure, code] of [
     [429, 'REGISTRY_REFUSED'],
     [50003, 'REGISTRY_REFUSED'],
@@ -84,7 +84,7 @@ test('options that would be ignored or overflow are refused', () => {
     assert.throws(() => scripted(() => 500, options), { code: 'CONFIG_INVALID' })
 })
 
-test('each attempt asks for its token again, also after a failure to get one', async () => {
+test('each attempt asks for its token again, even after a failure to get one', async () => {
   const tokens = ['old', undefined, 'new']
   const bearer = async () => tokens.shift() ?? assert.fail('no token')
   const { registry, logins } = scripted(() => (tokens.length > 0 ? 503 : []), { retries: 2, auth: { bearer } })

@@ -125,7 +125,7 @@ test('a deletion is not repeated at an address that confirmed it', async () => {
   assert.equal(fake.requests.length, 1)
 })
 
-test('a registry that is down, or never answers, is an error in bounded time', async (t) => {
+test('a registry that is down, or never responds, is an error in bounded time', async (t) => {
   const closed = await startFakeRegistry()
   await closed[Symbol.asyncDispose]()
   const down = new SchemaRegistry({ url: closed.url, retries: 2, retryBackoffMs: 1 })
@@ -165,7 +165,7 @@ test('a signal ends a call with its own reason', async () => {
   }
 })
 
-test('unexpected answers are typed errors', async () => {
+test('unexpected responses are typed errors', async () => {
   await using fake = await startFakeRegistry()
   const registry = new SchemaRegistry({ url: fake.url })
   for (const body of ['', 'null', '[]', '{"id":-1}', '{"id":"1"}', '{"id":4294967296}', 'no json']) {
@@ -181,7 +181,7 @@ test('unexpected answers are typed errors', async () => {
   await assert.rejects(registry.getById(7), { code: 'SCHEMA_INVALID', message: /THRIFT/ })
 })
 
-test('an endless answer is cut off, and redirects and proxies are followed', async () => {
+test('an endless response is cut off, and redirects and proxies are followed', async () => {
   const chunk = Buffer.alloc(1024 * 1024, ' ')
   const server = createServer((request, response) => {
     if (request.url === '/elsewhere' || request.url?.startsWith('http:')) return void response.end(`["${request.url}"]`)
@@ -267,7 +267,7 @@ test('only an absence counts as an empty result, and only a lasting refusal lets
     }
 })
 
-test('the options of a call reach the registry, and a check without a verdict is no approval', async () => {
+test('the options of a call reach the registry, and a check without a verdict is not an approval', async () => {
   const { registry, requests } = scripted((request) => (/DELETE|ids/.test(request) ? [] : stored(2)))
   const schema = { schema: '"int"' }
   await registry.deleteSubject('s')
@@ -330,7 +330,7 @@ test('each GUID has its own cached schema', async () => {
   assert.equal(requests.length, 2)
 })
 
-test('a list with one wrong entry is refused, and so is a response that is no list', async () => {
+test('a list with one wrong entry is refused, and so is a response that is not a list', async () => {
   for (const response of [[1, 'two'], {}])
     await assert.rejects(scripted(() => response).registry.versions('s'), { code: 'SCHEMA_INVALID' })
 })

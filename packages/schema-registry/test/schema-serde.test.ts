@@ -99,7 +99,7 @@ test('a serde of one topic does not write to another, which has another subject'
   assert.deepEqual(byRecord.serialize({ total: 1 }, 'sales'), byRecord.serialize({ total: 1 }, 'orders'))
 })
 
-test('the newest versions of the subject are loaded at the start, up to preloadVersions', async () => {
+test('the newest versions of the subject are loaded at startup, up to preloadVersions', async () => {
   await using fake = await startFakeRegistry()
   const registry = registryOf(fake)
   for (const name of ['a', 'b', 'c']) await registry.register('orders-value', { schema: named(name) })
@@ -216,7 +216,7 @@ test('a registry that is down when a serde is created is a typed error', async (
 
 const framedInt = (id: number) => Buffer.of(0, 0, 0, 0, id, 2)
 
-test('a further topic gets its own subject, also after a failure and after the signal of the creation', async () => {
+test('a further topic gets its own subject, even after a failure and after the signal of the creation', async () => {
   let failing = /^$/
   const { registry, requests } = scripted((request) =>
     failing.test(request) ? 503 : stored(request.includes('u-key') ? 2 : 1)
@@ -290,7 +290,7 @@ test('an old version that cannot be read does not stop a new serde, but its own 
     await assert.rejects(create(`GET /${path}`), { status: 503 })
 })
 
-test("a topic never reads by another context's schema of an id, also while its own load runs or has failed", async () => {
+test("a topic never reads by another context's schema of an id, even while its own load runs or has failed", async () => {
   let foreign: unknown = 503
   const { registry } = scripted((request) => (request.endsWith('=far-key') ? foreign : stored(1)))
   const serde = await avro({ registry })

@@ -160,7 +160,7 @@ test('a cached permission holds for one principal and address, until its entry i
   assert.deepEqual(allowed(), [false, false, false, false])
 })
 
-test('an entry with a subnet applies to the addresses in it, also when it denies', () => {
+test('an entry with a subnet applies to the addresses in it, even when it denies', () => {
   for (const [host, inside, outside] of [
     ['10.1.2.3/23', ['10.1.2.0', '10.1.3.255'], ['10.1.4.0', '10.1.1.255', '0:0:0:0:0:0:a01:203']],
     ['0.0.0.0/0', ['255.0.0.1'], ['0:0:0:0:0:0:0:1']],

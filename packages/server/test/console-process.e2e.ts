@@ -15,7 +15,7 @@ const skip = process.platform !== 'linux' && 'the children of a process are read
 const children = () =>
   readFileSync(`/proc/self/task/${process.pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number)
 
-test('the process starts with the first visitor, again after its death, and ends with the node', {
+test('the process starts with the first visitor, again after its death, and exits with the node', {
   skip
 }, async (t) => {
   t.mock.method(console, 'error', () => {})
@@ -36,7 +36,7 @@ test('the process starts with the first visitor, again after its death, and ends
   assert.deepEqual(children(), [])
 })
 
-test('it serves TLS with a key store, and a wrong file fails the start', async () => {
+test('it serves TLS with a key store, and a wrong file fails startup', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-console-'))
   const certificates = new CertificateFolder(folder.path)
   const port = await freePort()

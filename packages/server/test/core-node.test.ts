@@ -224,7 +224,7 @@ function startBroker(t: TestContext) {
   return { broker, children, pass, events }
 }
 
-test('a broker that ends during its first start is not started again', async (t) => {
+test('a broker that exits during its first startup is not restarted', async (t) => {
   const { children, pass, events } = startBroker(t)
   await children[0].exit(3)
   await pass(60_000)
@@ -232,7 +232,7 @@ test('a broker that ends during its first start is not started again', async (t)
   assert.deepEqual(events, ['Broker 7 has exited (exit code 3) during startup'])
 })
 
-test('the end of a broker is an obstacle to its requests, and its restart formats nothing and ends with a stop', async (t) => {
+test('the exit of a broker fails its requests, and its restart formats nothing and ends with a stop', async (t) => {
   const { broker, children, pass, events } = startBroker(t)
   for (const message of [{ type: 'metrics', port: 5 }, REGISTERED, { type: 'started' }])
     await children[0].report(message)
@@ -463,7 +463,7 @@ test('a core has a folder beside each directory, and the failure of one disk doe
   }
 })
 
-test('of two cores that leave, both have ended before either is removed, and both return after an obstacle', async (t) => {
+test('of two cores that leave, both have exited before either is removed, and both return after an obstacle', async (t) => {
   const { data, children, pass, serve } = await planNode(t, { leaving: [3, 4] })
   const [first] = await serve()
   for (const [obstacle, pauseMs] of [

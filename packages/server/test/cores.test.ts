@@ -100,7 +100,7 @@ test('a folder that is foreign or missing is refused, and one with stray logs is
   await assert.rejects(check(2), /is not formatted/)
 })
 
-test('a loop that stays saturated names the option once, and only beside cores that it could use', (t) => {
+test('a loop that stays saturated suggests the option once, and only alongside cores that it could use', (t) => {
   t.mock.timers.enable({ apis: ['setInterval'] })
   const hints = (busy: readonly number[], { idle = 3, cores = 4 } = {}): number => {
     let [nowMs, busyMs, count] = [0, 0, 0]
@@ -127,7 +127,7 @@ test('a loop that stays saturated names the option once, and only beside cores t
   assert.deepEqual([hints([1, 1, 1, 0.5, 1, 1]), hints(always, { idle: 0.2 }), hints(always, { cores: 1 })], [0, 0, 0])
 })
 
-test('a broker that keeps ending is restarted ever more slowly, and quickly again after a long life', async (t) => {
+test('a broker that keeps exiting is restarted with an increasing backoff, which a long uptime resets', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   let nowMs = 0
   let child = new EventEmitter()

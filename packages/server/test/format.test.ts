@@ -39,7 +39,7 @@ function nodeWith(settings: Record<string, string>) {
   return { world, config, disk: world.disk, start, follow }
 }
 
-test('the first start of a single node formats its directories', async () => {
+test('the first startup of a single node formats its directories', async () => {
   const single: Record<string, string>[] = [
     { [SERVERS]: 'one:9093' },
     { [SERVERS]: 'localhost:9093' },
@@ -67,7 +67,7 @@ test('a node whose settings name another one is refused, and joins after the for
   }
 })
 
-test('an empty directory beside a used one is refused until it is mounted or formatted', async () => {
+test('an empty directory alongside a used one is refused until it is mounted or formatted', async () => {
   const { disk, start, follow } = nodeWith({ [SERVERS]: 'one:9093' })
   const clusterId = await start()
   for (const path of ['/a', '/b']) await disk.mkdir(`${path}/orders-0`)
@@ -93,7 +93,7 @@ test('an interrupted first format is completed, and logs without meta.properties
   await assert.rejects(start(), { code: 'STORAGE_NOT_FORMATTED' })
 })
 
-test('the format refuses ids that a start would refuse', async () => {
+test('the format refuses ids that startup would refuse', async () => {
   const { world, config } = nodeWith({ [SERVERS]: 'one:9093' })
   for (const clusterId of ['', ' ', 'a\nb', 'a\\b'])
     await assert.rejects(formatStorage(world, { config, clusterId, standalone: true }), { code: 'FORMAT_FAILED' })
@@ -139,7 +139,7 @@ test('a data folder with only the entries of its file system or a file browser i
   assert.equal(await isHalfFormatted(nodeDisk, data), false)
 })
 
-test('an interrupted format keeps the cluster id of any directory that has one, whatever id the next start brings', async () => {
+test('an interrupted format keeps the cluster id of any directory that has one, whatever id the next startup brings', async () => {
   for (const lost of ['/a', '/b']) {
     const { world, config, disk, start } = nodeWith({ [SERVERS]: 'one:9093' })
     const clusterId = await start()

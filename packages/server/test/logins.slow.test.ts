@@ -120,7 +120,7 @@ test('equal logins share a check, and the visit that was unused for longest ends
   assert.equal(checks.count, 4, 'a clock that is set back does not prolong the trust')
 })
 
-test('a mechanism that the broker lacks is left out for a minute', async (t) => {
+test('a mechanism that the broker lacks is skipped for a minute', async (t) => {
   const pass = mockDate(t)
   let count = 0
   await using relay = createServer((socket) => {

@@ -79,7 +79,7 @@ test('a taken default port gives way to a free one, a taken configured port is a
     )
 })
 
-test('startKafka serves the console that its settings ask for, also after a restart', async () => {
+test('startKafka serves the console that its settings ask for, even after a restart', async () => {
   const address = `${host}:${await freePort()}`
   await using kafka = await startKafka({ topics: ['seen'], config: { 'odradek.console.listener': address } })
   await kafka.stop()

@@ -18,7 +18,7 @@ test('the entry of a connector package is what an import of it loads', (t) => {
   }
 })
 
-test('a missing or broken plug-in stops the start, but a missing folder and the files of Java do not', async (t) => {
+test('a missing or broken plug-in stops startup, but a missing folder and the files of Java do not', async (t) => {
   const folder = temporaryFolder(t)
   writeFileSync(join(folder, 'broken.mjs'), 'throw new Error("its own")')
   writeFileSync(join(folder, 'package.json'), '{ "main": "broken.mjs" }')

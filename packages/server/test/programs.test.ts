@@ -31,7 +31,7 @@ function fakeThreads(t: TestContext) {
   return started
 }
 
-test('the watchdog kills a task that is too large or has no worker, also when it cannot say why', (t) => {
+test('the watchdog kills a task that is too large or has no worker, even when it cannot report why', (t) => {
   const started = fakeThreads(t)
   startWatchdog(LIMITS)
   const [{ source, workerData }] = started
@@ -149,7 +149,7 @@ async function runSource(t: TestContext, { isExactlyOnce = false, isPaused = fal
 
 const [READ, OFFSET] = ['readOffset {"file":"a"}', '{"file":"a"},{"next":8}']
 
-test('a task that was paused while it loaded sends nothing, and stores its offsets before its process ends', async (t) => {
+test('a task that was paused while it loaded sends nothing, and stores its offsets before its process exits', async (t) => {
   const { calls, channel, stop } = await runSource(t, { isPaused: true })
   const early = await turn()
     .then(turn)

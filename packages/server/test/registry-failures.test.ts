@@ -10,7 +10,7 @@ import { Guard } from '../src/registry/guard.ts'
 import { LargeSchemas } from '../src/registry/large-schemas.ts'
 import { assertPending, fakeProcesses, fakeTime, nodeConfig } from './fakes.ts'
 
-test('a large schema whose process ends or hangs fails alone, and gives its place back', async (t) => {
+test('a large schema whose process exits or hangs fails alone, and releases its slot', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const started = fakeProcesses(t)
   const schemas = new LargeSchemas()
@@ -36,7 +36,7 @@ test('a large schema whose process ends or hangs fails alone, and gives its plac
   )
 })
 
-test('batches whose checker ends or hangs get no verdict, and the next process starts after a pause', async (t) => {
+test('batches whose checker exits or hangs get no verdict, and the next process starts after a pause', async (t) => {
   const started = fakeProcesses(t)
   const world = new VirtualWorld()
   const { config } = loadBrokerConfig({ properties: developmentProperties({ port: 0, dataDir: '/data' }) })
@@ -128,7 +128,7 @@ test('a checker has a limit for waiting batches, which answered ones leave', asy
   await assertPending(check())
 })
 
-test('the late outcome of a large schema goes to no job, and an idle process ends after a minute', async (t) => {
+test('the late outcome of a large schema goes to no job, and an idle process exits after a minute', async (t) => {
   const [started, pass, schemas] = [fakeProcesses(t), fakeTime(t), new LargeSchemas()]
   const outcomes = [1, 2].map(() => schemas.run(partial({})).catch(String))
   await pass(0)

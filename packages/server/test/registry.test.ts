@@ -36,7 +36,7 @@ test('a setting that would protect the registry stops its start', () => {
     assert.throws(() => read(more), { code: 'CONFIG_INVALID' }, JSON.stringify(more))
 })
 
-test('a file that began as the sample of Confluent starts, and all unsupported settings are named at once', () => {
+test('a file that began as the sample of Confluent starts, and all unsupported settings are reported at once', () => {
   const properties = new Map([
     ['kafkastore.bootstrap.servers', 'PLAINTEXT://a:1'],
     ['kafkastore.connection.url', 'a:2181'],
@@ -48,7 +48,7 @@ test('a file that began as the sample of Confluent starts, and all unsupported s
   assert.throws(() => readRegistryProperties(properties), /support metadata.encoder.secret, authentication.method:/)
 })
 
-test('variables are settings, except those of Java and Kubernetes, and an unknown one stops only a start without a file', () => {
+test('variables are settings, except those of Java and Kubernetes, and an unknown one stops startup only without a file', () => {
   const given = {
     KAFKASTORE_BOOTSTRAP_SERVERS: 'b:1',
     HOST_NAME: 'r',
@@ -69,7 +69,7 @@ test('variables are settings, except those of Java and Kubernetes, and an unknow
   assert.match(notes.join(), /AUTHENTICATION_METHOD is not supported/)
 })
 
-test('a registry closes its clients when it cannot read its topic, cannot listen, or ends', async (t) => {
+test('a registry closes its clients when it cannot read its topic, cannot listen, or exits', async (t) => {
   await using broker = await startKafka({ logLevel: 'OFF' })
   await using proxy = await FaultProxy.start({
     world: createNodeWorld({ logLevel: 'OFF' }),

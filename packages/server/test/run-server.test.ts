@@ -78,7 +78,7 @@ test('a console that cannot listen takes the broker and the registry down with i
   assert.equal(await isInUse(spare), false, 'the registry is closed')
 })
 
-test('an interrupted start is no failure, unlike a failed start or a failed preparation', async (t) => {
+test('an interrupted startup is not a failure, unlike a failed startup or a failed preparation', async (t) => {
   const { run, start, events } = setUp(t)
   await assert.rejects(run({ prepare: () => Promise.reject(new Error('no disk')) }), /no disk/)
   assert.equal(start.callCount(), 0)
@@ -161,7 +161,7 @@ test('the broker of a core formats nothing, waits for its turn, reports failed s
   assert.deepEqual(readdirSync(root), [], 'nothing is formatted')
 })
 
-test('a daemon that ends is a failure with its last output, and one that starts, however slowly, is left running', async (t) => {
+test('a daemon that exits is a failure with its last output, and one that starts, however slowly, is left running', async (t) => {
   const { root, pass, sent } = setUp(t)
   t.mock.property(process, 'env', { LOG_DIR: root })
   writeFileSync(join(root, 'kafkaServer.out'), 'an earlier run\n')
@@ -190,7 +190,7 @@ test('a daemon that ends is a failure with its last output, and one that starts,
   assert.deepEqual(sent, ['started'])
 })
 
-test('a Connect worker stops at either signal, and its process ends also after a failure', async (t) => {
+test('a Connect worker stops at either signal, and its process exits even after a failure', async (t) => {
   const { events, sent, pass } = setUp(t)
   t.mock.method(console, 'error', () => {})
   for (const name of ['SIGINT', 'SIGTERM'])

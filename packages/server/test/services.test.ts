@@ -37,7 +37,7 @@ const DAY_MS = 86_400_000
 const read = (path: string) => readFileSync(path, 'utf8')
 const visit = (port = 0) => once(connect(port, host).resume(), 'close')
 
-test('a child ends neither with a failed message nor before its last output, for which it gets a second', async (t) => {
+test('a child exits neither with a failed message nor before its last output, for which it gets a second', async (t) => {
   const [children, pass] = [fakeProcesses(t), fakeTime(t)]
   const child = new Child('program', { execArgv: ['--inspect=1', '--other'] })
   assert.equal(children[0].options.execArgv?.[0], '--other')
@@ -54,7 +54,7 @@ test('a child ends neither with a failed message nor before its last output, for
   assert.deepEqual(children[0].sent, [])
 })
 
-test('an idle service ends unless a connection is on its way to it, and a lost one starts again', async (t) => {
+test('an idle service exits unless a connection is on its way to it, and a lost one starts again', async (t) => {
   const children = fakeProcesses(t)
   const losses = t.mock.method(console, 'error', () => {}).mock
   const audited: unknown[] = []
@@ -78,7 +78,7 @@ test('an idle service ends unless a connection is on its way to it, and a lost o
   assert.equal(losses.callCount(), 1)
 })
 
-test('a service counts the connections that it has lost on their way, and ends with its parent but not with Ctrl-C', (t) => {
+test('a service counts the connections that it has lost on their way, and exits with its parent but not with Ctrl-C', (t) => {
   const { events, sent } = fakeParent(t)
   serveParent((_, onIdle) => ({ take: onIdle, close: async () => {} }))
   const socket = new Socket()
@@ -208,7 +208,7 @@ test('the processes of the services get all brokers and their protection, and st
   assert.deepEqual(audited, ['e'])
 })
 
-test('a node that cannot tell who visits has no registry, and only a configured address must be free', async (t) => {
+test('a node that cannot identify callers has no registry, and only a configured address must be free', async (t) => {
   const client = { brokers: 'a:1', settings: {} }
   const taken = { host, port: await occupyPort(t) }
   const rows: [object, RegExp][] = [

@@ -55,7 +55,7 @@ async function begin(t: TestContext, options: Partial<ClusterOptions> = {}) {
   return { children, pass, code, started: started.promise, serve, finish, signal: () => signals.emit('SIGTERM') }
 }
 
-test('a broker that ends during the start stops the others, with exit code 1', async (t) => {
+test('a broker that exits during startup stops the others, with exit code 1', async (t) => {
   const { children, started, finish } = await begin(t)
   await children[0].report(STARTED)
   await children[1].report({ type: 'metrics' })
@@ -65,7 +65,7 @@ test('a broker that ends during the start stops the others, with exit code 1', a
   await assertPending(started)
 })
 
-test('a signal during the start stops the brokers, and one that comes over a second later kills them', async (t) => {
+test('a signal during startup stops the brokers, and one that comes over a second later kills them', async (t) => {
   const { children, pass, code, signal } = await begin(t)
   for (const ms of [0, 1001]) {
     signal()
@@ -80,7 +80,7 @@ for (const [how, expected] of [
   ['SIGKILL', 0],
   [1, 1]
 ] as const)
-  test(`a killed broker is restarted without formatting, and stays down when that start ends with ${how}`, async (t) => {
+  test(`a killed broker is restarted without formatting, and stays down when that restart exits with ${how}`, async (t) => {
     const defaultConsole = { host, port: await freePort() }
     const { children, pass, serve, finish, signal } = await begin(t, { defaultConsole })
     await serve()
@@ -147,7 +147,7 @@ test('a data folder is refused when it is foreign, has other controllers, or has
     assert.match(await checkClusterData(folderWith(t, files), brokers).then(String, String), expected)
 })
 
-test('a broker is restarted any number of times, unless its latest life was short', async (t) => {
+test('a broker is restarted any number of times, unless its last uptime was short', async (t) => {
   const { children, pass, serve, finish, signal } = await begin(t)
   await serve()
   for (const [index, lifeMs] of [10_000, 10_000, 9_999].entries()) {

@@ -20,7 +20,7 @@ test('the end of a child is reported after its last output', async () => {
   assert.equal(output, 'last words')
 })
 
-test('a child that cannot start ends with the reason, and closes the connections that it is given', async (t) => {
+test('a child that cannot start fails with the reason, and closes the connections that it is given', async (t) => {
   const thrown = new Child(program, { args: ['\0'] })
   t.mock.property(process, 'execPath', join(folder.path, 'missing'))
   for (const [child, reason] of [

@@ -138,7 +138,7 @@ test('only a subject that the registry does not know has no schema', async (t) =
   for (const status of [403, 500]) await assert.rejects(async () => findExample(`${status}`), { status })
 })
 
-test('a request reaches only the cluster that its path names in whole', async () => {
+test('a request reaches only the cluster that its path names in full', async () => {
   const cluster = (status: number) => ({ answer: async () => ({ status, headers: {}, body: '' }) })
   const { answer } = severalClusters(
     new Map([
@@ -242,7 +242,7 @@ test('a token is named by the claim of the listener that accepts it', async (t) 
   assert.equal(await identify(tokenWith('{"sub":"root","user":" ann","exp":1e10}')), 'User:ann')
 })
 
-test('a wrong password is refused also beside a good certificate, and so is a visit without an address', async (t) => {
+test('a wrong password is refused even with a good certificate, and so is a visit without an address', async (t) => {
   const certificate = new X509Certificate(readFileSync(new CertificateFolder(temporaryFolder(t)).issue('carl'))).raw
   const visitors = new RequestAuthenticator({ login: listener, certificateRules: 'RULE:^CN=(.*),.*$/$1/' })
   t.after(() => visitors.close())
@@ -261,7 +261,7 @@ test('a wrong password is refused also beside a good certificate, and so is a vi
   }
 })
 
-test('each user gets the rights of all ACLs for its name and address, and the audit log names who changed what', async (t) => {
+test('each user gets the permissions of all ACLs for its name and address, and the audit log names who changed what', async (t) => {
   const allowed = {
     resourceType: 'TOPIC',
     resourceName: 't',

@@ -130,7 +130,7 @@ test('a folder of another version is refused, and stays as it is', async () => {
     })
 })
 
-test('the error for a file that is no store gives advice', async () => {
+test('the error for a file that is not a store gives advice', async () => {
   mkdirSync(join(folder, 'foreign'))
   writeFileSync(join(folder, 'foreign/stores.mdb'), 'text'.repeat(5000))
   const message = /stores.mdb cannot be opened \(.+\): if it is damaged or of another version, delete the folder/

@@ -98,7 +98,7 @@ scenario(
 )
 
 scenario(
-  'slow synchronous functions leave turns to the event loop, also behind a flatMap and a cache',
+  'slow synchronous functions leave turns to the event loop, even behind a flatMap and a cache',
   async (cluster) => {
     const { sim } = cluster
     const { world } = sim.node('a')

@@ -65,7 +65,7 @@ test('a function for tokens has 30 seconds, and leaves no timer', async () => {
   ])
 })
 
-test('the life of a token counts from its issue, and one that expires during a failed refresh is not used', async () => {
+test('the lifetime of a token counts from its issue, and one that expires during a failed refresh is not used', async () => {
   const { world, source, cache } = setUp(0)
   const seconds = world.clock.now() / 1000
   source.fetch = async () => unsecuredJwt({ iat: seconds - 1000, exp: seconds + 1000 })

@@ -139,7 +139,7 @@ describe('opening a client connection', () => {
     assert.throws(() => versions.versionFor(ProduceRequest), { message: 'host:9093 does not support ProduceRequest' })
   })
 
-  test('asks for ApiVersions in the newest version and keeps the answer', async () => {
+  test('asks for ApiVersions in the newest version and keeps the response', async () => {
     const broker = await new Broker().listen()
     const connection = await broker.connected()
     assert.deepEqual(
@@ -191,7 +191,7 @@ describe('opening a client connection', () => {
     await assert.rejects(broker.sim.complete(broker.connect()), { code: 'PROTOCOL_VIOLATION', message: /expects TLS/ })
   })
 
-  test('fails with a retriable error when the port is closed, the host is unknown, or no answer comes', async () => {
+  test('fails with a retriable error when the port is closed, the host is unknown, or no response comes', async () => {
     const broker = await new Broker().listen()
     for (const wrong of [{ port: 1 }, { host: 'nowhere' }]) {
       const outcome = await broker.sim.complete(settled(broker.connect(wrong)))
@@ -315,7 +315,7 @@ describe('requests of a client connection', () => {
   })
 })
 
-describe('a broker that answers wrongly', () => {
+describe('a broker that sends invalid responses', () => {
   const lies: [name: string, tell: (broker: Broker, asked: Asked) => void][] = [
     [
       'answers with a wrong correlation id',
@@ -356,7 +356,7 @@ describe('a broker that answers wrongly', () => {
 })
 
 describe('the end of a client connection', () => {
-  test('comes when a request gets no response in time, also for later ones', async () => {
+  test('comes when a request gets no response in time, including for later ones', async () => {
     const broker = await new Broker().listen()
     const connection = await broker.connected()
     const outcomes = [

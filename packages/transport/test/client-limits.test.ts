@@ -138,7 +138,7 @@ test('a close sends what is due, fails the rest, and destroys a socket that stay
   assert.ok(socket.isEnded && socket.isDestroyed)
 })
 
-test('a connection keeps the first reason of its end, also for later listeners, and leaves no timer', async () => {
+test('a connection keeps the first reason of its end, including for later listeners, and leaves no timer', async () => {
   for (const isByUs of [true, false]) {
     const { virtual, connection, socket, send } = await connected()
     const unsent = send({ expectsResponse: false })

@@ -93,7 +93,7 @@ describe('a connection', () => {
     assert.deepEqual(socket.answers, ['echo1', 'echo2', 'echo3'])
   })
 
-  test('starts no request before one that is answered later, whenever that answer comes', async () => {
+  test('starts no request before one that is answered later, whenever that response comes', async () => {
     const { fake, handler, socket, connection, requestMemory } = setUp()
     const words = ['later', 'later', 'later still', 'later']
     socket.receive(Buffer.concat([...words, 'echo'].map((word) => frame(word))))
@@ -141,7 +141,7 @@ describe('a connection', () => {
     assert.equal(fake.halted, undefined)
   })
 
-  test('measures how long each answer waits for its write', async () => {
+  test('measures how long each response waits for its write', async () => {
     const { fake, handler, socket } = setUp()
     const waits: string[] = []
     Object.assign(handler, {
@@ -157,7 +157,7 @@ describe('a connection', () => {
     assert.deepEqual(waits, ['echo 3', 'over1 0', 'over2 7'])
   })
 
-  test('measures how long each answer waits for a client that reads slowly', async () => {
+  test('measures how long each response waits for a client that reads slowly', async () => {
     const { fake, handler, socket } = setUp()
     const waits: string[] = []
     Object.assign(handler, {
@@ -447,7 +447,7 @@ describe('memory of requests', () => {
     assert.deepEqual(handler.started, ['wait late'])
   })
 
-  test('a connection with 16 MiB of stored requests starts the next one after an answer', async () => {
+  test('a connection with 16 MiB of stored requests starts the next one after a response', async () => {
     const { fake, handler, socket } = setUp()
     const words = Array.from({ length: 18 }, (_, index) => `over late ${index}`.padEnd(999_000, '.'))
     for (const word of words) {
@@ -547,7 +547,7 @@ describe('memory of responses', () => {
 })
 
 describe('full memory of responses', () => {
-  test('delays only the owner that does not read, also when it has logged in after connecting', async () => {
+  test('delays only the owner that does not read, even when it has logged in after connecting', async () => {
     const { fake, connect, responseMemory } = setUp({ responseBytes: 100 })
     const alice = new Identity({ principal: { type: 'User', name: 'alice' }, host: '10.0.0.1', proof: 'PLAIN' })
     const [stalled, exempt, waiting] = ['s', 'e', 'w'].map((id) => connect(id))
@@ -662,7 +662,7 @@ describe('a peer that closed its sending side', () => {
   })
 })
 
-test('a request that fails closes its connection, and a failure after that is no unhandled rejection', async () => {
+test('a request that fails closes its connection, and a failure after that is not an unhandled rejection', async () => {
   const { socket, connection } = setUp()
   socket.receive(frame('later'))
   for (let failures = 0; failures < 2; failures++) {

@@ -91,7 +91,7 @@ test("the node's limits spare the listener of the brokers, and those for an addr
   }
 })
 
-test('a refused connection costs its address nothing, and a closed one frees its own place but not its rate', () => {
+test('a refused connection costs its address nothing, and a closed one frees its own slot but not its rate', () => {
   const quotas = quotasWith({ rateForAddress: () => 1, connectionsPerIpMax: 3 })
   for (const address of 'abaaa') quotas.admit('L', address, 0)
   quotas.release('L', 'a', 1000)
@@ -103,7 +103,7 @@ test('a refused connection costs its address nothing, and a closed one frees its
   )
 })
 
-test('an unknown client is refused, and one that does not log in has ten seconds, also where others may idle for ever', async () => {
+test('an unknown client is refused, and one that does not log in has ten seconds, even where others may idle for ever', async () => {
   const unknown = await setUp({ identify: () => 'unknown' })
   assert.equal(unknown.socket.isDestroyed, true)
   assert.deepEqual(unknown.used(), [0, 0, 0])
@@ -186,7 +186,7 @@ test('no request follows a last response, and no response follows a close', asyn
   }
 })
 
-test('a closing connection tells its handler, and ends with its last request, even one without a response', async () => {
+test('a closing connection notifies its handler, and ends with its last request, even one without a response', async () => {
   const { fake, socket, connection, started, events, send } = await setUp()
   send('a', '!')
   for (const each of [connection, connection]) each.closeAfterResponses()

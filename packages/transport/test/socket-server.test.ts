@@ -164,7 +164,7 @@ describe('a listener', () => {
     assert.equal(fake.pendingTimers, 0)
   })
 
-  test('drops the rate of quiet addresses, also while one stays connected', async () => {
+  test('drops the rate of quiet addresses, even while one stays connected', async () => {
     const { fake, quotas } = await setUp({ rateForAddress: () => 50 })
     fake.accept(new FakeSocket('10.0.0.1'))
     for (let i = 0; i < 1_000; i++) {

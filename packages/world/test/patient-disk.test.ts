@@ -17,7 +17,7 @@ test('only the errors of a file that is open elsewhere are waited for', () => {
   )
 })
 
-test('each operation on a name is repeated after an obstacle, also on an isolated disk, but not after another failure', async () => {
+test('each operation on a name is repeated after an obstacle, even on an isolated disk, but not after another failure', async () => {
   for (const name of [
     'open',
     'readFile',

@@ -156,7 +156,7 @@ describe('brokers that meet', { concurrency: true }, () => {
     await until(() => isBack, 'the claim is back')
   })
 
-  test('a server with another protocol is named, and a silent one is given up', async (t) => {
+  test('a server with another protocol is reported, and a silent one is given up', async (t) => {
     const { world, start } = await prepare(t)
     const answering = async (bytes: Buffer): Promise<string> => {
       const listener = await world.network.listen({ host: '127.0.0.1', port: 0 }, (socket) => {

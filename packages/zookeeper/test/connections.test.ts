@@ -109,7 +109,7 @@ test('no request is read while large responses wait for the log or for the clien
   assert.equal(connection.unreadBytes, 0)
 })
 
-test('a busy connection yields and goes on, until its socket is full', async () => {
+test('a busy connection yields and continues, until its socket is full', async () => {
   const { socket, seen, connection, request } = serve(() => (seen.nowMs += 5))
   request(3)
   assert.equal(seen.frames, 2)
@@ -234,7 +234,7 @@ async function dial(servers: string) {
   return { world, sockets, seen, client: await client }
 }
 
-test('a client goes on to the next server, closes the connections that gave no session, and names the last failure', async () => {
+test('a client moves on to the next server, closes the connections that gave no session, and names the last failure', async () => {
   const { world, sockets, seen } = await dial('down,silent,http,good')
   assert.deepEqual(
     sockets.map(({ state }) => state),

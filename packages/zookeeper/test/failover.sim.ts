@@ -166,7 +166,7 @@ scenario(
 )
 
 scenario(
-  'a stop completes the waiting changes, and a start gives each session its timeout',
+  'a stop completes the waiting changes, and startup gives each session its timeout',
   async ({ sim, pass, start, connect }) => {
     const server = await start('zk1', {})
     const client = await connect('zk1', { timeoutMs: 3000 })
@@ -211,7 +211,7 @@ scenario('a server whose log cannot be synced halts without a response', async (
 })
 
 scenario(
-  'connections without a session are closed after ten seconds, which frees their places',
+  'connections without a session are closed after ten seconds, which frees their slots',
   async ({ world, pass, start, connect }) => {
     const { connections } = await start('zk1', { maxClientCnxns: '2' })
     const client = await connect('zk1')

@@ -352,7 +352,7 @@ test('settings that would stop Kafka 4 do not reach it', async (t) => {
   await assert.rejects(options().then(planMigration), /correct it in \/config\/topics\/orders.*retention.ms/)
 })
 
-test('znodes that need SASL are named, with the way to open them', async (t) => {
+test('znodes that need SASL are reported, with instructions to open them', async (t) => {
   const { client, options } = await prepare(t)
   await client.setAcl('/config/users', [{ scheme: 'digest', id: 'kafka:hash', permissions: 31 }])
   await assert.rejects(options(), /\/config\/users is closed to clients without SASL.*skipACL=yes/)

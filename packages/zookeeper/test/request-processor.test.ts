@@ -235,7 +235,7 @@ function fill({ ask }: Pick<ReturnType<typeof setUp>, 'ask'>, prefix: string): n
   return count
 }
 
-test('an address that fills the tree leaves room for others, also after a restart, and gets its share back', () => {
+test('an address that fills the tree leaves room for others, even after a restart, and gets its share back', () => {
   const treeBytesMax = 200_000
   const first = setUp({ treeBytesMax })
   const count = fill(first, '/a')

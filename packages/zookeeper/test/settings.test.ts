@@ -52,7 +52,7 @@ test('settings without effect are logged without their values', async (t) => {
   ])
 })
 
-test('a start with another dataLogDir is refused while the data is in the earlier one', async (t) => {
+test('startup with another dataLogDir is refused while the data is in the earlier one', async (t) => {
   for (const [before, after] of [
     ['/data', '/log'],
     ['/log', '/data'],

@@ -75,7 +75,7 @@ test('snapshots replace the old log, and a damaged snapshot is skipped', async (
   assert.equal((await again.getChildren('/')).children.length, 301)
 })
 
-test('a session keeps its ephemeral znodes when its client reconnects, also after a restart', async (t) => {
+test('a session keeps its ephemeral znodes when its client reconnects, even after a restart', async (t) => {
   const first = await startService(t)
   const client = await first.connect()
   await client.create('/live', null, { flags: CreateFlag.ephemeral })
@@ -149,7 +149,7 @@ test('the session of a silent client expires, and watchers are notified', async 
   await until(() => socket.closed, 'the end of the connection')
 })
 
-test('a client is notified of a change before it gets an answer that depends on it', async (t) => {
+test('a client is notified of a change before it gets a response that depends on it', async (t) => {
   const service = await startService(t)
   const order: string[] = []
   const client = await service.connect({ onEvent: ({ path }) => order.push(`event ${path}`) })

@@ -329,7 +329,7 @@ incident('a damaged leader leaves the ISR until it is repaired', { brokers: 2, s
 })
 
 incident(
-  'a reader that is stuck at a flipped bit gets it repaired, also in the active segment',
+  'a reader that is stuck at a flipped bit gets it repaired, even in the active segment',
   { brokers: 2 },
   async (steps) => {
     await fill(steps, [1, 2])
@@ -352,19 +352,23 @@ incident('a hole of several segments at the start of a log is copied again', { b
   )
 })
 
-incident('the only replica mends its indexes, and a deleted file that is still open', { brokers: 1 }, async (steps) => {
-  await fill(steps, [1])
-  await steps.cluster.sim.advance(1_000)
-  const storage = steps.storage(1)
-  const paths = [segment(0).replace('.log', '.index'), segment(0).replace('.log', '.timeindex'), segment(2)]
-  for (const path of paths) {
-    const intact = Buffer.from(storage.peek(path))
-    if (path.endsWith('.log')) storage.image.removeTree(path)
-    else storage.flipBit(path, 7, 1)
-    await scrub(steps, 1)
-    assert.deepEqual(storage.peek(path), intact, path)
+incident(
+  'the only replica repairs its indexes, and a deleted file that is still open',
+  { brokers: 1 },
+  async (steps) => {
+    await fill(steps, [1])
+    await steps.cluster.sim.advance(1_000)
+    const storage = steps.storage(1)
+    const paths = [segment(0).replace('.log', '.index'), segment(0).replace('.log', '.timeindex'), segment(2)]
+    for (const path of paths) {
+      const intact = Buffer.from(storage.peek(path))
+      if (path.endsWith('.log')) storage.image.removeTree(path)
+      else storage.flipBit(path, 7, 1)
+      await scrub(steps, 1)
+      assert.deepEqual(storage.peek(path), intact, path)
+    }
   }
-})
+)
 
 incident('records without a copy are refused until their owner gives them up', { brokers: 2 }, async (steps) => {
   await fill(steps, [1, 2])

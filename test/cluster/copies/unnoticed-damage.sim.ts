@@ -179,7 +179,7 @@ async function writeAged(steps: Incident, agesMs: readonly number[]): Promise<nu
 
 const RETAINING = { brokers: 2, settings: { ...SETTINGS, 'log.retention.check.interval.ms': '500' } }
 
-incident('a segment that is read after a start keeps the times of its records', RETAINING, async (steps) => {
+incident('a segment that is read after startup keeps the times of its records', RETAINING, async (steps) => {
   const { sim } = steps.cluster
   const timestamps = await writeAged(steps, [900_000, 900_000, 0, -900_000, 0])
   await steps.start(2)

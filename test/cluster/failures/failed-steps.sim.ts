@@ -206,7 +206,7 @@ for (const [name, { settings, only, before, run }] of Object.entries(steps))
       }
     ))
 
-test('a start that is interrupted at any time leaves nothing open, and loses nothing', () =>
+test('a startup that is interrupted at any time leaves nothing open, and loses nothing', () =>
   simulate({ seed: 1 }, async (sim) => {
     const scenario = new Scenario(sim, { 'odradek.audit.log': '/b/audit.log' })
     await scenario.format()
@@ -223,7 +223,7 @@ test('a start that is interrupted at any time leaves nothing open, and loses not
     }
   }).then(() => undefined))
 
-test('a start whose port is taken gives back its other ports', async () => {
+test('a startup whose port is taken gives back its other ports', async () => {
   for (const port of [9092, 9093, 9404])
     await simulate({ seed: 1 }, async (sim) => {
       const scenario = new Scenario(sim, { 'odradek.metrics.listener': 'broker:9404' })

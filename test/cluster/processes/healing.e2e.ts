@@ -8,7 +8,9 @@ import { ProcessCluster } from '../../interop/support/cluster.ts'
 import { runProcess } from '../../interop/support/java-tools.ts'
 import { kafkaClassPath, repositoryRoot, toolchain } from '../../interop/support/toolchains.ts'
 
-test('a killed broker is healed onto one of Apache Kafka, and the events say why', { timeout: 180_000 }, async (t) => {
+test('a killed broker is healed onto one of Apache Kafka, and the events explain why', {
+  timeout: 180_000
+}, async (t) => {
   if (toolchain(t, 'Java with Maven', kafkaClassPath) === undefined) return
   await using cluster = await ProcessCluster.start([{}, { roles: 'broker' }, { kind: 'apache', roles: 'broker' }], {
     'odradek.heal.after.ms': '2000'

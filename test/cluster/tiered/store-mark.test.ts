@@ -5,7 +5,7 @@ import { partial } from '@odradek/testkit/partial'
 import { createSimulation } from '@odradek/world/sim'
 import { StoreMark } from '../../../packages/broker/src/remote/verify/store-mark.ts'
 
-test('a broker whose disk refused its new mark does not take itself for a clone at the next start', async (t) => {
+test('a broker whose disk refused its new mark does not take itself for a clone at the next startup', async (t) => {
   const sim = createSimulation({ seed: 1 })
   const { world } = sim.node('broker')
   const { config } = loadBrokerConfig({ properties: developmentProperties({ port: 9092, dataDir: '/data' }) })

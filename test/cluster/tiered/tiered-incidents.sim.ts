@@ -58,7 +58,7 @@ const firstStored = ({ store }: TieredIncident) => store.segments.values().next(
 
 // ---- reading
 
-tieredIncident('the largest timestamp is found beside a larger one that is deleted', {}, async (steps) => {
+tieredIncident('the largest timestamp is found alongside a larger one that is deleted', {}, async (steps) => {
   await steps.createTiered([1])
   const times = new Map([
     [12, 9_000],
@@ -167,7 +167,7 @@ tieredIncident('read_committed finds markers many segments later, and reads no f
   await steps.assertServes(1)
 })
 
-tieredIncident('wrong bytes of the store reach no consumer, also where no CRC covers them', {}, async (steps) => {
+tieredIncident('wrong bytes of the store reach no consumer, even where no CRC covers them', {}, async (steps) => {
   await steps.createTiered([1])
   await steps.write(15)
   await steps.offloaded(1)
@@ -209,7 +209,7 @@ tieredIncident('gaps of a topic that was compacted before are skipped', {}, asyn
 
 // ---- copies and retention
 
-tieredIncident('local segments stay while the store is away, and the broker says so', {}, async (steps) => {
+tieredIncident('local segments stay while the store is away, and the broker reports it', {}, async (steps) => {
   steps.store.conditions.isAway = true
   await steps.createTiered([1])
   await steps.write(25)
@@ -486,7 +486,7 @@ tieredIncident('nothing is deleted or declared lost while the metadata cannot be
   assert.notDeepEqual(steps.logged(/is held up .*cannot be read by this release/), [])
 })
 
-tieredIncident('the start offset follows a deletion of which only the metadata tells', {}, async (steps) => {
+tieredIncident('the start offset follows a deletion that only the metadata records', {}, async (steps) => {
   await steps.createTiered([1])
   await steps.write(25)
   await steps.offloaded(1)
@@ -540,7 +540,7 @@ function appendPastSegments(steps: TieredIncident, seed: number): void {
 }
 
 tieredIncident(
-  'a start reads the metadata from its snapshot on, if that is whole and of this log',
+  'startup reads the metadata from its snapshot on, if that is complete and of this log',
   { settings: UNSAFE },
   async (steps) => {
     const restart = async (startOffset: number): Promise<number> => {

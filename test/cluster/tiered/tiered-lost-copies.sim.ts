@@ -181,7 +181,7 @@ for (const [which, index] of Object.entries({ first: 0, last: 2 }))
 
 for (const finder of ['consumer', 'scrub'])
   tieredIncident(
-    `offsets without a copy that a ${finder} finds are named until they are given up`,
+    `offsets without a copy that a ${finder} finds are reported until they are given up`,
     {},
     async (steps) => {
       const lost = () => steps.server(1).remote?.status()[0].lost
@@ -350,7 +350,7 @@ tieredIncident(
   }
 )
 
-tieredIncident('a broker deletes beside a fenced one if a third has vouched', { brokers: 3 }, async (steps) => {
+tieredIncident('a broker deletes alongside a fenced one if a third has vouched', { brokers: 3 }, async (steps) => {
   await steps.createTiered([1, 2])
   await steps.write(35)
   await steps.offloaded(1, 2)

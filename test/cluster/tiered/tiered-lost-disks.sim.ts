@@ -42,7 +42,7 @@ for (const ids of [[1], [1, 2]])
   )
 
 tieredIncident(
-  'a replica that has lost its disk does not lead while the store is away, also after a restart',
+  'a replica that has lost its disk does not lead while the store is away, even after a restart',
   { settings: METADATA_DISK },
   async (steps) => {
     await steps.createTiered([1])

@@ -22,7 +22,7 @@ tieredIncident(
 )
 
 tieredIncident(
-  'a new replica begins after the last copy also when its leader has all records locally',
+  'a new replica begins after the last copy even when its leader has all records locally',
   { brokers: 2, settings: { 'follower.fetch.last.tiered.offset.enable': 'true' } },
   async (steps) => {
     await steps.createTiered([1], { 'local.retention.bytes': '-1' })

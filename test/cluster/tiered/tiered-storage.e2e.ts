@@ -38,7 +38,7 @@ async function consume(broker: TestBroker, groupId: string, count: number): Prom
   return values
 }
 
-test('records that are only in the store are read back, also after a restart, and go with their topic', async () => {
+test('records that are only in the store are read back, even after a restart, and go with their topic', async () => {
   const disk = createMemoryDisk()
   const values = Array.from({ length: 600 }, (_, index) => `${index} `.padEnd(10_000, 'x'))
   {

@@ -10,7 +10,7 @@ import { deleteRecords, type TieredIncident, tieredIncident } from './tiered-inc
 
 for (const cure of ['the segments return', 'their records are deleted']) {
   tieredIncident(
-    `a start with a store that lacks the earlier segments is reported until ${cure}`,
+    `startup with a store that lacks the earlier segments is reported until ${cure}`,
     {},
     async (steps) => {
       const failure = () => steps.server(1).remote?.storeFailure
@@ -261,7 +261,7 @@ tieredIncident('a store that hangs without an error is reported', {}, async (ste
 })
 
 tieredIncident(
-  'a consumer warns once of an offset that the broker cannot read, and then goes on',
+  'a consumer warns once of an offset that the broker cannot read, and then continues',
   {},
   async (steps) => {
     const { sim } = steps.cluster

@@ -222,7 +222,7 @@ postgresTest(
 )
 
 postgresTest(
-  'a copy stops at records that have expired unread, and accepts only that loss',
+  'an upsert sink stops at records that have expired unread, and accepts only that loss',
   async (database, context) => {
     const copies = await setUp(database, context)
     await copies.send(toRecord(0, 0), toRecord(1, 0), toRecord(2, 0))
@@ -245,7 +245,7 @@ postgresTest(
   }
 )
 
-postgresTest('the end of a transaction is no lost record', async (database, context) => {
+postgresTest('the end of a transaction is not a lost record', async (database, context) => {
   const copies = await setUp(database, context)
   await using producer = copies.worker.kafka.producer({ 'transactional.id': 'source' })
   const send = (n: number) => producer.transaction(async () => void (await producer.send(toRecord(0, n))))
@@ -297,27 +297,30 @@ postgresTest('a new table warns if its topic changes a row that it has never had
   assert.deepEqual((await copies.readLake('command')).sort(), ['0|0', '1|0', '5|0'])
 })
 
-postgresTest('a copy stops if compaction may have removed a tombstone ahead of it', async (database, context) => {
-  const copies = await setUp(database, context, { configs: COMPACTED })
-  const { compactAway } = copies
+postgresTest(
+  'an upsert sink stops if compaction may have removed a tombstone ahead of it',
+  async (database, context) => {
+    const copies = await setUp(database, context, { configs: COMPACTED })
+    const { compactAway } = copies
 
-  await copies.send(toRecord(1, 0), toRecord(2, 0), toRecord(2, undefined))
-  await compactAway(2)
-  await copies.reach([
-    { id: 0, n: 0 },
-    { id: 1, n: 0 }
-  ])
+    await copies.send(toRecord(1, 0), toRecord(2, 0), toRecord(2, undefined))
+    await compactAway(2)
+    await copies.reach([
+      { id: 0, n: 0 },
+      { id: 1, n: 0 }
+    ])
 
-  // The command finds that no row was deleted.
-  await copies.send(toRecord(3, 0), toRecord(3, undefined))
-  await compactAway(3)
-  assert.equal((await copies.command()).code, 0)
+    // The command finds that no row was deleted.
+    await copies.send(toRecord(3, 0), toRecord(3, undefined))
+    await compactAway(3)
+    assert.equal((await copies.command()).code, 0)
 
-  await copies.send(toRecord(1, undefined))
-  await compactAway(1)
-  assert.match((await copies.command()).errors, /no record for 1 of its keys/)
-  await copies.refuse(/items-0 was compacted ahead of the target table.*delete.retention.ms/)
-})
+    await copies.send(toRecord(1, undefined))
+    await compactAway(1)
+    assert.match((await copies.command()).errors, /no record for 1 of its keys/)
+    await copies.refuse(/items-0 was compacted ahead of the target table.*delete.retention.ms/)
+  }
+)
 
 postgresTest('a truncate takes its place among the records of several partitions', async (database, context) => {
   const copies = await setUp(database, context, { numPartitions: 3 })
@@ -447,29 +450,32 @@ postgresTest('the source sends all rows to a topic that was created again', asyn
   )
 })
 
-postgresTest('a copy stops at a topic that was created again, whether it runs or not', async (database, context) => {
-  const copies = await setUp(database, context)
-  const cause = /items was deleted and created again/
-  await copies.send(toRecord(0, 0))
-  await copies.reach([{ id: 0, n: 0 }])
+postgresTest(
+  'an upsert sink stops at a topic that was created again, whether it runs or not',
+  async (database, context) => {
+    const copies = await setUp(database, context)
+    const cause = /items was deleted and created again/
+    await copies.send(toRecord(0, 0))
+    await copies.reach([{ id: 0, n: 0 }])
 
-  await copies.recreate()
-  assert.match((await copies.command()).errors, cause)
-  await copies.send(toRecord(1, 0))
-  const more = await copies.refuse(cause)
-  const rows = ids(2).map((id) => ({ id, n: 0 }))
-  await copies.reach(rows, { more, flags: ['--accept-loss'] })
+    await copies.recreate()
+    assert.match((await copies.command()).errors, cause)
+    await copies.send(toRecord(1, 0))
+    const more = await copies.refuse(cause)
+    const rows = ids(2).map((id) => ({ id, n: 0 }))
+    await copies.reach(rows, { more, flags: ['--accept-loss'] })
 
-  await copies.start()
-  const running = copies.follow('--name', 'command', '--upsert', '--interval', '0')
-  await copies.send(toRecord(2, 0))
-  for (const name of SINKS) await copies.hasCommitted(name, 2)
-  await eventually(async () => assert.equal((await copies.readLake('command')).length, 3))
-  await copies.recreate()
-  await copies.send(toRecord(3, 0))
-  assert.match((await running).errors, cause)
-  for (const name of SINKS) await copies.failsWith(name, cause)
-})
+    await copies.start()
+    const running = copies.follow('--name', 'command', '--upsert', '--interval', '0')
+    await copies.send(toRecord(2, 0))
+    for (const name of SINKS) await copies.hasCommitted(name, 2)
+    await eventually(async () => assert.equal((await copies.readLake('command')).length, 3))
+    await copies.recreate()
+    await copies.send(toRecord(3, 0))
+    assert.match((await running).errors, cause)
+    for (const name of SINKS) await copies.failsWith(name, cause)
+  }
+)
 
 postgresTest(
   'a sink stops at a table that was emptied or dropped, but not by its own deletes',

@@ -78,7 +78,7 @@ postgresTest('the events of a new table arrive once, and a newly listed table ge
 })
 
 postgresTest(
-  "an administrator's publication stays as it is, and patterns without a match are named",
+  "an administrator's publication stays as it is, and patterns without a match are reported",
   async (database) => {
     await database.sql(
       `${ITEMS}; CREATE TABLE secrets (id int PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR TABLE items`
@@ -145,7 +145,7 @@ postgresTest('a sink keeps writing to the tables and columns that exist, in eith
 })
 
 postgresTest(
-  'slot.failover makes a slot that standbys synchronize, or says that the server cannot',
+  'slot.failover makes a slot that standbys synchronize, or reports that the server cannot',
   async (database) => {
     await database.sql(ITEMS)
     await using reader = new Reader({ ...database.debezium, 'slot.failover': 'true' })
@@ -205,7 +205,7 @@ postgresTest("the sink restores the types of Debezium's format, and keeps large 
 })
 
 postgresTest(
-  'after a promotion the stream continues only from a place that the new timeline shares',
+  'after a promotion the stream continues only from a position that the new timeline shares',
   async (database) => {
     const { server } = database
     await database.sql(ITEMS)

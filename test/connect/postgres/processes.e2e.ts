@@ -56,7 +56,7 @@ postgresTest('the guide copies a table, follows its changes and cleans up', asyn
   assert.doesNotMatch(shell.output, new RegExp(`${PASSWORD}|\\] ERROR`))
 })
 
-postgresTest('a worker without the package pg runs, and the task says how to install it', async (database) => {
+postgresTest('a worker without the package pg runs, and the task explains how to install it', async (database) => {
   await using broker = await startKafka()
   using shell = new Shell()
   const listeners = `http://127.0.0.1:${await freePort()}`

@@ -115,7 +115,7 @@ postgresTest(
   }
 )
 
-postgresTest('upkeep of a table stops no sink, but older rows in its place do', async (database, context) => {
+postgresTest('table maintenance does not stop a sink, but a rollback to older rows does', async (database, context) => {
   const sink = await setUp(database, context, UPSERTS)
   const restore = sink.dump('--clean')
   for (const upkeep of [
@@ -140,7 +140,7 @@ postgresTest('upkeep of a table stops no sink, but older rows in its place do', 
 })
 
 postgresTest(
-  'a sink goes on in a table from a whole dump, and stops if a delete is missing',
+  'a sink continues in a table from a complete dump, and stops if a delete is missing',
   async (database, context) => {
     const sink = await setUp(database, context, UPSERTS)
     sink.dump('--clean')()
@@ -172,7 +172,7 @@ postgresTest(
   }
 )
 
-postgresTest('a sink goes on in a moved table whose trigger changes its rows', async (database, context) => {
+postgresTest('a sink continues in a moved table whose trigger changes its rows', async (database, context) => {
   const sink = await setUp(database, context)
   await database.sql(`
     CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.at = now(); RETURN NEW; END';
@@ -184,7 +184,7 @@ postgresTest('a sink goes on in a moved table whose trigger changes its rows', a
   assert.deepEqual(await database.sql(IDS), ['0', '1', '2'])
 })
 
-postgresTest('an appending sink goes on in a staging table that has another writer', async (database, context) => {
+postgresTest('an appending sink continues in a staging table that has another writer', async (database, context) => {
   const sink = await setUp(database, context)
   await database.sql('TRUNCATE items; INSERT INTO items VALUES (-1)')
   await sink.advance()
@@ -196,21 +196,24 @@ postgresTest('an appending sink goes on in a staging table that has another writ
   )
 })
 
-postgresTest('a sink outlasts a crash of its server, but stops at older files', async (database, context) => {
-  const { server } = database
-  const [data, backup] = ['data', 'backup'].map((name) => join(server.folder, name))
-  const sink = await setUp(database, context)
-  await server.stop('SIGQUIT')
-  execFileSync('cp', ['-a', data, backup])
-  await server.start()
-  await sink.advance()
+postgresTest(
+  'a sink survives a crash of its server, but stops after a data directory rollback',
+  async (database, context) => {
+    const { server } = database
+    const [data, backup] = ['data', 'backup'].map((name) => join(server.folder, name))
+    const sink = await setUp(database, context)
+    await server.stop('SIGQUIT')
+    execFileSync('cp', ['-a', data, backup])
+    await server.start()
+    await sink.advance()
 
-  await server.stop('SIGQUIT')
-  rmSync(data, { recursive: true })
-  renameSync(backup, data)
-  await server.start()
-  await database.sql('CREATE TABLE other AS SELECT generate_series(1, 10000)')
-  await sink.start()
-  await sink.send()
-  await sink.failsWith(/has lost transactions.*errors.lost.records.until/)
-})
+    await server.stop('SIGQUIT')
+    rmSync(data, { recursive: true })
+    renameSync(backup, data)
+    await server.start()
+    await database.sql('CREATE TABLE other AS SELECT generate_series(1, 10000)')
+    await sink.start()
+    await sink.send()
+    await sink.failsWith(/has lost transactions.*errors.lost.records.until/)
+  }
+)

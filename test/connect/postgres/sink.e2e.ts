@@ -109,7 +109,7 @@ postgresTest('only the bad rows of a batch are rejected, each with its reason', 
   assert.deepEqual(await database.sql('SELECT count(*), min(twice) FROM topic'), ['10|200'])
 })
 
-postgresTest('a missing table or index ends the task instead of rejecting every record', async (database) => {
+postgresTest('a missing table or index stops the task instead of rejecting every record', async (database) => {
   await assert.rejects(writeTo(sink, database.sink, records({ id: 1 })), /"topic" does not exist.* auto.create/)
   await database.sql('CREATE TABLE topic (id int)')
   await assert.rejects(
@@ -270,7 +270,7 @@ postgresTest('a key that its column would change is refused, and the advised typ
   }
 })
 
-postgresTest("a user's own table rounds as it is declared, and the sink says so", async (database) => {
+postgresTest("a user's own table rounds as it is declared, and the sink reports it", async (database) => {
   await database.sql('CREATE TABLE topic (price numeric(4,2))')
   const warnings: string[] = []
   const { signal } = new AbortController()

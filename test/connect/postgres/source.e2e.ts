@@ -47,7 +47,7 @@ postgresTest(
 )
 
 postgresTest(
-  'changes have the columns of their time, also when the table was altered and dropped since',
+  'changes have the columns of their time, even when the table was altered and dropped since',
   async (database) => {
     await database.sql(
       `${ITEMS}; CREATE TABLE whole (id int PRIMARY KEY); ALTER TABLE whole REPLICA IDENTITY FULL; INSERT INTO whole VALUES (1)`
@@ -210,7 +210,7 @@ postgresTest(
 )
 
 postgresTest(
-  'a restart continues within a COPY, whose rows share a place in the log, and with an older transaction that commits later',
+  'a restart continues within a COPY, whose rows share a position in the log, and with an older transaction that commits later',
   async (database) => {
     await database.sql(ITEMS)
     await using reader = new Reader(database.source)
@@ -319,7 +319,7 @@ postgresTest('a new table, and one that left the publication for a while, get a 
   await reader.expect('r 1 - 1|unseen')
 })
 
-postgresTest('a table without a replica identity stays writable, and is named', async (database) => {
+postgresTest('a table without a replica identity stays writable, and is reported', async (database) => {
   await database.sql(`${ITEMS}; CREATE TABLE loose AS SELECT 1 AS n`)
   await assert.rejects(
     first({ ...database.source, 'table.include.list': 'public.loose' }),
@@ -395,7 +395,7 @@ postgresTest('each sslmode demands what it promises, and the stream runs over TL
   await database.slotHas('active_pid IN (SELECT pid FROM pg_stat_ssl WHERE ssl)')
 })
 
-postgresTest('a signal in a topic is followed once, also after a restart', async (database) => {
+postgresTest('a signal in a topic is followed once, even after a restart', async (database) => {
   await database.sql(`${ITEMS}; INSERT INTO items VALUES (2, 'b')`)
   await using broker = await startKafka({ topics: ['shop-signal'] })
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })
@@ -421,7 +421,7 @@ postgresTest('a signal in a topic is followed once, also after a restart', async
   await next.expect('r 2 - 2|b')
 })
 
-postgresTest('with slot.drop.on.stop a stop leaves no slot, and the next start has a snapshot', async (database) => {
+postgresTest('with slot.drop.on.stop a stop leaves no slot, and the next startup has a snapshot', async (database) => {
   await database.sql(ITEMS)
   const settings = { ...database.source, 'slot.drop.on.stop': 'true' }
   await using reader = new Reader(settings)
@@ -460,7 +460,7 @@ postgresTest(
   }
 )
 
-postgresTest("Debezium's class names a null that a converter would turn into its default", async (database) => {
+postgresTest("Debezium's class reports a null that a converter would turn into its default", async (database) => {
   await database.sql(
     "CREATE TABLE notes (id int PRIMARY KEY, state text DEFAULT 'new'); INSERT INTO notes VALUES (1, NULL)"
   )

@@ -108,7 +108,7 @@ postgresTest('a generated column that takes the name of an ordinary one removes 
   assert.match(added.warnings, /no values of the generated column public\.t\.next/)
 })
 
-postgresTest('by default no table is copied again, since a copy may only append', async (database) => {
+postgresTest('by default no table is copied again, since a sink may only append', async (database) => {
   const after = await follow(database, { 'skipped.operations': 'none' })
   await after('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)')
 
@@ -132,7 +132,7 @@ postgresTest('an update after a rewrite has its large value, which no copy has u
   assert.equal(await bodyAfter('ALTER TABLE t ALTER id TYPE int USING id + 1; UPDATE t SET n = 2'), body)
 })
 
-postgresTest('other settings put off a copy that has been asked for', async (database) => {
+postgresTest('other settings postpone a requested snapshot', async (database) => {
   await database.sql('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)')
   let offset: Reader['offset']
   const expect = async (settings: object, ...summaries: string[]): Promise<string> => {

@@ -65,7 +65,7 @@ test('the shards schedule every file once, and the static checks once', () => {
   )
 })
 
-test('a mistyped argument is an error, even beside a valid one', () => {
+test('a mistyped argument is an error, even alongside a valid one', () => {
   for (const line of [
     'queue bakcup',
     '--al',

@@ -21,7 +21,7 @@ const isServed = async (client: RawClient): Promise<boolean> => {
 const connectMany = (broker: BrokerProcess, count: number) =>
   Promise.all(Array.from({ length: count }, () => RawClient.connect(broker.port)))
 
-test('max.connections.per.ip: connections above it are closed, those within it served, and a freed place is usable', async () => {
+test('max.connections.per.ip: connections above it are closed, those within it served, and a freed slot is usable', async () => {
   await using broker = await startBroker({
     overrides: { 'max.connections.per.ip': '10', 'max.connections.per.ip.overrides': '127.0.0.2:3' }
   })

@@ -136,7 +136,7 @@ test('Kerberos', { timeout: 400_000 }, async (t) => {
     ])
   })
   await t.test('a ticket cache is renewed without a connection', () => renewCache(broker))
-  await t.test('a skewed clock and an expired ticket are named', async () => {
+  await t.test('a skewed clock and an expired ticket are reported', async () => {
     const config = readFileSync(kdc.config, 'utf8').replace('\n', '\nclockskew = 1\n')
     await using strict = await startNode({
       kafkaOptions: nodeOptions('kafka', write('strict.conf', config)),
@@ -296,7 +296,7 @@ async function testRefusals(t: TestContext, broker: BrokerProcess): Promise<void
     await refuses(as(broker, 'alice', { serviceName: 'brief' }), /brief\/localhost/)
     assert.equal(await principalAt(sending(broker, (await ticket('alice')).token)), 'refused')
   })
-  await t.test('a client without a ticket says why', async () => {
+  await t.test('a client without a ticket reports why', async () => {
     const fails = (options: Record<string, string>, message: RegExp) =>
       assert.rejects(connectTo(as(broker, 'alice', options)), { code: 'SASL_LOGIN_FAILED', message })
     await fails({ keyTab: keytab('bob') }, /bob.keytab: Keytab contains no suitable keys for alice/)

@@ -294,7 +294,7 @@ describe('a change while the broker runs', () => {
     await shows('renamed', otherName)
   })
 
-  test('replaces stores, also under the same path, and lasts over a restart', async () => {
+  test('replaces stores, even under the same path, and lasts over a restart', async () => {
     const [second, third] = ['second', 'third'].map((name) =>
       brokerCertificate(name, { names: 'DNS:localhost,DNS:kafka,DNS:more' })
     )

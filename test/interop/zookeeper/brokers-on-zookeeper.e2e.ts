@@ -154,7 +154,7 @@ test('the second chapter, on Apache ZooKeeper: three brokers start at once, outl
   assert.deepEqual(values, ['all three', 'without the founder', 'restarted'])
 })
 
-test('two brokers with SASL and ACLs between them form a cluster that goes on without the second', async () => {
+test('two brokers with SASL and ACLs between them form a cluster that continues without the second', async () => {
   await using ended = new AsyncDisposableStack()
   const address = addressesOf([ended.use(await startZooKeeper('odradek'))])
   const start = async (id: number) => {

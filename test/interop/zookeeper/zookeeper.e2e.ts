@@ -51,7 +51,7 @@ function successful({ exitCode, stdout, stderr }: ToolResult): string {
   return stdout
 }
 
-test('kazoo gets the answers of Apache ZooKeeper', async (t) => {
+test('kazoo gets the responses of Apache ZooKeeper', async (t) => {
   if (toolchain(t, 'Java with Maven', zooKeeperClassPath) === undefined) return
   const python = toolchain(t, 'Python', () => pythonWithClients('requirements-zookeeper.txt'))
   if (python === undefined) return
@@ -62,7 +62,7 @@ test('kazoo gets the answers of Apache ZooKeeper', async (t) => {
   assert.equal(ours, apache)
 })
 
-test("Apache's Java client gets the answers of Apache ZooKeeper", async (t) => {
+test("Apache's Java client gets the responses of Apache ZooKeeper", async (t) => {
   const classPath = toolchain(t, 'Java with Maven', () => compiledJava('ZooKeeperScript', zooKeeperClassPath()))
   if (classPath === undefined) return
   const classes = classPath.split(':').slice(1)

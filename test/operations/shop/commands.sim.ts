@@ -625,7 +625,7 @@ test('a move between disks is repeated for a replica that has not arrived yet, u
   )
 })
 
-test('no command goes on without the file that has its login', async () => {
+test('no command continues without the file that has its login', async () => {
   for (const [name, [[line]]] of Map.groupBy(CHANGES, ([words]) => words.split(' ')[0])) {
     const [words] = line.split(' < ')
     const option = '--command-config absent'

@@ -96,7 +96,7 @@ for (const { earlier, later, configs } of [
   { earlier: 'of version 1', later: 'd=4 e=5 f=6' }
 ]) {
   scenario(
-    `a node returns to older files and gets ${later}, after a backup that is ${earlier}`,
+    `a node's data directory is rolled back and gets ${later}, after a backup that is ${earlier}`,
     async (fixture) => {
       await create(fixture, configs)
       await write(fixture, 'a=1')
@@ -119,7 +119,7 @@ for (const { earlier, later, configs } of [
 }
 
 scenario(
-  'a node returns to older files in the middle of a backup',
+  "a node's data directory is rolled back in the middle of a backup",
   async (fixture) => {
     await create(fixture)
     const goBack = await copyFiles(fixture)
@@ -134,7 +134,7 @@ scenario(
 )
 
 scenario(
-  'deleted records that return with older files are backed up',
+  'deleted records that return with a data directory rollback are backed up',
   async (fixture) => {
     await create(fixture)
     await write(fixture, 'a=1 b=2')
@@ -169,7 +169,7 @@ scenario(
 )
 
 scenario(
-  'a tombstone that older files have undone deletes nothing, although compaction hides the difference',
+  'a tombstone that a data directory rollback has undone deletes nothing, although compaction hides the difference',
   async (fixture) => {
     await create(fixture, { 'cleanup.policy': 'compact' })
     await write(fixture, 'ann=1')
@@ -460,7 +460,7 @@ scenario('a time is refused when a topic was compacted only between two backups'
 })
 
 scenario(
-  'a time is refused when a partition has vanished with a return to older files',
+  'a point-in-time restore is refused when a partition has vanished with a data directory rollback',
   async (fixture) => {
     await create(fixture)
     const goBack = await copyFiles(fixture)
@@ -575,7 +575,7 @@ scenario('a topic whose first records are compacted away is not taken for its de
 })
 
 scenario(
-  'a time around the restore of a deleted topic is refused, and names the backups of both topics',
+  'a point-in-time restore around the restore of a deleted topic is refused, and the error lists the backups of both topics',
   async (fixture) => {
     await create(fixture)
     await write(fixture, 'kept=1')
@@ -597,7 +597,7 @@ scenario(
 )
 
 scenario(
-  'a return to older files is noticed, whichever jobs and locations come between',
+  'a data directory rollback is noticed, regardless of the jobs and locations in between',
   async (fixture) => {
     await create(fixture, {}, 'other')
     const goBack = await copyFiles(fixture)
@@ -689,7 +689,7 @@ async function denyMarks(fixture: BackupFixture): Promise<void> {
 }
 
 scenario(
-  'a run that may not leave its mark does not hide a return to older files',
+  'a run that may not write its backup timestamp does not hide a data directory rollback',
   async (fixture) => {
     await create(fixture, {}, 'other')
     const goBack = await copyFiles(fixture)
@@ -706,7 +706,7 @@ scenario(
 )
 
 scenario(
-  'without marks, the last backup of partitions that a topic has lost stays',
+  'without backup timestamps, the last backup of partitions that a topic has lost is kept',
   async (fixture) => {
     await denyMarks(fixture)
     await create(fixture)
@@ -722,7 +722,7 @@ scenario(
 )
 
 scenario(
-  'without marks, the last backup of lost records stays although deleted records are back',
+  'without backup timestamps, the last backup of lost records is kept although deleted records have returned',
   async (fixture) => {
     await denyMarks(fixture)
     await create(fixture)

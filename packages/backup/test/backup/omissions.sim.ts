@@ -20,7 +20,7 @@ import {
 
 const names = ({ topics }: { topics: readonly { topic: string }[] }) => topics.map(({ topic }) => topic)
 
-scenario('offsets that are deleted during a backup, or before the next one, are named', async (fixture) => {
+scenario('offsets that are deleted during a backup, or before the next one, are reported', async (fixture) => {
   const deleteBefore = (beforeOffset: number) => fixture.admin.deleteRecords([{ ...ORDERS, beforeOffset }])
   await create(fixture)
   await write(fixture, 'a=1 b=2 c=3 d=4 e=5')
@@ -53,7 +53,7 @@ for (const enable of ['true', 'false']) {
 }
 
 scenario(
-  'a backup has what is created before its cut, and goes on without a topic that is deleted',
+  'a backup has what is created before its cut, and continues without a topic that is deleted',
   async (fixture) => {
     await create(fixture, COMPACTED, 'users')
     await write(fixture, 'ann=1', 'users')
@@ -68,7 +68,7 @@ scenario(
   }
 )
 
-scenario('the manifest names the topics that it leaves out, and has no throttles', async (fixture) => {
+scenario('the manifest lists the excluded topics, and has no throttles', async (fixture) => {
   await create(fixture, { 'retention.ms': '-1', 'leader.replication.throttled.replicas': '*' })
   for (const name of ['log.a', 'logs']) await create(fixture, {}, name)
   await create(fixture, { 'retention.ms': String(restoreMark(1)) }, 'half')
@@ -94,7 +94,7 @@ async function createLonely(fixture: BackupFixture): Promise<void> {
 }
 
 scenario(
-  'a partition without a leader costs only itself, and its last whole backup is not pruned',
+  'a partition without a leader affects no other partition, and its last complete backup is not pruned',
   async (fixture) => {
     const keep = { count: 1 }
     const broker = fixture.cluster.brokers[2]
@@ -171,7 +171,7 @@ for (const operation of ['ALL', 'READ', 'DESCRIBE_CONFIGS'] as const) {
 }
 
 scenario(
-  'without rights on internal topics a backup has records and positions, and says what it costs',
+  'without permissions on internal topics a backup has records and committed offsets, and reports what it lacks',
   async (fixture) => {
     await create(fixture)
     await write(fixture, 'a=1 b=2')

@@ -168,7 +168,7 @@ scenario('nothing is pruned under a reader, or under a restore that was interrup
   assert.deepEqual((await fixture.backUp(KEEP_ONE)).pruned, [1, 2, 3])
 })
 
-scenario('a restore that begins at any moment of a pruning run gets a whole backup', async (fixture) => {
+scenario('a restore that begins at any moment of a pruning run gets a complete backup', async (fixture) => {
   await create(fixture)
   await write(fixture, 'a=1')
   await fixture.backUp()
@@ -210,7 +210,7 @@ scenario(
   }
 )
 
-scenario('of runs that begin together one goes on, and no number is given twice', async (fixture) => {
+scenario('only one of several concurrent runs proceeds, and no backup number is assigned twice', async (fixture) => {
   await create(fixture)
   await write(fixture, 'a=1')
   const runs = await Promise.allSettled([fixture.backUp(KEEP_ONE), fixture.backUp(KEEP_ONE), fixture.backUp(KEEP_ONE)])
@@ -342,26 +342,29 @@ scenario('a young topic that was set back is not taken for the one of a pruned b
   )
 })
 
-scenario('a restore of all as of a time names a topic that the next backup saw, and that none has', async (fixture) => {
-  await create(fixture)
-  await fixture.backUp()
-  await create(fixture, {}, 'young')
-  await write(fixture, 'a=1', 'young')
-  await fixture.sleep(1000)
-  const asOfMs = fixture.now - 500
-  await fixture.backUp({ topics: ['orders'] })
-  await fixture.delete('orders', 'young')
+scenario(
+  'a full point-in-time restore reports a topic that the next backup saw but no backup contains',
+  async (fixture) => {
+    await create(fixture)
+    await fixture.backUp()
+    await create(fixture, {}, 'young')
+    await write(fixture, 'a=1', 'young')
+    await fixture.sleep(1000)
+    const asOfMs = fixture.now - 500
+    await fixture.backUp({ topics: ['orders'] })
+    await fixture.delete('orders', 'young')
 
-  await assert.rejects(
-    fixture.restore({ asOfMs }),
-    blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'unsaved', topic: 'young' })
-  )
-  await fixture.restore({ asOfMs, skippedTopics: ['young'] })
-  assert.equal(await contents(fixture, 'orders'), '')
-})
+    await assert.rejects(
+      fixture.restore({ asOfMs }),
+      blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'unsaved', topic: 'young' })
+    )
+    await fixture.restore({ asOfMs, skippedTopics: ['young'] })
+    assert.equal(await contents(fixture, 'orders'), '')
+  }
+)
 
 scenario(
-  'a young topic as of a time gets a retention that was shortened later, and the restore says so',
+  'a point-in-time restore of a new topic uses a retention that was shortened later, and reports it',
   async (fixture) => {
     await fixture.backUp()
     await create(fixture)
@@ -378,7 +381,7 @@ scenario(
   }
 )
 
-scenario('a half restored topic holds off pruning, also when the backup does not want it', async (fixture) => {
+scenario('a partially restored topic blocks pruning, even when the backup does not want it', async (fixture) => {
   await create(fixture)
   await write(fixture, 'a=1 b=2 c=3')
   await fixture.backUp({ topics: ['orders'] })

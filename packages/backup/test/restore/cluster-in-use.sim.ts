@@ -41,7 +41,7 @@ async function backUpAll(site: Fixture, ...topics: string[]): Promise<void> {
   await site.backUp()
 }
 
-scenario('what was removed since the backup returns only on request, also without any topic', {}, async (site) => {
+scenario('what was removed since the backup returns only on request, even without any topic', {}, async (site) => {
   await backUpAll(site, 'orders')
   await changeAll(site, 'DELETE')
   await site.admin.deleteTopics(['orders'])
@@ -61,7 +61,7 @@ scenario('what was removed since the backup returns only on request, also withou
 })
 
 scenario(
-  'a new cluster gets all once, also in pieces, after an interruption and with a backup job',
+  'a new cluster gets everything once, even in several restores, after an interruption and with a backup job',
   {},
   async (site) => {
     await backUpAll(site, 'orders', 'urgent')

@@ -36,7 +36,7 @@ async function countWaiting(site: Fixture): Promise<number> {
   return (await queue.counts()).waiting
 }
 
-scenario("a queue's topics come with the jobs that were set aside", { settings: WITH_SHARES }, async (site) => {
+scenario("a queue's topics come with its parked jobs", { settings: WITH_SHARES }, async (site) => {
   await setJobsAside(site)
 
   const topics = QUEUE
@@ -60,7 +60,7 @@ scenario("a queue's topics come with the jobs that were set aside", { settings: 
   await site.restore({ topics: ['mails.jobs'], newName: 'copy' })
 })
 
-scenario('a restore without the jobs that were set aside is refused', { settings: WITH_SHARES }, async (site) => {
+scenario('a restore without the parked jobs is refused', { settings: WITH_SHARES }, async (site) => {
   await setJobsAside(site)
   await site.backUp()
   await site.admin.deleteTopics([...QUEUE, ASIDE])
@@ -73,7 +73,7 @@ scenario('a restore without the jobs that were set aside is refused', { settings
   assert.match((await site.restore({ ...copy, isPartial: true })).gaps.join(), lack)
 })
 
-scenario('a backup without the jobs that were set aside is no whole one', { settings: WITH_SHARES }, async (site) => {
+scenario('a backup without the parked jobs is not complete', { settings: WITH_SHARES }, async (site) => {
   await setJobsAside(site)
   await site.backUp({ excluded: ['*.set-aside'] })
   await site.admin.deleteTopics([...QUEUE, ASIDE])
@@ -81,7 +81,7 @@ scenario('a backup without the jobs that were set aside is no whole one', { sett
   await site.assertRefused({ topics: QUEUE }, { code: 'JOBS_MISSING', parkedTopic: ASIDE })
 })
 
-scenario('restored jobs that were set aside end with their topic', { settings: WITH_SHARES }, async (site) => {
+scenario('restored parked jobs are deleted with their topic', { settings: WITH_SHARES }, async (site) => {
   await setJobsAside(site)
 
   for (let generation = 0; generation < 2; generation++) {
@@ -96,7 +96,7 @@ scenario('restored jobs that were set aside end with their topic', { settings: W
   assert.equal(await countWaiting(site), 0)
 })
 
-scenario('a restore revives no set-aside job of a deleted queue', { settings: WITH_SHARES }, async (site) => {
+scenario('a restore revives no parked job of a deleted queue', { settings: WITH_SHARES }, async (site) => {
   await setJobsAside(site)
   await site.admin.deleteTopics(QUEUE)
   await site.nodes.settle()
@@ -112,18 +112,22 @@ scenario('a restore revives no set-aside job of a deleted queue', { settings: WI
   assert.equal(await countWaiting(site), 0)
 })
 
-scenario("the brokers' clock decides which jobs were set aside at a time", { settings: WITH_SHARES }, async (site) => {
-  await site.kafka.queue('mails', { partitions: 1 }).setUp()
-  await site.backUp()
+scenario(
+  "the brokers' clock decides which jobs were parked at a given time",
+  { settings: WITH_SHARES },
+  async (site) => {
+    await site.kafka.queue('mails', { partitions: 1 }).setUp()
+    await site.backUp()
 
-  await setJobsAside(site, { workerLeadMs: 60_000 })
+    await setJobsAside(site, { workerLeadMs: 60_000 })
 
-  const asOfMs = site.pause()
-  await site.backUp()
-  await site.admin.deleteTopics([...QUEUE, ASIDE])
-  await site.restore({ topics: QUEUE, asOfMs })
-  assert.equal(await countWaiting(site), 80)
-})
+    const asOfMs = site.pause()
+    await site.backUp()
+    await site.admin.deleteTopics([...QUEUE, ASIDE])
+    await site.restore({ topics: QUEUE, asOfMs })
+    assert.equal(await countWaiting(site), 80)
+  }
+)
 
 const WITH_ACLS = {
   ...WITH_SHARES,
@@ -132,27 +136,31 @@ const WITH_ACLS = {
   'super.users': 'User:nobody'
 }
 
-scenario('no backup of a queue is whole while ACLs hide its set-aside topic', { settings: WITH_ACLS }, async (site) => {
-  await setJobsAside(site)
-  const denied = { principal: 'User:*', permission: 'DENY' } as const
-  await site.admin.createAcls([{ ...denied, resourceType: 'TOPIC', resourceName: ASIDE, operation: 'ALL' }])
-  await site.nodes.settle()
+scenario(
+  'no backup of a queue is complete while ACLs hide its topic of parked jobs',
+  { settings: WITH_ACLS },
+  async (site) => {
+    await setJobsAside(site)
+    const denied = { principal: 'User:*', permission: 'DENY' } as const
+    await site.admin.createAcls([{ ...denied, resourceType: 'TOPIC', resourceName: ASIDE, operation: 'ALL' }])
+    await site.nodes.settle()
 
-  const { problems } = await site.backUp({ topics: QUEUE })
-  assert.match(problems.join(), /^mails.jobs.set-aside is not backed up/)
+    const { problems } = await site.backUp({ topics: QUEUE })
+    assert.match(problems.join(), /^mails.jobs.set-aside is not backed up/)
 
-  // This right lets a broker name the hidden topics, and no backup begins without it.
-  const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster' } as const
-  await site.admin.createAcls([
-    { ...cluster, principal: 'User:*', operation: 'ALL' },
-    { ...cluster, ...denied, operation: 'DESCRIBE_CONFIGS' }
-  ])
-  await site.nodes.settle()
-  await assert.rejects(site.backUp({ topics: QUEUE }), { code: 'CLUSTER_AUTHORIZATION_FAILED' })
+    // This right lets a broker name the hidden topics, and no backup begins without it.
+    const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster' } as const
+    await site.admin.createAcls([
+      { ...cluster, principal: 'User:*', operation: 'ALL' },
+      { ...cluster, ...denied, operation: 'DESCRIBE_CONFIGS' }
+    ])
+    await site.nodes.settle()
+    await assert.rejects(site.backUp({ topics: QUEUE }), { code: 'CLUSTER_AUTHORIZATION_FAILED' })
 
-  await site.replaceCluster({ settings: WITH_SHARES })
-  await site.assertRefused({ topics: QUEUE }, { code: 'JOBS_MISSING', parkedTopic: ASIDE })
-})
+    await site.replaceCluster({ settings: WITH_SHARES })
+    await site.assertRefused({ topics: QUEUE }, { code: 'JOBS_MISSING', parkedTopic: ASIDE })
+  }
+)
 
 scenario(
   'a queue that is restored under another name runs only its unfinished jobs',

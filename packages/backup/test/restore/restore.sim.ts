@@ -14,7 +14,7 @@ const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '1', 'min.cleanab
 const WITHOUT_SUPER_USER = { 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' }
 
 scenario(
-  'a topic that the last backup of version 1 lacks is restored and named, unless it is skipped',
+  'a topic that the last backup of version 1 lacks is restored and reported, unless it is skipped',
   {},
   async (site) => {
     for (const name of ['orders', 'selected']) await site.create(name)
@@ -72,31 +72,35 @@ scenario('another cluster deletes nothing by a retention that a backup of versio
   assertFields((await site.observe('inheriting')).effective, { 'cleanup.policy': 'delete', 'retention.ms': '-1' })
 })
 
-scenario('a damaged chunk is refused, or left out with the transaction whose abort it had', {}, async (site) => {
-  await site.configure(CLUSTER, { 'odradek.default.replication.factor': '1' })
-  await site.create('orders')
-  await site.write('a')
-  const producer = site.kafka.producer({ transactionalId: 'writer' })
-  await producer.initTransactions()
-  producer.beginTransaction()
-  await producer.send('orders', { value: 'aborted' })
-  await site.backUp()
+scenario(
+  'a damaged chunk is refused, or omitted together with the transaction whose abort it had',
+  {},
+  async (site) => {
+    await site.configure(CLUSTER, { 'odradek.default.replication.factor': '1' })
+    await site.create('orders')
+    await site.write('a')
+    const producer = site.kafka.producer({ transactionalId: 'writer' })
+    await producer.initTransactions()
+    producer.beginTransaction()
+    await producer.send('orders', { value: 'aborted' })
+    await site.backUp()
 
-  await producer.abortTransaction()
-  await site.sleep(200)
-  await site.write('lost')
-  await site.backUp()
-  await producer.transaction((open) => open.send('orders', { value: 'committed' }))
-  await site.sleep(200)
-  await site.backUp()
+    await producer.abortTransaction()
+    await site.sleep(200)
+    await site.write('lost')
+    await site.backUp()
+    await producer.transaction((open) => open.send('orders', { value: 'committed' }))
+    await site.sleep(200)
+    await site.backUp()
 
-  site.operator.storage.flipBit((await site.chunks())[1], 70)
-  await site.assertRefused(COPY, { code: 'DATA_DAMAGED' })
+    site.operator.storage.flipBit((await site.chunks())[1], 70)
+    await site.assertRefused(COPY, { code: 'DATA_DAMAGED' })
 
-  const { gaps } = await site.restore({ ...COPY, isPartial: true })
-  assert.match(gaps.join(), /orders-0, offsets 2 to 3/)
-  assert.equal(await site.contents('copy'), '0:a 4:committed')
-})
+    const { gaps } = await site.restore({ ...COPY, isPartial: true })
+    assert.match(gaps.join(), /orders-0, offsets 2 to 3/)
+    assert.equal(await site.contents('copy'), '0:a 4:committed')
+  }
+)
 
 scenario(
   'a partition that the backup could not read is refused, or has its last copy',
@@ -121,30 +125,34 @@ scenario(
   }
 )
 
-scenario('a time has the keys, partitions, topics and positions that there were', {}, async (site) => {
-  await site.create('orders', COMPACTED)
-  await site.write('a1', 'b1')
-  await site.commit(1)
-  await site.backUp()
-  const asOfMs = site.pause()
+scenario(
+  'a point-in-time restore has the keys, partitions, topics and committed offsets of that time',
+  {},
+  async (site) => {
+    await site.create('orders', COMPACTED)
+    await site.write('a1', 'b1')
+    await site.commit(1)
+    await site.backUp()
+    const asOfMs = site.pause()
 
-  site.jump(2 * DAY_MS)
-  await site.write('a2', 'c2')
-  await site.commit(3)
-  await site.admin.createPartitions({ orders: { totalCount: 2 } })
-  await site.create('later')
-  await site.sleep(2000)
-  assert.equal(await site.contents(), '1:b1 2:a2 3:c2')
-  await site.backUp({ isFull: true })
+    site.jump(2 * DAY_MS)
+    await site.write('a2', 'c2')
+    await site.commit(3)
+    await site.admin.createPartitions({ orders: { totalCount: 2 } })
+    await site.create('later')
+    await site.sleep(2000)
+    assert.equal(await site.contents(), '1:b1 2:a2 3:c2')
+    await site.backUp({ isFull: true })
 
-  await site.replaceCluster()
-  await site.restore({ asOfMs })
-  const { partitions, positions } = await site.observe('orders')
-  assert.equal(await site.contents(), '0:a1 1:b1')
-  assert.equal(partitions.length, 1)
-  assert.deepEqual(positions, { 0: 1 })
-  assert.deepEqual(await site.listTopics(), ['orders'])
-})
+    await site.replaceCluster()
+    await site.restore({ asOfMs })
+    const { partitions, positions } = await site.observe('orders')
+    assert.equal(await site.contents(), '0:a1 1:b1')
+    assert.equal(partitions.length, 1)
+    assert.deepEqual(positions, { 0: 1 })
+    assert.deepEqual(await site.listTopics(), ['orders'])
+  }
+)
 
 scenario('a time has an empty, new partition in which a group had a position', {}, async (site) => {
   await site.create('orders')
@@ -281,7 +289,7 @@ scenario('a time is refused when a new topic was compacted only before its first
   await site.assertRefused({ ...COPY, asOfMs }, { code: 'RECORDS_MISSING', cause: 'compacted', startOffset: 0 })
 })
 
-scenario('a partial restore that goes on after a repair of the backup still names its gap', {}, async (site) => {
+scenario('a partial restore that resumes after a repair of the backup still reports its gap', {}, async (site) => {
   await site.create('orders')
   for (const value of ['a', 'b', 'c', 'd', 'e']) {
     await site.write(value)
@@ -335,7 +343,7 @@ scenario('a new retention does not make a half restored topic pass for a whole o
   assert.equal(await site.contents('copy'), '0:a')
 })
 
-scenario('a restore names a topic that has another id than its last copy', {}, async (site) => {
+scenario('a restore reports a topic that has a different id than in its last backup', {}, async (site) => {
   for (const name of ['orders', 'payments']) await site.create(name)
   await site.backUp()
   await site.admin.deleteTopics(['payments'])
@@ -362,7 +370,7 @@ scenario('a cluster without an authorizer gets no records whose ACLs it would dr
   assert.deepEqual(await site.listTopics(), ['orders'])
 })
 
-scenario('only the same command continues a restore, also after further backups', {}, async (site) => {
+scenario('only the same command continues a restore, even after further backups', {}, async (site) => {
   await site.create('orders')
   await site.write('a')
   await site.backUp()
@@ -464,35 +472,39 @@ scenario('restored quotas do not throttle the restore', {}, async (site) => {
   assert.equal((await site.admin.describeClientQuotas()).length, 1)
 })
 
-scenario('each missing right is named before anything is written', { settings: WITHOUT_SUPER_USER }, async (site) => {
-  await site.create('orders')
-  await site.write('a', 'b')
-  await site.commit(1)
-  await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])
-  await site.backUp()
+scenario(
+  'each missing permission is reported before anything is written',
+  { settings: WITHOUT_SUPER_USER },
+  async (site) => {
+    await site.create('orders')
+    await site.write('a', 'b')
+    await site.commit(1)
+    await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])
+    await site.backUp()
 
-  const anyone = { patternType: 'LITERAL', principal: 'User:ANONYMOUS', host: '*' } as const
-  const topic = { ...anyone, resourceType: 'TOPIC', resourceName: 'copy' } as const
-  const group = { ...anyone, resourceType: 'GROUP', resourceName: GROUP } as const
-  await site.admin.createAcls([topic, group].map((acl) => ({ ...acl, operation: 'ALL', permission: 'ALLOW' })))
+    const anyone = { patternType: 'LITERAL', principal: 'User:ANONYMOUS', host: '*' } as const
+    const topic = { ...anyone, resourceType: 'TOPIC', resourceName: 'copy' } as const
+    const group = { ...anyone, resourceType: 'GROUP', resourceName: GROUP } as const
+    await site.admin.createAcls([topic, group].map((acl) => ({ ...acl, operation: 'ALL', permission: 'ALLOW' })))
 
-  const rights: Record<string, Omit<AclBinding, 'permission'>> = {
-    'Write on the topic': { ...topic, operation: 'WRITE' },
-    'AlterConfigs on the topic': { ...topic, operation: 'ALTER_CONFIGS' },
-    'Delete on the topic': { ...topic, operation: 'DELETE' },
-    'Read on the topic': { ...topic, operation: 'READ' },
-    'Read on the group billing': { ...group, operation: 'READ' }
+    const rights: Record<string, Omit<AclBinding, 'permission'>> = {
+      'Write on the topic': { ...topic, operation: 'WRITE' },
+      'AlterConfigs on the topic': { ...topic, operation: 'ALTER_CONFIGS' },
+      'Delete on the topic': { ...topic, operation: 'DELETE' },
+      'Read on the topic': { ...topic, operation: 'READ' },
+      'Read on the group billing': { ...group, operation: 'READ' }
+    }
+    for (const [name, right] of Object.entries(rights)) {
+      await site.admin.createAcls([{ ...right, permission: 'DENY' }])
+      await site.assertRefused(COPY, new RegExp(name))
+      await site.admin.deleteAcls([{ ...right, permission: 'DENY' }])
+    }
+
+    await site.nodes.settle()
+    await site.restore(COPY)
+    assert.equal(await site.contents('copy'), '1:b')
   }
-  for (const [name, right] of Object.entries(rights)) {
-    await site.admin.createAcls([{ ...right, permission: 'DENY' }])
-    await site.assertRefused(COPY, new RegExp(name))
-    await site.admin.deleteAcls([{ ...right, permission: 'DENY' }])
-  }
-
-  await site.nodes.settle()
-  await site.restore(COPY)
-  assert.equal(await site.contents('copy'), '1:b')
-})
+)
 
 /** Takes jobs for a while, and finishes all but the one named. */
 async function work(site: Fixture, { unfinished }: { unfinished?: string } = {}): Promise<string[]> {
@@ -608,7 +620,7 @@ scenario('saved ACLs that would stop the restore are refused before anything is 
   assert.equal(await site.contents(), '0:a')
 })
 
-scenario('a hidden topic that a backup names can be skipped, and no deleted one returns', OPEN, async (site) => {
+scenario('a hidden topic that a backup lists can be skipped, and no deleted one returns', OPEN, async (site) => {
   for (const name of ['orders', 'hidden', 'deleted']) await site.create(name)
   await site.backUp()
   await site.admin.deleteTopics(['deleted'])
@@ -701,7 +713,7 @@ scenario('the offsets that a restore has left unused are not taken for compactio
   assert.equal(await site.contents('copy'), '0:a 3:c')
 })
 
-scenario("the doctor's passing requests are no settings of a restored cluster", {}, async (site) => {
+scenario("the doctor's temporary requests do not become settings of a restored cluster", {}, async (site) => {
   const ops = Object.entries({ 'odradek.lost.records': 'orders-0:0-9', 'odradek.scrub.request': 'now' })
   await site.create('orders')
   await site.admin.incrementalAlterConfigs([{ ...CLUSTER, ops: ops.map(([name, value]) => ({ name, value })) }])

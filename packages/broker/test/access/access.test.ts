@@ -207,7 +207,7 @@ describe('the permissions of a client', () => {
     if (found !== undefined) testCase(handler, found)
   }
 
-  test('lead to an error in every version of an answer when they are missing', async () => {
+  test('lead to an error in every version of a response when they are missing', async () => {
     await clear()
     const silent: string[] = []
     for (const handler of brokerHandlers().values()) {
@@ -239,7 +239,7 @@ describe('the permissions of a client', () => {
   })
 })
 
-test('are listed as authorized operations in answers to describe requests', async () => {
+test('are listed as authorized operations in responses to describe requests', async () => {
   await clear()
   await create(entry({ operation: AclOperation.READ, type: ResourceType.TOPIC, name: 'topic' }, ALLOW))
   const body = { topics: [{ name: 'topic' }], includeTopicAuthorizedOperations: true }

@@ -100,7 +100,7 @@ test('a stop tries once more when the write that is under way fails', async (t) 
   assert.equal(JSON.parse(String(await world.disk.readFile('/audit'))).principal, 'a')
 })
 
-test("a file that cannot be made private fails the start, and an operator's file keeps its permissions", async () => {
+test("a file that cannot be made private fails startup, and an operator's file keeps its permissions", async () => {
   const world = createWorld()
   Object.assign(world.disk, { makePrivate: async () => assert.fail('planned') })
   await assert.rejects(new AuditLog(world, '/new').open(), { code: 'AUDIT_LOG_UNWRITABLE' })

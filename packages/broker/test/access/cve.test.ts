@@ -73,7 +73,7 @@ async function alice(): Promise<RawClient> {
   return client
 }
 
-describe('request fields that would give more rights than the principal has', () => {
+describe('request fields that would give more permissions than the principal has', () => {
   test('CVE-2018-1288: a client that may only read a topic cannot fetch it as a broker', async () => {
     const fetch = async (client: RawClient, replicaId: number): Promise<number> => {
       const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: MIB }]

@@ -85,7 +85,7 @@ function createNode(...records: MetadataRecord[]) {
   return { world, events, audit, authorizer, image, gate: new Gate(authorizer, requestBy('ann')) }
 }
 
-test('the ACLs are those of the last image, also when its delta is missing or begins at another one', () => {
+test('the ACLs are those of the last image, even when its delta is missing or begins at another one', () => {
   for (const kind of ['each', 'last', 'none']) {
     const { authorizer, gate, image } = createNode(allow(READ, TOPIC, 'a'))
     const readable = () => [...'abc'].filter((name) => gate.shows(READ, TOPIC, name))

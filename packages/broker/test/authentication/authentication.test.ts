@@ -80,7 +80,7 @@ async function refusal(sasl: SaslMechanism): Promise<string> {
 
 describe('SASL', () => {
   for (const [name, mechanism] of Object.entries(mechanisms)) {
-    test(`${name} accepts the right password, and answers a wrong password and an unknown user alike`, async () => {
+    test(`${name} accepts the right password, and treats a wrong password and an unknown user alike`, async () => {
       const connection = await connect(mechanism('alice', secret))
       const { topics } = await connection.send(MetadataRequest, MetadataResponse, { topics: null })
       assert.deepEqual(topics, [])
@@ -91,7 +91,7 @@ describe('SASL', () => {
     })
   }
 
-  test('closes the connection on a request before authentication, and names the enabled mechanisms for an unknown one', async () => {
+  test('closes the connection on a request before authentication, and lists the enabled mechanisms for an unknown one', async () => {
     const client = await RawClient.connect(port)
     client.request(MetadataRequest, 9, { topics: null })
     assert.equal(await client.isEndedByBroker(), true)
@@ -260,7 +260,7 @@ test('OAUTHBEARER accepts unsigned tokens only if the login module names them an
   assert.deepEqual(await Promise.all([{}, ...wrong].map(isAccepted)), [true, false, false, false, false])
 })
 
-test('stops a broker from starting when a listener has no usable credentials, and names the missing setting', async () => {
+test('stops a broker from starting when a listener has no usable credentials, and reports the missing setting', async () => {
   const start = (changes: Record<string, string>) => startBroker({ overrides: { ...overrides, ...changes } })
   await assert.rejects(
     start({ 'listener.name.clients.sasl.enabled.mechanisms': 'GSSAPI' }),

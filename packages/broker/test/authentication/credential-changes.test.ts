@@ -35,7 +35,7 @@ test('each failed login of an address doubles its delay, until a success or a mi
   assert.equal(refused.value, 100)
 })
 
-test('a delegation token is no login after its expiry, also with cached keys, or without the secret of the cluster', () => {
+test('a delegation token cannot log in after its expiry, also with cached keys, or without the secret of the cluster', () => {
   const logins = new TokenLogins(Buffer.alloc)
   const token = partial<DelegationToken>({
     tokenId: 't',
@@ -50,7 +50,7 @@ test('a delegation token is no login after its expiry, also with cached keys, or
   )
 })
 
-test('a login without request headers ends with its proof and cannot be repeated, and a bug is no refusal', () => {
+test('a login without request headers ends with its proof and cannot be repeated, and a bug is not treated as a refusal', () => {
   const exchange = {
     proof: { user: 'alice' },
     step: (bytes: Buffer) => (bytes.length > 0 ? assert.fail('planned') : bytes)
@@ -100,7 +100,7 @@ const JWKS = 'listener.name.plaintext.oauthbearer.sasl.oauthbearer.jwks.endpoint
 const endpointWith = (securityProtocol: Endpoint['securityProtocol']) =>
   partial<Endpoint>({ listenerName: 'PLAINTEXT', securityProtocol })
 
-test('a key store is read every minute, also after a failure, until its listener is closed', async () => {
+test('a key store is read every minute, even after a failure, until its listener is closed', async () => {
   const { world, config } = new VirtualNode({ 'ssl.keystore.type': 'PEM', 'ssl.keystore.location': '/store' })
   Object.assign(world, { network: {} })
   const [first, second] = [issue('first'), issue('second')]

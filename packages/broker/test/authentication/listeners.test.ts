@@ -139,7 +139,7 @@ describe('with passwords,', () => {
     assert.equal(await node.connect().login(byToken), FAILED)
   })
 
-  test('an exchange admits only its own requests, also when it is a renewal', async () => {
+  test('an exchange admits only its own requests, even when it is a renewal', async () => {
     const { session, login } = createNode().connect()
     const keys = [ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE, ApiKey.METADATA]
     const state = () => [session.isSettled, keys.filter((key) => session.expects(key))]
@@ -150,7 +150,7 @@ describe('with passwords,', () => {
     assert.deepEqual(state(), [false, [ApiKey.SASL_AUTHENTICATE]])
   })
 
-  test('an address keeps its delay while it goes on failing, and the longest silent one is forgotten first', async () => {
+  test('an address keeps its delay while it keeps failing, and the longest silent one is forgotten first', async () => {
     const { authentication, world } = createNode()
     const refuse = (host: string) => authentication.onFailure({ host, connectionId: 'c', listenerName: 'ONE' }, '')
     for (const delayMs of [100, 200, 400]) {
@@ -221,7 +221,7 @@ describe('with passwords,', () => {
     await assert.rejects(withToken.check({ [name]: jaas('oauthbearer') }), /token.endpoint.url is missing/)
   })
 
-  test('a node without a login for the first listener of the controllers names what is missing', () => {
+  test('a node without a login for the first listener of the controllers reports what is missing', () => {
     for (const [mechanism, refusal] of [
       ['DIGEST-MD5', /cannot authenticate to each other/],
       ['SCRAM-SHA-512', /two.scram-sha-512.sasl.jaas.config is missing/],
@@ -332,7 +332,7 @@ describe('with signed tokens,', () => {
     assert.equal(await node.connect().login(bearer({})), FAILED)
   })
 
-  test('a node keeps its own token until a peer refuses it, also after a change of its settings', async () => {
+  test('a node keeps its own token until a peer refuses it, even after a change of its settings', async () => {
     const node = await openNode({
       'inter.broker.listener.name': 'ONE',
       'sasl.mechanism.inter.broker.protocol': 'OAUTHBEARER',
@@ -382,7 +382,7 @@ describe('with Kerberos,', () => {
     return node
   }
 
-  test('a keytab is checked at the start and before a change, and then replaces that of its listener', async () => {
+  test('a keytab is checked at startup and before a change, and then replaces that of its listener', async () => {
     await assert.rejects(createNode('/bad').open(), /no key/)
     const node = createNode()
     const keytabs = () => ['ONE', 'TWO'].map((name) => node.authentication.listeners.kerberos(name).key.keytab)
@@ -543,7 +543,7 @@ describe('with certificates,', () => {
     }
   })
 
-  test('the warning comes once a day in the last 14 days, or in the last tenth of a short life', async () => {
+  test('the warning comes once a day in the last 14 days, or in the last tenth of a short lifetime', async () => {
     for (const [lifeDays, leftDays] of [
       [1_000, 15],
       [20, 3]

@@ -265,7 +265,7 @@ describe('a running broker with one TLS listener', () => {
     assert.equal(await isServed(port, { ca: [stranger.certificate] }), true)
   })
 
-  test('requires certificates as soon as ssl.client.auth says so, also of clients that connect during its next start', async () => {
+  test('requires certificates as soon as ssl.client.auth requires them, including from clients that connect during its next startup', async () => {
     const port = await freePort()
     const options = { overrides: settingsFor(port), disk: createMemoryDisk() }
     {

@@ -17,12 +17,12 @@ function open(script: Outcome[]) {
   return { ...bench, opening: TokenKeys.open({ ...world, network: partial(bench) }, config, 'PLAINTEXT') }
 }
 
-test('a provider that stays away fails the start', async () => {
+test('a provider that stays away fails startup', async () => {
   const { opening, finish } = open([503])
   await finish(assert.rejects(opening, { code: 'CONFIG_INVALID', message: /status 503/ }))
 })
 
-test('the keys outlast failed reloads, which go on, and refused tokens cause one reload at a time', async () => {
+test('the keys outlast failed reloads, which continue, and refused tokens cause one reload at a time', async () => {
   const { world, state, opening, finish } = open(['lost', 503, 200, 'lost'])
   const keys = await finish(opening)
   keys.refreshSoon()
@@ -76,7 +76,7 @@ test('a slow response does not bring a revoked key back, but counts if no later 
   )
 })
 
-test('the pauses between the attempts of a start grow', async () => {
+test('startup attempts use an increasing backoff', async () => {
   const { world, state, opening, finish } = open([503])
   const failing = assert.rejects(opening)
   await world.advance(1_000)

@@ -249,7 +249,7 @@ test('retention does not delete records that still wait, even when the clock jum
   assert.deepEqual(found, ['awaited'])
 })
 
-test('a header that names no time is refused with the reason', async () => {
+test('a header that holds no valid time is refused with the reason', async () => {
   const clock = stoppedClock()
   await using broker = await startBroker({ clock })
   const client = await broker.connect()

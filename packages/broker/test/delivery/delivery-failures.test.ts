@@ -41,7 +41,7 @@ async function openDelivering(placement: Placement = ALONE) {
 }
 type Bench = Awaited<ReturnType<typeof openDelivering>>
 
-test('a record is delivered once after a read or an append has failed, also while a new leader loads', async (t) => {
+test('a record is delivered once after a read or an append has failed, even while a new leader loads', async (t) => {
   const refuse = () => ({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR, buffers: [], nextOffset: 0 })
   for (const isLoading of [false, true])
     for (const [call, fault] of [

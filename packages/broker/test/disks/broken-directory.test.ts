@@ -66,7 +66,7 @@ async function fill(disk: Disk, overrides: Record<string, string>): Promise<{ in
 
 describe('one of two log directories is broken', () => {
   for (const isControlled of [true, false]) {
-    test(`at the start, after a ${isControlled ? 'controlled shutdown' : 'crash'}: its partitions are offline, and complete when it is back`, async () => {
+    test(`at startup, after a ${isControlled ? 'controlled shutdown' : 'crash'}: its partitions are offline, and complete when it is back`, async () => {
       const state = breakableDisk()
       const overrides = { 'log.dirs': '/data/a,/data/b', 'controlled.shutdown.enable': String(isControlled) }
       const { inA, inB } = await fill(state.disk, overrides)

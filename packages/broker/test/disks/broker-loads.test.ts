@@ -93,7 +93,7 @@ test('a log leaves a full disk only while balancing is on, nothing else is copie
   }
 })
 
-test('balancing goes on after a failed move, reports each finished one, and leaves a log alone afterwards', async (t) => {
+test('balancing continues after a failed move, reports each finished one, and leaves a log alone afterwards', async (t) => {
   const { loads, logs, beat, endMove } = createLoads()
   t.mock.method(logs, 'move', fail, { times: 1 })
   assert.deepEqual([await beat(), await beat(), await beat()], [[], ['/second'], []])
@@ -117,7 +117,7 @@ test('a move is given up when its disk has no room for the rest', async () => {
   }
 })
 
-test('a report has rates only after a whole interval as in-sync leader, and leaves out a disk that cannot be measured', async () => {
+test('a report has rates only after a whole interval as in-sync leader, and omits a disk that cannot be measured', async () => {
   const { loads, logs, disks, partitions, beat } = createLoads({ 'odradek.heal.after.ms': '60000' })
   logs.space = async (path) => (path === '/data' ? disks[0] : fail())
   await beat()

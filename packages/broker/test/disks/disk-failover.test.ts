@@ -127,7 +127,7 @@ test('a replica is withdrawn once while another can lead, followers first, and i
   }
 })
 
-test('a withdrawal is dropped when the disk recovers in time, repeated for a new partition epoch, and taken back when it arrives late', async () => {
+test('a withdrawal is dropped when the disk recovers in time, repeated for a new partition epoch, and reverted when it arrives late', async () => {
   const { node, world, failover, reports, events, directory } = await openFailover()
   const steps = [
     events.full,
@@ -258,7 +258,7 @@ test('directory assignments wait for a registration, go one request at a time, a
   assert.deepEqual(await during(5000), [[], 1])
 })
 
-test('one other active broker is enough to step aside, and one hanging directory to ask for it', async (t) => {
+test('one other active broker is enough to step down, and one hanging directory to ask for it', async (t) => {
   t.mock.method(DiskWatchdog.prototype, 'check', () => undefined)
   const { node, failover, events } = await openFailover()
   node.publish(brokerRecord(3, { fenced: true }))

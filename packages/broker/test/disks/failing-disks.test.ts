@@ -160,7 +160,7 @@ test('a directory is stalled while a write, a truncation or a new log has made n
   assert.deepEqual([33_000, 48_000].map(isStalledAt), [false, true])
 })
 
-test('a node keeps its writes out of the event loop when it has several log directories, or is told to', async () => {
+test('a node keeps its writes out of the event loop when it has several log directories, or is configured to', async () => {
   const isolated: (readonly string[])[] = []
   for (const [dirs, stallMs, isTold = 'false'] of [
     ['/c', '15000', 'true'],

@@ -140,7 +140,7 @@ describe('several log directories', () => {
       return valuesOf((await fetchOne(await broker.connect(), 'm', 0)).records)
     }
 
-    test('stop the start when a metadata log is outside the metadata directory, and no log is changed', async () => {
+    test('stop startup when a metadata log is outside the metadata directory, and no log is changed', async () => {
       const disk = await topicInB()
       await assert.rejects(start(disk, '/data/b,/data/a'), {
         code: 'STORAGE_METADATA_ELSEWHERE',
@@ -150,7 +150,7 @@ describe('several log directories', () => {
       assert.deepEqual(await valuesOfM(broker), ['paid'])
     })
 
-    test('keep their logs when the metadata has never had a topic, at the first start or a later one', async () => {
+    test('keep their logs when the metadata has never had a topic, at the first startup or a later one', async () => {
       const disk = await topicInB()
       const overrides = { 'log.dirs': '/data/new,/data/b' }
       for (const isNew of [true, false])
@@ -215,7 +215,7 @@ describe('several log directories', () => {
       assert.deepEqual(await valuesOfM(broker), ['paid'])
     })
 
-    test('the log of a topic that was recreated while its directory was offline is set aside', async () => {
+    test('the log of a topic that was recreated while its directory was offline becomes a stray log', async () => {
       const disk = await topicInB()
       {
         await using broker = await start(disk, '/data/a')

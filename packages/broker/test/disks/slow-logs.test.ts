@@ -37,7 +37,7 @@ async function partitionsOf(client: RawClient, name: string): Promise<number> {
   return topics[0].partitions.length
 }
 
-test('a huge topic is created and listed before its logs exist, and its partitions answer with a retriable error until then', async () => {
+test('a huge topic is created and listed before its logs exist, and its partitions respond with a retriable error until then', async () => {
   const { disk, letGo } = gatedDisk(/\/slow-\d*[1-9]$/)
   await using broker = await startBroker({ disk })
   const client = await broker.connect()

@@ -24,7 +24,7 @@ const MIB = 1024 * 1024
 /** A fetch that waits this long fails its test, because the client gives up earlier. */
 const maxWaitMs = 600_000
 
-test('records that do not fit into the answer count for fetch.min.bytes', async () => {
+test('records that do not fit into the response count for fetch.min.bytes', async () => {
   await using broker = await startBroker()
   const client = await broker.connect()
   const topicId = await createTopic(client, 'behind', { partitions: 2 })

@@ -82,7 +82,7 @@ async function openFetching(overrides = {}) {
 }
 type Bench = Awaited<ReturnType<typeof openFetching>>
 
-test('a fetch commits nothing when its follower has diverged, restarted, is no replica or uses another listener', async () => {
+test('a fetch commits nothing when its follower has diverged, restarted, is not a replica or uses another listener', async () => {
   const rows: [fields: object, wanted: object, expected: object, facts?: object][] = [
     [FOLLOWER, { fetchOffset: 4, lastFetchedEpoch: 3 }, { divergingEpoch: { epoch: 3, endOffset: 3 } }],
     [FOLLOWER, { lastFetchedEpoch: 4 }, { divergingEpoch: { epoch: 3, endOffset: 3 } }],
@@ -156,7 +156,7 @@ test('damage is a retriable error while another replica may have the records, an
   }
 })
 
-test('damage is no retriable error once no other replica has the records', async () => {
+test('damage is not a retriable error once no other replica has the records', async () => {
   const { broker, log, fetch } = await openFetching()
   await damageBatch(log, 0)
   log.tail.clear()

@@ -77,13 +77,13 @@ function expected(maxBytes: number, partitionMaxBytes: number): string[][] {
   })
 }
 
-test('four partitions are read at once when the answer has room for all', async () => {
+test('four partitions are read at once when the response has room for all', async () => {
   reads.most = 0
   assert.deepEqual(await fetchAll(1 << 26, 1 << 20), expected(1 << 26, 1 << 20))
   assert.equal(reads.most, 4)
 })
 
-test('partitions that are read at once share the limits of the answer as if they were read in order', async () => {
+test('partitions that are read at once share the limits of the response as if they were read in order', async () => {
   for (const maxBytes of [0, 2500, 7000, 12_000, 20_000, 33_000, 100_000])
     for (const partitionMaxBytes of [0, 1500, 3200, 6500, 1 << 20])
       assert.deepEqual(

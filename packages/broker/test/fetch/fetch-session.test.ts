@@ -187,7 +187,7 @@ describe('fetch sessions', () => {
     assert.equal(cache.create(partitions(40_000), false, 0), 0)
   })
 
-  test('answer only with partitions that changed since the last answer', () => {
+  test('respond only with partitions that changed since the last response', () => {
     const entry = partition(0)
     const outcome = {
       errorCode: ErrorCode.NONE as number,

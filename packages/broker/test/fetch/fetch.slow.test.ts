@@ -121,7 +121,7 @@ describe('Fetch', () => {
     )
   })
 
-  test('serves partitions in the order of the request, also when another topic stands between those of one', async () => {
+  test('serves partitions in the order of the request, even when another topic stands between those of one', async () => {
     await createTopic(client, 'clicks', { partitions: 2 })
     await createTopic(client, 'between')
     const wanted = ['clicks-0', 'between-0', 'clicks-1']
@@ -293,7 +293,7 @@ describe('a fetch with a minimum of bytes', () => {
     )
   })
 
-  test('by topic id names the deleted topic in its answer, and no new topic of the same name', async () => {
+  test('by topic id names the deleted topic in its response, and no new topic of the same name', async () => {
     const topicId = await createTopic(client, 'had-a-name')
     const topics = [{ topicId, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }] }]
     const codes = async (request: Input<FetchRequest>) => {
@@ -348,7 +348,7 @@ describe('a fetch session', () => {
   const call = (body: Input<FetchRequest>) =>
     client.call(FetchRequest, FetchResponse, 12, { maxWaitMs: 0, minBytes: 1, ...body })
 
-  test('answers only with changes', async () => {
+  test('responds only with changes', async () => {
     await createTopic(client, 'session', { partitions: 3 })
     const full = await call({
       sessionId: 0,

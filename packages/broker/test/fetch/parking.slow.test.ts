@@ -86,7 +86,7 @@ for (const isIntercepted of [false, true]) {
       assert.equal((await nextValues(client))[0], 'in a file')
     })
 
-    test('tells that its session has ended during the wait', async () => {
+    test('reports that its session has ended during the wait', async () => {
       await createTopic(producer, 'session')
       const client = await broker.connect()
       const first = fetchOf('session', 0, { sessionEpoch: 0, maxWaitMs: 10 })

@@ -8,7 +8,7 @@ import { createMemoryDisk } from '@odradek/world/node'
 import { openGroup, playAll, RECORDED } from '../group-answers/play.ts'
 import { startBroker } from '../support/test-broker.ts'
 
-test('groups get the same answers as from Apache Kafka', { timeout: 300_000 }, async (t) => {
+test('groups get the same responses as from Apache Kafka', { timeout: 300_000 }, async (t) => {
   const expected: Record<string, string[]> = JSON.parse(readFileSync(RECORDED, 'utf8'))
   const disk = createMemoryDisk()
   const actual = await playAll((overrides) => startBroker({ overrides, disk }))

@@ -205,7 +205,7 @@ describe('configuration', () => {
     assert.equal((await describeConfig(TOPIC, 'configured', 'cleanup.policy')).value, 'compact')
   })
 
-  test('changed by AlterConfigs drops the settings that the request leaves out', async () => {
+  test('changed by AlterConfigs drops the settings that the request omits', async () => {
     await client.call(AlterConfigsRequest, AlterConfigsResponse, 2, {
       resources: [
         { resourceType: TOPIC, resourceName: 'configured', configs: [{ name: 'retention.ms', value: '5000' }] }

@@ -133,7 +133,7 @@ test('clients are not sent to a leader or coordinator that is fenced, unknown or
   }
 })
 
-test('version 0 of Metadata says that it has left out a fenced replica', async () => {
+test('version 0 of Metadata indicates that it has omitted a fenced replica', async () => {
   const broker = createBroker()
   broker.publish(brokerRecord(2, { fenced: true }), partitionRecord({ leader: 1, replicas: [1, 2], isr: [1] }))
   for (const [version, expected] of [
@@ -378,7 +378,7 @@ test('a creation that the controller has refused costs no quota, and one that ha
   }
 })
 
-test('an action that fails or throws is audited with its error, and the commit of a member is no action', async () => {
+test('an action that fails or throws is audited with its error, and the commit of a member is not an action', async () => {
   const lines: string[] = []
   const audit = {
     log: ({ outcome }: AuditEvent) => lines.push(outcome),

@@ -42,7 +42,7 @@ function envelope<T>(codec: MessageCodec<T>, apiVersion: number, body: Input<T>,
 }
 
 describe('an envelope', () => {
-  test('is opened by the controller, and wraps the answer to the client with its header', async () => {
+  test('is opened by the controller, and wraps the response to the client with its header', async () => {
     const topics = [{ name: 'from-afar', numPartitions: 1, replicationFactor: 1 }]
     const { errorCode, responseData } = await envelope(CreateTopicsRequest, 7, { topics, timeoutMs: 5_000 })
     assert.equal(errorCode, ErrorCode.NONE)

@@ -50,7 +50,7 @@ test('the controller refuses more partitions, deletion and a lossy policy for ea
   assert.equal(await configure(broker, SHARE_STATE_TOPIC, 'retention.bytes', '1000'), ErrorCode.INVALID_CONFIG)
 })
 
-test('the topic of the schema registry is protected only while it has the mark of the built-in one', async () => {
+test('the topic of the schema registry is protected only while it has the marker of the built-in registry', async () => {
   await using broker = await startBroker()
   const configs = { 'cleanup.policy': 'compact', 'retention.ms': '9007199254740991' }
   await createTopic(await broker.connect(), SCHEMAS_TOPIC, { configs })
@@ -66,7 +66,7 @@ test('the topic of the schema registry is protected only while it has the mark o
   assert.deepEqual(await changes(), [ErrorCode.NONE, ErrorCode.NONE, ErrorCode.NONE])
 })
 
-test('a running broker keeps the partitions of its coordinators when an internal topic grows, and says so', async () => {
+test('a running broker keeps the partitions of its coordinators when an internal topic grows, and reports it', async () => {
   await using broker = await startBroker({ overrides: UNSAFE })
   await createAll(broker)
   const { groups, transactions, sharing } = broker.server

@@ -122,7 +122,7 @@ test('an isolated leader that may have been replaced answers a sequence gap with
   }
 })
 
-test('DeleteRecords waits for its checkpoint and its followers, also when it is repeated', async (t) => {
+test('DeleteRecords waits for its checkpoint and its followers, even when it is repeated', async (t) => {
   const { broker, world, log, follow } = await openBroker()
   const first = callHandler(deleteRecordsHandler, broker, deletion)
   await world.advance(1000)
@@ -349,7 +349,7 @@ test('a coordinator loads records that were not written yet at its election', as
   assert.equal(iterateBatches(Buffer.concat(buffers)).length, 1)
 })
 
-test('a batch whose schema check has failed is refused, also when the topic has lost its rules meanwhile, and frees its place', async (t) => {
+test('a batch whose schema check has failed is refused, even when the topic has lost its rules meanwhile, and frees its slot', async (t) => {
   const add = t.mock.method(FairShare.prototype, 'add')
   const { broker, partition, log } = await openBroker({ replicas: [1] })
   const { config } = log
@@ -423,7 +423,7 @@ test('a produce frees its memory after the write of its last partition, and resp
   assert.equal(response.value?.responses[0].partitionResponses[0].logStartOffset, 1)
 })
 
-test('a batch that is out of sequence is refused with the log start, by which its producer tells a deletion from a loss', async () => {
+test('a batch that is out of sequence is refused with the log start, by which its producer distinguishes a deletion from a loss', async () => {
   const { broker, log } = await openBroker()
   log.advanceLogStartOffset(1)
   for (const [baseSequence, errorCode] of [

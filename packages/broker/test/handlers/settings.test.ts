@@ -66,7 +66,7 @@ async function alterBroker(client: RawClient, settings: Record<string, string | 
 }
 
 describe('settings that change while the broker runs', { timeout: 120_000 }, () => {
-  test('apply to the log manager at once, and to the logs that the next start loads', async () => {
+  test('apply to the log manager at once, and to the logs that the next startup loads', async () => {
     const disk = createMemoryDisk()
     const isInForce = ({ server }: TestBroker) => {
       const { cleaner, moveMaxBytesPerSecond, producerIdExpirationMs } = server.logs.settings

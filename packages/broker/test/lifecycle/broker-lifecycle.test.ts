@@ -241,7 +241,7 @@ test('a broker that has never led stops without the controller', async () => {
   assert.deepEqual(await during(SESSION_MS), ['register'])
 })
 
-test('a stop ends the retries of a start at once, and the heartbeats', async () => {
+test('a stop ends the retries of startup at once, and the heartbeats', async () => {
   for (const step of ['register', 'unfence', 'run'] as const) {
     const { world, lifecycle, state, during } = createLifecycle()
     if (step !== 'register') await lifecycle.register()
@@ -270,7 +270,7 @@ test('a response that arrives after a stop has begun starts no more heartbeats',
     }
 })
 
-test('lost replicas are reported as damaged and then in their directory, step by step, until the start is cancelled', async () => {
+test('lost replicas are reported as damaged and then in their directory, step by step, until startup is cancelled', async () => {
   const rows: [level: number, cancelledAfter: number, string[], isDone: boolean][] = [
     [
       WITH_DIRECTORIES,

@@ -53,7 +53,7 @@ describe('a node', () => {
     assert.equal((await produce(client, 'kept', batchOf('c'), { partition: 1 })).baseOffset, 2)
   })
 
-  test('sets aside the log of a topic that the cluster does not know', async () => {
+  test('marks the log of a topic that the cluster does not know as stray', async () => {
     const disk = createMemoryDisk()
     {
       await using broker = await startBroker({ disk })

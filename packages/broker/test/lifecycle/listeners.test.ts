@@ -66,7 +66,7 @@ async function bindListeners(t: TestContext, ...further: string[]) {
   }
 }
 
-test('a start fails for a taken port only after it has released the others', async (t) => {
+test('startup fails for a taken port only after it has released the others', async (t) => {
   const { binding, first } = await bindListeners(t, 'TAKEN')
   await assert.rejects(binding, { code: 'LISTENER_BIND_FAILED' })
   assert.deepEqual(first, [])
@@ -132,7 +132,7 @@ test('clients share their connections and memory, and cannot use up those of the
     )
 })
 
-test('changed limits for hosts are looked up, also those after a name without an address', async (t) => {
+test('changed limits for hosts are looked up, even those after a name without an address', async (t) => {
   const { world, config } = await bindListeners(t)
   const addresses = t.mock.method(world.network, 'addresses', fail)
   config.reconfigure({ perBroker: new Map([['max.connections.per.ip.overrides', 'a:1,b:2']]), clusterWide: new Map() })

@@ -310,7 +310,7 @@ test('unsynced records without a topic id are copied again, unless an election m
   }
 })
 
-test('a log of no replica is deleted only when its topic is known to be deleted, and kept aside otherwise', async () => {
+test('a log without a replica is deleted only when its topic is known to be deleted, and kept as a stray log otherwise', async () => {
   const { node, logs, apply, deleted, folders } = await openApplier()
   deleted.add(idFor('deleted'))
   for (const log of [
@@ -356,7 +356,7 @@ test('an unassigned log is kept as a stray if it predates a quorum recovery, and
   }
 })
 
-test('metadata that has never had a topic sets no log aside', async () => {
+test('metadata that has never had a topic marks no log as stray', async () => {
   const { node, logs, deleted, folders } = await openApplier()
   await node.createLog()
   await assert.rejects(logs.handleStrays(MetadataImage.EMPTY), { code: 'STORAGE_METADATA_MISSING' })
@@ -424,7 +424,7 @@ test('recovery learns from the metadata who owns a log', () => {
   )
 })
 
-test('a log of unknown origin does not serve before it is emptied, given its topic id or set aside', async (t) => {
+test('a log of unknown origin does not serve before it is emptied, given its topic id or marked as stray', async (t) => {
   for (const step of ['empty', 'name', 'keep', 'delete']) {
     const { node, apply, errorCode, deleted } = await openApplier()
     const log = await node.createLog({ topicId: GONE })
@@ -448,7 +448,7 @@ test('a log that was created once is not created again while its directory is of
   assert.equal(node.logs.liveDirectories.length, 1)
 })
 
-test('the second log of a partition is kept aside before the start goes on', async (t) => {
+test('the second log of a partition is marked as stray before startup continues', async (t) => {
   const { node, logs, folders } = await openApplier()
   const log = await node.createLog()
   node.publish(partitionRecord())

@@ -77,7 +77,7 @@ async function useCoordinators(sim: Simulation): Promise<void> {
   sim.node('client').kill()
 }
 
-test('a stop at any point of a start ends it, and leaves nothing running', async () => {
+test('a stop at any point of startup aborts it, and leaves nothing running', async () => {
   const { value: eventCount } = await simulate({ seed: 1 }, async (sim) => {
     const node = await format(sim)
     const before = sim.events
@@ -131,7 +131,7 @@ test('a stop does not wait until all logs are loaded', async () => {
   })
 })
 
-test('a supervised broker stays fenced until it may serve, and a stop goes on after a part has failed to close', async () => {
+test('a supervised broker stays fenced until it may serve, and a stop continues after a part has failed to close', async () => {
   const lines: string[] = []
   await simulate({ seed: 1, onLog: (line) => lines.push(line) }, async (sim) => {
     const allowed = Promise.withResolvers<void>()
@@ -153,7 +153,7 @@ test('a supervised broker stays fenced until it may serve, and a stop goes on af
   })
 })
 
-test('a broker names its last epoch after a clean stop, and gets producer ids in its new one', async () => {
+test('a broker reports its last epoch after a clean stop, and gets producer ids in its new one', async () => {
   await simulate({ seed: 1 }, async (sim) => {
     await sim.complete(BrokerServer.start(await format(sim)))
     const settings = {

@@ -373,7 +373,7 @@ describe('/metrics', () => {
     }
   })
 
-  test('ends with an empty chunk, so that a scraper notices an answer that was cut off', async () => {
+  test('ends with an empty chunk, so that a scraper notices a truncated response', async () => {
     const answerTo = (version: string) =>
       text(net.connect(port, '127.0.0.1').end(`GET /metrics HTTP/${version}\r\n\r\n`))
     assert.match(await answerTo('1.1'), /Transfer-Encoding: chunked\r\n.*\n\r\n0\r\n\r\n$/s)
@@ -565,7 +565,7 @@ test('a request waits from the start of the first request of its turn', () => {
   assert.deepEqual([500, 501].map(waitAt), [0, 1])
 })
 
-test('a scrape does without share groups that answer late, and without partitions whose lag is unknown', async () => {
+test('a scrape omits share groups that answer late, and without partitions whose lag is unknown', async () => {
   const partitions = [
     { partitionIndex: 0, startOffset: 4, lag: 2 },
     { partitionIndex: 1, startOffset: -1, lag: -1 },

@@ -32,7 +32,7 @@ after(() => broker[Symbol.asyncDispose]())
 
 describe('Produce', () => {
   for (let version = 3; version <= 13; version++) {
-    test(`version ${version} appends and answers with the offset`, async () => {
+    test(`version ${version} appends and responds with the offset`, async () => {
       await createTopic(client, `v${version}`)
       const id = broker.server.image.topic(`v${version}`)?.id as string
       const body = (value: string) => ({
@@ -269,7 +269,7 @@ describe('Produce', () => {
     }
   })
 
-  test('refuses more than max.message.bytes, and names records without a key in a compacted topic', async () => {
+  test('refuses more than max.message.bytes, and reports records without a key in a compacted topic', async () => {
     await createTopic(client, 'small', { configs: { 'max.message.bytes': '100' } })
     assert.equal((await produce(client, 'small', batchOf('x'.repeat(200)))).errorCode, ErrorCode.MESSAGE_TOO_LARGE)
     await createTopic(client, 'compacted', { configs: { 'cleanup.policy': 'compact' } })
@@ -322,7 +322,7 @@ describe('idempotent producers', () => {
     assert.equal(ids.size, 2_500)
   })
 
-  test('get the first answer again for a repeated batch, and errors for gaps and old epochs', async () => {
+  test('get the first response again for a repeated batch, and errors for gaps and old epochs', async () => {
     await createTopic(client, 'exact')
     const producer = await newProducer()
     assert.equal((await produce(client, 'exact', batch(producer, 0))).baseOffset, 0)

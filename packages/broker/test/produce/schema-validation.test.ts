@@ -89,7 +89,7 @@ test('no batch of a new producer overtakes one that waits for the registry or ha
   assert.deepEqual(values, ['first', '0', '1', '2'])
 })
 
-test('a batch that went to another leader does not hold up its producer for good', async () => {
+test('a batch that went to another leader does not hold up its producer forever', async () => {
   await using rig = await start()
   const { checker, send } = rig
   const sequence = (baseSequence: number) =>

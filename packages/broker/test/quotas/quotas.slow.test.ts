@@ -266,7 +266,7 @@ describe('a broker with quotas', () => {
     assert.equal((await response).throttleTimeMs, 500)
   })
 
-  test('gives a consumer one large batch, and then tells it its throttle time', async () => {
+  test('gives a consumer one large batch, and then reports its throttle time', async () => {
     const request = produce(130_000)
     await client.call(ProduceRequest, ProduceResponse, 12, request)
     await alter('consumer_byte_rate', 1_000)
@@ -312,7 +312,7 @@ describe('a broker with quotas', () => {
     ])
   })
 
-  test('counts the partitions of a topic that is deleted by its id beside an unknown one', async () => {
+  test('counts the partitions of a topic that is deleted by its id alongside an unknown one', async () => {
     const topicId = await createTopic(client, 'wide', { partitions: 3 })
     await alter('controller_mutation_rate', 2)
     const topics = [
@@ -338,7 +338,7 @@ describe('a broker with quotas', () => {
     assert.match(broker.lines.join(''), /127\.0\.0\.1 waits 1000 ms/)
   })
 
-  test('refuses quotas for texts that are not addresses, and beyond the range of their type', async () => {
+  test('refuses quotas for strings that are not addresses, and beyond the range of their type', async () => {
     const codes = [await alter('producer_byte_rate', 1e30)]
     for (const ip of ['999.1.1.1', '1:2', '::1', '10.0.0.255'])
       codes.push(await alter('connection_creation_rate', 5, { ip }))

@@ -126,7 +126,7 @@ test("a user that invents client ids does not erase another's debts", () => {
   assert.ok(quotas.mutationTokens().length < invented)
 })
 
-test('a rate forgets one window at a time, and a long life earns it no credit', () => {
+test('a rate forgets one window at a time, and a long lifetime earns it no credit', () => {
   const rate = new Rate({ windows: 3, windowMs: 1_000 }, 0)
   for (const [amount, nowMs] of [
     [1_000, 0],
@@ -143,7 +143,7 @@ test('a rate forgets one window at a time, and a long life earns it no credit', 
   )
 })
 
-test('each moment refills the mutations once, also when requests end out of order, and only up to the limit', () => {
+test('each moment refills the mutations once, even when requests end out of order, and only up to the limit', () => {
   const tokens = new MutationTokens({ windows: 10, windowMs: 1_000 }, 2, 0)
   tokens.take(30)
   assert.deepEqual(
@@ -228,7 +228,7 @@ describe('with six mutations left,', () => {
     assertFields(await send(['d1', 'c0'], { d1: POLICY_VIOLATION }), { pauseMs: 0, left: -3 })
   })
 
-  test('a refused topic costs nothing, also when it is named twice, but one that has timed out may exist', async () => {
+  test('a refused topic costs nothing, even when it is named twice, but one that has timed out may exist', async () => {
     const { left } = await createClient(4)(['a1', 'b2', 'c8', 'c8'], { b2: REQUEST_TIMED_OUT, c8: POLICY_VIOLATION })
     assert.equal(left, 3)
   })

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { RepeatedTask } from '../../src/remote/repeated-task.ts'
 import { scriptedCluster } from '../support/scripted-cluster.ts'
 
-test('a failing task waits longer each time, also when it is woken, and starts afresh after a success', async () => {
+test('a failing task waits longer each time, even when it is woken, and starts afresh after a success', async () => {
   const { world, cluster, request } = scriptedCluster(['lost', 'lost', 'lost', 0, 'lost'], () => ({}), {
     'remote.log.manager.task.retry.jitter': '0',
     'remote.log.manager.task.retry.backoff.max.ms': '1500'
@@ -26,7 +26,7 @@ test('a failing task waits longer each time, also when it is woken, and starts a
   assert.equal(world.pendingTimers, 0)
 })
 
-test('a task that is woken while it runs goes on at once, without overlapping itself or outlasting its end', async () => {
+test('a task that is woken while it runs continues at once, without overlapping itself or outlasting its end', async () => {
   const { world, cluster } = scriptedCluster([], () => ({}))
   const times: number[] = []
   const closing = new AbortController()

@@ -54,7 +54,7 @@ replicaTest('a new leader first reads what its predecessor has just copied', 'ab
 })
 
 replicaTest(
-  'lost leader epochs come back from the batches and the store, also after failures',
+  'lost leader epochs come back from the batches and the store, even after failures',
   'a^b|^cd|e^f',
   async (replica) => {
     await replica.tier()
@@ -119,7 +119,7 @@ for (const [deleted, expected] of [
   )
 
 replicaTest(
-  'expired copies wait for the right to delete, and for a store that responds',
+  'expired copies wait for the permission to delete, and for a store that responds',
   'ab|cd|e',
   async (replica) => {
     await replica.tier()

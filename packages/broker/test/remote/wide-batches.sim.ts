@@ -100,7 +100,7 @@ replicaTest(
 )
 
 replicaTest(
-  'copying goes on after remote offsets that the metadata lacks, and not after half of another history',
+  'copying continues after remote offsets that the metadata lacks, and not after half of another history',
   '2|2|2|a^b|c',
   async (replica) => {
     const { state } = replica.log

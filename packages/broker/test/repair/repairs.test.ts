@@ -112,7 +112,7 @@ test('a repair is repeated less and less often, and succeeds within 30 seconds o
   assert.ok(await isIntact())
 })
 
-test('a suspicion that the inspection does not confirm is no repair', async () => {
+test('a suspicion that the inspection does not confirm does not count as a repair', async () => {
   const { repairs, log, peers } = await openReplica({}, { damaged: [] })
   log.damage.suspect(log.state.activeSegment)
   repairs.add(log)
@@ -145,7 +145,7 @@ test('a repair asks for its own partition, and gives nothing up for one whose na
   assertFields(peers.requests[0].request.topics, [{ partitions: [{ partition: 10 }] }])
 })
 
-test('tiered storage is asked after the replicas, and its failure is no failure of the repair', async () => {
+test('tiered storage is asked after the replicas, and its failure does not fail the repair', async () => {
   const { repairs, log, isIntact } = await openReplica({ 2: CORRUPT_MESSAGE, 3: CORRUPT_MESSAGE })
   log.remote = UNREACHABLE_STORE
   await repairs.runNow()

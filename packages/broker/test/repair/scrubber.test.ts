@@ -65,7 +65,7 @@ for (const { what, note, expected, startedMs } of [
   { what: 'begins a pass after the clock was set back', note: `${nowMs + 9 * HOUR_MS}\n`, ...NEW_PASS },
   { what: 'begins a pass when its note is cut off', note: `${nowMs} even`, ...NEW_PASS }
 ])
-  test(`a start ${what}`, async () => {
+  test(`startup ${what}`, async () => {
     const { world, scrubber, checked, progress } = await openWatched()
     await world.disk.writeFileAtomic(PROGRESS, Buffer.from(note))
     scrubber.start()
@@ -75,7 +75,7 @@ for (const { what, note, expected, startedMs } of [
     assert.equal(await progress(), `${startedMs}\n`)
   })
 
-test('a pass is repeated in each interval, also without room for its note, until the broker stops', async () => {
+test('a pass is repeated in each interval, even without room for its note, until the broker stops', async () => {
   const { node, world, scrubber, checked } = await openWatched()
   world.disk.isFullFor = (path) => path.includes('scrub')
   scrubber.start()
@@ -147,7 +147,7 @@ test('a requested pass reports its repairs, and the logs that it could not check
   assertFields(await request('offline'), { failures: 2 })
 })
 
-test('damage that the start or a reader has met is repaired without a pass', async () => {
+test('damage that startup or a reader has found is repaired without a pass', async () => {
   const { world, logs, scrubber } = await openScrubber({ peer: NONE, settings: WITHOUT_PASSES })
   await damageBatch(logs[1], 0)
   scrubber.start()

@@ -228,7 +228,7 @@ test('a torn log fetches nothing', async () => {
   assert.equal(waiting.length, 0)
 })
 
-test('a replica that has stepped aside and one above its quota fetch nothing', async () => {
+test('a replica that has stepped down and one above its quota fetch nothing', async () => {
   const damage = ({ log }: Follower) => damageBatch(log, 0)
   const throttle = ({ node, partition }: Follower) => {
     node.reconfigure({ 'follower.replication.throttled.rate': '30' })
@@ -538,7 +538,7 @@ test("a log keeps its records when the leader's range begins at its end, and sta
   assert.deepEqual(range(), [2, 6])
 })
 
-test('an idle partition is left out when others use up its quota, and one that got records is named last', async () => {
+test('an idle partition is omitted when others use up its quota, and one that got records is listed last', async () => {
   const { node, replication, respond, waiting, partition } = await openFollower(OUT_OF_SYNC)
   await node.addReplica({ leader: 2, partitionId: 1 }, replication)
   partition.throttles.asFollower = true
@@ -658,7 +658,7 @@ test('a full follower deletes its committed records when the start of the leader
   assert.equal(reading.isDone, true)
 })
 
-test('the delay doubles also when it is the truncation that fails', async (t) => {
+test('the delay doubles even when it is the truncation that fails', async (t) => {
   const { world, log, respond, waiting } = await openFollower()
   t.mock.method(log, 'truncateTo', fail)
   for (const delayMs of [50, 100, 200]) {

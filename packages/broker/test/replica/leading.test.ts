@@ -249,7 +249,7 @@ test("a truncation ends the waits for writes, and forgets the former leader's of
   assert.match(node.host.logged[0], /^committedLost/)
 })
 
-test('an election waits for the last of two truncations, also for one that fails', async (t) => {
+test('an election waits for the last of two truncations, even for one that fails', async (t) => {
   const { node, partition, log } = await openLeader({ leader: 2 })
   const slow = Promise.withResolvers<void>()
   t.mock.method(log, 'truncateFullyAndStartAt', () => slow.promise)
@@ -372,7 +372,7 @@ test('a leader that may not begin its next epoch ends the earlier one', async ()
   assert.deepEqual(await wait, NOT_LEADER_OR_FOLLOWER)
 })
 
-test('a damaged replica steps aside while the others are just enough for min.insync.replicas, or its producers are wrong', async () => {
+test('a damaged replica steps down while the others are just enough for min.insync.replicas, or its producers are wrong', async () => {
   const { partition, log } = await openLeader({ replicas: [1, 2, 3] })
   await damageBatch(log, 0)
   partition.reconfigure(log.config, 2)

@@ -337,7 +337,7 @@ test('a replica whose truncation waits for disk space leads when it is done, fro
   ])
 })
 
-test('a partition serves nothing after its directory has gone offline, also for lack of space', async () => {
+test('a partition serves nothing after its directory has gone offline, even for lack of space', async () => {
   await using partitions = await openPartitions()
   const partition = await partitions.open(TOGETHER)
   partition.log.directory.onOffline = () => {}

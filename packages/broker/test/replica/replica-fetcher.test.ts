@@ -113,7 +113,7 @@ test('a leader that is down is logged once per outage, however often its followe
   assert.match(logged[0], /Broker 1 did not answer a fetch.*: No connection to 127\.0\.0\.1:9093/)
 })
 
-test('a follower ignores the answer to a fetch of an earlier leader epoch', async () => {
+test('a follower ignores the response to a fetch of an earlier leader epoch', async () => {
   const sim = createSimulation({ seed: 1 })
   const log = { logStartOffset: 0, logEndOffset: 3, ackOffset: 3, latestEpoch: 0 }
   const truncations: unknown[] = []
@@ -261,7 +261,7 @@ for (const { label, logEndOffset, events } of [
   { label: 'after the append', logEndOffset: 0, events: ['append', 'give back'] },
   { label: 'never, when the append comes later', logEndOffset: 2, events: ['append'] }
 ]) {
-  test(`a follower returns the buffer of an answer to the pool ${label}`, async () => {
+  test(`a follower returns the buffer of a response to the pool ${label}`, async () => {
     const sim = createSimulation({ seed: 1 })
     const seen: string[] = []
     const log = { logStartOffset: logEndOffset, logEndOffset, ackOffset: logEndOffset, latestEpoch: 0 }

@@ -40,7 +40,7 @@ test('producers with acks=all that send more than the memory for requests do not
   assert.deepEqual(errorCodes.flat(), Array(48).fill(ErrorCode.NONE))
 })
 
-test('consumers that have used their part of the memory for responses wait, and replication goes on', async () => {
+test('consumers that have used their part of the memory for responses wait, and replication continues', async () => {
   await using cluster = await TestCluster.start(['broker,controller', 'broker'], { 'default.replication.factor': '2' })
   await createTopic(await cluster.connect(1), 'unread')
   const leaderId = await leaderOf(cluster, 'unread')

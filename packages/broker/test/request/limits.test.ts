@@ -181,7 +181,7 @@ describe('a listener without encryption or authentication', () => {
     return broker.lines.filter((line) => line.includes('without encryption or authentication')).length
   }
 
-  test('is logged at each start when other machines can reach it, not on the loopback interface', async () => {
+  test('is logged at each startup when other machines can reach it, not on the loopback interface', async () => {
     assert.equal(await warnings('PLAINTEXT://0.0.0.0:0,CONTROLLER://127.0.0.1:0'), 1)
     assert.equal(await warnings('PLAINTEXT://:0,CONTROLLER://localhost:0'), 1)
     assert.equal(await warnings('PLAINTEXT://127.0.0.1:0,CONTROLLER://localhost:0'), 0)

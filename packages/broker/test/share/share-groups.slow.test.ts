@@ -229,7 +229,7 @@ test('the offsets of thousands of groups are described in their order', async ()
   )
 })
 
-test('a group that reads committed records gets none of an aborted transaction, also after its member has left', async () => {
+test('a group that reads committed records gets none of an aborted transaction, even after its member has left', async () => {
   const group = await open()
   const name = group.topicName('b')
   await group.produce(1)

@@ -355,7 +355,7 @@ test('a replaced or ended session frees its slot once', () => {
   )
 })
 
-test('only the batches of an aborted transaction are withheld, also after a release', async () => {
+test('only the batches of an aborted transaction are withheld, even after a release', async () => {
   const { world, partition, fetch } = await openSharing({}, { 'share.isolation.level': 'read_committed' })
   const send = (producerId: number, baseSequence: number) =>
     partition.append(

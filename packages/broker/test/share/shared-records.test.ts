@@ -241,7 +241,7 @@ test('records that Apache Kafka left in ARCHIVING get their dead letters, and th
   assert.equal(records.startOffset, 2)
 })
 
-test('a stored state counts from its start, and its free records come again with their own counts, also in a full window', () => {
+test('a stored state counts from its start, and its free records come again with their own counts, even in a full window', () => {
   const stored = [
     [0, 0, 2, 1],
     [1, 2, 0, 1],

@@ -85,7 +85,7 @@ test('the window limits the unfinished records of workers', async () => {
   assert.deepEqual((await worker.fetch(500, { maxWaitMs: 0 })).values, [])
 })
 
-test('a delivery counts unless the worker says that no handler has seen it', async () => {
+test('a delivery counts unless the worker reports that no handler has seen it', async () => {
   await createTopic(client, 'unseen')
   await produce(client, 'unseen', batchOf('job'))
   const worker = await joinShareGroup(broker, { topic: 'unseen' })

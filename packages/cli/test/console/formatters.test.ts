@@ -149,7 +149,7 @@ test('an unknown formatter is refused by name', async () => {
   await assert.rejects(formatterNamed('no.such.Formatter', {}, memoryIo()), { message: 'no.such.Formatter' })
 })
 
-test('the status of a transaction is printed by its name, and an unknown one as a text', async () => {
+test('the status of a transaction is printed by its name, and an unknown one as a string', async () => {
   const rawKey = encodeRecordKey(TransactionLogKey, { transactionalId: 't' })
   for (const [transactionStatus, name] of [
     [0, 'Empty'],

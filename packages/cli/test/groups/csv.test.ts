@@ -12,7 +12,7 @@ test('rows are read back as they were written', () => {
   assert.deepEqual(parseRows(text, undefined), rows)
 })
 
-test('rows can leave out the group when there is only one, as the first row decides', () => {
+test('rows can omit the group when there is only one, as the first row decides', () => {
   const expected = [{ group: 'billing', topic: 'orders', partition: 0, offset: 5 }]
   assert.deepEqual(parseRows('orders,0,5\r\n', 'billing'), expected)
   assert.deepEqual(parseRows('billing,orders,0,5\n', 'billing'), expected)

@@ -73,7 +73,7 @@ describe('the performance tests and the verifiable clients', { timeout: 300_000 
     assert.match(read.stdout(), /^\S+ \S+, \S+ \S+, 0\.4768, [\d.]+, 5000, /)
   })
 
-  test('a warm-up is left out of the second line, and the throughput stays at its limit', async () => {
+  test('a warm-up is omitted of the second line, and the throughput stays at its limit', async () => {
     const args = [
       '--topic',
       'warm',
@@ -169,7 +169,7 @@ describe('the performance tests and the verifiable clients', { timeout: 300_000 
     assert.deepEqual([typed.code, typed.stderr()], [0, ''])
   })
 
-  test('an interrupted verifiable client ends cleanly', async () => {
+  test('an interrupted verifiable client exits cleanly', async () => {
     const producer = await interrupted(
       verifiableProducer,
       ['--bootstrap-server', bootstrap, '--topic', 'endless', '--throughput', '200'],

@@ -120,7 +120,7 @@ test('a mistyped command changes nothing', async () => {
   assert.deepEqual(await state(), before)
 })
 
-test('a shell goes on after a failure, has one session at a time, and exits as its last command before quit', async () => {
+test('a shell continues after a failure, has one session at a time, and exits as its last command before quit', async () => {
   const { run, succeed, list } = await start()
   await succeed('get /no;create /a')
   assert.equal((await run('get /no;quit;create /never')).code, 1)

@@ -169,7 +169,7 @@ test('a long backlog in several partitions is counted exactly, again and again',
   })
 })
 
-test('a backlog needs the rights to read the topic and to describe the group', async () => {
+test('a backlog needs the permissions to read the topic and to describe the group', async () => {
   const config = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'allow.everyone.if.no.acl.found': true

@@ -56,14 +56,14 @@ scenario('a call rejects with all failures and all results', async ({ kafka }) =
   assert.deepEqual([...error.values.keys()], ['new'])
 })
 
-scenario('an item that the broker leaves out of its response is an error', async ({ kafka, wire }) => {
+scenario('an item that the broker omits of its response is an error', async ({ kafka, wire }) => {
   wire.rewrite(CreateTopicsResponse, () => ({ topics: [] }))
   const { errors } = await kafka.admin().createTopics(['new']).outcomes()
   assert.equal(errors.get('new')?.message, "The broker's response does not mention new")
 })
 
 scenario(
-  'groups are deleted at their own coordinators, also after NOT_COORDINATOR',
+  'groups are deleted at their own coordinators, even after NOT_COORDINATOR',
   async ({ kafka, cluster }) => {
     const groups = ['g0', 'g1', 'g2', 'g3']
     for (const group of groups) await cluster.admin.alterConsumerGroupOffsets(group, [{ ...A0, offset: 0 }])

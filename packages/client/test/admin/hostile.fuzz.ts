@@ -49,7 +49,7 @@ function answerOf(random: Prng, request: WireRequest, bodies: readonly string[])
   return Buffer.concat([header, body])
 }
 
-describe('a broker that answers garbage', () => {
+describe('a broker that responds with garbage', () => {
   const bodies = new Map<string, string[]>()
   for (const { message, apiKey, version, hex } of goldens.lines<Golden>('messages.ndjson.gz')) {
     if (!message.endsWith('Response')) continue

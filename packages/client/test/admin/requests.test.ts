@@ -254,7 +254,7 @@ for (const [temporary, lookup, cases] of CASES)
       assertFields([result.state, brokers.last(api)], ['POLICY_VIOLATION', body])
     })
 
-test('a part of a quota that is undefined is left out', async (t) => {
+test('a part of a quota that is undefined is omitted', async (t) => {
   const { brokers, admin } = start(t)
   void admin.alterClientQuotas([{ entity: { user: 'u', 'client-id': undefined }, ops: { x: undefined as never } }])
   await brokers.advance(0)
@@ -573,7 +573,7 @@ for (const [api, call, response, body = {}] of [
     assertFields([result.state, brokers.last(api)], ['POLICY_VIOLATION', body])
   })
 
-test('the type of an election may be in small letters, and an unknown one is refused', async (t) => {
+test('the type of an election may be lowercase, and an unknown one is refused', async (t) => {
   const { brokers, admin } = start(t)
   // A JavaScript program can pass any text.
   const elect = async (type: string) => await Reflect.apply(admin.electLeaders, admin, [type, []])

@@ -281,7 +281,7 @@ test('a member of the consumer protocol sends its full state once, then only cha
   assert.deepEqual(member.next().subscribedTopicNames, ['a'])
 })
 
-test('a heartbeat whose answer is lost is followed by full ones, because the answer may have had an assignment', () => {
+test('a heartbeat whose response is lost is followed by full ones, because the response may have had an assignment', () => {
   const member = new ConsumerMember()
   member.subscribe(['a'], undefined)
   const response = { errorCode: 0, errorMessage: null, memberEpoch: 2, assignment: null }
@@ -310,7 +310,7 @@ test('a heartbeat whose answer is lost is followed by full ones, because the ans
   assert.equal(member.next().isFull, false)
 })
 
-test('an answer to a heartbeat from before the member was fenced changes nothing', () => {
+test('a response to a heartbeat from before the member was fenced changes nothing', () => {
   const member = new ConsumerMember()
   const response = { errorCode: 0, errorMessage: null, memberEpoch: 2, assignment: null }
   member.subscribe(['a'], undefined)

@@ -132,17 +132,20 @@ for (const { error, events } of [
 }
 
 for (const event of ['assigned', 'revoked', 'lost']) {
-  scenario(`a listener that throws when partitions are ${event} fails one poll, and reading goes on`, async (scene) => {
-    const consumer = await scene.member(CLASSIC, event)
-    scene.refuse('Heartbeat', { error: event === 'lost' ? 'UNKNOWN_MEMBER_ID' : 'REBALANCE_IN_PROGRESS' })
-    assert.equal((await scene.poll(consumer)).match(/REBALANCE_LISTENER_FAILED/g)?.length, 1)
-    assert.equal(scene.recordCount, 10, 'the records are read under each assignment')
+  scenario(
+    `a listener that throws when partitions are ${event} fails one poll, and reading continues`,
+    async (scene) => {
+      const consumer = await scene.member(CLASSIC, event)
+      scene.refuse('Heartbeat', { error: event === 'lost' ? 'UNKNOWN_MEMBER_ID' : 'REBALANCE_IN_PROGRESS' })
+      assert.equal((await scene.poll(consumer)).match(/REBALANCE_LISTENER_FAILED/g)?.length, 1)
+      assert.equal(scene.recordCount, 10, 'the records are read under each assignment')
 
-    await consumer.close()
-    const [{ members }] = (await scene.cluster.admin.describeClassicGroups(['g'])).values()
-    assert.deepEqual(members, [])
-    assert.equal(/listener threw while the consumer left/.test(scene.warnings.join()), event === 'revoked')
-  })
+      await consumer.close()
+      const [{ members }] = (await scene.cluster.admin.describeClassicGroups(['g'])).values()
+      assert.deepEqual(members, [])
+      assert.equal(/listener threw while the consumer left/.test(scene.warnings.join()), event === 'revoked')
+    }
+  )
 }
 
 for (const { groupProtocol, error, times, isCommitted } of [

@@ -626,7 +626,7 @@ describe('an assignment of the consumer protocol, which the coordinator sends on
     while (await consumer.poll(200).catch(() => false));
   }
 
-  test('arrives also when the response went to a heartbeat that the member had given up', () =>
+  test('arrives even when the response went to a heartbeat that the member had given up', () =>
     play(async ({ sim, world, consumer, until, done }) => {
       const [first, second] = [consumer(options, 'first'), consumer(options)]
       const release = Promise.withResolvers<void>()
@@ -654,7 +654,7 @@ describe('an assignment of the consumer protocol, which the coordinator sends on
       await done(first.close())
     }))
 
-  test('arrives also when the member is fenced again while onLost runs', () =>
+  test('arrives even when the member is fenced again while onLost runs', () =>
     play(async ({ sim, world, consumer, until }) => {
       const member = consumer(options)
       const release = Promise.withResolvers<void>()

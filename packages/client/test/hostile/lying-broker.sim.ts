@@ -114,12 +114,12 @@ async function findRelevantLies(use: Use): Promise<typeof lies> {
 }
 
 for (const [what, use] of Object.entries(uses)) {
-  test(`${what}, with a broker that answers wrongly`, async (t) => {
+  test(`${what}, with a broker that sends invalid responses`, async (t) => {
     const relevant = await findRelevantLies(use)
     assert.ok(relevant.length > lies.length / 2, `only ${relevant.length} lies reach the client`)
 
     for (const [name, lie] of relevant) {
-      await t.test(`${name}: the call ends with an answer or a typed error in time, and leaves nothing`, () =>
+      await t.test(`${name}: the call ends with a result or a typed error in time, and leaves nothing`, () =>
         lieTo(use, lie)
       )
     }
@@ -131,7 +131,7 @@ describe('an error in every field', () => {
   const isLong = process.env.ODRADEK_TEST_SECONDS !== undefined
   const codes = errorTable.map(({ code }) => code).filter((code, at) => code !== 0 && (isLong || at % 6 === 0))
   for (const [what, use] of Object.entries(uses))
-    test(`${what} ends with an answer or a typed error in time`, async () => {
+    test(`${what} ends with a result or a typed error in time`, async () => {
       for (const code of codes)
         await lieTo(use, errorLie(code)).catch((cause) => {
           throw new Error(`error code ${code}`, { cause })

@@ -64,7 +64,7 @@ describe('finding a cluster', () => {
     assert.ok(metadataCount(application) < 20)
   })
 
-  scenario('ends at once with a typed error when only other protocols answer', async (application) => {
+  scenario('ends at once with a typed error when only other protocols respond', async (application) => {
     application.wire.rewrite(ApiVersionsResponse, () => Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))
     await assert.rejects(application.network().metadata([]), { code: 'PROTOCOL_VIOLATION', fatal: true })
   })
@@ -110,7 +110,7 @@ describe('finding a cluster', () => {
   )
 
   scenario(
-    'tries the known brokers as well when the trigger has passed and no bootstrap address answers',
+    'tries the known brokers as well when the trigger has passed and no bootstrap address responds',
     async (application) => {
       const { cluster } = application
       const network = application.network({ rebootstrapTriggerMs: 3_000, connectTimeoutMs: 6_000 })

@@ -91,7 +91,7 @@ function committer({ kafka }: Application) {
     producer.transaction(() => producer.sendOffsetsToTransaction([{ topic, partition: 0, offset }], group))
 }
 
-scenario('transactional offsets name topics by id, also after a topic is created again', async (application) => {
+scenario('transactional offsets name topics by id, even after a topic is created again', async (application) => {
   const { cluster, wire } = application
   const commit = committer(application)
   await commit('t', 1)

@@ -79,7 +79,7 @@ test('fresh brokers do not make old topics fresh', async (t) => {
   assert.deepEqual([await isLoaded([]), await isLoaded(['a']), await isLoaded()], [true, true, true])
 })
 
-test('the periodic refresh goes on after a failure, with one timer that close ends', async (t) => {
+test('the periodic refresh continues after a failure, with one timer that close ends', async (t) => {
   const { brokers, cluster } = await start(t, { metadataMaxAgeMs: 1000 })
   await cluster.metadata()
   cluster.onMetadata(() => {})()
@@ -111,7 +111,7 @@ test('a request that may create a topic does not share one that may not, nor its
   }
 })
 
-test('an outage asks findBrokers, whose failure is no obstacle, and is forgotten when it has ended', async (t) => {
+test('an outage asks findBrokers, whose failure is tolerated, and is forgotten when it has ended', async (t) => {
   const lists = [[], ['b3:9092']]
   const { brokers, cluster, refresh } = await start(t, { findBrokers: async () => lists.shift() ?? assert.fail() })
   brokers.handlers.Metadata = (body, nodeId) => (nodeId === 3 ? brokers.metadata(body) : LOST)
@@ -149,7 +149,7 @@ test('after REBOOTSTRAP_REQUIRED only the bootstrap addresses count, until one h
   await assert.rejects(refresh(), { code: 'INVALID_REQUEST' })
 })
 
-test('names without an address are no final error once brokers are known', async (t) => {
+test('names without an address are not a final error once brokers are known', async (t) => {
   const { brokers, cluster, refresh } = await start(t, { apiTimeoutMs: 100 })
   brokers.handlers.Metadata = () =>
     Object.assign(failure('NETWORK_EXCEPTION'), { cause: Object.assign(new Error(), { code: 'ENOTFOUND' }) })
@@ -461,7 +461,7 @@ test('a request for all topics stays one when it is shared, and undoes no newer 
   assert.equal(cluster.findLeader('a', 0)?.nodeId, 2)
 })
 
-test('a partition that metadata leaves out is not taken for the next one', async (t) => {
+test('a partition that metadata omits is not taken for the next one', async (t) => {
   const { brokers, cluster, refresh } = await start(t)
   const topics = [{ name: 'a', partitions: [{ partitionIndex: 1, replicaNodes: [1, 2], isrNodes: [2] }] }]
   brokers.handlers.Metadata = (body) => ({ ...brokers.metadata(body), topics })

@@ -73,7 +73,7 @@ for (const isAborted of [false, true])
     assert.equal(next.state, 'done')
   })
 
-test('each record waits its own max.block.ms for a partition, also after an earlier one has failed', async (t) => {
+test('each record waits its own max.block.ms for a partition, even after an earlier one has failed', async (t) => {
   const { brokers, send, results } = await start(t, { maxBlockMs: 100 })
   for (const [partition, waitMs] of [
     [2, 100],
@@ -170,7 +170,7 @@ test('without idempotence a retry stays before a later batch of the same millise
   assert.equal(results(), '10 20')
 })
 
-test('a part that is split again stays before the other parts, also without idempotence', async (t) => {
+test('a part that is split again stays before the other parts, even without idempotence', async (t) => {
   const { brokers, producer, respond } = await start(t, {
     enableIdempotence: false,
     maxInFlightRequestsPerConnection: 1
@@ -221,7 +221,7 @@ test('a record for a new partition does not overtake one that waits for it', asy
   assert.equal(results(), '0 1')
 })
 
-test('records reach their deadline for memory also after earlier ones were refused', async (t) => {
+test('records reach their deadline for memory even after earlier ones were refused', async (t) => {
   const brokers = new ScriptedBrokers(t)
   const producer = brokers.kafka().producer({ bufferMemory: 200, batchSize: 200, maxBlockMs: 100 })
   const sendBoth = () => [0, 1].map((partition) => watch(producer.send('a', { partition, value: 'v' })))

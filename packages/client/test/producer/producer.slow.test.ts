@@ -120,7 +120,7 @@ describe('a record', () => {
     }))
 })
 
-test('the buffers of a record may be filled again when send returns, also while it waits for its topic or for memory', () =>
+test('the buffers of a record may be filled again when send returns, even while it waits for its topic or for memory', () =>
   withProducer({ batchSize: 1000, bufferMemory: 2000 }, async (producer, cluster) => {
     const reused = Buffer.alloc(200)
     for (const letters of ['abc', 'defghijk']) {

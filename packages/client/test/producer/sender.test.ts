@@ -203,7 +203,7 @@ for (const [inFlightMax, expected] of [
   [1, '0:1'],
   [5, '0:1 0:2 0:3 0:4 0:5']
 ] as const)
-  test(`a partition has at most ${inFlightMax} batches in flight, also with two leaders`, async (t) => {
+  test(`a partition has at most ${inFlightMax} batches in flight, even with two leaders`, async (t) => {
     const { brokers, send, inFlight } = await start(t, {
       maxInFlightRequestsPerConnection: inFlightMax,
       metadataMaxAgeMs: 100

@@ -506,7 +506,7 @@ test('a commit includes the rest of a list that waits for memory', async (t) => 
   assert.deepEqual(ends(), ['commit 0'])
 })
 
-test('a new producer id is taken also with the same epoch', async (t) => {
+test('a new producer id is taken even with the same epoch', async (t) => {
   const { brokers, producer, send, commit } = await begun(t, 2)
   brokers.handlers.EndTxn = () => ({ producerId: 8, producerEpoch: 0 })
   for (const call of [send, commit, () => producer.beginTransaction(), send]) await call()

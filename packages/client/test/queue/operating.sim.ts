@@ -46,7 +46,7 @@ scenario(
 )
 
 scenario(
-  'a large finished job is trimmed beside many delayed ones, which are not copied again',
+  'a large finished job is trimmed alongside many delayed ones, which are not copied again',
   async (kafka, { sleep }) => {
     const queue = kafka.queue('mail', { partitions: 1 })
     const trim = async () => {

@@ -39,7 +39,7 @@ function scenario(name: string, body: (scene: Scene) => Promise<void>): void {
   )
 }
 
-scenario('a worker that cannot see the jobs that are set aside says so', async ({ kafka, limit, sleep, warnings }) => {
+scenario('a worker that cannot see the parked jobs reports it', async ({ kafka, limit, sleep, warnings }) => {
   await limit('TOPIC', 'mail.jobs.set-aside')
   await assert.rejects(
     kafka.queue('mail').work(() => {}),
@@ -63,7 +63,7 @@ scenario('a run that may not write its dead letters takes no job', async ({ kafk
   assert.equal((await kafka.queue('mail').listWaiting())[0].deliveryCount, 0)
 })
 
-scenario('a run leaves out a further retry topic that it may not read', async ({ kafka, limit, sleep }) => {
+scenario('a run omits a further retry topic that it may not read', async ({ kafka, limit, sleep }) => {
   await kafka.admin().createTopics(['mail.jobs.retry.1', 'mail.jobs.retry.2'])
   await limit('TOPIC', 'mail.jobs.retry.2', 'DESCRIBE')
 
@@ -73,7 +73,7 @@ scenario('a run leaves out a further retry topic that it may not read', async ({
 })
 
 scenario(
-  'the group of a queue is guarded also from a user who cannot see the queue',
+  'the group of a queue is guarded even from a user who cannot see the queue',
   async ({ kafka, limit, sleep }) => {
     void kafka.shareConsumer({ groupId: 'mail.jobs' }).run('mail.jobs', () => {})
     void kafka.consumer({ groupId: 'billing.jobs' }).run('mail.jobs', () => {})

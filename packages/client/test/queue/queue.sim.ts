@@ -124,7 +124,7 @@ scenario('a handler passes the key and headers of a delayed job on to the next o
   )
 })
 
-scenario('an attempt fails at its time limit, also if the handler then returns', async ({ queue, sleep, now }) => {
+scenario('an attempt fails at its time limit, even if the handler then returns', async ({ queue, sleep, now }) => {
   const startsMs: number[] = []
   const finals: boolean[] = []
   await queue.add('slow', { key: 'k', headers: { trace: 't' } })
@@ -264,7 +264,7 @@ scenario(
 )
 
 scenario(
-  'each missing right is named, and the named ones are enough',
+  'each missing permission is reported, and the reported ones are enough',
   async ({ kafka, queue, sleep, warnings }) => {
     type Rule = Parameters<typeof admin.createAcls>[0][number]
     const admin = kafka.admin()
@@ -404,7 +404,7 @@ async function holdParkedJobs({ kafka, connect, queue, sleep, now }: Scene) {
   return { worker, runs }
 }
 
-scenario('a queue that is deleted and created again has none of the jobs that were set aside', async (scene) => {
+scenario('a queue that is deleted and created again has none of the old parked jobs', async (scene) => {
   const { kafka, queue, sleep } = scene
   const { worker } = await holdParkedJobs(scene)
   await worker.close()
@@ -418,7 +418,7 @@ scenario('a queue that is deleted and created again has none of the jobs that we
   assert.deepEqual(done, ['new'])
 })
 
-scenario('a running worker gives up the jobs of a deleted topic that it has set aside', async (scene) => {
+scenario('a running worker gives up its parked jobs of a deleted topic', async (scene) => {
   const { kafka, queue, sleep } = scene
   const { runs } = await holdParkedJobs(scene)
   await kafka.admin().deleteTopics(['mail.jobs'])
@@ -468,7 +468,7 @@ for (const stopsAfterMs of [0, 15_000]) {
   )
 }
 
-scenario('the end of a job does not create the deleted topic of set-aside jobs without compaction', async (scene) => {
+scenario('the end of a job does not create the deleted topic of parked jobs without compaction', async (scene) => {
   const { kafka, queue, sleep } = scene
   await (await holdParkedJobs(scene)).worker.close()
   const { promise: mayEnd, resolve: end } = Promise.withResolvers<void>()
@@ -487,7 +487,7 @@ async function readAsidePolicy(kafka: Kafka) {
   return entries.get('cleanup.policy')?.value
 }
 
-scenario('jobs that are set aside are counted without their group, and listed by their age', async (scene) => {
+scenario('parked jobs are counted without their group, and listed by their age', async (scene) => {
   const { kafka, queue } = scene
   const { worker } = await holdParkedJobs(scene)
   await worker.close()
@@ -497,7 +497,7 @@ scenario('jobs that are set aside are counted without their group, and listed by
   assert.equal((await queue.listWaiting({ limit: 1 }))[0].value, 'old-79')
 })
 
-scenario('jobs are counted before the first worker, also without the settings of their group', async (scene) => {
+scenario('jobs are counted before the first worker, even without the settings of their group', async (scene) => {
   const { kafka, queue, sleep } = scene
   await queue.add('first')
   await queue.add('second')
@@ -527,7 +527,7 @@ scenario('add sets up the group of a topic that was created by hand, for workers
   assert.deepEqual(taken, ['"first"'])
 })
 
-scenario('a backoff of null is the default one, and an empty text is refused', async ({ queue, sleep }) => {
+scenario('a backoff of null is the default one, and an empty string is refused', async ({ queue, sleep }) => {
   const fromFile = (initialMs: string) => ({ backoff: JSON.parse(`{ "initialMs": ${initialMs}, "maxMs": null }`) })
   let attempts = 0
   const fail = () => Promise.reject(new Error(`attempt ${++attempts}`))
@@ -733,7 +733,7 @@ scenario('a job waits through an outage of the source of its schema', async ({ k
   assert.deepEqual(done, ['a'])
 })
 
-scenario('a key that is no text is given as bytes, also after a retry', async (scene) => {
+scenario('a key that is not a string is given as bytes, even after a retry', async (scene) => {
   const { kafka, queue, sleep } = scene
   const bytes = Buffer.from([0xff, 0x01])
   await queue.setUp()

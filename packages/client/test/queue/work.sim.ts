@@ -66,7 +66,7 @@ scenario('jobs near the size limit are retried, whether or not their copies fit'
 
 for (const mayWrite of [true, false]) {
   scenario(
-    `a broken worker ${mayWrite ? 'with' : 'without'} Write fails no job beside a busy healthy one`,
+    `a broken worker ${mayWrite ? 'with' : 'without'} Write fails no job alongside a busy healthy one`,
     async (cluster, open) => {
       const queue = cluster.kafka.queue('mail')
       await queue.addMany(numbered(30))

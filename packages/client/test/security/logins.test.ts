@@ -66,7 +66,7 @@ for (const create of [iamMechanism, iamOAuthMechanism])
     assert.ok(exchange.isComplete)
   })
 
-test('settings that would log in otherwise than they say are refused', (t) => {
+test('settings that would log in differently than they specify are refused', (t) => {
   const { world } = new ScriptedBrokers(t)
   const INVALID = { code: 'INVALID_CONFIG' }
   for (const [name, value] of Object.entries({ awsAddDefaultProviders: 'false', awsMaxRetries: '-1', awsProfile: 'p' }))

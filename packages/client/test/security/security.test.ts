@@ -287,7 +287,7 @@ test('options of TLS override the settings, unless they are undefined', async ()
   assertFields(await tls?.(), { minVersion: 'TLSv1.3', checksHostName: true })
 })
 
-test('each login with a delegation token says so, and has a new nonce', async () => {
+test('each login with a delegation token indicates it, and has a new nonce', async () => {
   const { sasl } = securityOf({
     'security.protocol': 'SASL_SSL',
     'sasl.mechanism': 'SCRAM-SHA-256',

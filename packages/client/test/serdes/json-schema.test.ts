@@ -40,7 +40,7 @@ test('a date is refused where a fallback of the schema would replace it, and is 
   }
 })
 
-test('stripped fields are not sent, and generated defaults are, also beside transformations', () => {
+test('stripped fields are not sent, and generated defaults are, even alongside transformations', () => {
   let lastId = 0
   const cents = z
     .number()

@@ -189,7 +189,7 @@ describe('a share session', () => {
     assert.equal(session.epoch, 2)
   })
 
-  test('starts again when the broker lost it, or when an answer did not arrive', () => {
+  test('starts again when the broker lost it, or when a response did not arrive', () => {
     for (const lose of [
       (each: ShareSession) => each.onResponse(ErrorCode.SHARE_SESSION_NOT_FOUND),
       (each: ShareSession) => each.reset()

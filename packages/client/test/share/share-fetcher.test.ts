@@ -81,7 +81,7 @@ test('only a damaged batch is rejected, and the records after it are released', 
   )
 })
 
-test('damage is reported also when another partition has records', async (t) => {
+test('damage is reported even when another partition has records', async (t) => {
   const { deliver, poll } = await start(t, { shareAcknowledgementMode: 'implicit' })
   await deliver(acquired(0), acquired(0, damaged(0)))
   assert.deepEqual([await poll(), await poll()], ['0', 'CORRUPT_MESSAGE'])

@@ -94,7 +94,7 @@ test('the longer retention of two founders outlasts its founder, and later resta
   }
 })
 
-test("a new node takes the cluster's retention, also from a node that has a shorter one for itself", () => {
+test("a new node takes the cluster's retention, even from a node that has a shorter one for itself", () => {
   const { inheritance } = inherit(undefined, [up(2, { ...SHORT, 'num.partitions': '3' }, orphaned(LONG))])
   assert.deepEqual(inheritance.settings, { ...LONG, 'num.partitions': '3' })
 })

@@ -50,7 +50,7 @@ scenario(
   }
 )
 
-scenario('a start fails when a request of it is denied, and its stop leaves no client', async (workers, cluster) => {
+scenario('startup fails when a request of it is denied, and its stop leaves no client', async (workers, cluster) => {
   for (const api of ['CreateTopics', 'JoinGroup', 'ListOffsets'] as const) {
     using _ = cluster.inject(api, {
       error: api === 'JoinGroup' ? 'GROUP_AUTHORIZATION_FAILED' : 'TOPIC_AUTHORIZATION_FAILED'
@@ -67,7 +67,7 @@ scenario('a config topic needs one partition', async (workers, cluster) => {
   await assert.rejects(workers.start('w'), /needs exactly one/)
 })
 
-scenario('a stop during a join is no failure, and no task starts after it', async (workers, cluster) => {
+scenario('a stop during a join is not a failure, and no task starts after it', async (workers, cluster) => {
   const worker = await workers.start('w')
   const joins = cluster.inject('JoinGroup', { delayMs: 2000 })
   await worker.put()
@@ -80,7 +80,7 @@ scenario('a stop during a join is no failure, and no task starts after it', asyn
   assert.deepEqual(worker.machine.errors, [])
 })
 
-scenario('a worker that its group refuses ends with the reason', async (workers, cluster) => {
+scenario('a worker that its group refuses exits with the reason', async (workers, cluster) => {
   const worker = await workers.start('w')
   await worker.put()
   for (const api of ['Heartbeat', 'JoinGroup'] as const) cluster.inject(api, { error: 'GROUP_AUTHORIZATION_FAILED' })
@@ -207,7 +207,7 @@ scenario('aborted configs count only without exactly-once', async (workers, clus
 })
 
 scenario(
-  'requests between workers need the current key, which is renewed also after a failed write',
+  'requests between workers need the current key, which is renewed even after a failed write',
   async (workers, cluster) => {
     const { leader, follower } = await startTwo(workers, { 'inter.worker.key.ttl.ms': '10000' })
     const old = await workers.signature('[]')
@@ -298,7 +298,7 @@ for (const hasRest of [true, false]) {
 }
 
 scenario(
-  'a new worker mends thinned and outdated task configs, skips malformed records, and repeats no restart',
+  'a new worker repairs compacted and outdated task configs, skips malformed records, and repeats no restart',
   async (workers) => {
     const { connector, task, commit, restart, logger } = configRecords
     const config = (part: number) => ({ part: String(part), url: `db/${SOURCE.login}`, 'task.class': 'source' })
@@ -489,7 +489,7 @@ scenario("a connector's own offsets topic is not used when it deletes by retenti
 })
 
 scenario(
-  'without REST a new leader writes the task configs and fencings that its predecessor has left out',
+  'without REST a new leader writes the task configs and fencings that its predecessor did not write',
   async (workers, cluster) => {
     const { leader } = await startTwo(workers, EXACTLY_ONCE, NO_REST)
     const division = Promise.withResolvers<void>()

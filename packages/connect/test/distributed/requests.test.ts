@@ -21,7 +21,7 @@ test('a request that has timed out or was refused at the stop never runs', async
   assert.ok(requests.isEmpty)
 })
 
-test('the timeout of a request leaves later ones, which run in order, also after a failed one', async () => {
+test('the timeout of a request leaves later ones, which run in order, even after a failed one', async () => {
   const world = new VirtualWorld()
   const requests = new RequestQueue(world, () => {})
   const first = assert.rejects(requests.run(assert.fail), { status: 500 })

@@ -125,7 +125,7 @@ scenario(
 )
 
 scenario(
-  'a start waits for its topic and for all records, but not for ever, and not beyond a stop',
+  'startup waits for its topic and for all records, but not for ever, and not beyond a stop',
   async (cluster) => {
     await assert.rejects(open(cluster).topics.start(), /do not know the topic shared/)
 

@@ -109,7 +109,7 @@ test('a busy sink gets the same records again, and none is skipped', async () =>
   await eventually(async () => assert.equal((await worker.herder.connectorOffsets('all'))[0]?.offset?.kafka_offset, 12))
 })
 
-test('an unreadable record ends the task; when tolerated, it goes to the dead letter queue with the reason', async () => {
+test('an unreadable record stops the task; when tolerated, it goes to the dead letter queue with the reason', async () => {
   const sink = collector()
   await using worker = await TestWorker.start({
     connectors: [sink],

@@ -111,7 +111,7 @@ onBoth(
 )
 
 onBoth(
-  'tasks beyond tasks.max fail their connector, and a failed division is repeated',
+  'tasks beyond tasks.max fail their connector, and a failure to generate task configs is retried',
   async ({ worker, workers }) => {
     await worker.put({ count: '3' })
     assert.match(worker.states(), /^FAILED/)

@@ -41,7 +41,7 @@ test('the signature of a request between workers is checked before its body is p
   assert.match(await ask('PUT', '/connectors/c/fence/', '', member), /^403 .*unsigned/)
 })
 
-test('a body is measured before it is parsed, and brackets in texts do not count', async () => {
+test('a body is measured before it is parsed, and brackets in strings do not count', async () => {
   assert.match(await ask('POST', '/connectors', '[{'.repeat(17)), /^400 .*at most 32 levels/)
   assert.match(await ask('POST', '/connectors', `[${'{},'.repeat(100_001)}`), /^413 .*at most 200000 values/)
   assert.match(await ask('POST', '/connectors', ' '.repeat(10 * 2 ** 20 + 1)), /^413 .*at most 10485760 bytes/)

@@ -4,7 +4,7 @@ import { StandaloneHerder } from '@odradek/connect'
 import { binaryDataConverter, cloudEventsConverter, registryConverters } from '@odradek/connectors'
 import { createIdleHost } from './host.ts'
 
-test("an unknown setting of Debezium's converters or their delegates is refused, also in the file of a worker", () => {
+test("an unknown setting of Debezium's converters or their delegates is refused, including in the file of a worker", () => {
   for (const [type, name] of [
     ['CloudEventsConverter', 'json.schema.enable'],
     ['CloudEventsConverter', 'serialiser.type'],

@@ -165,7 +165,7 @@ scenario('a cancelled task fails, and does not commit its open transaction', asy
   await assertCommitted(bench, NOTHING)
 })
 
-scenario('a pause commits, and a failure of that commit ends the task', async (bench, cluster) => {
+scenario('a pause commits, and a failure of that commit stops the task', async (bench, cluster) => {
   const task = start(bench, oneRecord, LONG_INTERVAL)
   await untilSent(bench)
   cluster.inject('EndTxn', { error: 'TRANSACTION_ABORTABLE', times: 1 })
@@ -208,7 +208,7 @@ for (const [what, api] of [
   ['a refusal whose transaction cannot be aborted', 'EndTxn'],
   ['a fenced producer', 'Produce']
 ] as const) {
-  scenario(`${what} ends the task, and no record goes back to its source`, async (bench, cluster) => {
+  scenario(`${what} stops the task, and no record goes back to its source`, async (bench, cluster) => {
     bench.addSlowConverter()
     cluster.inject(api, { error: 'PRODUCER_FENCED' })
     const { refusals, task } = await startWithRefusal(bench)

@@ -27,7 +27,7 @@ test('a source that requires exactly-once is refused unless both worker and conn
   assert.doesNotThrow(check('enabled', () => true))
 })
 
-test('a topic that another worker has created is no failure, and any other refusal is one', async () => {
+test('a topic that another worker has created is not a failure, but any other refusal is', async () => {
   const create = (code: string) => {
     const outcomes = async () => ({ errors: new Map([['t', { code }]]) })
     return createTopic(partial({ createTopics: () => ({ outcomes }) }), { name: 't' })

@@ -75,7 +75,7 @@ scenario('a failed flush commits nothing, and after a temporary error the record
   assert.deepEqual(writtenValues(), [1, 2, 1, 2])
 })
 
-scenario('records that a sink holds are not committed, also when it drops them at its close', async (bench) => {
+scenario('records that a sink holds are not committed, even when it drops them at its close', async (bench) => {
   let held: number | undefined = 1
   const close = (): void => {
     held = undefined
@@ -170,7 +170,7 @@ scenario(
   }
 )
 
-scenario('a lost dead letter ends the task, and its record is not committed', async (bench) => {
+scenario('a lost dead letter stops the task, and its record is not committed', async (bench) => {
   await bench.createRefusingTopic('dead')
   const { task } = await start(bench, ['x'], {}, DEAD)
   assert.match(String(await task.ended), /dead letter of in-0@0 was not written to dead/)
@@ -178,7 +178,7 @@ scenario('a lost dead letter ends the task, and its record is not committed', as
 })
 
 scenario(
-  'without tolerance a bad record ends the task, after its dead letter as in Apache Kafka',
+  'without tolerance a bad record stops the task, after its dead letter as in Apache Kafka',
   async (bench, cluster) => {
     const { task, written } = await start(bench, ['x', '2'], {}, { ...DEAD, 'errors.tolerance': 'none' })
     assert.match(String(await task.ended), /Tolerance exceeded/)
@@ -256,7 +256,7 @@ scenario('a refused commit is repeated by the next flush, without further record
   assert.deepEqual(writtenValues(), [1, 2])
 })
 
-scenario('a write that fails for good is not committed, and a failing close does not hide it', async (bench) => {
+scenario('a write that fails permanently is not committed, and a failing close does not hide it', async (bench) => {
   const { task } = await start(bench, ['1'], { write: fail(new Error('write')), close: fail(new Error('close')) })
   assert.equal((await task.ended)?.message, 'write')
   assert.equal(await committed(bench), undefined)
@@ -309,7 +309,7 @@ scenario(
   }
 )
 
-scenario('a stop during the retries of a write is no failure, and commits nothing', async (bench) => {
+scenario('a stop during the retries of a write is not a failure, and commits nothing', async (bench) => {
   const { task } = await start(bench, ['1'], { write: fail(new RetriableError('away')) })
   await bench.settle()
   await task.stop()
@@ -468,7 +468,7 @@ scenario(
   }
 )
 
-scenario('a sink that names its own delay outlasts errors.retry.timeout', async (bench) => {
+scenario('a sink that specifies its own delay outlasts errors.retry.timeout', async (bench) => {
   for (const [index, call] of ['write', 'flush'].entries()) {
     let failureCount = 0
     const busy = (): void => {
@@ -529,27 +529,30 @@ scenario('a write that throws after a cancellation commits nothing, and only its
   assert.equal(await committed(bench), undefined)
 })
 
-scenario('a dead letter has the bytes of its record and no secret, and a lost one is told', async (bench, cluster) => {
-  Object.assign(bench.host, { conceal: (text: string) => text.replace('hunter2', '*') })
-  bench.host.worker['offset.flush.interval.ms'] = '60000'
-  await sendTo(bench, 'out', 0, 2)
-  const settings = { ...DEAD, topics: 'in,out', 'errors.deadletterqueue.context.headers.enable': 'true' }
-  const { task, written, contexts } = await start(bench, ['1'], {}, settings)
-  await cluster.until(() => written.length === 2)
-  const rejected = written.find(({ topic }) => topic === 'out') ?? assert.fail()
+scenario(
+  'a dead letter has the bytes of its record and no secret, and a lost one is reported',
+  async (bench, cluster) => {
+    Object.assign(bench.host, { conceal: (text: string) => text.replace('hunter2', '*') })
+    bench.host.worker['offset.flush.interval.ms'] = '60000'
+    await sendTo(bench, 'out', 0, 2)
+    const settings = { ...DEAD, topics: 'in,out', 'errors.deadletterqueue.context.headers.enable': 'true' }
+    const { task, written, contexts } = await start(bench, ['1'], {}, settings)
+    await cluster.until(() => written.length === 2)
+    const rejected = written.find(({ topic }) => topic === 'out') ?? assert.fail()
 
-  await contexts[0].reject({ ...rejected }, new Error('as hunter2'))
-  await contexts[0].flushRejected?.()
-  const [{ rawKey, rawValue, headers }] = await cluster.read('dead')
-  assert.equal(`${rawKey} ${rawValue} ${headers[0].key}=${headers[0].value}`, 'k 2 h=v')
-  assert.doesNotMatch(headers.map(({ value }) => value).join(), /hunter2/)
+    await contexts[0].reject({ ...rejected }, new Error('as hunter2'))
+    await contexts[0].flushRejected?.()
+    const [{ rawKey, rawValue, headers }] = await cluster.read('dead')
+    assert.equal(`${rawKey} ${rawValue} ${headers[0].key}=${headers[0].value}`, 'k 2 h=v')
+    assert.doesNotMatch(headers.map(({ value }) => value).join(), /hunter2/)
 
-  cluster.inject('Produce', { error: 'TOPIC_AUTHORIZATION_FAILED' })
-  await contexts[0].reject(rejected, new Error('bad'))
-  await assert.rejects(async () => contexts[0].flushRejected?.(), /was not written/)
-  assert.match(String(await task.ended), /was not written/)
-  assert.deepEqual(await allCommitted(bench), {})
-})
+    cluster.inject('Produce', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+    await contexts[0].reject(rejected, new Error('bad'))
+    await assert.rejects(async () => contexts[0].flushRejected?.(), /was not written/)
+    assert.match(String(await task.ended), /was not written/)
+    assert.deepEqual(await allCommitted(bench), {})
+  }
+)
 
 scenario('without a dead letter queue a rejected record is only logged, when that is enabled', async (bench) => {
   for (const isLogged of [false, true]) {
@@ -577,7 +580,7 @@ scenario('a rewind does not go back before the offset of another owner', async (
 })
 
 scenario(
-  'a partition that was lost after a rewind goes on at the offset of its other owner, also in a new topic',
+  'a partition that was lost after a rewind continues at the offset of its other owner, even in a new topic',
   async (bench, cluster) => {
     bench.host.worker['offset.flush.interval.ms'] = '600000'
     const { task, contexts, written, writtenValues } = await start(bench, ['1'], {}, SHORT_SESSION)
@@ -625,7 +628,7 @@ scenario('a topic that is replaced during a rewind is read from its start, and n
   assert.deepEqual(writtenValues().toSorted(), [12, 2, 3])
 })
 
-scenario('a keyed copy whose records had to wait reads a replaced topic from its start', async (bench, cluster) => {
+scenario('an upsert sink whose records had to wait reads a replaced topic from its start', async (bench, cluster) => {
   await send(bench, '1', '2')
   await cluster.admin.alterConsumerGroupOffsets('connect-c', [{ topic: 'in', partition: 0, offset: 1 }])
 

@@ -122,7 +122,7 @@ for (const isExactlyOnce of [false, true]) {
     )
   })
 
-  scenario(`${kind} stores offsets at each interval or on request, also without a record`, async (bench, cluster) => {
+  scenario(`${kind} stores offsets at each interval or on request, even without a record`, async (bench, cluster) => {
     bench.host.worker['offset.flush.interval.ms'] = '10000'
     const steps = [{ ...record(1), storesOffsets: true }, record(2), 15_000, offsetOnly(3), IDLE_MS]
     const { task, stored } = start(bench, steps, INTERVAL)
@@ -201,7 +201,7 @@ for (const isExactlyOnce of [false, true]) {
     await bench.cluster.until(async () => String(await bench.cluster.values('out')) === '2')
   })
 
-  scenario(`${kind} stores the offsets of other partitions beside a refused record`, async (bench) => {
+  scenario(`${kind} stores the offsets of other partitions alongside a refused record`, async (bench) => {
     await bench.createRefusingTopic('refusing')
     const refusals: Refusal[] = []
     const { task, stored, delivered } = start(bench, [
@@ -230,7 +230,7 @@ for (const isExactlyOnce of [false, true]) {
   })
 }
 
-scenario('a newer offset replaces one whose write fails meanwhile, and the task goes on', async (bench) => {
+scenario('a newer offset replaces one whose write fails meanwhile, and the task continues', async (bench) => {
   bench.writeDelayMs = 700
   bench.writeFailures.push(new Error('away'))
   const { task, stored } = startSource(bench, [record(1), record(2, 'in'), 1200, record(3), 3000])

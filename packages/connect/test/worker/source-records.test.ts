@@ -36,7 +36,7 @@ test('a record keeps its headers, its partition 0 and its time 0', async () => {
   })
 })
 
-test('a listener gets the last offset of each partition as it was sent, also when the source has advanced one field since', () => {
+test('a listener gets the last offset of each partition as it was sent, even when the source has advanced one field since', () => {
   const [a, b] = [{ table: 'a' }, { table: 'b' }]
   const records = [a, b, a, a].map((partition, line) => ({ partition, offset: { file: 'f', line }, value: null }))
   const offsets = new Map<string, SourceOffset>()

@@ -59,7 +59,7 @@ scenario(
   TWO_BROKERS
 )
 
-scenario('a lost record ends the task, and no later offset is stored', async (bench, cluster) => {
+scenario('a lost record stops the task, and no later offset is stored', async (bench, cluster) => {
   await bench.createRefusingTopic('refusing')
   const task = start(bench, yielding([record(1, 'refusing')], [record(2)]))
 

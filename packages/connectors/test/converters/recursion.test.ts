@@ -53,7 +53,7 @@ const TREES = [
 ] as const
 
 for (const [type, kind, text] of TREES)
-  test(`${type}: ${kind} within itself reaches the sinks that can hold it, and the others say why not`, async () => {
+  test(`${type}: ${kind} within itself reaches the sinks that can hold it, and the others report why they cannot`, async () => {
     const { schema, value } = read(type, text, tree)
     assert.equal(
       String(new JsonConverter({ 'schemas.enable': 'false' }).fromConnect(schema, value)),

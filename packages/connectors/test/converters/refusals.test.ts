@@ -135,7 +135,7 @@ test('bytes that no value of Connect can stand for are the fault of their record
   }
 })
 
-test('a schema that a format cannot express is no fault of its records', () => {
+test('a schema that a format cannot express is not blamed on its records', () => {
   const fields: Field[] = []
   const recursive: Schema = { type: 'STRUCT', optional: true, fields }
   fields.push({ name: 'next', schema: recursive })

@@ -43,7 +43,7 @@ test('an offset with only a position continues in the file that it fits', async 
   }
 })
 
-test('the first start skips rotated files, unless the pattern names them', async () => {
+test('the first startup skips rotated files, unless the pattern names them', async () => {
   const files = { '/a.log.1': 'a1\n', '/a.log': 'a\n', '/a.log-b': 'b\n', '/node.1.log': 'n\n', '/.c.log': 'c\n' }
   const expected = { '/a.log': ['a'], '/*.log': ['a', 'n'], '/a.log*': ['a1', 'a', 'b'] }
   for (const [pattern, lines] of Object.entries(expected)) {
@@ -69,7 +69,7 @@ test('files with equal text are each read, after a rename and after a truncation
   assert.deepEqual(source.warnings, [])
 })
 
-test('files with a long common start are told apart by the bytes before the position', async () => {
+test('files with a long common start are distinguished by the bytes before the position', async () => {
   const banner = 'b'.repeat(2000)
   const { source, write } = await createLogs({ '/log': `${banner}\none\n` })
   await source.runThrough()
@@ -210,7 +210,7 @@ test('a truncation is noticed although the new text begins with all of the old',
   assert.deepEqual(source.warnings, [])
 })
 
-test('a copy of one line that has counted as a truncation is no sign that later copies are', async () => {
+test('a copy of one line that has counted as a truncation does not make later copies count as truncations', async () => {
   const { source, write, append } = await createLogs({ '/log': 'a\n' })
   await source.runThrough(
     () => write('/log-20260101', 'a\n').then(() => append('/log', 'b\n')),

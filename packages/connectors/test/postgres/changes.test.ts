@@ -147,7 +147,7 @@ test('the position passes neither an open transaction nor a waiting snapshot, an
   await assert.rejects(send(PLAIN), /outside of a transaction/)
 })
 
-test('the origin and the counts of a transaction end with it, and a message with another prefix is left out', async () => {
+test('the origin and the counts of a transaction end with it, and a message with another prefix is omitted', async () => {
   const given = { ...DEBEZIUM, 'provide.transaction.metadata': 'true', 'message.prefix.include.list': 'p' }
   const { send, relation } = await open(given)
   const inside = await send(begin(), { kind: 'origin', lsn: 1n, name: 'far' }, relation(), PLAIN, PLAIN)
@@ -210,7 +210,7 @@ test('a large value that the log omits comes from the old row, or from the table
   assert.equal(warnings.length, 1)
 })
 
-test('a large value is not read from a table that has changed since, and a failure to read it is no placeholder', async () => {
+test('a large value is not read from a table that has changed since, and a failure to read it does not produce a placeholder', async () => {
   const changes: ((run: Awaited<ReturnType<typeof open>>) => unknown)[] = [
     ({ server }) => delete server.tables.a,
     ({ server, logged }) => [server.tables.a.key.pop(), logged.key.pop()],

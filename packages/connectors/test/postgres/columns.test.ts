@@ -25,7 +25,7 @@ test('the source refuses a value that its field cannot hold, and keeps the last 
   assert.equal(mapping('int8').parse('9007199254740993'), 9007199254740993n)
 })
 
-test('a default that needs evaluation or does not fit its field is left out', () => {
+test('a default that needs evaluation or does not fit its field is omitted', () => {
   for (const [name, expression, expected] of [
     ['text', "'it''s'::text", "it's"],
     ['text', 'NULL::text', undefined],

@@ -88,7 +88,7 @@ test('a stop ends the task without an error, whatever statement it waits for', a
   }
 })
 
-test('a table that fails waits while the others go on, and only failures in a row end the task', async (t) => {
+test('a table that fails waits while the others continue, and only failures in a row stop the task', async (t) => {
   const server = Object.assign(new FakeTables(t), { tables: { a: [1], b: [1] } })
   const failures = [true, false, true, true]
   const timesMs: number[] = []
@@ -222,7 +222,7 @@ test('only a mode with ids promises each row once, and foreign offsets are refus
   assert.throws(() => check?.({ ...SETTINGS, mode: 'timestamp' }, {}), /timestamp.column.name/)
 })
 
-test('the loss of an idle connection is no failed poll', async (t) => {
+test('the loss of an idle connection does not count as a failed poll', async (t) => {
   const server = new FakeTables(t)
   const task = await server.start({ 'query.retry.attempts': '1' })
   server.disconnect()
@@ -232,7 +232,7 @@ test('the loss of an idle connection is no failed poll', async (t) => {
   assert.deepEqual(task.warnings, [])
 })
 
-test('a failed poll is followed by a pause also without intervals', async (t) => {
+test('a failed poll is followed by a backoff even without intervals', async (t) => {
   const server = new FakeTables(t)
   server.intercept = (text) => text === 'BEGIN' && refusal('42501')
   const task = await server.start({ 'connection.backoff.ms': '0', 'query.retry.attempts': '3' })

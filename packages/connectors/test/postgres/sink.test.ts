@@ -147,7 +147,7 @@ test('a stopping task has three seconds for its transaction, and a closed one le
   assert.deepEqual(left, [0, 0, 0])
 })
 
-test('tables and columns are created only on request, and a missing table is no fault of a record', async (t) => {
+test('tables and columns are created only on request, and a missing table is not blamed on a record', async (t) => {
   const records = [
     { key: 1, value: { note: 'a', unknown: null } },
     { key: 2, value: { more: true } }

@@ -134,7 +134,7 @@ test('a table that is dropped or rewritten at the start of a snapshot is copied 
   await assert.rejects(server.run(), /42501/)
 })
 
-test("Debezium's snapshot marks its first and last rows, also around empty tables and after a restart", async (t) => {
+test("Debezium's snapshot marks its first and last rows, even around empty tables and after a restart", async (t) => {
   const server = new FakePrimary(t).create('d').create('c', [1, 2]).create('b', [1, 2, 3]).create('a')
   const expected = ['first', 'true', 'last_in_data_collection', 'first_in_data_collection', 'last']
   assert.deepEqual(marks((await server.start(DEBEZIUM)).records()), expected)
@@ -142,7 +142,7 @@ test("Debezium's snapshot marks its first and last rows, also around empty table
   assert.deepEqual(marks(resumed.records()), ['true', 'last'])
 })
 
-test('the mode and the lists decide which tables are copied, at the first start and at the next', async (t) => {
+test('the mode and the lists decide which tables are copied, at the first startup and at the next', async (t) => {
   for (const [settings, first, second] of [
     [{}, read('a1 b1'), []],
     [NO_DATA, [], []],
@@ -170,7 +170,7 @@ test('snapshots that are turned off end at once, and turning them on again copie
   assert.deepEqual(await server.create('b', [1]).run(), read('b1'))
 })
 
-test('a new table is copied unless the stream has all its rows, and so is one that was left out for a time', async (t) => {
+test('a new table is copied unless the stream has all its rows, and so is one that was excluded for a time', async (t) => {
   for (const [settings, expected] of [
     [{}, ['r b1 old']],
     [DEBEZIUM, ['c b1 old']],
@@ -226,7 +226,7 @@ test('the slot of another server or timeline learns no offset of the earlier one
   }
 })
 
-test('a gap in the changes ends the task, unless a new snapshot is allowed', async (t) => {
+test('a gap in the changes stops the task, unless a new snapshot is allowed', async (t) => {
   for (const [change, message] of [
     [{ slot: undefined }, /does not exist any more/],
     [{ slot: { lsn: 1n, isLost: true } }, /invalidated/],
@@ -372,7 +372,7 @@ test('a server is asked only for what its version has', async (t) => {
   await assert.rejects(server.run(), /wal_level is replica/)
 })
 
-test('heartbeats come at their interval and after the snapshot, also when their query is refused', async (t) => {
+test('heartbeats come at their interval and after the snapshot, even when their query is refused', async (t) => {
   const server = await interruptedSnapshot(t, DEBEZIUM)
   server.intercept = (text) => text === 'beat' && refusal('42P01')
   const task = await server.start({ 'heartbeat.interval.ms': '1000', 'heartbeat.action.query': 'beat' })
@@ -541,7 +541,7 @@ test('a request is given up for its wrong filter or its dropped table, but not f
   assert.equal(server.offsets.get(PARTITION)?.requests, undefined)
 })
 
-test('a signal starts nothing without tables, without the right to read, or on a channel that is off', async (t) => {
+test('a signal starts nothing without tables, without the permission to read, or on a channel that is off', async (t) => {
   const { server, signal, run } = await withSignals(t)
   signal('execute', [])
   signal('execute', ['typo'])
@@ -613,7 +613,7 @@ test('the locks of a snapshot end before its last batch, and no default of the r
     assert.equal(server.matching(new RegExp(`'${name}', '${value}'`)).length, server.matching(/^connect/).length)
 })
 
-test('a change whose place in the snapshot is unknown is delivered', async (t) => {
+test('a change whose position in the snapshot is unknown is delivered', async (t) => {
   const server = new FakePrimary(t).create('a', [1, 2, 3])
   server.tables.a.key = []
   const task = await server.start()
@@ -689,7 +689,7 @@ test('two requests for one table are both followed, each with its filter', async
   assert.deepEqual(await run(), read('a1 a1 a2'))
 })
 
-test('an offset keeps all bits of its place in the log', async (t) => {
+test('an offset keeps all bits of its position in the log', async (t) => {
   const server = Object.assign(new FakePrimary(t).create('a'), { lsn: 0xf000_0001_f000_0001n })
   await server.run()
   assert.equal(server.offsets.get(PARTITION)?.lsn, 'F0000001/F0000001')

@@ -56,7 +56,7 @@ test('a partition gets a new owner only after the old one has given it up', asyn
   assert.equal(groupOf(bench).groupState, 'Stable')
 })
 
-test('a member that joins again under its id gets its partitions back at once, also while it has to give some up', async () => {
+test('a member that joins again under its id gets its partitions back at once, even while it has to give some up', async () => {
   const bench = await start()
   const [a, b] = [joining(bench, 'a'), joining(bench, 'b')]
   const joinAgain = async () => {

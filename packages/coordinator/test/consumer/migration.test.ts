@@ -170,7 +170,7 @@ test('a consumer group fences its classic members as a classic group does', asyn
   await group.join('more', { protocols }).expect(inconsistent)
 })
 
-test('the last static member of the consumer protocol returns as a classic one, also after a write that failed', async () => {
+test('the last static member of the consumer protocol returns as a classic one, even after a write that failed', async () => {
   for (const failures of [[], [ErrorCode.NOT_ENOUGH_REPLICAS]]) {
     const bench = await GroupBench.start()
     bench.setTopics({ orders: 4 })

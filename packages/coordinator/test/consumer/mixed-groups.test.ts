@@ -155,7 +155,7 @@ test('only a group of consumers within the size limit is upgraded, and its membe
   }
 })
 
-test('a member of a full group goes on, and gets its assignment again only with a whole request', async () => {
+test('a member of a full group continues, and gets its assignment again only with a whole request', async () => {
   const { modern, beat } = await prepare({ membersMax: 1 })
   assert.equal((await modern.beat({ memberEpoch: -1 })).errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
   await beat()

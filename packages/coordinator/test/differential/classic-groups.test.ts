@@ -12,7 +12,7 @@ const recorded = JSON.parse(
   readFileSync(join(import.meta.dirname, '../fixtures/classic-groups.apache.json'), 'utf8')
 ) as Record<string, unknown[]>
 
-describe('the group coordinator answers as Apache Kafka does', () => {
+describe('the group coordinator responds as Apache Kafka does', () => {
   for (const scenario of [...scenarios, ...edgeScenarios]) {
     test(scenario.name, async () => {
       const transcript = JSON.parse(JSON.stringify(await play(scenario, await CoordinatorTarget.start()), asRecorded))

@@ -54,7 +54,7 @@ for (const type of ['consumer', 'streams']) {
     }
   })
 
-  test(`a member of a ${type} group that sends heartbeats and revokes nothing is removed, also after a refused removal`, async () => {
+  test(`a member of a ${type} group that sends heartbeats and revokes nothing is removed, even after a refused removal`, async () => {
     const { bench, a, b, ids, described } = await prepare(type)
     for (const expected of ['ab', 'b']) {
       for (const member of [b, a]) await member.beat()

@@ -200,7 +200,7 @@ test('an open transaction keeps its group from expiring, but not its offset from
   assert.equal(group.state, 'Dead')
 })
 
-test('a coordinator that cannot write or still loads says so in the form that each request knows', async () => {
+test('a coordinator that cannot write or still loads reports it in the form that each request knows', async () => {
   const { bench, group } = await prepare(0)
   const { coordinator } = bench
   bench.log.isAutoCommitting = false

@@ -162,7 +162,7 @@ test('a leader that never sends assignments is replaced by one of the waiting me
   await group.join(follower.memberId).expect({ errorCode: 0, generationId: 2, leader: follower.memberId })
 })
 
-test('assignments reach all waiting members, byte for byte, and members that the leader left out get an empty one', async () => {
+test('assignments reach all waiting members, byte for byte, and members that the leader omitted get an empty one', async () => {
   const bench = await GroupBench.start()
   const group = bench.group()
   const leader = await group.enter()
@@ -217,7 +217,7 @@ test('SyncGroup of another generation, member or protocol is refused', async () 
   await group.sync(memberId, 1, {}, { version: 4, protocolType: null, protocolName: null }).expect({ errorCode: 0 })
 })
 
-test('a member of the new generation that rejoins with the same metadata gets the same answer', async () => {
+test('a member of the new generation that rejoins with the same metadata gets the same response', async () => {
   const bench = await GroupBench.start()
   const group = bench.group()
   const leader = await group.enter()

@@ -95,7 +95,7 @@ test('each partition has its last valid commit, through transactions, deletions,
   bench.assertQuiet()
 })
 
-test('the retention time of an old request counts from its commit, also on the next coordinator', async () => {
+test('the retention time of an old request counts from its commit, even on the next coordinator', async () => {
   const bench = await GroupBench.start()
   const group = bench.group()
   await group.commit({ 0: 5 }, { version: 4, retentionTimeMs: 900_000 }).value()

@@ -315,7 +315,7 @@ test('a partition that could not be read is retried, less and less often, until 
   assert.equal(world.pendingTimers, 0)
 })
 
-test('a partition is served once all loaded records are committed, so that no read goes back behind an answer', async () => {
+test('a partition is served once all loaded records are committed, so that no read goes back behind a response', async () => {
   const { world, log, runtime } = await start()
   log.isAutoCommitting = false
   void runtime.write('set', 0, (shard) => shard.set(['a', 1]), failed)

@@ -267,7 +267,7 @@ test('a failed creation of states does not hold up another group, which gets one
   assert.equal(shareState.states(999)?.length, 1 + 2 + 101)
 })
 
-test('a member that missed its new epoch goes on with the previous one', async (t) => {
+test('a member that missed its new epoch continues with the previous one', async (t) => {
   const { share, beat } = await prepare(t)
   const { memberEpoch } = await beat().then(() => share.describe(['g'])[0].members[0])
   assert.deepEqual(

@@ -89,7 +89,7 @@ test('each state is whole after any number of updates, the deletion of old recor
   )
 })
 
-test('members get only their own topics, also when one changes to a topic that the group reads already', async () => {
+test('members get only their own topics, even when one changes to a topic that the group reads already', async () => {
   const { assigned } = await prepare()
   for (const [id, topics] of [
     ['a', 'x'],

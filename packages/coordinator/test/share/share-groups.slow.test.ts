@@ -282,7 +282,7 @@ test('from metadata.version 4.4 on, the epoch -1 does not pass the fences of the
   assert.deepEqual(await errorCodes(0), Array(4).fill(ErrorCode.NONE))
 })
 
-test('the share coordinator deletes its records also when no state is left', async () => {
+test('the share coordinator deletes its records even when no state is left', async () => {
   const bench = await start()
   const shareState = answering(bench, bench.shareState)
   await shareState.initialize(keyOf(bench), { stateEpoch: 2, startOffset: 7 })
@@ -340,7 +340,7 @@ test('offsets that could not be stored or read are reported with an error', asyn
   assert.equal(described.topics[0].partitions[0].errorCode, ErrorCode.NOT_COORDINATOR)
 })
 
-test('a member gets its assignment again when a late heartbeat has taken the answer', async () => {
+test('a member gets its assignment again when a late heartbeat has taken the response', async () => {
   const bench = await start()
   const a = new Member(bench, 'a')
   await a.beat()

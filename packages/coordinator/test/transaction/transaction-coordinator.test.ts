@@ -69,7 +69,7 @@ describe('a transaction', () => {
     assert.equal(bench.markers.length, 1)
   })
 
-  test('ends once: a repeated EndTxn has the same answer, a late one changes nothing', async () => {
+  test('ends once: a repeated EndTxn has the same response, a late one changes nothing', async () => {
     const bench = await TransactionBench.start()
     const first = await bench.expect(bench.init())
     await bench.expect(bench.add(first, [0]))

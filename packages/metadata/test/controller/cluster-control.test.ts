@@ -58,7 +58,7 @@ test('an unsuitable registration is refused', () => {
   assert.equal(controller.image.brokers.has(1), false)
 })
 
-test('another incarnation of a live broker waits for its session to expire, also while that one is fenced', () => {
+test('another incarnation of a live broker waits for its session to expire, even while that one is fenced', () => {
   const controller = new TestController({ brokers: [1] })
   const other = { incarnationId: incarnation(99) }
   const third = { incarnationId: incarnation(100) }

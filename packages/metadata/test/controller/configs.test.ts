@@ -45,7 +45,7 @@ test('settings of a topic are set, deleted, and their lists appended to and subt
   controller.checkLaw()
 })
 
-test('AlterConfigs deletes the settings that it leaves out', () => {
+test('AlterConfigs deletes the settings that it omits', () => {
   const controller = new TestController({ brokers: [1] })
   controller.createTopic('t', { configs: { 'retention.ms': '1', 'segment.ms': '2' } })
   const resources = [{ resourceType: TOPIC, resourceName: 't', configs: [{ name: 'segment.ms', value: '3' }] }]

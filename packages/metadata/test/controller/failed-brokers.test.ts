@@ -283,7 +283,7 @@ test('an unclean election takes the last leader with an unknown log, then record
   assert.equal(continues({ endOffset: 4, epochs: [] }, { endOffset: 5, epochs: [] }), false)
 })
 
-test('another min.insync.replicas ends the eligibility beside a leader, and keeps it without one', () => {
+test('another min.insync.replicas ends the eligibility alongside a leader, and keeps it without one', () => {
   for (const [resourceType, resourceName] of [
     [2, 't'],
     [4, '']

@@ -12,7 +12,7 @@ const machines = ({ image }: TestController): string[] =>
     Array.from(partitions, ({ replicas }) => replicas.map(machineId).sort().join())
   )
 
-test('new topics and further partitions have a replica on each machine, also on one that is shutting down', () => {
+test('new topics and further partitions have a replica on each machine, even on one that is shutting down', () => {
   const controller = new TestController({ brokers: [...TWO_MACHINES, 3, 1003002] })
   controller.createTopic('orders', THREE_REPLICAS)
   for (const id of [3, 1003002]) controller.beat(id, { shutDown: true })

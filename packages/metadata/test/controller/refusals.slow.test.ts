@@ -437,7 +437,7 @@ test('a token for another user is renewed by its owner and its renewers, by the 
   )
 })
 
-test('resources, quota entities and credentials that share a name are no duplicates', () => {
+test('resources, quota entities and credentials that share a name are not duplicates', () => {
   const controller = new TestController({ brokers: [1] })
   const call = (api: ControllerApi, fields: object) =>
     assert.equal(errorsIn(controller.call(api, createRequest(api, fields))), '')

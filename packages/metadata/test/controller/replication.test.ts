@@ -316,7 +316,7 @@ test('impossible reassignments are refused', () => {
   ])
 })
 
-test('a broker reports the directories of its replicas, with one answer for each', () => {
+test('a broker reports the directories of its replicas, with one result for each', () => {
   const controller = new TestController({ brokers: [1, 2] })
   controller.createTopic('t', { assignments: [[1], [2]] })
   const topicId = controller.image.topic('t')?.id ?? ''

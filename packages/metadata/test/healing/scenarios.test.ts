@@ -38,7 +38,7 @@ test('a move whose destination dies gets another one', () => {
   assert.deepEqual(cluster.replicas, ['1,2,5'])
 })
 
-test('a copy that gains nothing is named once', () => {
+test('a copy that gains nothing is reported once', () => {
   const cluster = healing(4)
   cluster.bytesPerTick = 0
   cluster.tick(60)
@@ -196,7 +196,7 @@ test('a filling disk is relieved, and not filled again', () => {
   assert.equal(noted(cluster, /80% full/), 1)
 })
 
-test('replicas return to a rack each time that it comes back, also under a new controller', () => {
+test('replicas return to a rack each time that it comes back, even under a new controller', () => {
   const cluster = new ModelCluster(HEALING)
   for (const [index, rack] of ['a', 'a', 'b', 'c'].entries()) cluster.add(index + 1, { rack })
   cluster.create([...times(3, [1, 3, 4]), ...times(3, [4, 2, 3])])

@@ -114,7 +114,7 @@ test('a leader at another host or port gets new connections, and a forwarded req
   assert.deepEqual(open, [])
 })
 
-test('a call that waits for a leader goes on at once when the own controller is active, or the port closes', async () => {
+test('a call that waits for a leader continues at once when the own controller is active, or the port closes', async () => {
   const { world, sent, quorum, controller, port, pass, register } = prepare({})
   quorum.leaderId = 1
   const first = register()
@@ -215,7 +215,7 @@ test('a controller registers, one request at a time, until the image has its inc
 const echo: Peer = { request: async (_request, _response, body) => body as never, close: () => {} }
 const pass = (line: Peer, reply: object) => line.request(codecs.request, codecs.response, reply)
 
-test('a node is foreign when all controllers say so before any has accepted it', async () => {
+test('a node is foreign when all controllers report it before any has accepted it', async () => {
   // A capital letter is a refusal by that controller.
   for (const [replies, expected] of Object.entries({ AA: 0, AB: 1, ABAB: 1, AbB: 0, aAB: 0 })) {
     let reports = 0

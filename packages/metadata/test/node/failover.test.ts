@@ -306,7 +306,7 @@ scenario('the stored ACLs apply until there is a leader, and the committed ones 
 })
 
 scenario(
-  'a failed disk rejects the start of a single node and refuses waiting calls, where a halt lets the process live',
+  'a failed disk rejects the startup of a single node and refuses waiting calls, where a halt lets the process live',
   async (sim) => {
     const halts: string[] = []
     const failSync = (name: string) => {

@@ -63,7 +63,7 @@ async function prepare(files: Record<string, Buffer> = {}) {
   return { disk, trace, world, log, failures, store: await SnapshotStore.open(disk, FOLDER) }
 }
 
-test('a log counts as lost from the deletion of its folder until it is copied, wherever the start fails', async () => {
+test('a log counts as lost from the deletion of its folder until it is copied, wherever startup fails', async () => {
   for (const failing of [/none/, /^write.*lost-log/, /^write.*committed/]) {
     const { disk, trace, log, failures } = await prepare()
     const isLost = (isEmpty = true) => hasLostLog(log, voter, { isEmpty, isMigrated: false })
@@ -94,7 +94,7 @@ test('the log of a topic shows an earlier run, except after a migration, on a si
   }
 })
 
-test('the committed offset is written again after a failure, and neither a lower one nor a start replaces it', async () => {
+test('the committed offset is written again after a failure, and neither a lower one nor a restart replaces it', async () => {
   const { disk, trace, log, failures } = await prepare()
   const writer = new CommittedOffsetWriter(log)
   await trace(async () => {
@@ -257,7 +257,7 @@ test('stored records are those of the newest sound snapshot and the sound batche
   }
 })
 
-test('a start is refused by the last stored state of features, migration and tiering', async () => {
+test('startup is refused by the last stored state of features, migration and tiering', async () => {
   const feature = (featureLevel: number) =>
     metadataRecord('FeatureLevelRecord', 0, { name: 'future.version', featureLevel })
   const migration = (zkMigrationState: number) => metadataRecord('ZkMigrationStateRecord', 0, { zkMigrationState })

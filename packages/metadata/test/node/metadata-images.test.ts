@@ -95,7 +95,7 @@ test('a failed publisher and a failed load are faults, and the images stay outda
   assert.deepEqual(seen, ['>a', PLANNED, PLANNED])
 })
 
-test('a leader that is found again is no election', () => {
+test('a leader that is found again does not count as an election', () => {
   const stats = new MetadataStats(0)
   for (const [second, [id, epoch]] of [
     [1, 1],

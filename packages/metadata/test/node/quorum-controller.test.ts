@@ -153,7 +153,7 @@ test('a leader waits for the commit of its epoch and for current images', async 
   assert.equal(controller.isActive, true)
 })
 
-test('a broker whose process has ended is fenced and replaced at once, but not for a process of an earlier epoch', async () => {
+test('a broker whose process has exited is fenced and replaced at once, but not for a process of an earlier epoch', async () => {
   const { world, state, controller, elect, epoch, beat, fenced, restart } = await prepare()
   controller.onResigned()
   for (const brokerId of [1, 2, 3])

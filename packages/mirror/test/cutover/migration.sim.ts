@@ -24,7 +24,7 @@ scenario('a group that commits and is synced during the check is not ahead', asy
   assert.deepEqual((await flow.check()).findings, [])
 })
 
-scenario('an input that the flow leaves out is a warning, and a blocker for a Streams application', async (flow) => {
+scenario('an input that the flow excludes is a warning, and a blocker for a Streams application', async (flow) => {
   for (const topic of ['a', 'b']) {
     await flow.createTopic(topic, 'x')
     await commit(flow, 1, topic)

@@ -78,7 +78,7 @@ test('a restart creates what is missing, and only reports other differences and 
   assert.deepEqual(others, [])
 })
 
-test('a wrong file stops the start with its line and cause, before anything is written', async () => {
+test('a wrong file stops startup with its line and cause, before anything is written', async () => {
   const dataDir = join(folder, 'never')
   const apply = [write('wrong.yaml', topicFile('orders', 'config:\n    retention.mss: 5\n    cleanup.policy: compct'))]
 
@@ -88,7 +88,7 @@ test('a wrong file stops the start with its line and cause, before anything is w
   await assert.rejects(startKafka({ apply: [join(folder, 'absent.yaml')] }), /absent.yaml/)
 })
 
-test('a topic that the controller refuses stops the start, and the others are not created', async () => {
+test('a topic that the controller refuses stops startup, and the others are not created', async () => {
   const dataDir = join(folder, 'refused')
   const tiered = topicFile('orders', 'partitions: 2') + topicFile('archive', 'config: { remote.storage.enable: true }')
   const starting = startKafka({ dataDir, apply: [write('tiered.yaml', tiered)] })
@@ -99,7 +99,7 @@ test('a topic that the controller refuses stops the start, and the others are no
   assert.equal((await kafka.admin().listTopics()).size, 0)
 })
 
-test('a schema that the registry refuses stops the start', async () => {
+test('a schema that the registry refuses stops startup', async () => {
   const apply = [write('schema.yaml', subjectFile('orders-value', '"strin"'))]
   await assert.rejects(startKafka({ apply, schemaRegistry: true }), /schema.yaml:\d+: .*strin/)
 })
@@ -130,7 +130,7 @@ test('three brokers apply at once, and share the partitions', async () => {
   await eventually(async () => assert.equal((await shapeOf(kafka.admin(), 'stock')).replicas, 3))
 })
 
-test('a start logs each thing that it creates, and each internal topic that it leaves to the brokers', async () => {
+test('startup logs each resource that it creates, and each internal topic that it leaves to the brokers', async () => {
   const lines: string[] = []
   const logger: Logger = {
     isEnabled: () => true,
@@ -152,7 +152,7 @@ test('a start logs each thing that it creates, and each internal topic that it l
   assert.deepEqual((await shapeOf(kafka.admin(), '_schemas')).configs, { 'cleanup.policy': 'compact' })
 })
 
-test('a topic that its owner cannot use stops the start', async () => {
+test('a topic that its owner cannot use stops startup', async () => {
   const config = { 'odradek.apply.topics': '_schemas:3:1:compact' }
   const starting = startKafka({ config }).then((broker) => broker.close())
   await assert.rejects(starting, /_schemas belongs to the schema registry, which needs 1 partition/)

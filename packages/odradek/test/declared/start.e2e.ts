@@ -46,7 +46,7 @@ function race(kafka: Kafka, topic = 'orders'): Promise<unknown> {
   return sending
 }
 
-test('a wrong file stops the start of a cluster before any broker runs', { timeout }, async (t) => {
+test('a wrong file stops the startup of a cluster before any broker runs', { timeout }, async (t) => {
   writeFileSync(join(folder, 'good.yaml'), orders('partitions: 2'))
   writeFileSync(join(folder, 'wrong.yaml'), topicFile('stock', 'partition: 2'))
   const node = start(t, ['--apply', 'good.yaml', 'wrong.yaml', '--brokers', 3, '--port', 0, '--data', 'never'])

@@ -70,7 +70,7 @@ test('a key that is a getter of a class is not dropped', async () => {
   await assert.rejects(kafka.follow('news', new OwnRecords()).next(), /\?key=ann$/)
 })
 
-test("another server's status 200 is no success", async () => {
+test("another server's status 200 is not a success", async () => {
   for (const response of [new Response('<html>'), Response.json({ ok: true })]) {
     const kafka = new KafkaHttp({ url: 'http://localhost', fetch: async () => response })
     await assert.rejects(kafka.send('news', { value: 'a' }), { code: 'NO_RESPONSE' })

@@ -77,31 +77,35 @@ scenario('an old transaction marker before a young record does not make a member
   assert.deepEqual(await examine(site), [])
 })
 
-scenario('a young transaction is no finding, and is the obstacle of a group that has reached it', ONE, async (site) => {
-  const { clients } = site
-  await joinAtEnd(site, 'billing')
-  const findObstacle = async () => {
-    const partitions = await groupPartitions(clients.admin, await describeGroup(clients.admin, 'billing'))
-    return (await findObstacles(clients, partitions, new AbortController().signal)).at(0)
+scenario(
+  'a young transaction is not a finding, but is reported as blocking a group that has reached it',
+  ONE,
+  async (site) => {
+    const { clients } = site
+    await joinAtEnd(site, 'billing')
+    const findObstacle = async () => {
+      const partitions = await groupPartitions(clients.admin, await describeGroup(clients.admin, 'billing'))
+      return (await findObstacles(clients, partitions, new AbortController().signal)).at(0)
+    }
+
+    const older = await beginTransaction(site, 'older')
+    await site.pass(1000)
+    const younger = await beginTransaction(site, 'younger')
+    assert.deepEqual(await examine(site), [])
+    assert.equal((await findObstacle())?.transaction?.transactionalId, 'older')
+
+    const refusal = site.inject('ListTransactions', REFUSED)
+    assert.equal((await findObstacle())?.isBlocked, true, 'the obstacle shows without the name of its transaction')
+    refusal.remove()
+
+    await older.abortTransaction()
+    await younger.commitTransaction()
+    await site.pass(500)
+    assert.equal((await findObstacle())?.record?.offset, 1, 'the aborted record is passed over')
   }
+)
 
-  const older = await beginTransaction(site, 'older')
-  await site.pass(1000)
-  const younger = await beginTransaction(site, 'younger')
-  assert.deepEqual(await examine(site), [])
-  assert.equal((await findObstacle())?.transaction?.transactionalId, 'older')
-
-  const refusal = site.inject('ListTransactions', REFUSED)
-  assert.equal((await findObstacle())?.isBlocked, true, 'the obstacle shows without the name of its transaction')
-  refusal.remove()
-
-  await older.abortTransaction()
-  await younger.commitTransaction()
-  await site.pass(500)
-  assert.equal((await findObstacle())?.record?.offset, 1, 'the aborted record is passed over')
-})
-
-scenario('a refused list is named as unchecked, and the overview does without it', ONE, async (site) => {
+scenario('a refused list is reported as unchecked, and the overview works without it', ONE, async (site) => {
   await beginTransaction(site, 'open')
   site.inject('ListGroups', REFUSED)
   site.inject('ListTransactions', REFUSED)
@@ -132,7 +136,7 @@ scenario(
 )
 
 scenario(
-  'intact records are not given up, and a scrub names the broker that it could not ask',
+  'intact records are not given up, and a scrub reports the broker that it could not ask',
   { brokers: 2 },
   async (site) => {
     const { admin } = site.clients

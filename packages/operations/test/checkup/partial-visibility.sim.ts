@@ -37,7 +37,7 @@ async function deny({ clients, pass }: Site, acl: Omit<AclBinding, 'principal'>)
 const unchecked = async ({ clients }: Site): Promise<string> =>
   (await examineCluster(clients)).unknown.map(({ part, why }) => `${part}: ${why}`).join('\n')
 
-scenario('a hidden topic stops every verdict on the cluster, also when its broker is dead', WITH_ACLS, async (site) => {
+scenario('a hidden topic stops every verdict on the cluster, even when its broker is dead', WITH_ACLS, async (site) => {
   const { clients } = site
   await deny(site, { ...PAY, operation: 'DESCRIBE' })
   assert.deepEqual(await listAllTopics(clients.admin), [TOPIC], 'the ACL hides nothing yet')
@@ -124,7 +124,7 @@ scenario(
   }
 )
 
-scenario('a plan says how many nodes may stop', { brokers: 3 }, async (site) => {
+scenario('a plan reports how many nodes may stop', { brokers: 3 }, async (site) => {
   const note = async (factor: number, minIsr?: number) =>
     String((await planReplicationFactor(site.clients, { factor, minIsr })).note)
 

@@ -27,7 +27,7 @@ function withBroker(admin: Admin, id: number, unknown: RegExp): BackupAdmin {
   }
 }
 
-test('a broker is told from an earlier release and from Apache Kafka, and one that fails from all of them', async () => {
+test('a broker is distinguished from an earlier release and from Apache Kafka, and one that fails from all of them', async () => {
   await using broker = await startKafka()
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })
   const admin = kafka.admin()
@@ -53,7 +53,7 @@ test('a broker is told from an earlier release and from Apache Kafka, and one th
   await assert.rejects(recordBackup(admin, { name: LAST_BACKUP_SETTING, op: 'SET', value: '1' }, BRIEFLY), failure)
 })
 
-test('a backup leaves its mark only when all brokers would show it again', async () => {
+test('a backup writes its backup timestamp only when all brokers would show it again', async () => {
   await using cluster = await startKafka({ brokers: 2 })
   await using kafka = new Kafka({ brokers: cluster.bootstrapServers })
   const mixed = withBroker(kafka.admin(), cluster.brokers[1].id, UNKNOWN_TO_RELEASE)

@@ -36,7 +36,7 @@ scenario('twenty moves run at a time, and a cancellation ends them and their thr
   assert.deepEqual(site.settings(/throttle/), [])
 })
 
-scenario('a move that cannot be cancelled is named, and goes on under its throttle', TWO, async (site) => {
+scenario('a move that cannot be cancelled is reported, and continues under its throttle', TWO, async (site) => {
   await site.create('orders', [1])
   await site.fill(300, 'orders')
 
@@ -69,7 +69,7 @@ scenario('no move begins without its throttle', TWO, async (site) => {
   assert.deepEqual(site.replicas('orders'), [[1]])
 })
 
-scenario('a plan leaves out the partitions that have been moved or deleted since', THREE, async (site) => {
+scenario('a plan omits the partitions that have been moved or deleted since', THREE, async (site) => {
   const { admin } = site.clients
   for (const name of ['orders', 'deleted']) await site.create(name, [1])
   const task = await balance(site, 1)

@@ -78,7 +78,7 @@ scenario(
   }
 )
 
-scenario('a dead destination is named, and the next plan does without it', { ...SLOW, partitions: 1 }, async (site) => {
+scenario('a dead destination is reported, and the next plan excludes it', { ...SLOW, partitions: 1 }, async (site) => {
   await site.fill(600)
   const plan = () => planReplicationFactor(site.clients, { factor: 2, topics: [TOPIC] })
   const [, target] = (await plan()).moves[0].to
@@ -96,7 +96,7 @@ scenario('a dead destination is named, and the next plan does without it', { ...
   assert.deepEqual(sizes(site), [2])
 })
 
-scenario('a move that somebody else cancels is no success', { ...SLOW, partitions: 1 }, async (site) => {
+scenario('a move that somebody else cancels is not a success', { ...SLOW, partitions: 1 }, async (site) => {
   await site.fill(600)
   const running = site.run(planReplicationFactor(site.clients, { factor: 2 }), { throttle: 10_000 })
   await site.pass(3000)

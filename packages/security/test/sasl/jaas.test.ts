@@ -47,7 +47,7 @@ test("escapes in a password have Java's meaning", () => {
   assert.deepEqual([...Buffer.from(options.password)], [7, 11, 65, 39, 55, 56])
 })
 
-test('a section needs its semicolons and equal signs, also in modules that are passed over', () => {
+test('a section needs its semicolons and equal signs, even in modules that are passed over', () => {
   assert.deepEqual(parseJaasSection('Other required a=b;'), [])
   assert.throws(() => parseJaasSection('Other required a=b'), /semicolon/)
   assert.throws(() => parseJaasSection('Other required a b c;'), /key="value"/)

@@ -133,7 +133,7 @@ describe('SCRAM', () => {
 })
 
 describe('PLAIN', () => {
-  test('is one message with an empty answer', async () => {
+  test('is one message with an empty response', async () => {
     const exchange = await plainMechanism('alice', 'pässword').begin()
     assert.deepEqual(exchange.step(undefined), text('\0alice\0pässword'))
     assert.equal(exchange.step(Buffer.alloc(0)), undefined)

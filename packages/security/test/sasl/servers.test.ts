@@ -86,13 +86,13 @@ describe('SCRAM of a broker', () => {
       assert.throws(() => pencil().step(text(wrong)), isRefused, wrong)
   })
 
-  test('refuses a right proof when the header of the first message was changed on its way', () => {
+  test('refuses a valid proof when the header of the first message was changed on its way', () => {
     const server = pencil()
     server.step(text(first.replace('n,,', 'n,a=user,')))
     assert.throws(() => server.step(text(final)), isRefused)
   })
 
-  test('names the cause when an old librdkafka repeats its nonce', () => {
+  test('reports the cause when an old librdkafka repeats its nonce', () => {
     const server = pencil()
     server.step(text(first))
     assert.throws(
@@ -142,7 +142,7 @@ describe('PLAIN of a broker', () => {
     assert.deepEqual(login('alice\0alice\0alice-secret'), { user: 'alice' })
   })
 
-  test('CVE-2021-38153: answers a wrong password and an unknown user alike, and logs nothing of either', () => {
+  test('CVE-2021-38153: treats a wrong password and an unknown user alike, and logs nothing of either', () => {
     const refusalOf = (message: string): string => {
       try {
         login(message)
@@ -173,7 +173,7 @@ describe('PLAIN of a broker', () => {
   })
 })
 
-test('a key set with an unknown curve still verifies tokens with its other keys, also with EdDSA', () => {
+test('a key set with an unknown curve still verifies tokens with its other keys, including with EdDSA', () => {
   const { privateKey, publicKey } = generateKeyPairSync('ed25519')
   const odd = { kty: 'EC', crv: 'BP-256', x: 'AA', y: 'AA' }
   const keys = readKeySet(JSON.stringify({ keys: [odd, publicKey.export({ format: 'jwk' })] }))
@@ -196,7 +196,7 @@ test('PLAIN refuses a part of the password and the authorization id of another u
   assert.throws(() => step('\0'.repeat(65_537)), /Invalid username or password/)
 })
 
-test('SCRAM refuses a right proof that was computed for another nonce', () => {
+test('SCRAM refuses a valid proof that was computed for another nonce', () => {
   const salt = text('salt')
   const keys = keysOf('SCRAM-SHA-256', 'secret', salt, 4096)
   const clientKey = createHmac('sha256', pbkdf2Sync('secret', salt, 4096, 32, 'sha256'))

@@ -20,7 +20,7 @@ const world = createNodeWorld()
 const folder = mkdtempSync(join(tmpdir(), 'odradek-door-'))
 after(() => rmSync(folder, { recursive: true }))
 
-test('an unknown REST extension stops the start', () => {
+test('an unknown REST extension stops startup', () => {
   assert.throws(
     () => restWarnings({ 'rest.extension.classes': 'com.example.Login' }),
     /com.example.Login is not supported/

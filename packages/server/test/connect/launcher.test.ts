@@ -59,7 +59,7 @@ test('a task gets a process when it has code of a package, or when the worker as
   assert.deepEqual(isolated, [[], ['package'], ['package', 'own']])
 })
 
-test('a task that is stopped still stores its offsets, and the stop lasts until its process has ended', async (t) => {
+test('a task that is stopped still stores its offsets, and the stop lasts until its process has exited', async (t) => {
   const { world, offsets, events, task, child, channel } = launch(t)
   assert.deepEqual(await channel.call('assignment'), {
     id: { connector: 'c', task: 2 },
@@ -94,7 +94,7 @@ test('a task that is stopped still stores its offsets, and the stop lasts until 
   assert.equal(world.pendingTimers, 0)
 })
 
-test('a task that is stopped before its assignment is killed, which is no failure', async (t) => {
+test('a task that is stopped before its assignment is killed, which is not a failure', async (t) => {
   const { world, task, child, channel } = launch(t)
   void task.stop()
   await child.exit('SIGKILL')

@@ -98,7 +98,7 @@ test('a worker with passwords does not start without them, and admits only their
   }
 })
 
-test('HTTPS asks for certificates as it is told, trusts its own without its issuer, and refuses broken renewals', async (t) => {
+test('HTTPS asks for certificates as configured, trusts its own without its issuer, and refuses broken renewals', async (t) => {
   const folder = new CertificateFolder(temporaryFolder(t))
   const [store, authority] = [folder.issue('worker'), readFileSync(folder.file('ca.pem'), 'utf8')]
   appendFileSync(store, authority)
@@ -162,7 +162,7 @@ test('all listeners share the passwords and one budget, and each has its own cer
   assert.equal(open.size, 0)
 })
 
-test('a body of several chunks keeps its characters, and gives all its bytes back, also when it breaks off', async () => {
+test('a body of several chunks keeps its characters, and gives all its bytes back, even when it breaks off', async () => {
   const { world, send } = fakeNetwork()
   ;(await openRest(world, { listeners: 'http://a:1' })).serve(async ({ body }) => ({ status: 200, body: [body] }))
   const chunk = Buffer.allocUnsafe(BODY_BYTES_MAX / 2)

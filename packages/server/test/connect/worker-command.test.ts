@@ -29,7 +29,7 @@ test('CVE-2024-31141: a connector reads files of the worker only through the pro
   }
 })
 
-test('a worker waits for its stop, also for one that has come during its start', async () => {
+test('a worker waits for its stop, including for one that has come during its startup', async () => {
   const stop = new AbortController()
   const waiting = aborted(stop.signal)
   await assertPending(waiting)

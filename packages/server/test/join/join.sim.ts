@@ -156,7 +156,7 @@ scenario('an earlier release finds the present retention in joined.json after a 
   assert.equal(properties['log.retention.ms'], undefined)
 })
 
-scenario('a replacement names the partitions that only the dead node had', async (operator) => {
+scenario('a replacement reports the partitions that only the dead node had', async (operator) => {
   const [first, second, third] = operator.machines
   await first.start()
   await second.start({ join: first })
@@ -225,7 +225,7 @@ scenario('a node gives up a vote that stays refused, and a stop ends the wait at
 })
 
 scenario(
-  'a node keeps a longer retention that it once had, also if the broker in --join has left',
+  'a node keeps a longer retention that it once had, even if the broker in --join has left',
   async (operator) => {
     const [first, second, third] = operator.machines
     const usual = { join: first, isVoter: true }

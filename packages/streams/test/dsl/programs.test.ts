@@ -207,7 +207,7 @@ test('orders go to a topic for their country, and the rest to another', () => {
   assert.deepEqual([keysOf('orders-no'), keysOf('orders-se'), keysOf('orders-other')], [['NO'], ['SE'], ['DE']])
 })
 
-test('a purchase has the name of its album, also after the album has another one', () => {
+test('a purchase has the name of its album, even after the album has another one', () => {
   const albums = topic('albums', { key: string(), value: json<{ title: string }>() })
   const purchases = topic('purchases', { key: string(), value: json<{ album: string; price: number }>() })
   const named = topic('named', { key: string(), value: string() })

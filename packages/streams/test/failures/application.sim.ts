@@ -75,7 +75,7 @@ for (const [api, code, options, expected] of [
   ['END_TXN', 'PRODUCER_FENCED', exactlyOnce, /within task.timeout.ms \(1000\).*may have outlasted/],
   ['STREAMS_GROUP_HEARTBEAT', 'STREAMS_INVALID_TOPOLOGY', { groupProtocol: 'streams' }, /keeps the topology/]
 ] as const)
-  scenario(`an application stops when each ${api} gets ${code}, also if its listeners throw`, async (cluster) => {
+  scenario(`an application stops when each ${api} gets ${code}, even if its listeners throw`, async (cluster) => {
     await cluster.send('in', ONE)
     refuse(cluster, api, code)
     const streams = cluster.instance('a', counting, {
@@ -117,7 +117,7 @@ scenario('a restoration is tried five times after an error that may pass, and on
   }
 })
 
-scenario('a standby goes on after errors that may pass, and reports another', async (cluster) => {
+scenario('a standby continues after errors that may pass, and reports another', async (cluster) => {
   const codes = [ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.REQUEST_TIMED_OUT, ErrorCode.TOPIC_AUTHORIZATION_FAILED]
   const onBatchLoaded = () => {
     throw new KafkaError(codes.shift() ?? assert.fail())

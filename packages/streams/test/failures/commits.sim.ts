@@ -33,7 +33,7 @@ for (const { guarantee, options, commit } of GUARANTEES) {
   const seldom: StreamsOptions = { ...options, commitIntervalMs: 9000 }
 
   scenario(
-    `a task that moves is committed, written and closed, and goes on elsewhere, ${guarantee}`,
+    `a task that moves is committed, written and closed, and continues elsewhere, ${guarantee}`,
     async (app, cluster) => {
       const first = await app.start(seldom)
       for (const partition of [0, 1]) await app.process('ab', partition)
@@ -386,7 +386,7 @@ scenario('a commit of offsets extends task.timeout.ms although the thread lags',
 })
 
 scenario(
-  'a store is written every ten seconds, and at each commit beside one without a changelog',
+  'a store is written every ten seconds, and at each commit alongside one without a changelog',
   async (app, cluster) => {
     const first = await app.start()
     await cluster.sleep(1500)
@@ -420,7 +420,7 @@ scenario(
 )
 
 scenario(
-  'a task with two inputs goes on with the latest times of both',
+  'a task with two inputs continues with the latest times of both',
   async (app, cluster) => {
     const times = (partitionTime: number, a: number, b: number) => ({
       partitionTime,
@@ -539,7 +539,7 @@ scenario(
 )
 
 scenario(
-  'each partition of a repartition topic is deleted up to its committed offset, also after a failure',
+  'each partition of a repartition topic is deleted up to its committed offset, even after a failure',
   async (app, cluster) => {
     const partitions = [0, 1].map((partition) => ({ topic: 'app-r-repartition', partition }))
     const starts = async () => [...(await cluster.kafka.consumer().beginningOffsets(partitions)).values()]
@@ -573,7 +573,7 @@ scenario(
 )
 
 scenario(
-  'a partitioner gets the count of each topic also while that cannot be described, and may choose several partitions',
+  'a partitioner gets the count of each topic even while that cannot be described, and may choose several partitions',
   async (app, cluster) => {
     const partitioner = (_topic: string, _key: unknown, _value: unknown, count: number) => [0, count - 1]
     const topology = new Topology().addSource('source', 'in', text)

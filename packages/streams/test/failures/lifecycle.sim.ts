@@ -93,7 +93,7 @@ scenario('a close gives up at its timeout while a processor hangs, after the com
   await assertAllClosed(app)
 })
 
-scenario('a close gives up at its timeout while the start or a restart hangs', async (app, cluster) => {
+scenario('a close gives up at its timeout while startup or a restart hangs', async (app, cluster) => {
   for (const api of ['InitProducerId', 'OffsetFetch', 'ListOffsets'] as const) {
     using hang = cluster.inject(api, { delayMs: 20_000 })
     const streams = app.create({ ...exactlyOnce, applicationId: api })
@@ -138,7 +138,7 @@ scenario('a lost task that returns opens its store only when that is closed', as
   assert.equal(streams.state, 'RUNNING')
 })
 
-scenario('a start rejects with its failure, after it has closed what it had opened', async (app, cluster) => {
+scenario('startup rejects with its failure, after it has closed what it had opened', async (app, cluster) => {
   const failures: Record<string, () => unknown> = {
     InitProducerId: () =>
       cluster.inject('InitProducerId', { error: 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED', times: 1 }),
@@ -171,7 +171,7 @@ scenario('a start rejects with its failure, after it has closed what it had open
   await assertAllClosed(app)
 })
 
-scenario('a start waits two seconds for a source topic, and not beyond a close', async (app, cluster) => {
+scenario('startup waits two seconds for a source topic, and not beyond a close', async (app, cluster) => {
   await assert.rejects(app.start({}, app.topology('late')), { code: 'UNKNOWN_TOPIC_OR_PARTITION', retriable: false })
 
   const closed = app.create({}, app.topology('late'))
@@ -305,7 +305,7 @@ for (const groupProtocol of PROTOCOLS) {
   })
 
   scenario(
-    `a changelog with another number of partitions than its task stops the start in a ${groupProtocol} group`,
+    `a changelog with another number of partitions than its task stops startup in a ${groupProtocol} group`,
     (app) => assert.rejects(app.start({ groupProtocol }), /partitions/),
     { topics: { [CHANGELOG]: 2 } }
   )

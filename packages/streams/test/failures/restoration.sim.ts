@@ -252,7 +252,7 @@ scenario(
 )
 
 scenario(
-  'a standby follows its changelog, is written every ten seconds, and goes on with its store when it is promoted',
+  'a standby follows its changelog, is written every ten seconds, and continues with its store when it is promoted',
   async (app, cluster) => {
     const classic = { ...CLASSIC, numStandbyReplicas: 1 }
     const active = await app.start(classic)
@@ -338,7 +338,7 @@ scenario(
 )
 
 scenario(
-  'a global store is loaded and written before the start ends, every ten seconds, and before it is closed',
+  'a global store is loaded and written before startup completes, every ten seconds, and before it is closed',
   async (app, cluster) => {
     await app.send('abc', 'in', 1)
     const { calls, options } = listen()
@@ -359,7 +359,7 @@ scenario(
 )
 
 scenario(
-  'a global store goes on at its checkpoint, unless a partition has lost unread records or the topic is another',
+  'a global store resumes at its checkpoint, unless a partition has lost unread records or the topic is another',
   async (app, cluster) => {
     const restart = async () => {
       await (await app.start({}, globalStore(app))).close()

@@ -68,7 +68,7 @@ function start(process: Process, options: Partial<TaskOptions> = {}) {
 }
 
 for (const end of ['cancel', 'close'] as const)
-  test(`after its ${end} a task runs and sends nothing, also when an async call goes on`, async () => {
+  test(`after its ${end} a task runs and sends nothing, even when an async call continues`, async () => {
     let nowMs = 0
     const { run, task, events, context, sent } = start(
       async (record, given) => {
@@ -142,7 +142,7 @@ test('a forward with another time leaves the time of its caller, and a time beyo
   )
 })
 
-test('a cancelled punctuation is not called, also when it already waits for an async call', async () => {
+test('a cancelled punctuation is not called, even when it already waits for an async call', async () => {
   let nowMs = 0
   const { run, task, context, events } = start(() => setImmediate(), { now: () => nowMs })
   const [early, late] = ['early', 'late', 'kept'].map((name) =>
@@ -238,7 +238,7 @@ test('a test driver throws each failure once, drops the input behind it, and goe
   assert.deepEqual(events, ['bad false', 'bad false', 'good false', 'close'])
 })
 
-test('the metadata of an offset has the times of 32 aggregations, which go on advancing', () => {
+test('the metadata of an offset has the times of 32 aggregations, which continue advancing', () => {
   const metadata = new Map<string, number>()
   const create = () => Array.from({ length: 33 }, (_, at) => new ObservedTime({ metadata, nodeName: String(at) }, 's'))
   for (const time of [5, 7, 6]) for (const each of create()) each.advance(time)

@@ -94,7 +94,7 @@ for (const [endedCount, elapsedMs, expected] of [
     assert.equal(count, expected)
   })
 
-test('a pass ends with its slice of time, and the next one goes on in the order of the records', async () => {
+test('a pass ends with its slice of time, and the next one continues in the order of the records', async () => {
   const { agenda, call, advance, time } = create()
   for (const { resolve } of [call('a'), call('b'), call('c')].reverse()) resolve()
   time.isOver = true

@@ -82,7 +82,7 @@ for (const kind of ['join', 'leftJoin'] as const) {
   })
 }
 
-test('a row that loses its partner is deleted, also when it changes again before the response', async () => {
+test('a row that loses its partner is deleted, even when it changes again before the response', async () => {
   const { pipe } = start('join')
   await pipe('Rx=X La=x Lb=x')
   assert.equal(await pipe('La=z1 La=z2'), 'a=null')

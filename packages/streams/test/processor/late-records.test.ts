@@ -209,7 +209,7 @@ test('a skipped record whose reducer fails leaves the sessions that it would hav
   assert.equal(await start(builder.build(), SKIPPING).pipe('La1', 'La2', 'La3', 'Lb99'), 'dead:a=La2@2 La1+La3@3')
 })
 
-test('a merged session is subtracted as it was, also when its aggregator changes it in place', async () => {
+test('a merged session is subtracted as it was, even when its aggregator changes it in place', async () => {
   const builder = new StreamsBuilder()
   const value = {
     serialize: (list: string[]) => Buffer.from(list.join()),

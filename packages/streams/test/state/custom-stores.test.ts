@@ -128,7 +128,7 @@ test('a supplier that cannot work is refused with the reason', () => {
   assert.throws(run(Object.assign(new MapStore(), { async clear() {} })), /must be synchronous/)
 })
 
-test('the entries that a store of the user has at the start count for entriesMax', () => {
+test('the entries that a store of the user has at startup count for entriesMax', () => {
   const store = new MapStore()
   for (const key of 'abc') store.put(Buffer.from(key), Buffer.alloc(9))
   using driver = driverOf((b) =>

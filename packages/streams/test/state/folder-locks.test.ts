@@ -64,7 +64,7 @@ for (const [name, ageMs, size, expected, offsetSum] of [
   ['truncated', -1, 10, ['disk.lock', 'release'], 0],
   ['unreadable', -1, 4096, ['disk.lock', 'release'], 0]
 ] as const)
-  test(`a start reports the offset sum ${offsetSum} for a file that is ${name}`, async (t) => {
+  test(`startup reports the offset sum ${offsetSum} for a file that is ${name}`, async (t) => {
     const { calls, folder, changes } = createFolder(t, { stateCleanupDirMaxAgeMs: ageMs }, size)
     for (const call of ['release', 'storage.close']) calls.slow(call, 50)
     if (name === 'unreadable') calls.fail('file.read')
@@ -78,7 +78,7 @@ for (const [name, ageMs, size, expected, offsetSum] of [
     assert.deepEqual(await changes(() => folder.close()), ['release'])
   })
 
-test('only the instance with the lock gets the stored id, and an id that cannot be stored fails the start', async (t) => {
+test('only the instance with the lock gets the stored id, and an id that cannot be stored fails startup', async (t) => {
   const { calls, disk, folder } = createFolder(t)
   calls.fail('disk.lock', BUSY)
   assert.deepEqual(await calls.complete(folder.start(FRESH)), FRESH)

@@ -104,7 +104,7 @@ test('a store of the user and its index equal plain maps through reads, commits 
   }
 })
 
-test('the folder of a task is released after the stores of the user, also when one of them fails', async () => {
+test('the folder of a task is released after the stores of the user, even when one of them fails', async () => {
   const calls = new FakeCalls()
   const storage = new CustomStorage('0_0', Object.assign(new MemoryStorage(), { close: calls.method('folder') }))
   for (const name of ['quick', 'slow'])

@@ -179,7 +179,7 @@ test('a serde that rounds or stamps its values keeps its bytes', () => {
   assert.equal(String(toBytes(resolveSerde(stamping, {}, 'value'), {}, 't')), 'x')
 })
 
-test('a text that looks like the exact form comes back as that text', () => {
+test('a string that looks like the exact form comes back as that string', () => {
   const serde = resolveSerde(string(), {}, 'value')
   const text = '{"$odradek.exact":1}'
   assert.equal(serde.deserialize(toBytes(serde, text, 't'), 't'), text)

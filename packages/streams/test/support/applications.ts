@@ -287,7 +287,7 @@ export function testApplications(
       })
     })
 
-    test('topics that appear just after the start are found', async () => {
+    test('topics that appear just after startup are found', async () => {
       const builder = new StreamsBuilder()
       builder.stream(topic('fresh', text)).leftJoin(builder.globalTable('fresh-global', text), (key) => key, String)
       await using streams = open(builder.build(), 'fresh')

@@ -41,7 +41,7 @@ scenario('after a refused result no offset is committed, and no record follows',
 })
 
 scenario(
-  'onRecordFailure may skip a refused result, but no record of a changelog, and none for missing rights',
+  'onRecordFailure may skip a refused result, but no record of a changelog, and none for missing permissions',
   { ...TOPICS, 'app-counts-changelog': 1, 'other-counts-changelog': 1 },
   async (cluster) => {
     const rows = [

@@ -84,7 +84,7 @@ describe('ssl.* settings', () => {
     await assert.rejects(load({ 'ssl.enabled.protocols': ['TLSv1.1'] }), isInvalid(/ssl\.enabled\.protocols/))
   })
 
-  test('read trust stores of each kind, PKCS #12 also under the type JKS, as Java does', async () => {
+  test('read trust stores of each kind, PKCS #12 even under the type JKS, as Java does', async () => {
     for (const [location, type] of [
       ['/trust.p12', 'PKCS12'],
       ['/trust.p12', 'JKS'],
@@ -242,7 +242,7 @@ describe('ssl.* settings', () => {
   })
 })
 
-test('settings that contradict each other or lack their partner are named', async () => {
+test('settings that contradict each other or lack their partner are reported', async () => {
   const inline = { 'ssl.keystore.type': 'PEM', 'ssl.keystore.key': 'x', 'ssl.keystore.certificate.chain': 'x' }
   const rows: [Given, RegExp][] = [
     [{ 'ssl.truststore.certificates': 'x', 'ssl.truststore.location': 'store' }, /are both given/],

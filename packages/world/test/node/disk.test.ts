@@ -15,7 +15,7 @@ describeDisk('node disk', () => {
 })
 describeDisk('memory disk', () => ({ disk: createMemoryDisk(), root: '/' }))
 
-test('a folder that cannot be created is an error, also when the system reports ENOENT for it', {
+test('a folder that cannot be created is an error, even when the system reports ENOENT for it', {
   skip: process.platform !== 'linux'
 }, () => {
   // In a separate process, because Node's recursive mkdir never returns there.

@@ -165,7 +165,7 @@ test('the connection of a login ends unless it is kept, and a kept one replaces 
   )
 })
 
-test('a thread that fails loses its heartbeat and is replaced, and one without members ends after ten seconds', async (t) => {
+test('a thread that fails loses its heartbeat and is replaced, and one without members exits after ten seconds', async (t) => {
   const { ports, workers, open, tick, block, received } = setUp(t)
   await block().then(received)
   for (const event of ['error', 'exit']) workers[0].emit(event)

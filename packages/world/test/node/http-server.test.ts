@@ -115,7 +115,7 @@ function serveStreams(t: TestContext, options: object, handler = ok) {
   }
 }
 
-test('a full server refuses, or ends a connection of the address with the most, and a closed one frees one place', async (t) => {
+test('a full server refuses, or ends a connection of the address with the most, and a closed one frees one slot', async (t) => {
   for (const [options, expected] of [
     [{}, '1001101'],
     [{ singleRequestMs: LONG_MS }, '1111000']
@@ -173,7 +173,7 @@ test('a server that cannot be loaded closes its connection, and the next one tri
   assert.deepEqual(events, ['failed', 'closed'])
 })
 
-test('each address has its own limit under both of its spellings, and a closed connection frees one of its places', async (t) => {
+test('each address has its own limit under both of its spellings, and a closed connection frees one of its slots', async (t) => {
   const open = serveStreams(t, { connectionsMax: 9, connectionsPerAddressMax: 2 })
   const refusals = (...addresses: string[]) => addresses.map((address) => open(address).destroyed)
   const first = open('127.0.0.2')

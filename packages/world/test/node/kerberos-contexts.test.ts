@@ -151,7 +151,7 @@ describe('Kerberos', { skip: process.platform === 'win32' }, () => {
     assert.equal(model.count(KEYTAB), 4, 'a ticket in its last seconds is not used')
   })
 
-  test('needs kinit or a keytab for an empty ticket cache, and renews a filled one also while it is unused', async (t) => {
+  test('needs kinit or a keytab for an empty ticket cache, and renews a filled one even while it is unused', async (t) => {
     const { pass, logIn } = setUp(t)
     await assert.rejects(logIn(CACHED), /run kinit/)
     await logIn({ ticketCache: 'file' })

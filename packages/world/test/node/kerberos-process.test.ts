@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events'
 import { test } from 'node:test'
 import { KerberosProcess, type KerberosRequest } from '../../src/node/kerberos/kerberos-process.ts'
 
-test('calls may be retried in a new process when that of Kerberos ends, cannot start or hangs', async (t) => {
+test('calls may be retried in a new process when that of Kerberos exits, cannot start or hangs', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const children: EventEmitter[] = []
   t.mock.method(childProcess, 'fork', () => {

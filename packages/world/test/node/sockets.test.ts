@@ -50,7 +50,7 @@ test('a failed look-up is reported and not kept', async (t) => {
   for (const code of [...codes]) await assert.rejects(lookup('a', {}), { code })
 })
 
-test('an accepted socket loses no early byte, stays paused if its owner says so at once, and may respond after the end', async () => {
+test('an accepted socket loses no early byte, stays paused if its owner requests it at once, and may respond after the end', async () => {
   const stream = new PassThrough({ allowHalfOpen: false })
   const socket = securedSocket(stream as never, Buffer.of())
   const events: string[] = []

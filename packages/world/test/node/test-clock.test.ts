@@ -40,7 +40,7 @@ test('a timer that is late and lets the sockets go first can still be cancelled'
   assert.deepEqual(fired, [2])
 })
 
-test("the rest of a wait that rounding has left moves a test's clock, also while the machine's stands", async (t) => {
+test("the rest of a wait that rounding has left moves a test's clock, even while the machine's stands", async (t) => {
   t.mock.method(performance, 'now', () => 6120.08513)
   const clock = new TestClock()
   const startMs = clock.monotonicMs()

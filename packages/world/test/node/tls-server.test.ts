@@ -49,7 +49,7 @@ function setUp(t: TestContext, whenOpen?: Promise<void>) {
   return { acceptor, state, lines, clients, accept, counts, pass: fakeTime(t) }
 }
 
-test('a handshake gives up its place when it ends or is slow, and only an unfinished one times out', async (t) => {
+test('a handshake gives up its slot when it ends or is slow, and only an unfinished one times out', async (t) => {
   const { accept, clients, counts, state, pass } = setUp(t)
   const finish = (client: Client) => client.server?.emit('secureConnection', client)
   accept(67)
@@ -159,7 +159,7 @@ test('a resumed session without a certificate is refused where one is required, 
   assert.equal(clients[0].isDestroyed, true)
 })
 
-test('a renewal that changes only the authorities applies, also after the clock was set back', async (t) => {
+test('a renewal that changes only the authorities applies, even after the clock was set back', async (t) => {
   fakeTime(t)
   let next = OPTIONS
   const renewed = new RenewedTls(OPTIONS, async () => next, new VirtualWorld().logger)

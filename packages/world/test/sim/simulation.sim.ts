@@ -222,7 +222,7 @@ describe('a seed fails with its number in the message', () => {
   })
 })
 
-describe('the life of a process', () => {
+describe('the lifecycle of a process', () => {
   test('after a crash none of its callbacks runs and none of its effects happens', async () => {
     const sim = createSimulation({ seed: 1 })
     const node = sim.node('a')

@@ -124,7 +124,7 @@ scenario(
 )
 
 scenario(
-  'a directory or an id that another broker takes during the start is refused',
+  'a directory or an id that another broker takes during startup is refused',
   async ({ start, pass, write, read }) => {
     const first = start(0)
     await pass(700)
@@ -140,7 +140,7 @@ scenario(
 )
 
 scenario(
-  'a start is made ten times after an error that passes, and once after any other',
+  'startup is attempted ten times after a transient error, and once after any other',
   async ({ t, start, sessions }) => {
     const attempts = { connectionLoss: 10, sessionExpired: 10, nodeExists: 10, noNode: 10, noAuth: 1 }
     for (const [name, expected] of Object.entries(attempts)) {

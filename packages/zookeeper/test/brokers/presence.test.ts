@@ -112,7 +112,7 @@ for (const isRace of [false, true])
     }
   )
 
-scenario('a silent ZooKeeper delays a start by ten seconds and a stop by two', async (site) => {
+scenario('a silent ZooKeeper delays startup by ten seconds and a stop by two', async (site) => {
   const { sim, t } = site
   const { meeting, presence, attach } = await present(site)
   const { mock } = t.mock.method(meeting.registry.client, 'abandon')
@@ -124,7 +124,7 @@ scenario('a silent ZooKeeper delays a start by ten seconds and a stop by two', a
   assert.equal(mock.callCount(), 1)
 })
 
-scenario('a stop ends a start that waits, and a session that opens meanwhile', async (site) => {
+scenario('a stop aborts a startup that waits, and a session that opens meanwhile', async (site) => {
   const { sim, t, pass, sessions } = site
   const { meeting, presence, node, shown, attach } = await present(site)
   const { open } = BrokerRegistry
@@ -139,7 +139,7 @@ scenario('a stop ends a start that waits, and a session that opens meanwhile', a
   assert.deepEqual([await sessions(), (await shown()).claims, sim.nowMs < 8000], [[], [], true])
 })
 
-scenario('a start waits for the voters, and asks again after a failure', async (site) => {
+scenario('startup waits for the voters, and asks again after a failure', async (site) => {
   const { meeting, node, attach } = await present(site)
   const [own] = node.membership.voters
   let requests = 0

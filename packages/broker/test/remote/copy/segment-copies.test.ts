@@ -144,7 +144,7 @@ for (const part of ['log', 'offset', 'timestamp', 'transaction', 'producerSnapsh
     )
 
 for (const text of ['a_^c|', 'abc|'])
-  replicaTest(`a copy of ${text} is no evidence for ab^c`, 'ab^c|d', async (replica) => {
+  replicaTest(`a copy of ${text} is not evidence for ab^c`, 'ab^c|d', async (replica) => {
     await replica.copyFromPeer(text)
     await replica.offload.secureAll(0)
     assert.equal(replica.listed, '0-2 0-2 3-3')
@@ -211,7 +211,7 @@ replicaTest('a follower that gives up its log copies what has not expired', 'a|b
 })
 
 replicaTest(
-  'a removed replica replaces lost copies, and goes on where a failure has stopped it',
+  'a removed replica replaces lost copies, and continues where a failure has stopped it',
   'a|b|c|d',
   async (replica) => {
     await replica.copier.copyAll()
@@ -277,24 +277,28 @@ for (const [what, texts, index] of [
     assert.equal(replica.listed, '0-2 0-2')
   })
 
-replicaTest('the lost offsets follow the damage of a copy as it grows and is mended', 'abcdefgh|i', async (replica) => {
-  const { checks, signal } = replica
-  await replica.tier()
-  const flip = async (offset: number, { isRead = false } = {}) => {
-    replica.flip(0, offset)
-    if (isRead) checks.suspect(replica.copies[0], offset)
-    for (let round = 0; round < 2; round++) await checks.review(signal)
-    return checks.lostSpans()
+replicaTest(
+  'the lost offsets follow the damage of a copy as it grows and is repaired',
+  'abcdefgh|i',
+  async (replica) => {
+    const { checks, signal } = replica
+    await replica.tier()
+    const flip = async (offset: number, { isRead = false } = {}) => {
+      replica.flip(0, offset)
+      if (isRead) checks.suspect(replica.copies[0], offset)
+      for (let round = 0; round < 2; round++) await checks.review(signal)
+      return checks.lostSpans()
+    }
+    assert.deepEqual(await flip(1, { isRead: true }), [span(1, 2)])
+    checks.suspect(replica.copies[0], 1)
+    assert.equal(replica.suspicions, 1)
+    assert.deepEqual(await flip(6, { isRead: true }), [span(1, 2), span(6, 7)])
+    assert.deepEqual(await flip(6), [span(1, 2)])
+    assert.deepEqual(await flip(1), [])
+    assert.equal(checks.isDoubted(replica.copies[0]), false)
+    assert.deepEqual(replica.warnings, ['lost'])
   }
-  assert.deepEqual(await flip(1, { isRead: true }), [span(1, 2)])
-  checks.suspect(replica.copies[0], 1)
-  assert.equal(replica.suspicions, 1)
-  assert.deepEqual(await flip(6, { isRead: true }), [span(1, 2), span(6, 7)])
-  assert.deepEqual(await flip(6), [span(1, 2)])
-  assert.deepEqual(await flip(1), [])
-  assert.equal(checks.isDoubted(replica.copies[0]), false)
-  assert.deepEqual(replica.warnings, ['lost'])
-})
+)
 
 replicaTest('two damaged copies make up for each other', 'abcd|e', async (replica) => {
   await replica.copier.copyAll()
@@ -323,7 +327,7 @@ replicaTest('a suspicion outlasts a store that is away, and spreads to the next 
   assert.equal(checks.faults.length, 1)
 })
 
-replicaTest('a copy that its leader has just deleted is no fault', 'ab|c', async (replica) => {
+replicaTest('a copy that its leader has just deleted is not a fault', 'ab|c', async (replica) => {
   await replica.copier.copyAll()
   const leader = await replica.peer('')
   await deleteSegments(leader.services, leader.copies, () => true)

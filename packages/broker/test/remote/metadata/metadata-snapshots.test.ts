@@ -52,7 +52,7 @@ const allFields = ({ byPartition, ...position }: ReplayedMetadata) => ({
   }))
 })
 
-test('a snapshot equals the replay of its records in every field, also after further records', () =>
+test('a snapshot equals the replay of its records in every field, even after further records', () =>
   simulate({ seed: 1 }, async (sim) => {
     const { world } = sim.node('a')
     await sim.complete(world.disk.mkdir('/data'))

@@ -102,7 +102,7 @@ replicaTest(
   }
 )
 
-replicaTest('a start uses a snapshot only if the topic has its last batch', 'a|', async (replica) => {
+replicaTest('startup uses a snapshot only if the topic has its last batch', 'a|', async (replica) => {
   const { topic, world, signal } = replica
   await replica.copier.copyAll()
   await topic.append(0, foreign(null, 11_000))

@@ -49,7 +49,7 @@ const ranges = (txns: RemoteRead['aborted']) =>
   (txns ?? []).map(({ firstOffset, lastOffset }) => [firstOffset, lastOffset])
 
 replicaTest(
-  'fetches of one offset share a load, whose end wakes consumers and frees its place',
+  'fetches of one offset share a load, whose end wakes consumers and frees its slot',
   'ab|cd|e',
   async (replica) => {
     await replica.tier()
@@ -272,14 +272,18 @@ replicaTest('searches by time find the first matching record after any log start
   }
 })
 
-replicaTest('searches go on in the copies of local segments that are deleted meanwhile', 'ab|xX|c', async (replica) => {
-  await replica.copier.copyAll()
-  const { reader } = openReader(replica)
-  before(replica.log, 'offsetForTimestamp', () => replica.dropLocal(2))
-  assert.equal((await reader.offsetForTimestamp(1001))?.offset, 1)
-  before(replica.log, 'abortedTransactions', () => replica.dropLocal(4))
-  assert.deepEqual(ranges(await reader.abortedTransactions(2, 4)), [[2, 3]])
-})
+replicaTest(
+  'searches continue in the copies of local segments that are deleted meanwhile',
+  'ab|xX|c',
+  async (replica) => {
+    await replica.copier.copyAll()
+    const { reader } = openReader(replica)
+    before(replica.log, 'offsetForTimestamp', () => replica.dropLocal(2))
+    assert.equal((await reader.offsetForTimestamp(1001))?.offset, 1)
+    before(replica.log, 'abortedTransactions', () => replica.dropLocal(4))
+    assert.deepEqual(ranges(await reader.abortedTransactions(2, 4)), [[2, 3]])
+  }
+)
 
 replicaTest('a search passes records that are deleted during it', 'ab|cd|e', async (replica) => {
   await replica.tier()

@@ -47,7 +47,7 @@ replicaTest('of a running broker and its snapshot only the first may delete', ''
   assert.equal(await original.renew(), false)
 })
 
-replicaTest('a broker on another host leaves the mark alone for a day, also across a restart', '', async (replica) => {
+replicaTest('a broker on another host leaves the mark alone for a day, even across a restart', '', async (replica) => {
   await format(replica)
   await openMark(replica).renew()
   const first = replica.store.marks.get(MARK)
@@ -195,7 +195,7 @@ replicaTest('an emptied store is judged again, and filled only while no record i
 })
 
 replicaTest(
-  'a broker waits a while for the marks of others, and deletes nothing beside a clone',
+  'a broker waits a while for the marks of others, and deletes nothing alongside a clone',
   '',
   async (replica) => {
     const peers: object[] = [{ mark: null, foreignMarks: 'some' }, {}]
@@ -208,7 +208,7 @@ replicaTest(
   }
 )
 
-replicaTest('a broker that runs and does not respond is not taken for one that is no clone', '', async (replica) => {
+replicaTest('a broker that runs and does not respond is not ruled out as a clone', '', async (replica) => {
   const peers: Peer[] = [same, same, 'silent']
   const check = openCluster(replica, peers).start()
   assert.equal(await check.mayDelete(ID), false)
@@ -235,7 +235,7 @@ replicaTest('an empty store waits for the running brokers that can outvote it', 
   await check.checkBeforeCopy(ID)
 })
 
-replicaTest('a clone copies, deletes nothing, and says so to other brokers', '', async (replica) => {
+replicaTest('a clone copies, deletes nothing, and reports it to other brokers', '', async (replica) => {
   await format(replica)
   await openMark(replica).renew()
   replica.store.marks.set(MARK, 'later')
@@ -281,7 +281,7 @@ replicaTest(
   }
 )
 
-replicaTest('a store that is away at the start is reported until it works', '', async (replica) => {
+replicaTest('a store that is away at startup is reported until it works', '', async (replica) => {
   replica.store.conditions.isAway = true
   const check = openCluster(replica).start()
   assert.equal(check.status().mark, null)

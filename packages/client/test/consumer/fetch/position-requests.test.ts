@@ -67,7 +67,7 @@ for (const api of ['OffsetFetch', 'ListOffsets', EPOCHS]) {
 }
 
 for (const api of ['OffsetFetch', EPOCHS])
-  test(`the response to ${api} about a removed partition is no error`, async (t) => {
+  test(`the response to ${api} about a removed partition is not an error`, async (t) => {
     const { consumer, respond, poll } = await asking(t, api, { autoOffsetReset: 'none' })
     consumer.assign([])
     await respond(-1)
@@ -164,7 +164,7 @@ test('seekToEnd keeps the end that it has found, although the known topic id was
   assertFields(fixture.consumer.consumedOffsets(), [{ offset: 3 }])
 })
 
-test('a leader that a fetch has named validates the position first, also while metadata is slow', async (t) => {
+test('a leader that a fetch has named validates the position first, even while metadata is slow', async (t) => {
   const { brokers, deliver, poll } = await assigned(t)
   await deliver(batch(0, 'k', { partitionLeaderEpoch: 1 }))
   await poll()

@@ -243,7 +243,7 @@ for (const kind of [CONSUMER, STREAMS]) {
       assert.deepEqual([epoch(), events(), isFull()], expected)
     })
 
-  test(`${api}: a late assignment of the thread does not cost the member a partition for good`, async (t) => {
+  test(`${api}: a late assignment of the thread does not cost the member a partition forever`, async (t) => {
     const { brokers, thread, respond, poll, events, isFull } = await joined(t, kind)
     thread.isSending = true
     await respond(ok(2, [0, 1]))
@@ -300,7 +300,7 @@ test('a subscription or an assignment that changes during a heartbeat is sent ri
   assert.deepEqual(owned(), [1])
 })
 
-test('heartbeats stay full while a lost one may arrive, and their repeated assignment is no rebalance', async (t) => {
+test('heartbeats stay full while a lost one may arrive, and their repeated assignment does not cause a rebalance', async (t) => {
   const { brokers, respond, isFull, isWoken, owned } = await joined(t, CONSUMER)
   await respond(LOST)
   brokers.handlers[CONSUMER.api] = () => heartbeat(1, [0])

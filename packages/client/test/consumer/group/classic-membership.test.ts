@@ -297,7 +297,7 @@ for (const isSilent of [true, false])
     assert.equal(brokers.connections.size, 0)
   })
 
-test('a worker leaves once, also when that fails, and has no work to give up afterwards', async (t) => {
+test('a worker leaves once, even when that fails, and has no work to give up afterwards', async (t) => {
   const { brokers, member, rejoin } = await worker(t)
   brokers.versions.LeaveGroup = 2
   const left = watch(member.leave('a test'))
@@ -312,7 +312,7 @@ test('a worker leaves once, also when that fails, and has no work to give up aft
 })
 
 for (const listener of ['lose', 'revoke'])
-  test(`a rebalance does not go on while the host is busy with ${listener}`, async (t) => {
+  test(`a rebalance does not proceed while the host is busy with ${listener}`, async (t) => {
     const { brokers, member, poll, listeners, events } = await joined(t)
     listeners[listener] = t.mock.fn(() => new Promise(() => {}))
     member.rejoin('a test')

@@ -470,7 +470,7 @@ test('a stream commits only finished records, and delivers none of a partition t
   assert.deepEqual(consumer.consumedOffsets(), [{ ...A1, offset: 5 }])
 })
 
-test('a stream goes on with one of two paused partitions, and at its end goes back in the other', async (t) => {
+test('a stream continues with one of two paused partitions, and at its end goes back in the other', async (t) => {
   const { brokers, consumer, deliver } = await assigned(t, {}, [A0, A1])
   await deliver(batch(0, 'kk'), batch(5, 'kk'))
   const stream = consumer.stream()

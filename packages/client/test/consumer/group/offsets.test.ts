@@ -88,7 +88,7 @@ for (const [change, result] of [
     assert.deepEqual(events, ['fenced'])
   })
 
-test('commits take turns, also after a failure', async (t) => {
+test('commits take turns, even after a failure', async (t) => {
   const { brokers, store } = await start(t)
   const results = [store.commit(OFFSETS, { tries: 1 }), store.commit(OFFSETS), store.commit([]), store.settled()].map(
     watch
@@ -210,7 +210,7 @@ for (const [code, expected] of [
   ['NONE', 'done'],
   ['GROUP_AUTHORIZATION_FAILED', 'GROUP_AUTHORIZATION_FAILED']
 ] as const)
-  test(`an automatic commit overlooks only the errors of a deleted topic, and is ${expected} beside ${code}`, async (t) => {
+  test(`an automatic commit overlooks only the errors of a deleted topic, and is ${expected} alongside ${code}`, async (t) => {
     const { brokers, store } = await start(t)
     delete brokers.topics.a
     const commit = watch(store.commit(OFFSETS, { isAutomatic: true }))
@@ -263,7 +263,7 @@ test('a consumer does not commit the position of a deleted topic for the next on
   assert.deepEqual(commits(), ['0@1'])
 })
 
-test('beside a recreated topic, the offset of another one is repeated alone', async (t) => {
+test('alongside a recreated topic, the offset of another one is repeated alone', async (t) => {
   const { brokers, store } = await start(t)
   brokers.topics.a.topicId = OTHER_ID
   brokers.topics.b = { leaders: [1] }

@@ -30,7 +30,7 @@ test('accepted tasks are confirmed once', () => {
   assert.equal(member.target, undefined)
 })
 
-test('after a lost answer the member asks for all its tasks and keeps those that it has', () => {
+test('after a lost response the member asks for all its tasks and keeps those that it has', () => {
   const member = new StreamsMember()
   member.next()
   member.onResponse(respond(1, [0]))
@@ -58,7 +58,7 @@ test('a group that becomes ready reports its tasks again', () => {
   assert.equal(member.target?.isReady, true)
 })
 
-test('a fenced member has lost its tasks, and answers to earlier requests are ignored', () => {
+test('a fenced member has lost its tasks, and responses to earlier requests are ignored', () => {
   const member = new StreamsMember()
   member.next()
   member.onResponse(respond(3, [0]))
@@ -76,7 +76,7 @@ test('a fenced member has lost its tasks, and answers to earlier requests are ig
   )
 })
 
-test('tasks arrive also when they went to a heartbeat that the member had given up', () => {
+test('tasks arrive even when they went to a heartbeat that the member had given up', () => {
   const member = new StreamsMember()
   let [assigned, joins] = [[0], 0]
   const beat = () => {

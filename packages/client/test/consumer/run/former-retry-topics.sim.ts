@@ -101,7 +101,7 @@ scenario('a former retry topic can be deleted when its records are finished', as
 })
 
 scenario(
-  'a former retry topic is read until the jobs that were set aside from it are finished',
+  'a former retry topic is read until the jobs that were parked from it are finished',
   async (scene) => {
     await scene.send('orders', 'finished')
     let attempts = 0
@@ -146,16 +146,19 @@ scenario('a run finishes the records of a canary with more delays that was rolle
   assert.deepEqual(handled, ['orders:tea'])
 })
 
-scenario('a topic of the group is no retry topic because a handler has passed the headers on', async (scene) => {
-  const headers = { 'retry.original.topic': 'orders', 'retry.group.id': 'g', 'retry.attempt': '1' }
-  await scene.send('audit', 'old', headers)
-  const stopAuditor = scene.deploy(undefined, () => {}, 'audit')
-  await scene.sleep(10_000)
-  await stopAuditor()
+scenario(
+  'a topic of the group is not a retry topic just because a handler has passed the headers on',
+  async (scene) => {
+    const headers = { 'retry.original.topic': 'orders', 'retry.group.id': 'g', 'retry.attempt': '1' }
+    await scene.send('audit', 'old', headers)
+    const stopAuditor = scene.deploy(undefined, () => {}, 'audit')
+    await scene.sleep(10_000)
+    await stopAuditor()
 
-  const handled: unknown[] = []
-  await scene.send('audit', 'new', { ...headers, 'retry.topic': 'orders.retry.1' })
-  scene.deploy(undefined, ({ value }) => handled.push(value))
-  await scene.sleep(15_000)
-  assert.deepEqual(handled, [])
-})
+    const handled: unknown[] = []
+    await scene.send('audit', 'new', { ...headers, 'retry.topic': 'orders.retry.1' })
+    scene.deploy(undefined, ({ value }) => handled.push(value))
+    await scene.sleep(15_000)
+    assert.deepEqual(handled, [])
+  }
+)

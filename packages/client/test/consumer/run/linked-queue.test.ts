@@ -9,7 +9,7 @@ interface Item {
   next: Item | undefined
 }
 
-test('a chain keeps the order of an array, also with items that come back', () => {
+test('a chain keeps the order of an array, even with items that come back', () => {
   const random = createPrng(1)
   const items = Array.from({ length: 6 }, (_, id): Item => ({ id, next: undefined }))
   const chain = new LinkedQueue<Item>()

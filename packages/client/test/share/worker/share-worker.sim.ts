@@ -91,7 +91,7 @@ simulated(
 )
 
 simulated(
-  'a worker that cannot set a long job aside says why its partition stands still',
+  'a worker that cannot park a long job reports why its partition is blocked',
   async (place) => {
     await place.create(1, { 'share.partition.max.record.locks': 100 })
     await place.kafka.admin().createTopics(['jobs.set-aside'])
@@ -154,7 +154,7 @@ simulated('a group that forbids renewals runs each job once', async (place) => {
   assert.deepEqual(place.done, numbered(3))
 })
 
-simulated('a running job whose leader restarts goes on under a new lock', async (place, { brokers }) => {
+simulated('a running job whose leader restarts continues under a new lock', async (place, { brokers }) => {
   await place.create(3)
   await place.add(numbered(9))
   let starts = 0

@@ -32,7 +32,7 @@ function protobuf(numbers: Record<string, number>, name = 'Order') {
   return { schema, value: Object.fromEntries(entries.map(([each]) => [each, each])) }
 }
 
-test('a column that nobody has chosen takes a text only if the text can be had back', () => {
+test('a column that nobody has chosen accepts a string only if the string can be recovered', () => {
   const table = new MemoryTable()
   write(table, '{"zip":10115,"share":0.5,"paid":true}')
   assert.deepEqual(write(table, '{"zip":"1067","share":"2.5","paid":"false"}'), [
@@ -106,7 +106,7 @@ test('milliseconds are not taken for the seconds that a rule declares', () => {
   )
 })
 
-test('with several units the size of a number tells its unit, unless two of them are likely', () => {
+test('with several units the size of a number determines its unit, unless two of them are likely', () => {
   const table = withRules({ at: 'timestamptz:ms,s' })
   const times = write(table, '{"at":1700000000}', '{"at":1700000000123}', '{"at":-315619200}')
   assert.deepEqual(times, [{ at: 17e14 }, { at: 17e14 + 123_000 }, { at: -315_619_200e6 }])
@@ -122,7 +122,7 @@ test('the advice for a number in another unit keeps the milliseconds that the co
   assert.throws(() => write(table, '{"at":1700000000123456}'), /If it counts microseconds, .*timestamptz:ms,us$/)
 })
 
-test('a value that is no map is advised a column of JSON, since a type would be that of the items', () => {
+test('the advice for a value that is not a map is a JSON column, since a declared type would apply to the items', () => {
   const table = withRules({ labels: 'map' })
   write(table, '{"labels":{"a":"b"}}')
   assert.throws(() => write(table, '{"labels":[]}'), /retype.labels=true and \S+column.labels=json$/)
@@ -170,12 +170,12 @@ test('ids as names become JSON text, and no value is lost at the limit of column
   assert.deepEqual([Object.keys(wide.columns).length, row._other], [1001, '{"u1000":1000,"u1001":1001}'])
 })
 
-test('names that differ only in case get columns that DuckDB can tell apart', () => {
+test('names that differ only in case get columns that DuckDB can distinguish', () => {
   const rows = write(new MemoryTable(), '{"Type":"a"}', '{"type":"b"}', '{"type_2":"c","type":"d"}')
   assert.deepEqual(rows, [{ Type: 'a' }, { type_2: 'b' }, { type_2: 'd', type_2_2: 'c' }])
 })
 
-test('after a retype, records of the old and the new type may take turns', () => {
+test('after a retype, records of the old and the new type may alternate', () => {
   const table = retyping()
   const [long, time] = [one({ type: 'INT64' }, 5), one({ type: 'INT64', avroType: 'timestamp-micros' }, 7)]
   assert.deepEqual(
@@ -185,7 +185,7 @@ test('after a retype, records of the old and the new type may take turns', () =>
   assert.deepEqual(table.columns, { c_v1: 'long', c: 'timestamptz' })
 })
 
-test('a column of the key or of a partition is not retyped, and the message names another way', () => {
+test('a column of the key or of a partition is not retyped, and the message suggests an alternative', () => {
   const table = retyping()
   write(table, '{"id":1}')
   table.options = { ...table.options, fixedIds: [1] }
@@ -263,7 +263,7 @@ test("an alias of Avro renames its column, and the old producer's records still 
   )
 })
 
-test('a number of Protobuf follows a rename within its message, also when another field takes the old name', () => {
+test('a number of Protobuf follows a rename within its message, even when another field takes the old name', () => {
   const table = new MemoryTable()
   table.write(protobuf({ a: 1 }))
   assert.deepEqual(table.write(protobuf({ b: 1, a: 2 })), [{ b: 'b', a: 'a' }])
@@ -284,7 +284,7 @@ function aliased(fields: Record<string, string[]>) {
   return avro(declared, Object.fromEntries(Object.keys(fields).map((name) => [name, name])))
 }
 
-test('a name that an alias has freed gets a new column, and the version of a record tells which field it means', () => {
+test('a name that an alias has freed gets a new column, and the version of a record determines which field it means', () => {
   const [first, renamed, reused, dropped] = [
     inVersion(1, aliased({ name: [] })),
     inVersion(2, aliased({ login: ['name'] })),
@@ -310,7 +310,7 @@ test('a name that an alias has freed gets a new column, and the version of a rec
   }
 })
 
-test('an alias takes its column from a field of the same version, also when two fields swap their names', () => {
+test('an alias takes its column from a field of the same version, even when two fields swap their names', () => {
   const before = inVersion(1, aliased({ a: [], b: [] }))
   const cases: [Record<string, string[]>, names: string[]][] = [
     [{ a: [], c: ['a'], b: [] }, ['c', 'b', 'a']],
@@ -406,7 +406,7 @@ test('a oneof keeps its column when a new one is put above it, and an empty mess
     ])
 })
 
-test('a map whose keys are no strings keeps them in JSON text', () => {
+test('a map whose keys are not strings keeps them in JSON text', () => {
   const schema: Schema = { type: 'MAP', keys: struct({ x: { type: 'INT32' } }), values: { type: 'STRING' } }
   assert.deepEqual(withRules({ c: 'json' }).write(one(schema, new Map([[{ x: 1 }, 'a']]))), [{ c: '[[{"x":1},"a"]]' }])
 })

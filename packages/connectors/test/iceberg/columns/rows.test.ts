@@ -71,7 +71,7 @@ test('a value is never rounded, truncated or wrapped', () => {
       assert.throws(() => row(type, value), /DataException: Field c is .* does not fit/, `${type} ${inspect(value)}`)
 })
 
-test('a misfit is named by its path, and does not change the table', () => {
+test('a value that does not fit is reported with its path, and does not change the table', () => {
   const schema = inferSchema(json('{"a":[{"b":1}]}'))
   assert.throws(() => evolved(schema, json('{"new":1,"a":[{"b":1.5}]}')), /Field a\.b is a number/)
   assert.throws(() => evolved(schema, json('{"new":[1,"x"]}')), /Field new is a string/)
