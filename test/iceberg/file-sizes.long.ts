@@ -9,7 +9,7 @@ import { Kafka, startKafka } from 'odradek'
 import { eventually } from '../client/eventually.ts'
 import { repositoryRoot } from '../interop/support/toolchains.ts'
 import { apacheWorker, startCatalog, startWorker } from './judges/judges.ts'
-import { Dice } from './life/dice.ts'
+import { Dice } from './model/dice.ts'
 import { runToSuccess } from './support/run-command.ts'
 
 const TEXT_ROWS = 60_000

@@ -1,4 +1,4 @@
-// Changes of rows that PostgreSQL does not log. The life of a table (test/iceberg/life) has those of plain tables.
+// Changes of rows that PostgreSQL does not log. The model-based test (test/iceberg/model) covers plain tables.
 import assert from 'node:assert/strict'
 import { eventOf, Reader, summary } from './reader.ts'
 import { postgresTest, type TestDatabase } from './server.ts'

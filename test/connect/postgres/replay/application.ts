@@ -1,5 +1,5 @@
 // Stands in for the application: runs migrations, and generates rows for whatever tables they create.
-import type { Dice } from '../../../iceberg/life/dice.ts'
+import type { Dice } from '../../../iceberg/model/dice.ts'
 import type { TestDatabase } from '../instance.ts'
 
 interface Column {

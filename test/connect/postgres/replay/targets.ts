@@ -1,10 +1,10 @@
 // The two sinks of a replay, and the comparison of their tables with the source.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { guideSettings } from '../../../iceberg/life/guide.ts'
-import { isSame, type Row, show, type Value } from '../../../iceberg/life/meaning.ts'
-import { readTable } from '../../../iceberg/life/postgres-types.ts'
-import type { FileReader } from '../../../iceberg/life/reader.ts'
+import { guideSettings } from '../../../iceberg/model/guide.ts'
+import { isSame, type Row, show, type Value } from '../../../iceberg/model/meaning.ts'
+import { readTable } from '../../../iceberg/model/postgres-types.ts'
+import type { FileReader } from '../../../iceberg/model/reader.ts'
 import type { TestDatabase } from '../instance.ts'
 import { quote, type Table } from './application.ts'
 
