@@ -83,7 +83,7 @@ test(
     const report = await shell('odradek backup private --topic orders; odradek doctor -o text || true', broker)
     assert.match(report, /warning: The last good backup is 9 days old/)
 
-    // The metadata lacks the topic and the backup's mark, as after a return to older files.
+    // The metadata lacks the topic and the backup timestamp, as after a rollback of the data directory.
     await kafka.admin().deleteTopics(['orders'])
     const unmark = [{ name: 'odradek.backup.marks', op: 'DELETE' as const }]
     await kafka.admin().incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: unmark }])

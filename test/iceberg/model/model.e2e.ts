@@ -56,7 +56,7 @@ class Scenario {
 
   async run(): Promise<void> {
     await using stack = new AsyncDisposableStack()
-    const folder = stack.adopt(mkdtempSync(join(tmpdir(), 'odradek-life-')), (path) =>
+    const folder = stack.adopt(mkdtempSync(join(tmpdir(), 'odradek-model-')), (path) =>
       rmSync(path, { recursive: true })
     )
     const history = stack.adopt(this.#createHistory(), (used) => used[Symbol.asyncDispose]?.())

@@ -679,7 +679,7 @@ const WITH_ACLS = {
   }
 }
 
-/** A backup cannot leave its mark then, so only the logs can show a return to older files. */
+/** A backup cannot write its timestamp then, so only the logs can show a rollback of the data directory. */
 async function denyMarks(fixture: BackupFixture): Promise<void> {
   const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:*' } as const
   await fixture.admin.createAcls([

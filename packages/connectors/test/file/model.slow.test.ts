@@ -1,4 +1,4 @@
-// The life of logs under the file source. Programs write lines and halves of lines, logs are rotated and deleted, and
+// A model-based test of the file source. Programs write whole and partial lines, logs are rotated and deleted, and
 // the source stops and starts. Each of these moves one file operation at a time, between the source's own operations.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,5 +1,5 @@
-// The life of joined nodes. Machines join, stop, crash, restart with other settings and more cores, and the first one
-// leaves. Each broker must keep the records that the operator believes it keeps, and in the end remove the others.
+// A model-based test of joined nodes. Machines join, stop, crash, restart with other settings and more cores, and the
+// first one leaves. Each broker must keep the records that the operator expects, and in the end remove the others.
 import assert from 'node:assert/strict'
 import type { Simulation } from '@odradek/world/sim'
 import { type Machine, type Operator, scenario, type Texts } from './machines.ts'
@@ -19,7 +19,7 @@ interface Believed {
   kept: string[]
 }
 
-class Life {
+class ModelRun {
   readonly #operator: Operator
   readonly #prng: Simulation['prng']
   readonly #first: Machine
@@ -217,6 +217,6 @@ const isUp = (machine: Machine): boolean => machine.brokers.length > 0
 
 scenario(
   'joined nodes keep and remove records as their cluster does',
-  (operator, sim) => new Life(operator, sim).run(),
+  (operator, sim) => new ModelRun(operator, sim).run(),
   2
 )
