@@ -13,7 +13,7 @@ const LOST = [1, 2]
 const CHOICES = ['the lagging voter', "the voter with the broker's copy", 'the broker'] as const
 const TIERED = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'segment.ms': '500' }
 
-class Life {
+class ModelRun {
   readonly site: Disaster
   readonly choice: (typeof CHOICES)[number]
   readonly voter: number
@@ -261,6 +261,6 @@ sweepSeeds(
     const settings = { 'odradek.quorum.dynamic.enable': String(seed % 2 === 0) }
     // Release 3.9 has no eligible leader replicas, and an older protocol for transactions.
     const site = await Disaster.start(sim, { brokers: 4, settings, releaseVersion: seed % 5 === 3 ? '3.9' : undefined })
-    await sim.complete(new Life(site, seed).run(), { maxVirtualMs: 600_000 })
+    await sim.complete(new ModelRun(site, seed).run(), { maxVirtualMs: 600_000 })
   }
 )
