@@ -271,7 +271,7 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     const node = await started(bin, 'start', '--data', data, '--port', '0')
     const { status, stderr } = run(bin, 'start', '--data', data, '--port', '0')
     assert.equal(status, 1)
-    assert.match(stderr, /locked is used by another process; stop it, or name another directory/)
+    assert.match(stderr, /locked is used by another process; stop it, or specify another directory/)
     assert.equal(await node.stop(), 0)
   })
 

@@ -266,7 +266,7 @@ export class BrokerLifecycle {
         const servers = [...config.quorumVoters, ...config.quorumBootstrapServers].map(
           ({ host, port }) => `${host}:${port}`
         )
-        return `. No active controller answered within ${timeoutMs} ms; start the controllers, or correct their addresses (${servers.join(', ')}) or their advertised.listeners. If most voters are lost for good, see "odradek cluster recover --help"`
+        return `. No active controller answered within ${timeoutMs} ms; start the controllers, or correct their addresses (${servers.join(', ')}) or their advertised.listeners. If most voters are permanently lost, see "odradek cluster recover --help"`
       }
       case ErrorCode.INVALID_REGISTRATION:
         return '. Another broker may have the same directory.id in its log.dirs, from a copied directory: the log of the controller names it'

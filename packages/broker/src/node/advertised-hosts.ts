@@ -73,7 +73,7 @@ async function findObstacle(
   if (isLoopback(boundTo))
     return `it accepts connections only at ${boundTo}. In listeners, write ${bound.listenerName}://:${bound.port}`
   if (isWildcard(advertised.host)) return undefined
-  const cure = 'In advertised.listeners, name this machine as the other nodes know it'
+  const cure = 'In advertised.listeners, use the name by which the other nodes reach this machine'
   if (isLoopback(advertised.host)) return `it is advertised as ${formatAddress(advertised)}. ${cure}`
   if ((await resolve(advertised.host)).length > 0) return undefined
   return `its name ${advertised.host} has no address. ${cure}, unless the name is about to be registered`

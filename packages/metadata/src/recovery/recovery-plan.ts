@@ -13,7 +13,7 @@ import { readIdentity, refused } from './stopped-node.ts'
 export interface RecoveryRequest {
   /** The directory with the node's metadata log, then those of its further cores. */
   readonly directories: readonly string[]
-  /** The nodes that are gone for good. */
+  /** The nodes that are permanently lost. */
   readonly lost: readonly number[]
   /** Copies of other survivors' directories. */
   readonly otherCopies?: readonly string[]

@@ -14,7 +14,7 @@ export async function lockDirectory(directory: LogDirectory): Promise<{ release(
     if ((error as { code?: string }).code === 'EBUSY') {
       throw new OdradekError(
         'STORAGE_LOCKED',
-        `${directory.path} is used by another process; stop it, or name another directory in log.dirs`,
+        `${directory.path} is used by another process; stop it, or specify another directory in log.dirs`,
         { cause: error }
       )
     }

@@ -179,7 +179,7 @@ export class StoreCheck {
     const objects = absent.map(({ id }) => this.#mark?.objectName(id)).join(', ')
     const what = `may be that of another cluster, so this broker deletes no remote segment until broker ${listIds(absent)} is back`
     const unregister = absent.some(({ isRemoved }) => isRemoved) ? '' : 'unregister it, or '
-    const advice = `If that is gone for good and this cluster is no clone, ${unregister}delete the object ${objects}`
+    const advice = `If that is permanently lost and this cluster is not a clone, ${unregister}delete the object ${objects}`
     const report = absent.length === 0 ? undefined : `${what}. ${advice}`
 
     if (report !== undefined && report !== this.#absenceReport) this.#log('WARN', report)
@@ -241,7 +241,7 @@ export class StoreCheck {
     if (mark?.isCloned && !wasCloned)
       this.#log(
         'ERROR',
-        `was used by a later state of this cluster, so this one is restored or cloned, and deletes nothing there. If the other is gone for good, delete the objects ${mark.objectName('*')}`
+        `was used by a later state of this cluster, so this one is restored or cloned, and deletes nothing there. If the other is permanently lost, delete the objects ${mark.objectName('*')}`
       )
     return isOwner
   }

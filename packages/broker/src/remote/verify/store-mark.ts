@@ -268,7 +268,7 @@ export async function checkGeneration(
   if (stored > own) {
     const message =
       `The metadata quorum was recovered without this node, as ${storage.location}/${name} shows. Start the node where ` +
-      'it reaches the recovered cluster. Only if that cluster is gone for good, delete that object'
+      'it reaches the recovered cluster. Only if that cluster is permanently lost, delete that object'
     world.halt(message, new OdradekError('QUORUM_SUPERSEDED', message))
     return false
   }
