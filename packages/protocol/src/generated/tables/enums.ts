@@ -276,7 +276,7 @@ export const ListOffsetsTimestamp = {
   EARLIEST_PENDING_UPLOAD: -6,
 } as const
 
-/** Replica ids of Fetch and ListOffsets that are no broker. */
+/** Replica ids of Fetch and ListOffsets that are not brokers. */
 export const ReplicaId = {
   CONSUMER: -1,
   DEBUGGING: -2,
