@@ -2,7 +2,6 @@
 // the handler runs. Denied resources are removed from the request, and the handler's `failure` function builds their
 // error responses. The handler sees only the authorized resources.
 
-import { ZERO_UUID } from '@odradek/base'
 import { AclOperation, ConfigResourceType, ErrorCode, ResourceType } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import type { ClusterView } from '../cluster/cluster-view.ts'
@@ -179,14 +178,15 @@ export function withRefused(response: unknown, refusal: unknown): unknown {
 // ---- helpers of several handlers
 
 /**
- * The topic's name, even if the request identifies the topic by id. Undefined for an unknown id, which the handler
- * reports.
+ * Checks a topic that a request identifies by name, or by id from `idsVersion` on. An unknown id passes, so that the
+ * handler reports it.
  */
-export function resolveTopicName(
-  { image }: Pick<ClusterView, 'image'>,
-  { name, topicId }: { readonly name: string; readonly topicId: string }
-): string | undefined {
-  return name === '' && topicId !== ZERO_UUID ? image.topicById(topicId)?.name : name
+export function topicCode(operation: number, idsVersion: number) {
+  return (
+    { name, topicId }: { readonly name: string; readonly topicId: string },
+    { gate, node, context }: AccessContext<Pick<ClusterView, 'image'>>
+  ): number =>
+    gate.codeFor(operation, TOPIC, context.apiVersion >= idsVersion ? node.image.topicById(topicId)?.name : name)
 }
 
 /** A member may subscribe to topics that it may describe. */

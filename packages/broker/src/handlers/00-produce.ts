@@ -17,17 +17,7 @@ import {
 import { CLUSTER_NAME } from '@odradek/security'
 import { type AppendResult, RecordsLoan } from '@odradek/storage'
 import type { Pause } from '@odradek/world'
-import {
-  ALTER,
-  CLUSTER,
-  forEachItem,
-  inOrder,
-  needs,
-  resolveTopicName,
-  TOPIC,
-  TRANSACTIONAL_ID,
-  WRITE
-} from '../access/access.ts'
+import { ALTER, CLUSTER, forEachItem, inOrder, needs, TRANSACTIONAL_ID, topicCode, WRITE } from '../access/access.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
@@ -82,7 +72,7 @@ export const produceHandler = defineHandler<BrokerContext, ProduceRequest, Produ
     access: inOrder(
       needs(ALTER, CLUSTER, ({ acks }) => (acks === ExtensionValue.RESTORE_ACKS ? CLUSTER_NAME : undefined)),
       needs(WRITE, TRANSACTIONAL_ID, ({ transactionalId }) => transactionalId),
-      forEachItem('topicData', (topic, { gate, node }) => gate.codeFor(WRITE, TOPIC, resolveTopicName(node, topic)))
+      forEachItem('topicData', topicCode(WRITE, TOPIC_IDS_VERSION))
     ),
     mayOverlap: true,
     failure: (request, errorCode, context) => (request.acks === 0 ? undefined : failAll(request, errorCode, context))

@@ -2,7 +2,7 @@
 // partitions, and passes the rest to the group coordinator.
 
 import { ErrorCode, OffsetCommitRequest, OffsetCommitResponse } from '@odradek/protocol'
-import { forEachItem, GROUP, inOrder, needs, READ, resolveTopicName, TOPIC } from '../access/access.ts'
+import { forEachItem, GROUP, inOrder, needs, READ, topicCode } from '../access/access.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { mergeTopics, splitKnown } from '../groups/known-partitions.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
@@ -21,7 +21,7 @@ export const offsetCommitHandler = defineHandler<BrokerContext, OffsetCommitRequ
   {
     access: inOrder(
       needs(READ, GROUP, ({ groupId }) => groupId),
-      forEachItem('topics', (topic, { gate, node }) => gate.codeFor(READ, TOPIC, resolveTopicName(node, topic)))
+      forEachItem('topics', topicCode(READ, TOPIC_IDS_VERSION))
     ),
     failure: (request, errorCode) => ({ topics: request.topics.map((topic) => failed(topic, errorCode)) })
   }

@@ -1,14 +1,5 @@
 import { DeleteTopicsRequest, DeleteTopicsResponse, ErrorCode } from '@odradek/protocol'
-import {
-  type AccessContext,
-  DELETE,
-  DESCRIBE,
-  forEachItem,
-  inOrder,
-  resolveTopicName,
-  TOPIC,
-  unlessCluster
-} from '../access/access.ts'
+import { type AccessContext, DELETE, DESCRIBE, forEachItem, inOrder, TOPIC, unlessCluster } from '../access/access.ts'
 import type { ForwardingNode } from '../cluster/forwarded.ts'
 import { defineForwarded } from '../cluster/forwarded.ts'
 
@@ -31,9 +22,7 @@ export const deleteTopicsHandler = defineForwarded(DeleteTopicsRequest, DeleteTo
     inOrder(
       forEachItem('topicNames', codeForName),
       forEachItem('topics', ({ name, topicId }, asked) =>
-        name
-          ? codeForName(name, asked)
-          : asked.gate.codeFor(DELETE, TOPIC, resolveTopicName(asked.node, { name: '', topicId }))
+        name ? codeForName(name, asked) : asked.gate.codeFor(DELETE, TOPIC, asked.node.image.topicById(topicId)?.name)
       )
     )
   ),

@@ -3,17 +3,7 @@
 // adds it, and this broker checks it.
 
 import { ErrorCode, type Input, TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@odradek/protocol'
-import {
-  forEachItem,
-  GROUP,
-  inOrder,
-  needs,
-  READ,
-  resolveTopicName,
-  TOPIC,
-  TRANSACTIONAL_ID,
-  WRITE
-} from '../access/access.ts'
+import { forEachItem, GROUP, inOrder, needs, READ, TRANSACTIONAL_ID, topicCode, WRITE } from '../access/access.ts'
 import { GROUP_METADATA_TOPIC } from '../cluster/internal-topics.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { mergeTopics, splitKnown } from '../groups/known-partitions.ts'
@@ -39,7 +29,7 @@ export const txnOffsetCommitHandler = defineHandler<BrokerContext, TxnOffsetComm
     access: inOrder(
       needs(WRITE, TRANSACTIONAL_ID, ({ transactionalId }) => transactionalId),
       needs(READ, GROUP, ({ groupId }) => groupId),
-      forEachItem('topics', (topic, { gate, node }) => gate.codeFor(READ, TOPIC, resolveTopicName(node, topic)))
+      forEachItem('topics', topicCode(READ, TOPIC_IDS_VERSION))
     ),
     failure: (request, errorCode) => ({ topics: request.topics.map((topic) => failed(topic, errorCode)) })
   }

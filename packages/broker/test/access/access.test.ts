@@ -382,7 +382,6 @@ test('are also needed for the rarer forms of requests', async () => {
     ],
     ['FindCoordinator', 6, { keyType: 2, coordinatorKeys: [`g:${topicId}:0`] }, 'CLUSTER_AUTHORIZATION_FAILED'],
     ['Metadata', 12, { topics: [{ topicId, name: null }] }, 'TOPIC_AUTHORIZATION_FAILED'],
-    ['Produce', 12, { acks: 1, topicData: [{ name: '', partitionData: [{}] }] }, 'TOPIC_AUTHORIZATION_FAILED'],
     [
       'OffsetFetch',
       9,
@@ -409,6 +408,23 @@ test('are also needed for the rarer forms of requests', async () => {
     topics: [{ name: '__remote_log_metadata', partitions: [{}] }]
   })
   assert.deepEqual(codesIn(deleted), ['TOPIC_AUTHORIZATION_FAILED'])
+})
+
+test("follow the request's version in taking a blank topic for an empty name or an unknown id", async () => {
+  await clear()
+  await allow('WRITE', 'TRANSACTIONAL_ID')
+  await allow('READ', 'GROUP')
+  await allow('DESCRIBE', 'TOPIC', 'topic')
+  const commit = { transactionalId: 'a', groupId: 'group', topics: [{ name: '', partitions: [{}] }] }
+  const rows: [string, number, object][] = [
+    ['Produce', 13, { acks: 1, topicData: [{ name: '', partitionData: [{ records: batchOf('x') }] }] }],
+    ['OffsetCommit', 10, commit],
+    ['TxnOffsetCommit', 6, commit]
+  ]
+  for (const [name, idsVersion, body] of rows) {
+    assert.deepEqual(codesIn(await call('alice', name, body, idsVersion - 1)), ['TOPIC_AUTHORIZATION_FAILED'], name)
+    assert.deepEqual(codesIn(await call('alice', name, body, idsVersion)), ['UNKNOWN_TOPIC_ID'], name)
+  }
 })
 
 test('decide about the topics that a streams group creates and shows', async () => {
