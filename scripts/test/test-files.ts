@@ -1,6 +1,6 @@
 // Finds the test files. The runner uses paths that are relative to the repository, with forward slashes.
 import { globSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 
 export const root = join(import.meta.dirname, '../..')
 
@@ -11,9 +11,12 @@ export const withSlashes = (path: string): string => path.replaceAll('\\', '/')
 
 export const isSlowUnitTest = (file: string): boolean => file.endsWith('.slow.test.ts')
 
+const PATTERN = '{packages/*/test,test}/**/*.{test,sim,fuzz,e2e}.ts'
+
+export const isTestFile = (file: string): boolean => file.endsWith('.ts') && posix.matchesGlob(file, PATTERN)
+
 export function findTestFiles(): string[] {
-  const pattern = '{packages/*/test,test}/**/*.{test,sim,fuzz,e2e}.ts'
-  return globSync(pattern, { cwd: root, exclude: ['**/node_modules/**'] })
+  return globSync(PATTERN, { cwd: root, exclude: ['**/node_modules/**'] })
     .map(withSlashes)
     .sort()
 }
