@@ -92,7 +92,9 @@ export class AwsCredentialsSource {
   async #search(): Promise<AwsCredentials> {
     const { clock, timers } = this.#world
     const { promise: timeout, reject } = Promise.withResolvers<never>()
-    const timer = timers.schedule(SEARCH_MS, () => reject(new Error(`the search took longer than ${SEARCH_MS} ms`)))
+    const timer = timers.schedule(SEARCH_MS, () =>
+      reject(new Error(`the credential providers did not respond within ${SEARCH_MS} ms`))
+    )
     try {
       const found = await Promise.race([search(this.#options), timeout])
       const expiresAtMs = found.expiration?.getTime()

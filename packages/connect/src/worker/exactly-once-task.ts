@@ -112,7 +112,7 @@ export class ExactlyOnceTask implements RunningTask {
   }
 
   cancel(): void {
-    this.#failure ??= new Error('the task did not end in time')
+    this.#failure ??= new Error('the task did not stop in time, and was cancelled')
     this.#abort.abort()
     void this.#producer.close({ timeoutMs: 0 })
   }

@@ -105,7 +105,7 @@ export class SourceTask implements RunningTask {
 
   cancel(): void {
     this.#isCancelled = true
-    this.#fail(new Error('the task did not end in time'))
+    this.#fail(new Error('the task did not stop in time, and was cancelled'))
     void this.#producer.close({ timeoutMs: 0 })
   }
 

@@ -161,7 +161,7 @@ scenario('a cancelled task fails, and does not commit its open transaction', asy
   await untilSent(bench)
   task.cancel()
 
-  assert.match(String(await task.ended), /did not end in time/)
+  assert.match(String(await task.ended), /did not stop in time/)
   await assertCommitted(bench, NOTHING)
 })
 

@@ -225,7 +225,7 @@ for (const isExactlyOnce of [false, true]) {
     assert.equal(await Promise.race([task.ended, cluster.sleep(130_000).then(() => 'waits')]), 'waits')
 
     task.cancel()
-    assert.match(String(await task.ended), /did not end in time/)
+    assert.match(String(await task.ended), /did not stop in time/)
     assert.deepEqual({ stored, refusals }, { stored: [], refusals: [] })
   })
 }

@@ -90,7 +90,9 @@ export class Envelopes {
     )
     for (const i of this.keyColumns) {
       if (!(i in this.#fields)) {
-        throw new Error(`the key needs the ${this.#columnName(i)}: set include.unknown.datatypes=true`)
+        throw new Error(
+          `the key needs the ${this.#columnName(i)}, whose type is not supported: set include.unknown.datatypes=true`
+        )
       }
     }
     const struct = (kind: 'Key' | 'Value', indexes: readonly number[]): Schema => {

@@ -96,7 +96,7 @@ export function rejectMisspelledParameters({ query: known = {} }: Operation, que
 export function readFields({ fields: known, required = [] }: Operation, { headers, body }: ConsoleRequest): Fields {
   if (known === undefined) return {}
   if (body !== '' && !String(headers['content-type']).startsWith('application/json'))
-    throw new HttpError(415, 'The body is JSON: send content-type: application/json')
+    throw new HttpError(415, 'The request body must be JSON: set the header Content-Type: application/json')
   let fields: unknown
   try {
     fields = JSON.parse(body.replace(/^\ufeff/, '') || '{}')

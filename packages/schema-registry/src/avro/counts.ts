@@ -93,7 +93,7 @@ function blockStep(item: Step, hasKeys: boolean): Step {
         if (hasKeys) skip(walk, long(walk))
         item(walk)
         if (walk.at === before && --walk.emptyItems < 0)
-          throw new Error(`more than ${emptyItemsMax} items without bytes`)
+          throw new Error(`the value has more than ${emptyItemsMax} items that take no bytes, such as nulls`)
       }
     }
   }

@@ -112,7 +112,7 @@ test('a cancelled task stores no more offsets, and fails whatever it still repor
   await child.exit(0)
   assert.deepEqual(
     [child.isKilled, offsets.written, (await task.ended)?.message],
-    [true, [], 'the task did not end in time']
+    [true, [], 'the task did not stop in time, and was cancelled']
   )
 })
 

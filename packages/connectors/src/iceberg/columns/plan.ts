@@ -101,7 +101,9 @@ function mergeRows(table: TableSchema | undefined, rows: readonly SourceRow[], o
   }
 
   if (draft === undefined)
-    throw new DataError(`A table cannot be created from ${describeKind(rows[0].value)} without fields of a known type`)
+    throw new DataError(
+      `Cannot create the table: the value is ${describeKind(rows[0].value)}, and has no field from which to infer a column type`
+    )
   if (table !== undefined) return { schema: draft, notes }
 
   // A catalog numbers the columns of a new table itself, in this order.

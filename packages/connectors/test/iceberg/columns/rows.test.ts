@@ -88,7 +88,7 @@ test('JSON gives its types, and a field waits for its first value', () => {
     evolved(inferSchema(json('{"a":[{"b":1}]}')), json('{"a":[{"b":1},{"c":true}],"d":"x"}')),
     '<1 a <2 element <3 b long,22 c boolean>>,21 d string>'
   )
-  assert.throws(() => inferSchema(json('{"a":null}')), /without fields of a known type/)
+  assert.throws(() => inferSchema(json('{"a":null}')), /no field from which to infer a column type/)
 })
 
 test('a schema widens columns, makes them optional, and adds nested ones while they are null', () => {

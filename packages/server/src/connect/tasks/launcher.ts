@@ -132,7 +132,7 @@ class TaskProcess implements RunningTask {
   }
 
   cancel(): void {
-    this.#kill(new Error('the task did not end in time'))
+    this.#kill(new Error('the task did not stop in time, and was cancelled'))
   }
 
   #kill(error: Error | undefined): void {
