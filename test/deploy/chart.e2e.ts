@@ -1,8 +1,7 @@
 // What the chart renders, warns about and rejects. kubernetes.e2e.ts runs the result.
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
@@ -10,8 +9,8 @@ import { parse, parseAllDocuments } from 'yaml'
 const CHART = join(import.meta.dirname, '../../deploy/helm/odradek')
 const TOPIC = 'apply.resources[0].kind=KafkaTopic,apply.resources[0].spec.replicas=3'
 
-const render = (values: string, name = 'shop', chart = CHART): string =>
-  execFileSync('helm', ['template', name, chart, '--is-upgrade', `--set=${values}`], {
+const render = (values: string, name = 'shop'): string =>
+  execFileSync('helm', ['template', name, CHART, '--is-upgrade', `--set=${values}`], {
     encoding: 'utf8',
     stdio: 'pipe'
   })
@@ -61,14 +60,9 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
     for (const tag of ['latest', '0.1.37', '0.4.0@sha256:ab']) assert.ok(render(`image.tag=${tag}`).includes(tag))
   })
 
-  test('runs a pinned image of release 0.5 with the probes that it can pass, and warns', (t) => {
-    const chart = mkdtempSync(join(tmpdir(), 'chart-'))
-    t.after(() => rmSync(chart, { recursive: true }))
-    cpSync(CHART, chart, { recursive: true })
-    const file = join(chart, 'Chart.yaml')
-    writeFileSync(file, readFileSync(file, 'utf8').replace(/^appVersion: .*/m, 'appVersion: "0.6.0"'))
+  test('runs a pinned image of release 0.5 with the probes that it can pass, and warns', () => {
     const findFeatures = (tag: string) => {
-      const text = render(`image.tag=${tag}`, 'shop', chart)
+      const text = render(`image.tag=${tag}`)
       return ['/live', '/ready', 'may-upgrade', 'cluster info', 'WARNING'].filter((each) => text.includes(each))
     }
 

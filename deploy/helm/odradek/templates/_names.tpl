@@ -15,7 +15,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 
 {{/* Whether the tag pins the image of release 0.5, which lacks /live, /ready and `odradek cluster may-upgrade`. */}}
 {{- define "odradek.isImage05" -}}
-{{- if and (regexMatch "^v?0\\.5(\\.0)?([@-].*)?$" (toString .Values.image.tag)) (semverCompare ">0.5.0" .Chart.AppVersion) }}true{{ end -}}
+{{- if regexMatch "^v?0\\.5(\\.0)?([@-].*)?$" (toString .Values.image.tag) }}true{{ end -}}
 {{- end -}}
 
 {{/* 16 bytes in base64, as Kafka writes an id. */}}
