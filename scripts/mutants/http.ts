@@ -98,7 +98,7 @@ export const httpMutants: MutantsBySimulation = {
       name: 'a cursor drops its leader epoch',
       breaks: 'R2',
       file: 'packages/rest-server/src/api/cursor.ts',
-      edits: [['position.epoch + 1)', '0)']],
+      edits: [['offset), epoch + 1)', 'offset), 0)']],
       killedBy: {
         file: 'packages/rest-server/test/following.sim.ts',
         title: 'a log that has lost its end and grown again is a gap, and its new records are not skipped'
