@@ -44,8 +44,7 @@ ${table.map((row) => `| ${row.join(' | ')} |`).join('\n')}
 
 Each test method counts once, with the worst result among its variants. Of the applicable tests, ${whole} have run all their variants. The other ${applicable - whole} have run only their first variant, which may be their only one.
 
-The table shows each test's most recent result, which may come from an earlier commit. For about 670 methods, the first variant was last run with an earlier version of the adapter described below.
-Tests that failed on a busy machine were rerun.
+The table shows each test's most recent result, which may come from an earlier commit. Tests that failed on a busy machine were rerun.
 
 ${controls}
 \`test/conformance/known.tsv\` lists each test that does not pass, with a model-labelled reason.
