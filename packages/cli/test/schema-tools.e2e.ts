@@ -97,6 +97,6 @@ test('a key beyond the range of its serializer is refused', async () => {
   const { produce } = tools('avro', 'ranges')
   await assert.rejects(
     produce('32767\t1\n32768\t1', 'value.schema="int"', 'parse.key=true', serializer),
-    /line 2.*no Short/
+    /line 2.*not a valid Short/
   )
 })
