@@ -57,7 +57,7 @@ test('credentials that were refused, or that have no expiry, do not outlast a fa
 test('a search that never ends times out', async () => {
   const { world, provider, id } = openSource()
   provider.state = 'silent'
-  await Promise.all([assert.rejects(id(), /longer than 30000 ms/), world.advance(30_000)])
+  await Promise.all([assert.rejects(id(), /did not respond within 30000 ms/), world.advance(30_000)])
   provider.state = 'up'
   assert.equal(await id(), '2')
 })
