@@ -33,7 +33,7 @@ scenario('a restore keeps newer settings, and warns of records that retention wi
   assert.equal((await fixture.restore()).added, undefined)
   assert.match(
     [...fixture.notes, ...fixture.warnings].join(),
-    /Skipping message.max.bytes=2000000 as a cluster-wide default.*orders: 3 of 3 records will expire/s
+    /Skipping message.max.bytes=2000000 of all brokers.*orders: 3 of 3 records will expire/s
   )
 })
 

@@ -51,7 +51,7 @@ scenario('what was removed since the backup returns only on request, even withou
   await site.restore({ backup: 1 })
   assert.match(
     site.story.join(),
-    /--with-settings.*log.retention.ms=5000000000 as a cluster-wide default.*of workers.*User:ann.*quotas/s
+    /--with-settings.*log.retention.ms=5000000000 of all brokers.*of workers.*User:ann.*quotas/s
   )
   assert.deepEqual(await listPresent(site), [])
   assertFields((await site.observe('orders')).settings, { 'retention.ms': '5000000000' })
