@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { findSummary, KeySummary, SummaryCache } from '../src/live/key-summaries.ts'
+import { findSummary, KeySummary, SummaryCache } from '../../src/live/key-summaries.ts'
 import {
   type Cursor,
   decideResume,
@@ -9,8 +9,8 @@ import {
   type ResumePolicy,
   type TopicFacts,
   UNRESOLVED
-} from '../src/live/resume.ts'
-import type { Position } from '../src/live/spans.ts'
+} from '../../src/live/resume.ts'
+import type { Position } from '../../src/live/spans.ts'
 
 const at = (offset: number, epoch = 1): Position => ({ offset, epoch })
 /** Apache Kafka's murmur2 of this key is even, so it belongs to partition 0 of 2. */
