@@ -13,6 +13,46 @@ export const ruleMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'rules: a backup without a group replaces one that has it',
+    breaks: '--keep',
+    file: 'packages/backup/src/catalog/coverage.ts',
+    edits: [['later.leftOut?.groups.some(', 'false && later.leftOut?.groups.some(']],
+    killedBy: {
+      file: 'packages/backup/test/prune-plan.test.ts',
+      title: 'a backup that could not read a group does not replace one that could'
+    }
+  },
+  {
+    name: 'rules: a partial restore keeps acknowledgements beyond the log',
+    breaks: '--partial',
+    file: 'packages/backup/src/restore/plan/groups.ts',
+    edits: [['isForbidden || log.endsEarly', 'isForbidden']],
+    killedBy: {
+      file: 'packages/backup/test/restore-plan.test.ts',
+      title: 'a share group gets no acknowledgements beyond the end of a partly restored log'
+    }
+  },
+  {
+    name: 'rules: a worker identifies a finished job by its offset alone',
+    breaks: 'at-least-once delivery',
+    file: 'packages/client/src/share/worker/executor.ts',
+    edits: [['remembered?.timestamp === record.timestamp ? remembered : undefined', 'remembered']],
+    killedBy: {
+      file: 'packages/client/test/queue/reused-offsets.sim.ts',
+      title: 'a new job runs at the reused offset of a job that this worker has finished'
+    }
+  },
+  {
+    name: 'rules: a version whose state was deleted counts as a rollback',
+    breaks: 'the upgrade check',
+    file: 'packages/streams/src/upgrade/compare.ts',
+    edits: [['each !== current && deleted.length === 0', 'each !== current']],
+    killedBy: {
+      file: 'packages/streams/test/upgrade/compare.test.ts',
+      title: 'a version whose state was deleted does not count as a rollback'
+    }
+  },
+  {
     name: 'rules: a restore resumes with a different time',
     breaks: '--as-of',
     file: 'packages/backup/src/restore/plan/sentinel.ts',

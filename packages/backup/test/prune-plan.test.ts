@@ -48,3 +48,9 @@ for (const [title, sketches, policy, expected] of CASES) {
     assert.equal(decisions.map(({ keep, reasons }) => (keep ? reasons.join() : '-')).join(' '), expected)
   })
 }
+
+test('a backup that could not read a group does not replace one that could', () => {
+  const catalog = sketchCatalog([{}, { leftOut: { groups: [{ group: 'billing', reason: 'no coordinator' }] } }])
+  const [complete] = planPrune(catalog, { count: 1, nowMs: 2000 })
+  assert.deepEqual(complete.reasons, ['last-copy'])
+})

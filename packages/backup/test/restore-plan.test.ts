@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { partial } from '@odradek/testkit/partial'
 import { type SavedLog, savedLogs } from '../src/archive/manifest.ts'
 import type { Finding } from '../src/findings/findings.ts'
 import type { RestoreOptions } from '../src/restore/options.ts'
 import { Brokers } from '../src/restore/plan/brokers.ts'
+import { planPosition } from '../src/restore/plan/groups.ts'
 import { History } from '../src/restore/plan/history.ts'
 import { planRestore } from '../src/restore/plan/plan.ts'
 import { type Copies, type Evidence, rollForward, wholeLog } from '../src/restore/plan/roll-forward.ts'
@@ -137,4 +139,24 @@ test('markers are split only between transactions', () => {
     ['a busy producer with event times', busy, 5000]
   ]
   for (const [title, parts, expected] of rows) assert.equal(findBoundary(parts, 5000), expected, title)
+})
+
+test('a share group gets no acknowledgements beyond the end of a partly restored log', () => {
+  const [{ manifest }] = sketchCatalog([{ topics: { orders: UNREADABLE } }]).backups
+  const [topic] = manifest.topics
+  const log = wholeLog(savedLogs(topic)[0])
+  const acknowledged = { firstOffset: 12, lastOffset: 14, deliveryState: 2, deliveryCount: 1 }
+  const deliveries = { stateBatches: [acknowledged], deliveryCompleteCount: 3 }
+
+  const position = planPosition(
+    partial({ options: {}, findings: [] }),
+    { group: 'workers', topic: 'orders', partition: 0, offset: 11, deliveries },
+    {
+      target: partial({ name: 'orders', source: { topic, manifest } }),
+      log,
+      groups: { byName: new Map(), mayWriteDeliveries: true }
+    }
+  )
+  assert.equal(position?.offset, log.endOffset)
+  assert.deepEqual(position?.deliveries?.stateBatches, [])
 })

@@ -254,3 +254,23 @@ const situations: [title: string, versions: Topology[], situation: Situation, ex
 ]
 for (const [title, versions, situation, expected] of situations)
   test(title, () => assert.deepEqual(deploy(versions, situation), expected))
+
+test('a version whose state was deleted does not count as a rollback', () => {
+  let previous: StoredDescription | undefined
+  const deploy = (store: string, accepted: string[] = []) => {
+    const builder = new StreamsBuilder()
+    builder.stream(store, { key: string(), value: number() }).groupByKey().count({ store })
+    const partitions = new Map(previous?.stores.map(({ changelog }) => [changelog, 2]))
+    const { problems, description } = compare(
+      { previous, next: describeState(builder.build()), accepted },
+      { partitions, planned: new Map(), retention: new Map() }
+    )
+    if (problems.length === 0) previous = description
+    return problems
+  }
+
+  assert.deepEqual(deploy('orders'), [])
+  const losses = deploy('payments').flatMap(({ id }) => id ?? [])
+  assert.deepEqual(deploy('payments', losses), [])
+  assert.equal(deploy('orders').at(0)?.kind, 'store-removed')
+})
