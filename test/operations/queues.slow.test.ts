@@ -230,7 +230,7 @@ test('failed jobs change neither the exit code nor the findings of the doctor', 
 
   const report = await succeeds('odradek doctor -o text', healthy)
   assert.match(report, /notice: 1 queue has 1 failed job/)
-  assert.doesNotMatch(report, /No problems found/)
+  assert.match(report, /^No problems found\.\nThe cluster is healthy\.\n/)
   assert.match(await succeeds('odradek doctor -o json', healthy), /^(\[\]\s*)?notice: 1 queue has 1 failed job[^{]*$/)
   assert.match(await succeeds('odradek doctor -o text --ignore jobs-failed', healthy), /^No problems found/)
   const { findings, notices } = JSON.parse((await succeeds('GET /api/checkup', healthy)).slice('200 '.length))
