@@ -10,9 +10,14 @@ import { type BrokerProcess, defaultKind, startBroker } from '../interop/support
 import { kafkaClassPath, repositoryRoot, toolchain } from '../interop/support/toolchains.ts'
 
 const run = promisify(execFile)
-const pages = ['guides/client', 'reference/client', 'guides/from-kafkajs', 'guides/testing', 'guides/streams'].map(
-  (name) => `docs/${name}.md`
-)
+const pages = [
+  'guides/client',
+  'reference/client',
+  'reference/queues',
+  'guides/from-kafkajs',
+  'guides/testing',
+  'guides/streams'
+].map((name) => `docs/${name}.md`)
 
 /**
  * A snippet that ends itself after some seconds gets its signal from the test instead, when it has printed its first

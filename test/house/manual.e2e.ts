@@ -47,8 +47,8 @@ test('the commands of Learn print what it shows, and its cluster has the listed 
     for (const [name] of (await response.text()).matchAll(/^\w+/gm)) served.add(name)
   }
   const names = (page: string) => new Set(read(page).match(/\b(kafka|process|nodejs|jvm)_\w+/g))
-  const listed = names('reference/metric-names.md')
-  const own = new Set(read('reference/metric-names.md').match(/\bodradek_\w+/g))
+  const listed = names('reference/metrics.md')
+  const own = new Set(read('reference/metrics.md').match(/\bodradek_\w+/g))
   const isListed = (name: string) =>
     own.has(name) || listed.has(name) || listed.has(name.replace(/_count(_total)?$/, ''))
   assert.deepEqual(

@@ -98,6 +98,7 @@ describe('the package odradek', () => {
     const pages = [
       'README.md',
       'docs/reference/client.md',
+      'docs/reference/queues.md',
       ...['client', 'from-kafkajs', 'testing'].map((name) => `docs/guides/${name}.md`)
     ]
     const programs = pages

@@ -47,7 +47,7 @@ export const ExtensionTag = {
    */
   DISK_DECISIONS: 20_303,
   /**
-   * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](workers.md); empty, or the time at which it
+   * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](queues.md); empty, or the time at which it
    * began (int64, ms). A ShareFetch response repeats it. On a batch of renewals: their delivery is stored, so that it
    * counts under the next leader too.
    * Writer: a share consumer. Reader: the coordinator and the leader.
