@@ -62,8 +62,9 @@ test('the commands of Learn print what it shows, and its cluster has the listed 
   )
 })
 
-test('the secured cluster of Production starts, and takes a record from its admin', { timeout: 240_000 }, async (t) => {
-  let [, script] = /## A secured three-node cluster[\s\S]*?```sh\n([\s\S]*?)```/.exec(read('production.md')) ?? []
+test('the secured cluster of the manual starts, and takes a record from its admin', { timeout: 240_000 }, async (t) => {
+  const page = read('reference/security.md')
+  let [, script] = /## A secured three-node cluster[\s\S]*?```sh\n([\s\S]*?)```/.exec(page) ?? []
   let variables = ''
   for (const prefix of ['909', '919']) {
     for (const n of [1, 2, 3]) variables += `port${prefix}${n}=${await freePort()}\n`
