@@ -40,6 +40,11 @@ export function pack(scratch: string): Buffer {
   return gzipSync(archive, { level: 9 })
 }
 
+/** A queue stores the stack of a job's error, which would contain the path of the checkout. */
+export function withPortableStack(error: Error): Error {
+  return Object.assign(error, { stack: `${error}\n    at handler (file:///app/worker.js:1:1)` })
+}
+
 async function inScratchFolder(action: (scratch: string) => Promise<void>): Promise<void> {
   using scratch = createScratchFolder()
   const original = process.cwd()

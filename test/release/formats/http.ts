@@ -1,6 +1,6 @@
 // What the clients of the HTTP service keep: a cursor, a token and its signing keys. The keys protect nothing else.
 import assert from 'node:assert/strict'
-import { generateTokenKeys, KafkaHttp, type Page, signToken } from 'odradek/http'
+import { generateTokenKeys, KafkaHttp, type Page, type ReadOptions, signToken } from 'odradek/http'
 import { archived } from './archive.ts'
 import { readJson, writeJson } from './format.ts'
 import { startNode } from './test-node.ts'
@@ -53,20 +53,20 @@ export const http = archived({
 
     for (const oldOrNew of [token, await signToken(privateKey, TOKEN)]) {
       const client = new KafkaHttp({ url, token: oldOrNew })
-      assert.deepEqual(await readToEnd(client, cursor), ['new', 'unread-0', 'unread-1'])
+      assert.deepEqual((await readToEnd(client, cursor)).sort(), ['new', 'unread-0', 'unread-1'])
       await assert.rejects(client.send('news', { key: 'bob/1', value: 'forged' }), { status: 403 })
       await assert.rejects(client.read('payroll'), { status: 403 })
     }
   }
 })
 
-async function readToEnd(client: KafkaHttp, cursor: string): Promise<unknown[]> {
+export async function readToEnd(client: KafkaHttp, cursor: string, options: ReadOptions = {}): Promise<unknown[]> {
   const signal = AbortSignal.timeout(60_000)
   const values: unknown[] = []
   let page: Page = { cursor, events: [], isAtEnd: false }
   while (!page.isAtEnd) {
-    page = await client.read('news', { cursor: page.cursor, signal })
+    page = await client.read('news', { ...options, cursor: page.cursor, signal })
     values.push(...page.events.map((event) => (event.type === 'record' ? event.value : event)))
   }
-  return values.sort()
+  return values
 }

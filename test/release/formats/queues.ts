@@ -4,7 +4,7 @@ import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { type Job, PermanentError } from 'odradek'
 import { writeParkedJobs } from '../../../packages/client/test/support/parked-jobs.ts'
-import { archived } from './archive.ts'
+import { archived, withPortableStack } from './archive.ts'
 import { startNode, type TestNode } from './test-node.ts'
 
 const HOUR_MS = 3_600_000
@@ -25,7 +25,7 @@ export const queues = archived({
 
     const worker = node.kafka.queue<string>('mail')
     const handler = ({ value }: Job<string>) => {
-      if (value.startsWith('failed')) throw new PermanentError('no such address')
+      if (value.startsWith('failed')) throw withPortableStack(new PermanentError('no such address'))
     }
     const working = worker.work(handler)
     await eventually(async () => assertFields(await queue.counts(), { waiting: 0, active: 0, failed: 2 }))

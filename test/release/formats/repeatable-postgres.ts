@@ -35,5 +35,5 @@ export async function startPostgres() {
   cleanup.defer(() => run('pg_ctl', 'stop', '--mode=immediate'))
 
   const sql = (text: string): string => run('psql', '-XAt', '--username=postgres', '-c', text).trim()
-  return Object.assign(cleanup.move(), { port, sql })
+  return Object.assign(cleanup.move(), { port, sql, run })
 }

@@ -8,7 +8,7 @@ import type { TestNode } from './test-node.ts'
 export async function withSources(
   node: TestNode,
   configs: Record<string, object>,
-  action: () => Promise<void>
+  action: (worker: TestWorker) => Promise<void>
 ): Promise<void> {
   await using worker = await TestWorker.start({
     folder: process.cwd(),
@@ -20,7 +20,7 @@ export async function withSources(
     assert.equal(response.status, 201, JSON.stringify(response))
   }
 
-  await action().catch(async (cause) => {
+  await action(worker).catch(async (cause) => {
     const statuses = await worker.request('GET', '/connectors?expand=status')
     throw new Error(`${cause.message}\nThe connectors: ${JSON.stringify(statuses)}`, { cause })
   })

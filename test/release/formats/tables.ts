@@ -31,16 +31,11 @@ export const tables = archived({
     await writeTable(node, lake, 'users --upsert')
     await send(node, 'users', { 1: { name: 'anna' }, 2: null })
     await writeTable(node, lake, 'users --upsert')
-    writeJson(
-      'bucket.json',
-      Array.from(lake.objects, ([path, bytes]) => [path, bytes.toString('latin1')])
-    )
+    saveLake(lake)
   },
 
   async verify() {
-    const lake = new FakeLake()
-    for (const [path, bytes] of readJson<string[][]>('bucket.json'))
-      lake.objects.set(path, Buffer.from(bytes, 'latin1'))
+    const lake = loadLake()
     const world = withRequests(createNodeWorld(), async (request) => lake.handle(request))
     await using node = await startNode({ dataDir: 'data' })
 
@@ -63,6 +58,19 @@ export const tables = archived({
   }
 })
 
+export function saveLake(lake: FakeLake): void {
+  writeJson(
+    'bucket.json',
+    Array.from(lake.objects, ([path, bytes]) => [path, bytes.toString('latin1')])
+  )
+}
+
+export function loadLake(): FakeLake {
+  const lake = new FakeLake()
+  for (const [path, bytes] of readJson<string[][]>('bucket.json')) lake.objects.set(path, Buffer.from(bytes, 'latin1'))
+  return lake
+}
+
 async function send({ producer }: TestNode, topic: string, rowsById: Record<number, object | null>): Promise<void> {
   for (const [id, row] of Object.entries(rowsById)) {
     const key = { id: Number(id) }
@@ -71,7 +79,7 @@ async function send({ producer }: TestNode, topic: string, rowsById: Record<numb
 }
 
 /** Serves the bucket on loopback while the command runs. */
-async function writeTable(node: TestNode, lake: FakeLake, args: string): Promise<void> {
+export async function writeTable(node: TestNode, lake: FakeLake, args: string): Promise<void> {
   await using server = createServer(async (request, response) => {
     const { method, url, headers } = request
     const reply = lake.handle({

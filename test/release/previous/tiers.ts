@@ -5,17 +5,18 @@ export const TIERS = {
     'packages/client/test/{.,admin,consumer,serdes}/*.test.ts',
     'packages/client/test/{consumer/run/run,producer/result-order}.test.ts',
     'packages/rest-server/test/{lost-end,records,rights}.sim.ts',
-    'packages/streams/test/{async,java-builders,thread,state/*}.test.ts',
+    'packages/streams/test/{async,java-builders,thread.slow,state/*}.test.ts',
     'packages/streams/test/idle.sim.ts',
-    'test/queue/{*.test,life/*.sim}.ts'
+    'packages/client/test/queue/{*.test,model/*.sim}.ts'
   ],
   /** Files of the gate do not run again. */
   full: [
-    'packages/{client,kafkajs}/test/**/*.test.ts',
+    'packages/client/test/**/*.test.ts',
+    'packages/client/test/{closing,queue/*,share/worker/*}.sim.ts',
+    'packages/kafkajs/test/{admin,consumer,errors}.test.ts',
     'packages/odradek/test/{http/*,job-commands.slow}.test.ts',
-    'packages/rest-server/test/following.sim.ts',
-    'test/client/{*.test,closing.sim,surprises.sim,consumer/share-worker.sim}.ts',
-    'test/queue/*.sim.ts',
+    'packages/rest-server/test/{following,returning-users}.sim.ts',
+    'test/client/{*.test,edge-cases.sim}.ts',
     'test/rest/*.test.ts'
   ]
 }
