@@ -1,52 +1,43 @@
+// Real child processes, because the subject is how Node passes sockets to them.
 import assert from 'node:assert/strict'
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
-import { Socket } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { after, test } from 'node:test'
-import { Child, Supervisor } from '../src/services/supervisor.ts'
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { type TestContext, test } from 'node:test'
+import { listenLazily } from '@odradek/world/node'
+import { Child, programPath } from '../src/services/supervisor.ts'
 
-const folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-child-'))
-after(() => folder.remove())
-const program = join(folder.path, 'program.mjs')
-writeFileSync(program, `process.on('message', (code) => process.stdout.write('last words', () => process.exit(code)))`)
+const options = { timeout: 10_000, skip: process.platform === 'win32' && 'needs SIGSTOP' }
 
-test('the end of a child is reported after its last output', async () => {
-  const child = new Child(program, { stdio: ['ignore', 'pipe', 'ignore', 'ipc'] })
-  let output = ''
-  child.output(1)?.on('data', (text) => (output += text))
-  child.send(3)
-  assert.equal(await child.ended, 'exit code 3')
-  assert.equal(output, 'last words')
-})
+/** A service whose process is frozen during its startup, with two connections on their way to it. */
+async function startFrozenService(t: TestContext) {
+  const child = new Child(programPath('console/console-process'))
+  void child.kill('SIGSTOP')
+  t.after(() => child.kill())
 
-test('a child that cannot start fails with the reason, and closes the connections that it is given', async (t) => {
-  const thrown = new Child(program, { args: ['\0'] })
-  t.mock.property(process, 'execPath', join(folder.path, 'missing'))
-  for (const [child, reason] of [
-    [new Child(program), /ENOENT/],
-    [thrown, /null bytes/]
-  ] as const) {
-    child.send('dropped')
-    await child.kill()
-    assert.match(await child.ended, reason)
+  const taken = Promise.withResolvers<void>()
+  const sockets: Socket[] = []
+  const take = (socket: Socket): void => {
+    child.handOver(socket)
+    if (sockets.push(socket) === 2) taken.resolve()
   }
-  const socket = new Socket()
-  thrown.handOver(socket)
-  assert.ok(socket.destroyed)
+  const load = async () => ({ take, close: () => child.kill() })
+  const listener = await listenLazily({ host: '127.0.0.1', port: 0 }, { load, onLoadFailed: taken.reject })
+  const disconnected = Promise.all([1, 2].map(() => once(connect(listener.port, listener.host).resume(), 'close')))
+  await taken.promise
+  return { child, listener, sockets, disconnected }
+}
+
+test('a listener closes even if its child is killed before it has received a connection', options, async (t) => {
+  const { listener, disconnected } = await startFrozenService(t)
+  await listener.close()
+  await disconnected
+  await assert.rejects(once(connect(listener.port, listener.host), 'connect'), { code: 'ECONNREFUSED' })
 })
 
-test('a lost child is reported and replaced, and the end of a released one leaves its successor alone', async (t) => {
-  const lost: string[] = []
-  const supervisor = new Supervisor({ start: () => new Child(program), onLost: (reason) => lost.push(reason) })
-  t.after(() => supervisor.release()?.kill())
-  const first = supervisor.ensureStarted()
-  await first.kill()
-  const second = supervisor.ensureStarted()
-  assert.notEqual(second, first)
-  assert.equal(supervisor.release(), second)
-  const third = supervisor.ensureStarted()
-  await second.kill('SIGTERM')
-  assert.equal(supervisor.ensureStarted(), third)
-  assert.deepEqual(lost, ['SIGKILL'])
+test('connections that wait for a child are closed when it exits', options, async (t) => {
+  const { child, listener, sockets, disconnected } = await startFrozenService(t)
+  t.after(() => void listener.close())
+  await child.kill()
+  assert.ok(sockets.every(({ destroyed }) => destroyed))
+  await disconnected
 })

@@ -16,6 +16,8 @@ export interface Service {
   readonly name: string
   /** The name for `programPath`. */
   readonly program: string
+  /** Lowers the process's priority. Not for a service that applications wait for, which would starve on a busy host. */
+  readonly isBackground?: boolean
   readonly audit?: Audit | undefined
 }
 
@@ -60,7 +62,7 @@ export class ServedByChild implements ConnectionTaker {
     clearTimeout(deadline)
   }
 
-  #start({ program, audit }: Service, options: object): Child {
+  #start({ program, audit, isBackground }: Service, options: object): Child {
     const child = new Child(programPath(program), { heapBytesMax: SERVICE_HEAP_BYTES_MAX })
     this.#connections = 0
     child.on('message', ({ idleAfter, event }: FromChild) => {
@@ -69,7 +71,7 @@ export class ServedByChild implements ConnectionTaker {
     })
     child.send(options)
     try {
-      if (child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
+      if (isBackground && child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
     } catch {
       // This fails if the node's priority is already lower, because it may not raise its child's priority.
     }

@@ -21,6 +21,8 @@ export const programPath = (name: string): string =>
 
 export class Child {
   readonly #process: ChildProcess | undefined
+  /** Node sends one socket at a time, and drops the callbacks of the queued ones if the process exits. */
+  readonly #unsentSockets = new Set<Socket>()
   /** Resolves to the signal, to `exit code N`, or to the reason why the process has not started. */
   readonly ended: Promise<string>
 
@@ -28,6 +30,9 @@ export class Child {
     try {
       this.#process = startProcess(program, options)
       this.ended = awaitEnd(this.#process)
+      void this.ended.then(() => {
+        for (const socket of this.#unsentSockets) socket.destroy()
+      })
     } catch (error) {
       // Node throws some startup failures, such as a lack of memory, and emits the others.
       this.ended = Promise.resolve(errorText(error))
@@ -53,8 +58,13 @@ export class Child {
 
   /** The child receives a duplicate descriptor, so closing the parent's socket does not close the connection. */
   handOver(socket: Socket): void {
-    if (this.#process?.connected) this.#process.send('connection', socket, { keepOpen: true }, () => socket.destroy())
-    else socket.destroy()
+    const release = (): void => {
+      this.#unsentSockets.delete(socket)
+      socket.destroy()
+    }
+    this.#unsentSockets.add(socket)
+    if (this.#process?.connected) this.#process.send('connection', socket, { keepOpen: true }, release)
+    else release()
   }
 
   /** Asks a child that has called `endWithParent` to exit. */

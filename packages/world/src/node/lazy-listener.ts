@@ -51,14 +51,15 @@ export async function listenLazily(
     host,
     port: (server.address() as AddressInfo).port,
     close: async () => {
-      const closed = new Promise((resolve) => server.close(resolve))
+      // This frees the port immediately. Its callback would wait for every child process that was sent a socket, and
+      // Node never calls it if such a child exits before it has acknowledged the socket.
+      server.close()
       try {
         // The server may still finish its requests.
         await (await taker)?.close()
       } finally {
         for (const socket of sockets) socket.destroy()
       }
-      await closed
     }
   }
 }
