@@ -169,7 +169,7 @@ export class ClientConnection {
     const tls = await security.tls?.()
     signal?.throwIfAborted()
     const connecting = world.network
-      .connect({ host, port, timeoutMs: options.connectTimeoutMs ?? 10_000, tls, socketBuffers })
+      .connect({ host, port, timeoutMs: options.connectTimeoutMs ?? 10_000, tls, socketBuffers, signal })
       .catch((error) => {
         throw connectionFailed(`${host}:${port}`, error, tls !== undefined)
       })
@@ -179,7 +179,9 @@ export class ClientConnection {
       await connection.#handshake(options)
       if (security.sasl !== undefined) await unlessAborted(connection.#authenticate(security.sasl), signal, () => {})
     } catch (error) {
-      connection.close()
+      // A frozen peer would never close its side.
+      if (signal?.aborted) connection.destroy()
+      else connection.close()
       throw error
     }
     return connection

@@ -298,6 +298,11 @@ export interface ConnectOptions {
   /** The time limit for connecting, including the TLS handshake. */
   readonly timeoutMs?: number
   readonly tls?: TlsOptions
+  /**
+   * Cancels the attempt, which rejects with the signal's reason and leaves no socket or timer. It has no effect on an
+   * established connection. A running lookup of the system resolver cannot be interrupted, so its result is ignored.
+   */
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface HttpRequest {

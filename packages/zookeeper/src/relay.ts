@@ -19,7 +19,7 @@ export function relayToLeader(
 ): void {
   const waiting = [new JuteWriter().beginFrame().text(client.remoteAddress).frame(), first]
   let server: Socket | undefined
-  let isClosed = false
+  const closing = new AbortController()
   client.setHandlers({
     onData(chunk) {
       if (server === undefined) waiting.push(chunk)
@@ -28,14 +28,14 @@ export function relayToLeader(
     onDrain: () => server?.resume(),
     onEnd: () => server?.end(),
     onClose() {
-      isClosed = true
+      closing.abort()
       server?.destroy()
       onClosed()
     }
   })
   client.pause()
   const connected = (socket: Socket): void => {
-    if (isClosed) {
+    if (closing.signal.aborted) {
       socket.destroy()
       return
     }
@@ -50,7 +50,9 @@ export function relayToLeader(
     })
     if (socket.write(waiting)) client.resume()
   }
-  world.network.connect({ ...leader, timeoutMs: CONNECT_TIMEOUT_MS }).then(connected, () => client.destroy())
+  world.network
+    .connect({ ...leader, timeoutMs: CONNECT_TIMEOUT_MS, signal: closing.signal })
+    .then(connected, () => client.destroy())
 }
 
 /** Accepts client connections that other servers relay. */

@@ -94,8 +94,9 @@ async function connect(options: ConnectOptions, shared: Shared): Promise<Socket>
 }
 
 function open(options: ConnectOptions, { scratch, resolver }: Shared, { secure, setBuffers }: Loaded): Promise<Socket> {
-  const { host, port, timeoutMs, tls, socketBuffers } = options
+  const { host, port, timeoutMs, tls, socketBuffers, signal } = options
   return new Promise((resolve, reject) => {
+    signal?.throwIfAborted()
     const reads = new ReadBuffers(scratch)
     // With TLS this socket carries encrypted bytes, so it gets no read hook.
     const onread = tls === undefined ? reads : undefined
@@ -107,25 +108,34 @@ function open(options: ConnectOptions, { scratch, resolver }: Shared, { secure, 
     function onTimeout(): void {
       const error: NodeJS.ErrnoException = new Error(`connect ETIMEDOUT ${host}:${port} after ${timeoutMs} ms`)
       error.code = 'ETIMEDOUT'
-      reject(error)
+      onError(error)
       socket.destroy(error)
     }
+    function onAbort(): void {
+      onError(signal?.reason)
+      socket.destroy()
+    }
     function onError(error: Error): void {
-      timer?.cancel()
+      endAttempt()
       reject(error)
     }
+    function endAttempt(): void {
+      timer?.cancel()
+      signal?.removeEventListener('abort', onAbort)
+    }
+    signal?.addEventListener('abort', onAbort)
     socket.once('error', onError)
     socket.once('connect', () => {
       if (socketBuffers !== undefined) setBuffers?.(socket, socketBuffers)
       if (tls !== undefined && secure !== undefined) {
         secure(socket, host, tls).then((secured) => {
-          timer?.cancel()
+          endAttempt()
           readInto(secured.pause(), reads)
           resolve(new NodeSocket(secured, reads))
         }, onError)
         return
       }
-      timer?.cancel()
+      endAttempt()
       socket.removeListener('error', onError)
       resolve(new NodeSocket(socket, reads))
     })

@@ -387,7 +387,22 @@ class Connector {
 
   start(): Promise<Socket> {
     return new Promise((resolve, reject) => {
-      this.#settle = { resolve, reject }
+      const { signal } = this.#options
+      signal?.throwIfAborted()
+      const onAbort = (): void => reject(signal?.reason)
+      signal?.addEventListener('abort', onAbort, { once: true })
+      this.#settle = {
+        resolve(socket) {
+          signal?.removeEventListener('abort', onAbort)
+          if (signal?.aborted) socket.destroy()
+          else resolve(socket)
+        },
+        reject(error) {
+          signal?.removeEventListener('abort', onAbort)
+          reject(error)
+        }
+      }
+
       if (!this.#process.effect()) return
       const target = this.#network.resolve(this.#options.host, this.#process.node.host)
       if (target === undefined) this.#fail(1, 'ENOTFOUND')
@@ -400,7 +415,7 @@ class Connector {
     const source = this.#process.node.host
     const clogMs = this.#network.link(source.name, target.name).clogUntilMs - simulation.nowMs
     simulation.schedule(this.#network.drawDelayMs() + Math.max(0, clogMs), 'net.connect', () => {
-      if (!this.#process.isAlive) return
+      if (!this.#process.isAlive || this.#options.signal?.aborted) return
       const isCut =
         this.#network.link(source.name, target.name).isBlocked || this.#network.link(target.name, source.name).isBlocked
       if (isCut || !target.isUp) this.#retry(target)

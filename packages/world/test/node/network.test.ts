@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { getEventListeners, once } from 'node:events'
 import * as net from 'node:net'
 import { afterEach, describe, test } from 'node:test'
 import type { Listener, Socket, SocketHandlers } from '@odradek/world'
@@ -301,4 +302,25 @@ test('data received while the process was suspended is handled before timers tha
   while (clock.monotonicMs() < endMs);
   await timedOut
   assert.deepEqual(order, ['answer', 'timeout'])
+})
+
+test('a signal cancels a lookup and a TLS handshake, and is released once connected', async (t) => {
+  const server = net.createServer((socket) => socket.resume()).listen(0, '127.0.0.1')
+  t.after(() => server.close())
+  await once(server, 'listening')
+  const target = { host: '127.0.0.1', port: (server.address() as net.AddressInfo).port, timeoutMs: 10_000 }
+  const [lookup, handshake, unused] = Array.from({ length: 3 }, () => new AbortController())
+
+  const resolving = network.connect({ ...target, host: 'localhost', signal: lookup.signal })
+  lookup.abort(new Error('cancelled'))
+  await assert.rejects(resolving, /cancelled/)
+
+  const securing = network.connect({ ...target, tls: {}, signal: handshake.signal })
+  const [accepted] = await once(server, 'connection')
+  await once(accepted, 'data')
+  handshake.abort(new Error('cancelled'))
+  await Promise.all([assert.rejects(securing, /cancelled/), once(accepted, 'close')])
+
+  probes.push(new Probe(await network.connect({ ...target, signal: unused.signal })))
+  assert.deepEqual(getEventListeners(unused.signal, 'abort'), [])
 })

@@ -252,6 +252,22 @@ describe('simulated connect and listen', () => {
     await sim.complete(attempt)
   })
 
+  test('a cancelled connect rejects at once, and never reaches the server', async () => {
+    const { sim, a, b } = await scene()
+    let accepted = 0
+    await sim.complete(b.world.network.listen({ host: '', port: 1 }, () => accepted++))
+    sim.network.partition('a', 'b')
+    const controller = new AbortController()
+    const connect = () => a.world.network.connect({ host: 'b', port: 1, signal: controller.signal })
+    sim.at(500, 'cancel', () => controller.abort(new Error('cancelled')))
+    await assert.rejects(sim.complete(connect()), /cancelled/)
+
+    sim.network.heal()
+    await assert.rejects(connect(), /cancelled/)
+    await sim.advance(60_000)
+    assert.equal(accepted, 0)
+  })
+
   test('a server can refuse or stall connections', async () => {
     const { sim, a, b } = await scene()
     sim.network.refuseConnections('b')

@@ -3,6 +3,7 @@
 import type * as net from 'node:net'
 import type { ConnectOptions, Socket, World } from '../../ports.ts'
 import { createTlsError } from '../../tls-error.ts'
+import { unlessAborted } from '../../waiting.ts'
 import { NodeSocket, ReadBuffers } from '../socket.ts'
 import { knownTlsError } from './known-tls-error.ts'
 
@@ -11,7 +12,8 @@ export type SocketFactory = (target: { host: string; port: number; onConnect: ()
 
 /** The returned world has no heartbeat thread, because the thread's connections would bypass the factory. */
 export function withSocketFactory(world: World, factory: SocketFactory): World {
-  const connect = async ({ host, port, timeoutMs }: ConnectOptions): Promise<Socket> => {
+  const connect = async ({ host, port, timeoutMs, signal }: ConnectOptions): Promise<Socket> => {
+    signal?.throwIfAborted()
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const socket = factory({ host, port, onConnect: resolve })
     const fail = (code: string) => () => reject(Object.assign(new Error(`connect ${code} ${host}:${port}`), { code }))
@@ -23,7 +25,7 @@ export function withSocketFactory(world: World, factory: SocketFactory): World {
     socket.once('close', fail('ECONNRESET'))
     const timer = timeoutMs === undefined ? undefined : world.timers.schedule(timeoutMs, fail('ETIMEDOUT'))
     try {
-      await promise
+      await unlessAborted(promise, signal)
     } catch (error) {
       socket.destroy()
       throw error
