@@ -31,6 +31,13 @@ const ofBrokers = {
   'confluent.schema.registry.url': secret(
     'The addresses of the schema registry for topics with schema validation. If unset, the broker reads the topic _schemas.'
   ),
+  'odradek.acks.one.without.quorum.enable': {
+    ...flag(
+      false,
+      'Lets a leader that has lost contact with the quorum acknowledge acks=1 writes without its followers, as in Apache Kafka. If another leader was elected meanwhile, those records are lost.'
+    ),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.apply.fewer.replicas.enable': flag(
     false,
     'At startup, caps the replication factor of a declared topic at the number of nodes, so that production files work on a smaller cluster. Otherwise the topic waits for enough brokers.'

@@ -67,6 +67,7 @@ export type { CleanerSettings, LogManagerSettings } from './manager/log-settings
 export { defaultLogManagerSettings } from './manager/log-settings.ts'
 export type { FindOwner, LostRecords } from './manager/lost-records.ts'
 export { copyToStray } from './manager/stray-copy.ts'
+export { findStoredBatch } from './producers/batch-search.ts'
 export type { ProducerStateEntry } from './producers/producer-snapshot.ts'
 export { parseProducerSnapshot } from './producers/producer-snapshot.ts'
 export type { VerificationState } from './producers/producer-state.ts'

@@ -12,10 +12,11 @@ import {
   type Input,
   ProduceRequest,
   ProduceResponse,
+  RecordBatch,
   type RestoringUser
 } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
-import { type AppendResult, RecordsLoan } from '@odradek/storage'
+import { type AppendResult, findStoredBatch, RecordsLoan } from '@odradek/storage'
 import type { Pause } from '@odradek/world'
 import { ALTER, CLUSTER, forEachItem, inOrder, needs, TRANSACTIONAL_ID, topicCode, WRITE } from '../access/access.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
@@ -151,6 +152,8 @@ interface Appends {
   readonly acks: ProduceAcks
   /** One entry for each partition that is done, in the order of the request. */
   readonly responses: TopicResponse[]
+  /** Searches for late retries. They run after the acknowledgements, and complete their responses. */
+  readonly searches: (() => Promise<void>)[]
   readonly startMs: number
   readonly betweenSlices: Pause
 }
@@ -172,6 +175,7 @@ function append(
     loan: new RecordsLoan(context.releaseRequest),
     acks: new ProduceAcks(broker.replicas, timeoutMs),
     responses: [],
+    searches: [],
     startMs: clock.monotonicMs(),
     betweenSlices: scheduler.slices('appends')
   })
@@ -240,9 +244,19 @@ function acknowledge(broker: BrokerContext, appends: Appends): Outcome {
     acks.whenDone(() => {
       const nowMs = broker.world.clock.monotonicMs()
       broker.replicas.ackTimes.record(nowMs - appends.startMs, nowMs)
-      resolve(withLeaders(broker, responses, context))
+      resolve(
+        appends.searches.length === 0 ? withLeaders(broker, responses, context) : searchAndRespond(broker, appends)
+      )
     })
   )
+}
+
+async function searchAndRespond(
+  broker: BrokerContext,
+  { searches, responses, context }: Appends
+): Promise<Input<ProduceResponse>> {
+  for (const search of searches) await search()
+  return withLeaders(broker, responses, context)
 }
 
 /**
@@ -341,7 +355,11 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
     if (PRODUCER_STATE_ERRORS.has(result.errorCode) && mayBeReplaced(broker, partition)) {
       return failed(index, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     }
-    return rejected(index, result, records.length > partition.log.config.maxMessageBytes)
+    const rejection = rejected(index, result, records.length > partition.log.config.maxMessageBytes)
+    if (result.errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && request.acks === -1) {
+      acknowledgeIfStored(appends, partition, new RecordBatch(records, 0), rejection)
+    }
+    return rejection
   }
 
   const response: PartitionResponse = {
@@ -354,11 +372,47 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
   appends.acks.waits.push({
     partition,
     offset: result.lastOffset + 1,
-    isForAll: request.acks === -1 || (request.acks === 1 && mayBeReplaced(broker, partition)),
+    isForAll: needsAllReplicas(broker, partition, request.acks),
     bytes: records.length,
     onResult: (errorCode) => setAckResult(response, errorCode)
   })
   return response
+}
+
+/**
+ * Replaces a sequence error with the original offset if the batch is a late retry of a committed batch. After that error,
+ * Java's producer would retry until its delivery timeout, librdkafka would stop, and franz-go would write a duplicate.
+ */
+function acknowledgeIfStored(
+  { acks, searches }: Appends,
+  partition: Partition,
+  batch: RecordBatch,
+  response: PartitionResponse
+): void {
+  const wanted = partition.log.state.producers.locateForgotten(batch)
+  if (wanted === undefined) return
+
+  const search = async (): Promise<void> => {
+    const stored = await findStoredBatch(partition.log, wanted)
+    if (stored === undefined) {
+      // If the log has failed or was closed during the search, the next leader decides.
+      setAckResult(response, partition.checkLeader() || response.errorCode)
+      return
+    }
+    response.errorCode = ErrorCode.NONE
+    response.baseOffset = stored.baseOffset
+    response.logAppendTimeMs = stored.timestamp
+  }
+  const onResult = (errorCode: number): void => {
+    if (errorCode === ErrorCode.NONE) searches.push(search)
+    else setAckResult(response, errorCode)
+  }
+  acks.waits.push({ partition, offset: wanted.endOffset, isForAll: true, bytes: 0, onResult })
+}
+
+function needsAllReplicas(broker: BrokerContext, partition: Partition, acks: number): boolean {
+  if (acks !== 1) return acks === -1
+  return mayBeReplaced(broker, partition) && !broker.config.get('odradek.acks.one.without.quorum.enable')
 }
 
 /** True if another replica may have become the leader without this broker's knowledge. Its log then proves nothing. */

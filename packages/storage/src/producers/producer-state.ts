@@ -10,6 +10,9 @@ import { parseEndTxnMarker } from './control-record.ts'
 import { type BatchMetadata, formatProducerSnapshot, type ProducerStateEntry } from './producer-snapshot.ts'
 
 export const BATCHES_KEPT = 5
+/** Half of the sequence space. Beyond it, an equal sequence number may belong to a new batch after a wraparound. */
+export const RETRY_DISTANCE_MAX = 2 ** 30
+const INHERITED_BATCHES_MAX = 2 * BATCHES_KEPT
 const NO_EPOCH = -1
 const NO_SEQUENCE = -1
 const EPOCH_MAX = 32767
@@ -35,8 +38,24 @@ export interface VerificationState {
   lowestSequence: number
 }
 
+/** A batch whose sequence numbers precede its producer's latest batches. Only the log can show whether it is stored. */
+export interface ForgottenBatch
+  extends Pick<RecordBatch, 'producerId' | 'producerEpoch' | 'baseSequence' | 'lastSequence'> {
+  /** Its last offset if no other producer has written since. */
+  readonly lastOffsetMax: number
+  /** The end of a later batch of the producer. */
+  readonly endOffset: number
+}
+
 export class ProducerState {
   #producers = new Map<number, ProducerStateEntry>()
+  /**
+   * A producer's last batches under previous leaders. Java's client limits its requests per connection: while five wait
+   * for the old leader, it sends any number to the new one, and only then retries those five.
+   */
+  #inherited = new WeakMap<ProducerStateEntry, BatchMetadata[]>()
+  /** The leader epoch of the latest batch, and the first offset that was applied in that epoch. */
+  #leader = { epoch: NO_EPOCH, startOffset: 0 }
   /** Open transactions by first offset. */
   #ongoing: OngoingTxn[] = []
   /**
@@ -84,10 +103,28 @@ export class ProducerState {
     const entry = this.#producers.get(batch.producerId)
     if (entry === undefined || entry.producerEpoch !== batch.producerEpoch) return undefined
     const { lastSequence, baseSequence } = batch
-    return entry.batches.find(
-      (known) =>
-        known.lastSequence === lastSequence && decrementSequence(known.lastSequence, known.offsetDelta) === baseSequence
-    )
+    const isSame = (known: BatchMetadata): boolean =>
+      known.lastSequence === lastSequence && decrementSequence(known.lastSequence, known.offsetDelta) === baseSequence
+    const recent = entry.batches.find(isSame)
+    if (recent !== undefined) return recent
+
+    // Offsets advance at least as fast as sequence numbers, and do not wrap around.
+    const inherited = this.#inherited.get(entry)?.findLast(isSame)
+    if (inherited === undefined) return undefined
+    const distance = entry.batches[entry.batches.length - 1].lastOffset - inherited.lastOffset
+    return distance < RETRY_DISTANCE_MAX ? inherited : undefined
+  }
+
+  /** Where to search for a batch that is out of sequence; undefined if it cannot be a retry of a stored batch. */
+  locateForgotten({ producerId, producerEpoch, baseSequence, lastSequence }: RecordBatch): ForgottenBatch | undefined {
+    const entry = this.#producers.get(producerId)
+    if (entry?.producerEpoch !== producerEpoch || entry.batches.length === 0) return undefined
+
+    const [oldest] = entry.batches
+    const distance = decrementSequence(oldest.lastSequence, lastSequence)
+    if (distance <= oldest.offsetDelta || distance >= RETRY_DISTANCE_MAX) return undefined
+    const lastOffsetMax = oldest.lastOffset - distance
+    return { producerId, producerEpoch, baseSequence, lastSequence, lastOffsetMax, endOffset: oldest.lastOffset + 1 }
   }
 
   /** The reason to refuse a client's batch; undefined when it may be appended. */
@@ -144,7 +181,9 @@ export class ProducerState {
     if (producerEpoch !== entry.producerEpoch) {
       entry.producerEpoch = producerEpoch
       entry.batches = []
+      this.#inherited.delete(entry)
     }
+    this.#inheritBatches(entry, batch)
     const { batches } = entry
     const kept =
       batches.length === BATCHES_KEPT
@@ -161,6 +200,18 @@ export class ProducerState {
       this.#ongoing.push({ producerId: batch.producerId, firstOffset: baseOffset })
     }
     return undefined
+  }
+
+  /** Saves the producer's latest batches if `batch` is its first one under a new leader. */
+  #inheritBatches(entry: ProducerStateEntry, { partitionLeaderEpoch: epoch, baseOffset }: RecordBatch): void {
+    if (epoch !== this.#leader.epoch) this.#leader = { epoch, startOffset: baseOffset }
+    const last = entry.batches.at(-1)
+    if (last === undefined || last.lastOffset >= this.#leader.startOffset) return
+
+    // Copy the batches, because `apply` reuses their objects.
+    const copies = entry.batches.map((known) => ({ ...known }))
+    const earlier = this.#inherited.get(entry)?.filter(({ lastOffset }) => lastOffset < copies[0].lastOffset) ?? []
+    this.#inherited.set(entry, [...earlier, ...copies].slice(-INHERITED_BATCHES_MAX))
   }
 
   #producerEntry(producerId: number): ProducerStateEntry {
@@ -185,6 +236,7 @@ export class ProducerState {
     if (batch.producerEpoch !== entry.producerEpoch) {
       entry.producerEpoch = batch.producerEpoch
       entry.batches = []
+      this.#inherited.delete(entry)
     }
     const { producerId, baseOffset: lastOffset } = batch
     const firstOffset = entry.currentTxnFirstOffset
@@ -223,6 +275,8 @@ export class ProducerState {
   /** Takes over a state that was loaded from the files, and that nobody uses afterwards. */
   replace(loaded: ProducerState): void {
     this.#producers = loaded.#producers
+    this.#inherited = loaded.#inherited
+    this.#leader = loaded.#leader
     this.#ongoing = loaded.#ongoing
     this.#unreplicated = loaded.#unreplicated
     this.#ends = []
@@ -284,6 +338,7 @@ export class ProducerState {
 
   clear(offset: number): void {
     this.#producers.clear()
+    this.#leader = { epoch: NO_EPOCH, startOffset: 0 }
     this.#ongoing = []
     this.#unreplicated = []
     this.#ends = []

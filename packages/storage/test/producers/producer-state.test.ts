@@ -229,3 +229,23 @@ test('with transaction version 2 a producer that has only a marker here must beg
   )
   assert.deepEqual(codes, [undefined, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER])
 })
+
+test('the last five batches under each of the two previous leaders are recognized, however many follow', () => {
+  const loaded = new ProducerState()
+  const sequences = Array.from({ length: 80 }, (_, sequence) => sequence)
+  for (const sequence of sequences) {
+    const partitionLeaderEpoch = Math.floor(sequence / 20)
+    loaded.apply(batch(2 * sequence, sequence, { partitionLeaderEpoch, producerId: 2 }))
+    loaded.apply(batch(2 * sequence + 1, sequence, { partitionLeaderEpoch }))
+  }
+  const state = new ProducerState()
+  state.replace(loaded)
+  const findOffsets = (options: BatchOptions) =>
+    sequences.flatMap((sequence) => state.findDuplicate(batch(0, sequence, options))?.lastOffset ?? [])
+  assert.deepEqual(findOffsets({}), [71, 73, 75, 77, 79, 111, 113, 115, 117, 119, 151, 153, 155, 157, 159])
+
+  state.apply(batch(160, 0, { partitionLeaderEpoch: 3, producerId: 2, producerEpoch: 1 }))
+  assert.deepEqual(findOffsets({ producerId: 2, producerEpoch: 1 }), [160], 'a new epoch reuses the sequences')
+  state.apply(batch(2 ** 31 + 160, 54, { partitionLeaderEpoch: 3 }))
+  assert.equal(state.findDuplicate(batch(0, 55)), undefined, 'so does a wraparound')
+})

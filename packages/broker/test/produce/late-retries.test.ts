@@ -1,0 +1,80 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ErrorCode, encodeBatch, type ProduceResponse } from '@odradek/protocol'
+import { parseProducerSnapshot } from '@odradek/storage'
+import { produceHandler } from '../../src/handlers/00-produce.ts'
+import { callHandler } from '../support/virtual-handlers.ts'
+import { TOPIC_ID, VirtualNode } from '../support/virtual-node.ts'
+
+const { NONE, OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, REQUEST_TIMED_OUT } = ErrorCode
+const SEQUENCES = 2 ** 31
+
+async function openLeader(replicas: number[], settings: Record<string, string> = {}) {
+  const node = await VirtualNode.open(settings)
+  const partition = await node.addReplica({ records: 0, replicas })
+  const broker = Object.assign(node, { metadata: { isIsolated: false }, ownEndpoint: () => undefined })
+
+  /** Returns the error code and the base offset. */
+  async function produce(sequence: number, { producerId = 7, producerEpoch = 0, count = 2, acks = -1 } = {}) {
+    const producer = { producerId, producerEpoch, baseSequence: sequence % SEQUENCES }
+    const values = Array.from({ length: count }, () => ({ value: 'v'.repeat(10_000) }))
+    const records = encodeBatch({ ...producer, timestamp: node.world.clock.now(), records: values })
+    const topicData = [{ topicId: TOPIC_ID, partitionData: [{ index: 0, records }] }]
+    const response = callHandler<ProduceResponse>(produceHandler, broker, {
+      acks,
+      transactionalId: null,
+      timeoutMs: 1000,
+      topicData
+    })
+    await node.world.advance(1000)
+    const { errorCode, baseOffset } = (await response).responses[0].partitionResponses[0]
+    return [errorCode, baseOffset]
+  }
+  return { broker, partition, log: partition.log, produce }
+}
+
+for (const first of [0, 40, SEQUENCES - 7]) {
+  test(`after a snapshot is loaded, exactly the stored batches from sequence ${first} on are acknowledged`, async () => {
+    const { log, produce } = await openLeader([1])
+    for (let index = 0; index < 20; index++) {
+      await produce(first + 2 * index)
+      await produce(first + 2 * index, { producerId: 8 })
+    }
+    const { producers } = log.state
+    producers.load(parseProducerSnapshot(producers.snapshot()) ?? assert.fail(), 80)
+
+    for (let index = 0; index < 20; index++) assert.deepEqual(await produce(first + 2 * index), [NONE, 4 * index])
+    const refused = [OUT_OF_ORDER_SEQUENCE_NUMBER, -1]
+    assert.deepEqual(await produce(first + SEQUENCES - 2), refused, 'before the first batch')
+    assert.deepEqual(await produce(first + 42), refused, 'after a gap')
+    assert.deepEqual(await produce(first, { count: 3 }), refused, 'another length')
+    assert.equal(log.logEndOffset, 80)
+
+    await produce(0, { producerEpoch: 1, count: 50 })
+    await produce(50, { producerEpoch: 1 })
+    producers.load(parseProducerSnapshot(producers.snapshot()) ?? assert.fail(), 132)
+    assert.deepEqual(await produce(first, { producerEpoch: 1 }), refused, 'stored in an earlier epoch')
+    assert.deepEqual(await produce(first), [INVALID_PRODUCER_EPOCH, -1])
+  })
+}
+
+test('a late retry is acknowledged only when it is committed', async () => {
+  const { partition, produce } = await openLeader([1, 2])
+  for (let index = 0; index < 8; index++) await produce(2 * index)
+  assert.deepEqual(await produce(2), [REQUEST_TIMED_OUT, -1])
+
+  partition.onFollowerFetch({ replicaId: 2, brokerEpoch: 200, fetchOffset: 16, logStartOffset: 0 })
+  assert.deepEqual(await produce(2), [NONE, 2])
+})
+
+test('without a quorum and followers, acks=1 succeeds only with odradek.acks.one.without.quorum.enable', async () => {
+  for (const isEnabled of [false, true]) {
+    const { broker, produce } = await openLeader(
+      [1, 2],
+      isEnabled ? { 'odradek.acks.one.without.quorum.enable': 'true' } : {}
+    )
+    broker.metadata.isIsolated = true
+    assert.deepEqual(await produce(0, { acks: 1 }), [isEnabled ? NONE : REQUEST_TIMED_OUT, 0])
+    assert.deepEqual(await produce(2), [REQUEST_TIMED_OUT, 2])
+  }
+})
