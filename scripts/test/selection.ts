@@ -1,6 +1,6 @@
 // Decides which test files a command line of `npm test` runs.
-import { statSync } from 'node:fs'
-import { isAbsolute, join, relative } from 'node:path'
+import { readFileSync, statSync } from 'node:fs'
+import { isAbsolute, join, posix, relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { AREAS, findArea, isInArea } from './areas.ts'
 import { KINDS, root, testKind, withSlashes } from './test-files.ts'
@@ -78,9 +78,16 @@ function matchFiles(word: string, allFiles: readonly string[]): string[] {
 
   const isSourceFile = statSync(join(root, path), { throwIfNoEntry: false })?.isFile()
   const area = isSourceFile ? findArea(path) : AREAS.find((name) => name === path)
-  const files = allFiles.filter((file) => (area === undefined ? file.includes(path) : isInArea(file, area)))
+  const isNamed = (file: string) => (area === undefined ? file.includes(path) : isInArea(file, area))
+  const files = allFiles.filter((file) => isNamed(file) || (isSourceFile && listImportedPaths(file).includes(path)))
   if (files.length === 0) throw new Error(`"${word}" matches no area and no test file.`)
   return files
+}
+
+/** Only direct imports by path, because almost every test reaches almost every source file indirectly. */
+function listImportedPaths(file: string): string[] {
+  const imports = readFileSync(join(root, file), 'utf8').matchAll(/\b(?:from|import)[\s(]+'(\.[^']+)'/g)
+  return Array.from(imports, ([, specifier]) => posix.join(posix.dirname(file), specifier))
 }
 
 function parseKinds(text: string | undefined): readonly string[] {

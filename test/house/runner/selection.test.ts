@@ -45,10 +45,19 @@ for (const [source, area, distantTest] of [
   ['deploy/helm/odradek/values.yaml', 'deploy', 'test/deploy/shipped.e2e.ts']
 ]) {
   test(`a source file of the area ${area} selects the whole area`, () => {
-    assert.deepEqual(select(source), select(area))
+    assert.deepEqual(missingFrom(select(source).files, select(area).files), [])
     assert.ok(select(source).files.includes(distantTest))
   })
 }
+
+test('a source file also selects the tests of other areas that import it directly', () => {
+  const outsideArea = (source: string) => missingFrom(select(String(findArea(source))).files, select(source).files)
+  assert.deepEqual(outsideArea('packages/world/src/node/tls/tls-server.ts'), [
+    'packages/world/test/node/tls-server.test.ts'
+  ])
+  // The tests of the previous release import this file only through their runner.
+  assert.deepEqual(outsideArea('scripts/test/batches.ts'), [])
+})
 
 test('a test file selects only itself, and any other word matches paths', () => {
   assert.deepEqual(select('test/queue/apache.e2e.ts').files, ['test/queue/apache.e2e.ts'])
