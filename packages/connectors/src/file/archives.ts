@@ -1,5 +1,5 @@
-// Streaming decoders for compressed log files. Node provides gzip and zstd. The xz and bzip2 libraries are optional
-// dependencies, which are loaded for the first such file.
+// Streaming decoders for compressed log files. Node provides gzip and zstd. The xz and bzip2 libraries are loaded
+// for the first such file.
 import { createRequire } from 'node:module'
 import { pipeline, type Transform } from 'node:stream'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
@@ -30,7 +30,7 @@ function load<Module>(name: string, file = ''): Module {
   try {
     return createRequire(import.meta.url)(name + file)
   } catch (cause) {
-    throw new Error(`this format requires an optional package: npm install ${name}`, { cause })
+    throw new Error(`this format requires a package that is missing: npm install ${name}`, { cause })
   }
 }
 
