@@ -2,7 +2,7 @@
 // blocks it, or the member makes no progress. Offsets alone cannot show the last cause, because transaction markers
 // also occupy offsets and every working group has some lag. The check therefore requires an old unread record, and a
 // committed offset that stays unchanged for longer than the usual commit interval.
-import { topicPartitionKey } from '@odradek/base'
+import { TRANSACTION_STATE_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { CallOptions, GroupListing } from '@odradek/client'
 import type { Clients, Partition } from '../cluster/clients.ts'
 import { describeGroup, firstCause, type Group, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
@@ -191,11 +191,22 @@ async function withRecords(clients: Clients, groups: readonly GroupStatus[]): Pr
     .filter((one) => !isBlocked(one) && (one.end ?? 0) - one.from <= 100)
   const empty = new Set<LaggingPartition>()
   for (const one of unsure.slice(0, PROBES_MAX)) {
-    if ((await readFirstTimestamp(clients, one)) === undefined) empty.add(one)
+    if (!(await hasUnreadRecord(clients, one))) empty.add(one)
   }
   return groups
     .map((group) => ({ ...group, waiting: group.waiting.filter((one) => !empty.has(one)) }))
     .filter(({ waiting }) => waiting.length > 0)
+}
+
+/** Without the Read permission, every offset counts, except the one marker that follows a transaction's last record. */
+async function hasUnreadRecord(clients: Clients, lagging: LaggingPartition): Promise<boolean> {
+  try {
+    return (await readFirstTimestamp(clients, lagging)) !== undefined
+  } catch (error) {
+    if (firstCause(error).code !== 'TOPIC_AUTHORIZATION_FAILED') throw error
+    if (lagging.committedEnd - lagging.from > 1) return true
+    return !(await clients.admin.listTopics({ listInternal: true })).has(TRANSACTION_STATE_TOPIC)
+  }
 }
 
 /** The timestamp of the first committed record that the group has not read. */

@@ -88,6 +88,32 @@ scenario('groups that are closed or have no coordinator are not called healthy',
   assert.match(await unchecked(site), /no coordinator.*start broker 2/)
 })
 
+for (const [isTransactional, offset, isReported] of [
+  [false, 0, true],
+  [true, 0, true],
+  [true, 1, false]
+] as const) {
+  const position = `${isReported ? 'before' : 'after'} a ${isTransactional ? 'transactional' : 'plain'} record`
+  scenario(`a group ${position} is checked without the Read permission`, WITH_ACLS, async (site) => {
+    await using producer = site.kafka.producer(isTransactional ? { transactionalId: 'shop' } : {})
+    const send = () => producer.send(TOPIC, { partition: 0, value: 'tea' })
+    await (isTransactional ? producer.transaction(send) : send())
+    const consumer = site.kafka.consumer({ groupId: 'billing' })
+    consumer.subscribe([TOPIC])
+    await consumer.poll({ timeoutMs: 5000 })
+    await consumer.close()
+    await site.clients.admin.alterConsumerGroupOffsets('billing', [{ ...START, offset }])
+    await deny(site, { resourceType: 'TOPIC', resourceName: TOPIC, operation: 'READ' })
+
+    const { findings, unknown } = await examineCluster(site.clients)
+    assert.deepEqual(unknown, [])
+    assert.equal(
+      findings.some(({ check }) => check === 'groups-without-members'),
+      isReported
+    )
+  })
+}
+
 scenario('a slow broker is not taken for Apache Kafka', { brokers: 1, isCombined: true }, async (site) => {
   // Every response of the broker takes up to three seconds.
   let isSlow = true
