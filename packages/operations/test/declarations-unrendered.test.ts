@@ -99,6 +99,47 @@ test('sources that cannot affect a declared resource are accepted', () => {
   }
 })
 
+test('a transformer is refused only if it can change what would be applied', () => {
+  const named = {
+    'user.yaml': document('KafkaTopic', { spec: { topicName: 'orders' } }),
+    d: document('Deployment', {})
+  }
+  const unnamed = { 'user.yaml': document('KafkaTopic', {}) }
+  const replacing = (kind: string) =>
+    `replacements: [{ source: { kind: KafkaTopic }, targets: [{ select: { kind: ${kind} } }] }]`
+  const cases: [string, Files, boolean][] = [
+    ['namePrefix: prod-', named, true],
+    ['nameSuffix: -prod', { ...named, ...secret('unused') }, true],
+    ['namePrefix: ""', unnamed, true],
+    ['namePrefix: prod-', unnamed, false],
+    ['nameSuffix: -prod', { 'user.yaml': connector('a').c }, false],
+    [replacing('Deployment'), named, true],
+    [replacing('KafkaTopic'), named, false],
+    [replacing('null'), named, false],
+    ['patches: [{ patch: x, target: { kind: Secret } }]', named, true],
+    ['patches: [{ patch: x, target: { kind: Secret } }]', {}, false],
+    ['secretGenerator: [{ name: database, behavior: merge }]', named, true]
+  ]
+  for (const [text, files, isAccepted] of cases) {
+    const read = () => parse({ ...files, ...kustomization(text) })
+    if (isAccepted) assert.doesNotThrow(() => assert.deepEqual(read().topics, parse(files).topics), text)
+    else assert.throws(read, /kubectl kustomize/, text)
+  }
+})
+
+test('a kustomization affects only the resources that it includes', () => {
+  const read = (resources: string, base = 'd') =>
+    parse({
+      'web/kustomization.yaml': `namePrefix: web-\nresources: [${resources}]`,
+      'base/kustomization.yaml': `resources: [${base}]`,
+      'base/d': document('Deployment', {})
+    })
+  assert.equal(read('../base').users[0].name, 'ann')
+  assert.throws(() => read('../user.yaml'), /kubectl kustomize/)
+  assert.throws(() => read('../base', '../user.yaml, ../web'), /kubectl kustomize/)
+  assert.throws(() => read('../../unread'), /kubectl kustomize/)
+})
+
 test('a password that only resembles a placeholder is accepted', () => {
   for (const value of ['$ecret', 'a{{b', 'ENC[x]', 'a<b>', '$3CR3T_26', `\${9x!k}`, '$(4u)', '<x7Kq92mZ>', '{{7#k}}'])
     assert.equal(parse(secret(value)).users[0].password, value)
