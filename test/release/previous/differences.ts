@@ -1,16 +1,25 @@
 // Where the current code deliberately differs from the tests of the latest release. Empty both lists after a release.
 
-interface TestName {
+export interface TestName {
   readonly file: string
   readonly title: string
 }
 
-/** A test of the release that expects a wrong result. It must fail now. */
-export interface Difference extends TestName {
-  readonly reason: string
-  /** The current test that shows that the old result was wrong. */
+/** The only results that may change. Behaviour that was merely worse stays, and the better one gets an option. */
+type WrongResult =
+  | { readonly kind: 'lost-data' | 'granted-access' | 'false-outcome' }
+  | { readonly kind: 'contradicted-manual'; readonly manual: { readonly page: string; readonly quote: string } }
+
+export type Correction = WrongResult & {
+  /**
+   * A current test that shows the wrong result by failing an assertion with the released code. Its file is copied into
+   * the release, so it can import only what the release has.
+   */
   readonly proof: TestName
 }
+
+/** A test of the release that expects a wrong result. It must fail now. */
+export type Difference = TestName & Correction & { readonly reason: string }
 
 /** Replaces the text of a message in a file of the release. Its tests must still pass. */
 export interface Rewording {

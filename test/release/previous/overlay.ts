@@ -8,7 +8,7 @@ import { fixtureFolder, ROOT } from '../releases.ts'
 import type { Rewording } from './differences.ts'
 import { analyzeModule, collectPublicTest, HARNESS_FILES, type PublicNames } from './selection.ts'
 
-const FROM_RELEASE = ['test', ':(glob)packages/*/test/**', 'examples', 'docs', 'scripts']
+const FROM_RELEASE = ['test', ':(glob)packages/*/test/**', 'examples', 'docs', 'scripts', 'README.md', 'tsconfig.json']
 const FROM_CHECKOUT = ['{node_modules,package.json,lib,bin,config}', 'packages/*/{src,bin,package.json}']
 
 export const hasCommit = (commit: string): boolean =>
@@ -19,9 +19,13 @@ export interface Overlay {
   readonly commit: string
 }
 
+export function extractRelease({ folder, commit }: Overlay, paths: readonly string[]): void {
+  execFileSync('git', ['archive', `--output=${join(folder, 'release.tar')}`, commit, ...paths], { cwd: ROOT })
+  execFileSync('tar', ['-xf', 'release.tar'], { cwd: folder })
+}
+
 export function createOverlay({ folder, commit }: Overlay, rewordings: readonly Rewording[]): void {
-  execFileSync('git', ['archive', `--output=${join(folder, 'tests.tar')}`, commit, ...FROM_RELEASE], { cwd: ROOT })
-  execFileSync('tar', ['-xf', 'tests.tar'], { cwd: folder })
+  extractRelease({ folder, commit }, FROM_RELEASE)
   for (const path of [...globSync(FROM_CHECKOUT, { cwd: ROOT }), ...HARNESS_FILES]) {
     rmSync(join(folder, path), { force: true })
     mkdirSync(dirname(join(folder, path)), { recursive: true })

@@ -8,8 +8,21 @@ export interface Outcome {
   readonly failures: readonly { readonly title: string; readonly error: string }[]
 }
 
-export const OUTCOME_PREFIX = 'outcome of a file: '
+const OUTCOME_PREFIX = 'outcome of a file: '
 export const LATE_ERROR_PREFIX = 'error outside of a test: '
+export const REPORTER_OPTION = `--test-reporter=${import.meta.url}`
+export const SPAWN_OPTIONS = {
+  // With NODE_TEST_CONTEXT, the child would ignore its reporter.
+  env: { ...process.env, NODE_TEST_CONTEXT: undefined, SEEDS: '1' },
+  encoding: 'utf8',
+  maxBuffer: 2 ** 28,
+  timeout: 15 * 60_000
+} as const
+
+export function parseOutcomes(stdout: string): Outcome[] {
+  const lines = stdout.split('\n').filter((line) => line.startsWith(OUTCOME_PREFIX))
+  return lines.map((line) => JSON.parse(line.slice(OUTCOME_PREFIX.length)))
+}
 
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   let passedCount = 0

@@ -18,5 +18,7 @@ export const TIERS = {
     'packages/rest-server/test/{following,returning-users}.sim.ts',
     'test/client/{*.test,edge-cases.sim}.ts',
     'test/rest/*.test.ts'
-  ]
+  ],
+  /** These run the examples in the release's own guides. They are part of the full suite, outside that budget. */
+  guides: ['test/house/guides.e2e.ts', 'test/client/guide.e2e.ts']
 }

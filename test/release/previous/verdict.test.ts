@@ -1,31 +1,33 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { findProblems } from './verdict.ts'
+import { findProblems, findProofProblems } from './verdict.ts'
 
-const listed = [{ file: 'a.ts', title: 'old', reason: 'It lost a job', proof: { file: 'b.ts', title: 'new' } }]
-const proof = "test('new', () => {})"
+const listed = ['old']
 
 const CASES = [
   { name: 'passing tests are accepted', problems: [] },
-  { name: 'a listed failure with its proof is accepted', failed: ['old'], listed, proof, problems: [] },
-  { name: 'another failure is reported', failed: ['old', 'other'], listed, proof, problems: ['"other" fails: boom'] },
-  { name: 'a stale entry is reported', listed, proof, problems: ['"old" is listed, but does not fail'] },
-  {
-    name: 'a missing proof is reported',
-    failed: ['old'],
-    listed,
-    proof: "test('newer')",
-    problems: ['b.ts has no test "new"']
-  },
+  { name: 'a listed failure is accepted', failed: ['old'], listed, problems: [] },
+  { name: 'another failure is reported', failed: ['old', 'other'], listed, problems: ['"other" fails: boom'] },
+  { name: 'a stale entry is reported', listed, problems: ['"old" is listed, but does not fail'] },
   { name: 'a file without tests is reported', passedCount: 0, problems: ['No test ran'] }
 ]
 
-for (const { name, passedCount = 1, failed = [], listed = [], proof, problems } of CASES) {
+for (const { name, passedCount = 1, failed = [], listed = [], problems } of CASES) {
   test(name, () => {
     const failures = failed.map((title) => ({ title, error: 'boom' }))
-    assert.deepEqual(
-      findProblems({ passedCount, failures }, listed, () => proof),
-      problems
-    )
+    assert.deepEqual(findProblems({ passedCount, failures }, listed), problems)
   })
 }
+
+test('a proof must fail an assertion with the released code, and pass with the current code', () => {
+  const results = Object.entries({
+    passes: { passedCount: 1, failures: [] },
+    missing: { passedCount: 0, failures: [] },
+    asserts: { passedCount: 0, failures: [{ title: 'proof', error: 'AssertionError [ERR_ASSERTION]: 4 !== 5' }] },
+    throws: { passedCount: 0, failures: [{ title: 'proof', error: 'TypeError: logout is not a function' }] }
+  })
+  const accepted = results.flatMap(([before, released]) =>
+    results.flatMap(([now, current]) => (findProofProblems({ released, current }).length === 0 ? [[before, now]] : []))
+  )
+  assert.deepEqual(accepted, [['asserts', 'passes']])
+})
