@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { globSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { findCircles, findImportCircles } from '../../scripts/check/circles.ts'
@@ -62,26 +62,20 @@ test('a removed declaration is reported, of a package of the repository and of n
   }
 })
 
-test('ARCHITECTURE.md draws no arrow that is not in the sources', () => {
-  const [, drawing] = readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8').split('```mermaid')
-  const arrows = drawing
-    .split('```')[0]
-    .split('\n')
-    .map((line) =>
-      line
-        .replaceAll(/\["[^"]*"\]/g, '')
-        .split('-->')
-        .map((name) => name.trim().replace('serdes', 'schema-registry'))
-    )
-    .flatMap((names) => names.slice(1).map((to, index) => [names[index], to]))
-  assert.ok(arrows.length > 20)
-  for (const [from, to] of arrows) {
-    const files = globSync(`packages/${from}/src/**/*.ts`, { cwd: root })
-    assert.ok(
-      files.some((file) => readFileSync(join(root, file), 'utf8').includes(`'@odradek/${to}`)),
-      `${from} --> ${to}`
-    )
-  }
+const architecture = readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8')
+
+test('ARCHITECTURE.md shows every package in its layer', () => {
+  const shown = [...architecture.matchAll(/^\| (\d+) \|(.*)/gm)].flatMap(([, layer, cells]) =>
+    Array.from(cells.matchAll(/`(.+?)`/g), ([, name]) => `${layer} ${name}`)
+  )
+  const defined = Object.entries(layers).map(([name, { layer }]) => `${layer} ${name}`)
+  assert.deepEqual(shown.sort(), defined.sort())
+})
+
+test('the source files that ARCHITECTURE.md names exist', () => {
+  const files = architecture.match(/(?<=`)[\w-]+\/src\/[\w/-]+\.ts/g) ?? []
+  assert.ok(files.length > 10)
+  for (const file of files) assert.ok(existsSync(join(root, 'packages', file)), file)
 })
 
 const entriesOf = (name: string) => (name === '@odradek/world' ? ['.', './node'] : ['.'])
