@@ -21,6 +21,7 @@ export class RepeatedTask {
   readonly #subject: string
   readonly #work: Work
   readonly #signal: AbortSignal
+  #firstFailureMs = 0
   #loggedMs: number | undefined
   #failures = 0
   /** Undefined during the work. */
@@ -76,11 +77,13 @@ export class RepeatedTask {
 
   #onFailure(error: unknown): void {
     const { world, log } = this.#services
-    const now = world.clock.now()
-    this.heldUp = { sinceMs: this.heldUp?.sinceMs ?? now, reason: errorText(error) }
-    const { sinceMs, reason } = this.heldUp
-    if (now - sinceMs < GRACE_MS || now - (this.#loggedMs ?? Number.NEGATIVE_INFINITY) < REMINDER_MS) return
+    const now = world.clock.monotonicMs()
+    if (this.heldUp === undefined) this.#firstFailureMs = now
+    this.heldUp = { sinceMs: this.heldUp?.sinceMs ?? world.clock.now(), reason: errorText(error) }
+    const { reason } = this.heldUp
+    const heldUpMs = now - this.#firstFailureMs
+    if (heldUpMs < GRACE_MS || now - (this.#loggedMs ?? Number.NEGATIVE_INFINITY) < REMINDER_MS) return
     this.#loggedMs = now
-    log.log('WARN', 'heldUp', `${this.#subject} is held up for ${Math.round((now - sinceMs) / 1000)} s: ${reason}`)
+    log.log('WARN', 'heldUp', `${this.#subject} is held up for ${Math.round(heldUpMs / 1000)} s: ${reason}`)
   }
 }

@@ -82,7 +82,7 @@ export function beginEpoch(
 
 /** Returns false while the group's assignment interval has not elapsed. */
 export function mayAssign(state: GroupState, group: ConsumerGroup): boolean {
-  return state.now - group.targetTimestampMs >= state.consumerSettings(group.groupId).assignmentIntervalMs
+  return state.assignmentAgeMs(group) >= state.consumerSettings(group.groupId).assignmentIntervalMs
 }
 
 /**
@@ -103,7 +103,7 @@ export function resolveTopics(
   if (!isWanted || state.environment.timers.has(matchTimer(group.groupId, regex)))
     return new SubscribedTopics(image, known)
   const match = new RegexMatch(regex, image, maySee)
-  state.metadataCache.recordRegexMatch(group, regex, image, state.now)
+  state.metadataCache.recordRegexMatch(group, regex, image, state.environment.monotonicMs())
   if (!match.advance()) {
     continueMatch(state, group.groupId, match)
     return new SubscribedTopics(image, known)
@@ -119,7 +119,9 @@ function isDue(state: GroupState, group: ConsumerGroup, image: MetadataImage, re
   const last = state.metadataCache.lastMatch(group, regex)
   if (last === undefined) return true
   const isStale = last.topicIds !== image.topicIds || last.acls !== image.acls || !group.regexes.has(regex)
-  return state.now - last.atMs >= (isStale ? REGEX_INTERVAL_MS : state.config.consumer.regexRefreshMs)
+  return (
+    state.environment.monotonicMs() - last.atMs >= (isStale ? REGEX_INTERVAL_MS : state.config.consumer.regexRefreshMs)
+  )
 }
 
 function matchTimer(groupId: string, regex: string): string {

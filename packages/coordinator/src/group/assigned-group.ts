@@ -9,6 +9,8 @@ export abstract class AssignedGroup<Member, Target> {
   readonly groupId: string
   readonly members: TimelineMap<string, Member>
   readonly targets: TimelineMap<string, Target>
+  /** `targetTimestampMs` on the monotonic clock. The group store sets it during replay. */
+  readonly assignedAtMs: TimelineCell<number>
   readonly #epoch: TimelineCell<number>
   readonly #metadataHash: TimelineCell<bigint>
   readonly #targetEpoch: TimelineCell<number>
@@ -18,6 +20,7 @@ export abstract class AssignedGroup<Member, Target> {
     this.groupId = groupId
     this.members = new TimelineMap(registry)
     this.targets = new TimelineMap(registry)
+    this.assignedAtMs = new TimelineCell(registry, -Infinity)
     this.#epoch = new TimelineCell(registry, FIRST_EPOCH)
     this.#metadataHash = new TimelineCell(registry, 0n)
     this.#targetEpoch = new TimelineCell(registry, FIRST_EPOCH)

@@ -12,6 +12,7 @@ import type { ShardEnvironment } from '../runtime/shard.ts'
 import { type NodeMemory, ShardMemory } from '../runtime/state-memory.ts'
 import type { ShareStateStore } from '../share-state/share-coordinator.ts'
 import { StreamsSoftStates } from '../streams/soft-state.ts'
+import type { AssignedGroup } from './assigned-group.ts'
 import {
   ALL_METADATA_BYTES_MAX,
   type ConsumerGroupSettings,
@@ -79,7 +80,7 @@ export class GroupState {
     this.environment = environment
     this.config = config
     this.metrics = metrics
-    this.groups = new GroupStore(environment.registry)
+    this.groups = new GroupStore(environment.registry, environment.toMonotonicMs)
     this.memory = new ShardMemory(environment.registry)
     this.#nodeMemory = nodeMemory
     this.streams = new StreamsSoftStates({
@@ -128,6 +129,11 @@ export class GroupState {
 
   get now(): number {
     return this.environment.now()
+  }
+
+  /** The time since the group's last target assignment. */
+  assignmentAgeMs({ assignedAtMs }: Pick<AssignedGroup<unknown, unknown>, 'assignedAtMs'>): number {
+    return this.environment.monotonicMs() - assignedAtMs.get()
   }
 
   /** The group of any type, at a committed offset if one is given. */

@@ -28,8 +28,10 @@ export class GroupStore {
   readonly #registry: SnapshotRegistry
   readonly #groups: TimelineMap<string, StoredGroup>
   readonly #memberBytes: TimelineCell<number>
+  readonly #toMonotonicMs: (timestampMs: number) => number
 
-  constructor(registry: SnapshotRegistry) {
+  constructor(registry: SnapshotRegistry, toMonotonicMs = (timestampMs: number) => timestampMs) {
+    this.#toMonotonicMs = toMonotonicMs
     this.#registry = registry
     this.#groups = new TimelineMap(registry)
     this.#memberBytes = new TimelineCell(registry, 0)
@@ -99,7 +101,10 @@ export class GroupStore {
     if (this.#groups.get(record.groupId) !== group) this.#groups.set(record.groupId, group)
     const mayAddMember = record.part === 'held' && !group.members.has(record.of)
     if (record.part !== 'member' && !mayAddMember) {
+      const { targetTimestampMs } = group
       group.replay(record)
+      if (group.targetTimestampMs !== targetTimestampMs)
+        group.assignedAtMs.set(this.#toMonotonicMs(group.targetTimestampMs))
       return
     }
     const before = estimateBytes(group.members.get(record.of))

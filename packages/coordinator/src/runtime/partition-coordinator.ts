@@ -117,6 +117,8 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
       },
       logger: world.logger,
       now: () => world.clock.now(),
+      monotonicMs: () => world.clock.monotonicMs(),
+      toMonotonicMs: (timestampMs) => world.clock.monotonicMs() - Math.max(0, world.clock.now() - timestampMs),
       randomBytes: (size) => world.random.bytes(size)
     })
   }

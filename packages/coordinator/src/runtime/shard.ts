@@ -79,6 +79,13 @@ export interface ShardEnvironment<Rec> {
   readonly logger: Logger
   /** Wall clock, ms since the epoch. */
   now(): number
+  /** The clock for intervals. */
+  monotonicMs(): number
+  /**
+   * Converts a record's timestamp when it is replayed, so that later steps of the wall clock do not change its age. A
+   * timestamp in the future counts as now.
+   */
+  toMonotonicMs(timestampMs: number): number
   randomBytes(size: number): Buffer
 }
 

@@ -221,7 +221,7 @@ function assign(
   { members, member, epoch, records }: Change & { readonly member: ShareMember; readonly epoch: number }
 ): { targetEpoch: number; target: Partitions } {
   const { groupId } = group
-  const isEarly = state.now - group.targetTimestampMs < state.shareSettings(groupId).assignmentIntervalMs
+  const isEarly = state.assignmentAgeMs(group) < state.shareSettings(groupId).assignmentIntervalMs
   if (epoch === group.targetEpoch || isEarly)
     return { targetEpoch: group.targetEpoch, target: group.targetAssignment(member.memberId) }
 

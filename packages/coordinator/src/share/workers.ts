@@ -35,6 +35,6 @@ export function workerIntervalMs(state: GroupState, group: ShareGroup, member: S
   if (hasAllPartitions) return heartbeatIntervalMs
 
   const hasNewEpoch = group.members.get(member.memberId)?.epoch !== member.epoch
-  const waitedMs = hasNewEpoch ? 0 : state.now - group.targetTimestampMs
+  const waitedMs = hasNewEpoch ? 0 : state.assignmentAgeMs(group)
   return Math.min(heartbeatIntervalMs, Math.max(SHORT_INTERVAL_MS_MIN, Math.ceil(waitedMs / 8)))
 }

@@ -112,7 +112,7 @@ export function assign(
   if (timers.has(delayTimer(groupId)))
     return { targetEpoch, target: NO_TASKS, delay: 'More members are expected to join.' }
   if (epoch === targetEpoch) return { targetEpoch, target: group.targetAssignment(storedId) }
-  if (state.now - group.targetTimestampMs < assignmentIntervalMs)
+  if (state.assignmentAgeMs(group) < assignmentIntervalMs)
     return { targetEpoch, target: group.targetAssignment(storedId), delay: 'Tasks were assigned a moment ago.' }
   const others = group.membersExcept(member.memberId, storedId).map((other) => assignable(state, group, other))
   const own = { ...assignable(state, group, member), current: group.targetAssignment(storedId) }

@@ -70,6 +70,8 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
   readonly #nextProducerId: () => number | Promise<number>
   readonly #transactionVersion: () => number
   readonly #producerIdMin: (() => number) | undefined
+  /** The monotonic time at which each open transaction times out. */
+  readonly #deadlinesMs: TimelineMap<string, number>
   /** Decided transactions whose markers are being written. */
   readonly #finishing = new Map<string, TransactionMetadata>()
   /** Requests that wait for the end of a transaction, by transactional id. */
@@ -82,6 +84,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
   constructor(environment: ShardEnvironment<TransactionRecord>, options: TransactionShardOptions) {
     this.environment = environment
     this.transactions = new TimelineMap(environment.registry)
+    this.#deadlinesMs = new TimelineMap(environment.registry)
     this.memory = new ShardMemory(environment.registry)
     this.#config = options.config
     this.#markers = options.markers
@@ -104,6 +107,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     _producerEpoch: number,
     { transactionalId, metadata }: TransactionRecord
   ): void {
+    this.#replayDeadline(transactionalId, metadata)
     if (metadata === null) {
       this.transactions.delete(transactionalId)
       this.memory.remove(transactionalId)
@@ -112,6 +116,18 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
 
     const before = this.transactions.set(transactionalId, metadata)
     this.memory.add(transactionalId, partitionBytes(metadata) - partitionBytes(before))
+  }
+
+  #replayDeadline(transactionalId: string, metadata: TransactionMetadata | null): void {
+    if (metadata?.state !== 'Ongoing') {
+      this.#deadlinesMs.delete(transactionalId)
+      return
+    }
+
+    // Compaction may have removed the records between two transactions.
+    const before = this.transactions.get(transactionalId)
+    if (before?.state === 'Ongoing' && before.startMs === metadata.startMs) return
+    this.#deadlinesMs.set(transactionalId, this.environment.toMonotonicMs(metadata.startMs) + metadata.timeoutMs)
   }
 
   /** Records of this topic never belong to a transaction. */
@@ -252,9 +268,10 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
 
   #abortTimedOut(): TransactionResult<void> {
     const now = this.environment.now()
+    const monotonicMs = this.environment.monotonicMs()
     const records: TransactionRecord[] = []
     for (const [transactionalId, metadata] of this.transactions.entries()) {
-      if (metadata.state !== 'Ongoing' || metadata.startMs + metadata.timeoutMs >= now) continue
+      if ((this.#deadlinesMs.get(transactionalId) ?? Infinity) >= monotonicMs) continue
 
       const id = JSON.stringify(transactionalId)
       this.environment.logger.log(
