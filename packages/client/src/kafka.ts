@@ -107,6 +107,7 @@ export class Kafka implements AsyncDisposable {
   readonly #security: TypedSecurity
   readonly #brokers: string
   readonly #generation = new KnownGeneration()
+  readonly #silentAddresses = new Set<string>()
   readonly #findBrokers: FindBrokers | undefined
   readonly #socketFactory: SocketFactory | undefined
   readonly #clients = new Set<Closeable>()
@@ -202,7 +203,12 @@ export class Kafka implements AsyncDisposable {
 
     // A client with its own bootstrap addresses may connect to another cluster, so it does not share the generation.
     const generation = String(options.brokers) === this.#brokers ? this.#generation : undefined
-    const cluster = new Cluster({ ...options, findBrokers: this.#findBrokers, generation })
+    const cluster = new Cluster({
+      ...options,
+      findBrokers: this.#findBrokers,
+      generation,
+      silentAddresses: this.#silentAddresses
+    })
     startTelemetry(cluster, settings)
     return cluster
   }

@@ -671,7 +671,7 @@ export class RaftNode {
       .then(
         (response) => this.#onResponse(id, to, response),
         (error: unknown) => {
-          if (!this.#isLeaving) this.#peerLog.onSilent(this.#peerName(to), error)
+          if (!this.#isLeaving) this.#peerLog.onSilent(this.#peerName(to), error, this.leaderlessMs)
           const cause = error instanceof Error ? (error.cause as { code?: unknown } | undefined) : undefined
           this.#step({ type: 'failed', id, isRefused: cause?.code === 'ECONNREFUSED' })
         }

@@ -4,6 +4,8 @@
 
 import { assert } from '@odradek/base'
 import {
+  DescribeGroupsRequest,
+  DescribeGroupsResponse,
   ErrorCode,
   HeartbeatRequest,
   HeartbeatResponse,
@@ -146,10 +148,18 @@ export class ClassicSession {
     await cluster.call(this.target, LeaveGroupRequest, LeaveGroupResponse, body, options)
   }
 
-  #warnOfSlowJoin(): void {
+  /** A slow broker or a long initial delay also slows a join, so the coordinator is asked for the members. */
+  async #warnOfSlowJoin(): Promise<void> {
     const { cluster, groupId, sessionTimeoutMs } = this.#options
     // An unreachable broker is reported by a separate warning.
     if (cluster.obstacle !== undefined) return
+
+    // The join blocks the coordinator's connection, so this request uses the broker's other one.
+    const node = await cluster.coordinator('group', groupId)
+    const { groups } = await cluster.attempt({ node }, DescribeGroupsRequest, DescribeGroupsResponse, {
+      groups: [groupId]
+    })
+    if (this.member.phase !== 'joining' || !groups.some(({ members }) => members.length > 1)) return
 
     const message = `The group ${groupId} waits for another member to rejoin. A member that ended without close() is awaited until its session times out (session.timeout.ms, here ${sessionTimeoutMs})`
     warnAsConsumer(cluster, message)
@@ -179,7 +189,7 @@ export class ClassicSession {
       reason: member.reason.slice(0, REASON_LENGTH_MAX)
     }
 
-    const slow = cluster.world.timers.schedule(SLOW_JOIN_MS, () => this.#warnOfSlowJoin())
+    const slow = cluster.world.timers.schedule(SLOW_JOIN_MS, () => void this.#warnOfSlowJoin().catch(() => {}))
     const joined = await cluster
       .attempt(target, JoinGroupRequest, JoinGroupResponse, join, bounds)
       .finally(() => slow.cancel())

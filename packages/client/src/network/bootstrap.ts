@@ -1,3 +1,4 @@
+import { isError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
 
@@ -39,4 +40,11 @@ function invalidBrokers(message: string): KafkaError {
 
 export function isSameAddress(a: Endpoint, b: Endpoint): boolean {
   return a.host === b.host && a.port === b.port
+}
+
+export function isUnknownHost(error: KafkaError): boolean {
+  for (let cause: unknown = error; isError(cause); cause = cause.cause) {
+    if ((cause as { code?: unknown }).code === 'ENOTFOUND') return true
+  }
+  return false
 }

@@ -14,6 +14,7 @@ import { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { SensorOptions } from '../metrics/sensor.ts'
 import type { CallOptions } from '../types.ts'
 import { type Endpoint, type FindBrokers, parseBrokers } from './bootstrap.ts'
+import { ConnectionLog } from './connection-log.ts'
 import { type Broker, ConnectionPool, type PoolOptions, type Purpose } from './connection-pool.ts'
 import { CoordinatorCache, type CoordinatorKind } from './coordinators.ts'
 import { KnownGeneration } from './generation.ts'
@@ -35,6 +36,8 @@ export interface ClusterOptions {
   readonly brokers: string | readonly string[]
   /** Shared by all clients of one `Kafka` object. */
   readonly generation?: KnownGeneration
+  /** Shared too, so that only the first client waits for a bootstrap address whose host is down. */
+  readonly silentAddresses?: Set<string>
   readonly findBrokers?: FindBrokers
   /** client.dns.lookup=resolve_canonical_bootstrap_servers_only */
   readonly usesCanonicalNames?: boolean
@@ -137,6 +140,7 @@ export class Cluster {
   readonly #bootstrap: readonly Endpoint[]
   readonly #connectionOptions: PoolOptions['connection']
   readonly #pool: ConnectionPool
+  readonly #connectionLog: ConnectionLog
   readonly #loader: MetadataLoader
   readonly #monitor: SilenceMonitor
   readonly #coordinators = new CoordinatorCache()
@@ -182,12 +186,14 @@ export class Cluster {
 
     const checksCluster = (options.checksCluster ?? true) && (options.rebootstraps ?? true) && !this.usesControllers
     this.#connectionOptions = { clientId, security, requestTimeoutMs, idleMs, inFlightMax, socketBuffers }
+    this.#connectionLog = new ConnectionLog(world, () => this.#metadata)
     this.#pool = new ConnectionPool({
       world,
       connection: this.#connectionOptions,
       reconnectBackoff: { initialMs: options.reconnectBackoffMs ?? 50, maxMs: options.reconnectBackoffMaxMs ?? 1_000 },
       connectTimeout: { initialMs: options.connectTimeoutMs ?? 10_000, maxMs: options.connectTimeoutMaxMs ?? 30_000 },
       metrics: this.networkMetrics,
+      log: this.#connectionLog,
       generation: options.generation ?? new KnownGeneration(),
       clusterId: () => (checksCluster && this.#metadata.clusterId) || undefined,
       onFailure: () => this.invalidate(),
@@ -198,6 +204,7 @@ export class Cluster {
       world,
       pool: this.#pool,
       bootstrap: this.#bootstrap,
+      silentAddresses: options.silentAddresses ?? new Set(),
       findBrokers: options.findBrokers,
       usesCanonicalNames: options.usesCanonicalNames ?? false,
       usesControllers: this.usesControllers,
@@ -209,9 +216,7 @@ export class Cluster {
       closing: this.#closing.signal,
       known: () => this.#metadata,
       onLoaded: (metadata) => this.#onLoaded(metadata),
-      onSilence: () => {
-        for (const listener of this.#silenceListeners) listener()
-      }
+      onSilence: () => this.#onSilence()
     })
 
     this.#monitor = new SilenceMonitor({
@@ -596,6 +601,11 @@ export class Cluster {
     }
   }
 
+  #onSilence(): void {
+    this.#connectionLog.onSilence()
+    for (const listener of this.#silenceListeners) listener()
+  }
+
   #onLoaded(metadata: ClusterMetadata): void {
     const now = metadata.nodesFetchedAtMs
     this.#metadata = this.#tracksAll ? metadata : this.#withoutIdle(metadata)
@@ -603,6 +613,7 @@ export class Cluster {
     for (const name of this.#staleTopics) {
       if ((this.#metadata.topics.get(name)?.fetchedAtMs ?? now) >= now) this.#staleTopics.delete(name)
     }
+    this.#connectionLog.onMetadata()
     this.#pool.retain(metadata.nodes.values())
     this.#scheduleRefresh()
     publish('network:metadata', () => ({

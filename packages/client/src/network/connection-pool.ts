@@ -8,6 +8,7 @@ import type { TimerHandle, World } from '@odradek/world'
 import { closedError, KafkaError, toKafkaError } from '../errors.ts'
 import type { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { Endpoint } from './bootstrap.ts'
+import type { ConnectionLog } from './connection-log.ts'
 import type { KnownGeneration } from './generation.ts'
 import { type Backoff, backoffMs, linked, sleep, unlessAborted } from './retry.ts'
 
@@ -28,6 +29,7 @@ export interface PoolOptions {
   readonly reconnectBackoff: Backoff
   readonly connectTimeout: Backoff
   readonly metrics: NetworkMetrics
+  readonly log: ConnectionLog
   readonly generation: KnownGeneration
   /** The cluster that a broker must belong to (KIP-1242); undefined when it is unknown or not checked. */
   readonly clusterId: () => string | undefined
@@ -204,12 +206,13 @@ export class ConnectionPool {
   }
 
   async #open(endpoint: Endpoint, slot: Slot): Promise<ClientConnection> {
-    const { world, reconnectBackoff, connectTimeout, metrics, onAwaiting } = this.#options
+    const { world, reconnectBackoff, connectTimeout, metrics, log, onAwaiting } = this.#options
+    const startMs = world.clock.monotonicMs()
     const address = `${endpoint.host}:${endpoint.port}`
     const { controller, unlink } = linked(this.#closing.signal)
     const { signal } = controller
     try {
-      const waitMs = slot.retryAtMs - world.clock.monotonicMs()
+      const waitMs = slot.retryAtMs - startMs
       if (waitMs > 0) await sleep(world, waitMs, signal)
 
       slot.attempt = this.#beginAttempt(controller)
@@ -238,20 +241,14 @@ export class ConnectionPool {
         if (!connection.isClosedByUs) this.#options.onFailure()
       })
       metrics.opened(connection)
+      log.onConnected(endpoint)
       return connection
     } catch (error) {
       if (this.#closing.signal.aborted) throw closedError()
       slot.retryAtMs = world.clock.monotonicMs() + backoffMs(reconnectBackoff, slot.failures, world)
       slot.failures++
       metrics.failed(address, error)
-
-      // Log the 1st, 2nd, 4th, 8th, … consecutive failure, so that retries are visible without flooding the log.
-      if (Number.isInteger(Math.log2(slot.failures)))
-        world.logger.log(
-          'WARN',
-          'odradek.client.Connection',
-          `${toKafkaError(error).message} (failures in a row: ${slot.failures})`
-        )
+      log.onFailure(endpoint, toKafkaError(error), startMs)
       this.#options.onFailure()
       throw toKafkaError(error)
     } finally {

@@ -3,8 +3,7 @@
 // (KIP-899, KIP-1102), so the cluster is found even if all its brokers have moved. Rounds repeat with exponential
 // backoff until the deadline. While a broker is silent, the next one is queried too, and the first response wins.
 
-import type { Uuid } from '@odradek/base'
-import { isError } from '@odradek/base'
+import { formatAddress, type Uuid } from '@odradek/base'
 import {
   DescribeClusterRequest,
   DescribeClusterResponse,
@@ -16,7 +15,7 @@ import type { ClientConnection } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { errorForCode, KafkaError, toKafkaError } from '../errors.ts'
 import { isSecurityFailure } from '../security/security.ts'
-import { type Endpoint, type FindBrokers, isSameAddress, parseBrokers } from './bootstrap.ts'
+import { type Endpoint, type FindBrokers, isSameAddress, isUnknownHost, parseBrokers } from './bootstrap.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import { type ClusterMetadata, mergeMetadata } from './metadata.ts'
 import { type Backoff, endsWithin, linked, retrying, unlessAborted } from './retry.ts'
@@ -37,6 +36,8 @@ export interface LoaderOptions {
   readonly world: World
   readonly pool: ConnectionPool
   readonly bootstrap: readonly Endpoint[]
+  /** The bootstrap addresses that were silent when they were last tried. They are tried last. */
+  readonly silentAddresses: Set<string>
   readonly findBrokers?: FindBrokers
   /**
    * client.dns.lookup=resolve_canonical_bootstrap_servers_only: bootstrap servers are expanded to the canonical names
@@ -176,6 +177,7 @@ export class MetadataLoader {
         const nextAt = untried.findIndex((endpoint) => !asked.some((other) => isSameAddress(endpoint, other)))
         const canAskAnother = nextAt >= 0 && asked.length < PARALLEL_ATTEMPTS_MAX
         if (canAskAnother && asked.every((endpoint) => pool.isSilent(endpoint, 'data'))) {
+          for (const silent of asked) this.#onSilent(silent)
           const [endpoint] = untried.splice(nextAt, 1)
           const outcome = this.#try(endpoint, wants, controller.signal).then(
             () => ({ endpoint }),
@@ -206,6 +208,11 @@ export class MetadataLoader {
     }
   }
 
+  #onSilent(endpoint: Endpoint): void {
+    const { bootstrap, silentAddresses } = this.#options
+    if (bootstrap.some((each) => isSameAddress(each, endpoint))) silentAddresses.add(formatAddress(endpoint))
+  }
+
   async #findBrokers(find: FindBrokers, signal: AbortSignal): Promise<void> {
     try {
       this.#addresses = parseBrokers(await unlessAborted(Promise.resolve(find()), signal))
@@ -234,6 +241,7 @@ export class MetadataLoader {
     const attempt = async (own: AbortSignal): Promise<void> => {
       const connection = await pool.get(endpoint, 'data', own)
       onLoaded(await this.#ask(connection, wants, own))
+      this.#options.silentAddresses.delete(formatAddress(endpoint))
       this.#isLost = false
       this.#failedRounds = 0
       this.#askedSinceMs = undefined
@@ -251,7 +259,8 @@ export class MetadataLoader {
     const nodes = this.#isLost ? [] : [...known().nodes.values()]
     const ranked = shuffled(nodes, world).sort((a, b) => pool.rank(a) - pool.rank(b))
     if (nodes.length > 0 && !rebootstraps) return ranked
-    const bootstrap = shuffled(await this.#bootstrap(failures), world)
+    const penalty = (endpoint: Endpoint): number => Number(this.#options.silentAddresses.has(formatAddress(endpoint)))
+    const bootstrap = shuffled(await this.#bootstrap(failures), world).sort((a, b) => penalty(a) - penalty(b))
     return this.#isOverdue() ? [...bootstrap, ...ranked] : [...ranked, ...bootstrap]
   }
 
@@ -336,13 +345,6 @@ export class MetadataLoader {
     const message = `No broker responds (bootstrap.servers=${addresses}): ${last?.message ?? 'none is known'}`
     return new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, { message, cause: last, retriable: true })
   }
-}
-
-function isUnknownHost(error: KafkaError): boolean {
-  for (let cause: unknown = error; isError(cause); cause = cause.cause) {
-    if ((cause as { code?: unknown }).code === 'ENOTFOUND') return true
-  }
-  return false
 }
 
 function covers(bigger: MetadataQuery, wants: MetadataQuery): boolean {

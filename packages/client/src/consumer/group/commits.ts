@@ -2,7 +2,7 @@
 // sends the requests.
 
 import type { ConsumerSettings } from '@odradek/config'
-import { closedError } from '../../errors.ts'
+import { closedError, toKafkaError } from '../../errors.ts'
 import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { invalidConfig } from '../../options.ts'
@@ -22,11 +22,16 @@ export interface CommitsOptions {
   readonly usesPoll: () => boolean
 }
 
+/** Longer than a coordinator takes to move to another broker. */
+const COORDINATOR_MOVE_MS = 8000
+
 export class Commits {
   /** True if the consumer has a group and `enable.auto.commit` is on. */
   readonly isAutomatic: boolean
   readonly #options: CommitsOptions
   #nextCommitMs = 0
+  /** While automatic commits fail with retriable errors: when to warn. Infinity after the warning. */
+  #warnAtMs: number | undefined
 
   constructor(options: CommitsOptions) {
     this.#options = options
@@ -80,9 +85,27 @@ export class Commits {
 
   autoCommit(): void {
     if (!this.isAutomatic) return
-    this.finished({ tries: 1, isAutomatic: true }).catch(
-      (error) => this.#options.cluster.isClosed || this.#warn('The automatic commit failed', error)
+    this.finished({ tries: 1, isAutomatic: true }).then(
+      () => {
+        this.#warnAtMs = undefined
+      },
+      (error) => this.#onAutoCommitFailed(error)
     )
+  }
+
+  /** The next commit makes up for one that failed with a retriable error, so only a lasting failure is logged. */
+  #onAutoCommitFailed(error: unknown): void {
+    const { isClosed, world } = this.#options.cluster
+    if (isClosed) return
+    // After its only try, the store wraps a retriable error in a final one.
+    const { retriable, cause } = toKafkaError(error)
+    if (retriable || toKafkaError(cause).retriable) {
+      const nowMs = world.clock.monotonicMs()
+      this.#warnAtMs ??= nowMs + COORDINATOR_MOVE_MS
+      if (nowMs < this.#warnAtMs) return
+      this.#warnAtMs = Infinity
+    }
+    this.#warn('The automatic commit failed', error)
   }
 
   /** Commits the finished records if auto-commit is on. Resolves once all earlier commits have settled too. */
