@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { OdradekError } from '@odradek/base'
 import type { Checkup, Finding } from '@odradek/operations/checkup'
 import { type Arguments, type CommandSpec, readArguments } from './support/arguments.ts'
-import { adminSettings, withKafka } from './support/connect.ts'
+import { withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
 import { type Form, print } from './support/output.ts'
 
@@ -78,7 +78,8 @@ async function runClusterCheckup(args: Arguments, io: CommandIo): Promise<Checku
   )
   let found: Checkup = { findings: [], unknown: [] }
   await withKafka(args, io, async (kafka, settings, brokers) => {
-    const admin = kafka.admin(await adminSettings(settings))
+    const clients = clientsOf(kafka, settings, io.world)
+    const { admin } = clients
     await admin.describeCluster()
     const pause = () => sleep(POLL_MS)
     const givenUp = args.text('give-up')
@@ -86,7 +87,6 @@ async function runClusterCheckup(args: Arguments, io: CommandIo): Promise<Checku
     const { unchecked = [], repaired = [] } = args.has('scrub') ? await scrubCluster(admin, randomUUID(), pause) : {}
     for (const id of repaired)
       io.err(`Broker ${id} has repaired damaged records. See its log for details, and check its disk.\n`)
-    const clients = clientsOf(kafka, settings, io.world)
     await untilRejoined(clients, repaired, pause)
     found = await examineCluster(
       clients,

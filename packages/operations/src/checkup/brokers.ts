@@ -3,6 +3,7 @@
 import { formatAddress } from '@odradek/base'
 import type { ClusterDescription, LogDirDescription, Node } from '@odradek/client'
 import { coreNumber, machineId } from '@odradek/placement'
+import type { TimerHandle } from '@odradek/world'
 import type { Clients, Partition } from '../cluster/clients.ts'
 import { counted, createFinding, EXAMPLES_MAX, type Finding } from './finding.ts'
 import type { OnUnchecked } from './unchecked.ts'
@@ -14,15 +15,32 @@ const FREE_BYTES = 20 * GIB
 
 const LARGEST_TOPICS_MAX = 3
 const CONNECT_MS = 5000
+/** Once a broker has accepted, the others get time to resend a lost packet, plus several of its round trips. */
+const STRAGGLER_MS = 2000
+const STRAGGLER_ROUND_TRIPS = 10
 
 /**
  * The brokers that do not accept a connection. The metadata lists a killed broker until its session expires, and a
  * request to it is retried for so long that a restart would hide the failure.
  */
 export async function unreachableBrokers({ world }: Pick<Clients, 'world'>, nodes: readonly Node[]): Promise<number[]> {
+  const startMs = world.clock.monotonicMs()
+  const attempts = nodes.map(() => new AbortController())
+  const cancel = (): void => {
+    for (const attempt of attempts) attempt.abort()
+  }
+  let deadline: TimerHandle | undefined
+
   const tried = await Promise.allSettled(
-    nodes.map(async ({ host, port }) => (await world.network.connect({ host, port, timeoutMs: CONNECT_MS })).destroy())
+    nodes.map(async ({ host, port }, index) => {
+      const socket = await world.network.connect({ host, port, timeoutMs: CONNECT_MS, signal: attempts[index].signal })
+      socket.destroy()
+      const roundTripMs = world.clock.monotonicMs() - startMs
+      deadline?.cancel()
+      deadline = world.timers.schedule(STRAGGLER_MS + STRAGGLER_ROUND_TRIPS * roundTripMs, cancel)
+    })
   )
+  deadline?.cancel()
   return nodes.filter((_, index) => tried[index].status === 'rejected').map(({ id }) => id)
 }
 

@@ -16,7 +16,7 @@ import { partitionFindings, unreachableLeaderFindings } from './partitions.ts'
 import { queueNotices } from './queues.ts'
 import { quorumFindings } from './quorum.ts'
 import { settingFindings } from './settings.ts'
-import { splitBrainFindings } from './split-brain.ts'
+import { probeOtherHalves, splitBrainFindings } from './split-brain.ts'
 import { spreadFindings } from './spread.ts'
 import { tierFindings } from './tiers.ts'
 import { transactionFindings } from './transactions.ts'
@@ -37,11 +37,14 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
     .describeCluster({ includeFencedBrokers: true })
     .catch(() => admin.describeCluster())
   const serving = nodes.filter(({ isFenced }) => !isFenced)
-  const unreachable = await unreachableBrokers(clients, serving)
+  const [unreachable, halves] = await Promise.all([
+    unreachableBrokers(clients, serving),
+    probeOtherHalves(clients, { clusterId, nodes, bootstrapAddresses })
+  ])
   const reachable = nodes.filter(({ id, isFenced }) => !isFenced && !unreachable.includes(id)).map(({ id }) => id)
 
   // After a split brain, any further request could reach either cluster.
-  const splitBrain = await splitBrainFindings(clients, { clusterId, nodes, reachable, bootstrapAddresses })
+  const splitBrain = await splitBrainFindings(clients, { halves, serving, reachable })
   if (splitBrain.length > 0) {
     return { findings: splitBrain, unknown: [{ part: 'everything else', why: 'two clusters respond' }] }
   }
@@ -59,6 +62,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   const scope = unreachable.length === 0 ? undefined : reachable
   const isServed = ({ leader }: PartitionInfo): boolean => leader !== undefined && !unreachable.includes(leader.id)
   const unserved = partitions.filter((one) => !isServed(one))
+  const down = nodes.map(({ id }) => id).filter((id) => !reachable.includes(id))
   const responding = { brokerIds: scope, unserved }
 
   const checkup = await runChecks({
@@ -69,7 +73,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
     addresses: () => addressFindings(clients, serving, reachable),
     brokers: () => brokerFindings(clients, nodes, unreachable),
     settings: (onUnchecked) => settingFindings(clients, reachable, onUnchecked),
-    'the metadata quorum': () => quorumFindings(clients),
+    'the metadata quorum': () => quorumFindings(clients, down),
     'some topics': reportGap(() =>
       findTopicGap(
         admin,

@@ -1,6 +1,7 @@
 // Checks the metadata quorum for missing, lagging or too few voters, and for clock skew between the active controller
 // and this machine.
 import type { QuorumInfo } from '@odradek/client'
+import { sleep } from '@odradek/world'
 import type { Clients } from '../cluster/clients.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 
@@ -9,12 +10,18 @@ const BEHIND_MS = 30_000
 const SKEW_MS = 5000
 /** A new leader has not yet received a fetch from any voter. */
 const ELECTION_MS = 2000
+const POLL_MS = 500
 
-export async function quorumFindings(clients: Clients): Promise<Finding[]> {
-  const found = await checkQuorum(clients)
-  if (found.length === 0) return found
-  await new Promise<void>((resolve) => clients.world.timers.schedule(ELECTION_MS, resolve))
-  return await checkQuorum(clients)
+/** Findings are confirmed after the time of an election, except a lost voter whose broker is down too. */
+export async function quorumFindings(clients: Clients, downBrokerIds: readonly number[]): Promise<Finding[]> {
+  const isConfirmed = ({ check, examples }: Finding): boolean =>
+    check === 'voters-lost' && examples.every((id) => downBrokerIds.includes(Number(id)))
+
+  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
+    const found = await checkQuorum(clients)
+    if (waitedMs >= ELECTION_MS || found.every(isConfirmed)) return found
+    await sleep(clients.world, POLL_MS)
+  }
 }
 
 async function checkQuorum({ admin, world }: Clients): Promise<Finding[]> {

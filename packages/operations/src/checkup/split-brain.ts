@@ -15,7 +15,6 @@ export interface ProbeTargets {
   readonly clusterId: string
   /** All brokers, including fenced brokers. */
   readonly nodes: readonly (Node & { readonly isFenced?: boolean })[]
-  readonly reachable: readonly number[]
   /** The bootstrap addresses. The address of a replaced node does not appear in any metadata. */
   readonly bootstrapAddresses: readonly string[]
 }
@@ -23,8 +22,9 @@ export interface ProbeTargets {
 const TIMEOUT_MS = 2000
 const ADDRESSES_MAX = 32
 
-export async function splitBrainFindings(clients: Clients, targets: ProbeTargets): Promise<Finding[]> {
-  const { clusterId, nodes, reachable, bootstrapAddresses } = targets
+/** Asks the addresses that belong to no serving broker which nodes run there. */
+export async function probeOtherHalves(clients: Clients, targets: ProbeTargets): Promise<Half[]> {
+  const { clusterId, nodes, bootstrapAddresses } = targets
   const serving = nodes.filter(({ isFenced }) => !isFenced).map(formatAddress)
   // A single bootstrap address can only belong to the half that the client is connected to.
   const named = bootstrapAddresses.length > 1 ? bootstrapAddresses : []
@@ -33,12 +33,20 @@ export async function splitBrainFindings(clients: Clients, targets: ProbeTargets
   const asked = others
     .slice(0, ADDRESSES_MAX)
     .map((address) => probeAddress(clients, { address, clusterId }).catch(() => []))
-  const halves = (await Promise.all(asked)).flat()
+  return (await Promise.all(asked)).flat()
+}
+
+export async function splitBrainFindings(
+  clients: Clients,
+  { halves, serving, reachable }: { halves: readonly Half[]; serving: readonly Node[]; reachable: readonly number[] }
+): Promise<Finding[]> {
   const generation = halves.length === 0 ? undefined : await readGeneration(clients.admin, reachable)
   const other = halves.find((half) => half.generation !== generation)
   if (generation === undefined || other === undefined) return []
 
-  const [older, recovered] = [{ generation, addresses: serving }, other].sort((a, b) => a.generation - b.generation)
+  const [older, recovered] = [{ generation, addresses: serving.map(formatAddress) }, other].sort(
+    (a, b) => a.generation - b.generation
+  )
   return createFinding('second-cluster', 'error', older.addresses, () => ({
     what:
       `Split brain: the quorum was recovered at ${recovered.addresses.join(', ')}, but nodes from before the recovery still run as a second ` +
