@@ -10,6 +10,8 @@ export interface ClusterView {
   readonly nodeId: number
   /** The newest metadata that this broker has applied. Read it at each use. */
   readonly image: MetadataImage
+  /** Each is called after `image` has changed. */
+  readonly imageListeners?: Set<() => void>
   /** How brokers authenticate to each other; undefined without authentication. */
   readonly peerSecurity: ClientSecurity | undefined
 }

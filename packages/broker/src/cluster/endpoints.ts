@@ -41,7 +41,7 @@ export function advertisedEndpoint(
 }
 
 /** The replicas whose broker is unregistered or fenced, or whose log directory is offline. */
-export function offlineReplicas(broker: Endpoints, partition: PartitionRegistration): number[] {
+export function offlineReplicas(broker: Pick<Endpoints, 'image'>, partition: PartitionRegistration): number[] {
   return partition.replicas.filter((id) => {
     const registration = broker.image.brokers.get(id)
     if (registration === undefined || registration.fenced) return true

@@ -74,6 +74,8 @@ function handleFetch(
   }
   if (context.isResumed === true) return new Fetch(broker, request, context, scope).finish()
 
+  if (follower !== undefined) broker.isolation?.onFollowerFetch(follower.replicaId)
+
   // A session skips its resting partitions, so it first wakes those that metadata or retention have changed.
   scope.session?.partitions.review({
     metadata: broker.image,
@@ -337,7 +339,8 @@ class Fetch {
    * Responds, but omits the records if they exceed a quota, because a consumer could avoid throttling by reconnecting.
    */
   #respond(reads: readonly PartitionRead[]): Response {
-    const { quotas, world } = this.#broker
+    const { quotas, world, isolation } = this.#broker
+    if (reads.some(({ sizeInBytes }) => sizeInBytes > 0)) isolation?.onRecordsServed(this.#context.connectionId)
     if (!quotas.isActive || this.#limits.replicaId !== undefined) return this.#respondWith(reads)
 
     const used = { amount: reads.reduce((sum, read) => sum + read.sizeInBytes, 0), nowMs: world.clock.monotonicMs() }

@@ -37,6 +37,8 @@ export interface BrokerLifecycleOptions {
   readonly logEnds?: () => readonly LogEnd[]
   /** Called for each heartbeat. */
   readonly reportDisks?: () => DiskReport
+  /** True while the broker should be fenced because it cannot reach other brokers. */
+  readonly isCutOff?: () => boolean
   readonly reportLoads?: () => readonly UnknownTaggedField[]
 }
 
@@ -69,8 +71,8 @@ export class BrokerLifecycle {
   #timer: TimerHandle | undefined
   /** True between two periodic heartbeats. */
   #isIdle = false
-  /** The cordon has changed since the newest periodic heartbeat was built. */
-  #hasNewCordon = false
+  /** The cordon or the wish to be fenced has changed since the newest periodic heartbeat was built. */
+  #hasNews = false
   /** Interrupts the backoff between two attempts. */
   #wake: (() => void) | undefined
 
@@ -78,7 +80,7 @@ export class BrokerLifecycle {
     this.#options = options
     this.#nodeId = options.config.nodeId
     this.#unsubscribe = options.config.subscribe((changed) => {
-      if (changed.has('cordoned.log.dirs')) this.#reportCordon()
+      if (changed.has('cordoned.log.dirs')) this.heartbeatSoon()
     })
   }
 
@@ -275,12 +277,9 @@ export class BrokerLifecycle {
     }
   }
 
-  /**
-   * Sends the next heartbeat early, because the controller places replicas by the old cordon until that heartbeat
-   * arrives.
-   */
-  #reportCordon(): void {
-    this.#hasNewCordon = true
+  /** Sends the next heartbeat early, because the controller acts on the previous one until then. */
+  heartbeatSoon(): void {
+    this.#hasNews = true
     if (this.#state !== 'RUNNING' || !this.#isIdle) return
 
     this.#timer?.cancel()
@@ -289,18 +288,18 @@ export class BrokerLifecycle {
 
   #schedule(delayMs: number): void {
     this.#isIdle = true
-    this.#timer = this.#options.world.timers.schedule(this.#hasNewCordon ? 0 : delayMs, () => void this.#keepAlive())
+    this.#timer = this.#options.world.timers.schedule(this.#hasNews ? 0 : delayMs, () => void this.#keepAlive())
   }
 
   async #keepAlive(): Promise<void> {
     const { config, world } = this.#options
     const wasFenced = this.#isFenced
     this.#isIdle = false
-    this.#hasNewCordon = false
+    this.#hasNews = false
 
     try {
       const disks = this.#options.reportDisks?.()
-      const wantFence = this.#state === 'RECOVERY' || disks?.wantFence === true
+      const wantFence = this.#state === 'RECOVERY' || disks?.wantFence === true || this.#options.isCutOff?.() === true
       this.#lastHeartbeat = this.#sendHeartbeat({ ...disks, wantFence, wantShutDown: false })
       const { errorCode } = await this.#lastHeartbeat
       if (this.#state === 'RUNNING' && isUnknown(errorCode)) {

@@ -34,6 +34,7 @@ export interface MetadataApplierOptions {
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   readonly sharing: ShareCoordinator
+  readonly imageListeners?: Iterable<() => void>
 }
 
 const LOGGER = 'kafka.server.metadata.BrokerMetadataPublisher'
@@ -146,6 +147,7 @@ export class MetadataApplier {
     const opening: (() => Promise<void>)[] = []
     for (const { id, changedPartitions: indexes } of delta.changedTopics.values())
       this.#applyPartitions({ image, previous, id, indexes }, opening)
+    for (const listener of this.#options.imageListeners ?? []) listener()
     resolveInForce()
 
     await inParallel(opening)

@@ -6,6 +6,7 @@ import type { TopicCreation } from '../cluster/topic-creation.ts'
 import type { FetchSessionCache } from '../fetch/fetch-session.ts'
 import type { StreamsTopics } from '../groups/streams-topics.ts'
 import type { History } from '../history/history.ts'
+import type { Isolation } from '../lifecycle/isolation.ts'
 import type { ProducerIds } from '../produce/producer-ids.ts'
 import type { SchemaValidation } from '../produce/schema-validation.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -20,6 +21,8 @@ export interface BrokerContext extends NodeContext {
   /** How brokers authenticate to each other; undefined without authentication. */
   readonly peerSecurity: ClientSecurity | undefined
   readonly replicas: ReplicaManager
+  /** Undefined in a node without the broker role. */
+  readonly isolation: Isolation | undefined
   readonly logs: LogManager
   readonly history: History
   readonly groups: GroupCoordinator

@@ -38,6 +38,7 @@ import { ReplicatedLog } from '../groups/replicated-log.ts'
 import { StreamsTopics } from '../groups/streams-topics.ts'
 import { History } from '../history/history.ts'
 import { reportOverriddenMinIsr } from '../lifecycle/dynamic-settings.ts'
+import type { Isolation } from '../lifecycle/isolation.ts'
 import { decideReadiness, type Readiness, type ReadinessFacts } from '../lifecycle/readiness.ts'
 import { ProducerIds } from '../produce/producer-ids.ts'
 import { type BatchChecker, SchemaValidation } from '../produce/schema-validation.ts'
@@ -110,6 +111,7 @@ export class BrokerServer implements BrokerContext {
   readonly quotas: ClientQuotas
   readonly telemetry: ClientTelemetry | undefined
   readonly peerSecurity: ClientSecurity | undefined
+  readonly imageListeners = new Set<() => void>()
   readonly clusterId: string
   readonly metadata: MetadataNode
   readonly logs: LogManager
@@ -169,6 +171,7 @@ export class BrokerServer implements BrokerContext {
       config,
       nodeId,
       peerSecurity,
+      imageListeners: this.imageListeners,
       get image() {
         return image()
       }
@@ -244,6 +247,10 @@ export class BrokerServer implements BrokerContext {
   /** Undefined in a node without the broker role. */
   get scrubber(): Scrubber | undefined {
     return this.#membership?.scrubber
+  }
+
+  get isolation(): Isolation | undefined {
+    return this.#membership?.isolation
   }
 
   /** The reason why a joined node has paused retention and compaction, if it has. */
@@ -370,6 +377,7 @@ export class BrokerServer implements BrokerContext {
         handlers: brokerHandlers(),
         metrics: metrics?.requests,
         interceptor,
+        isolation: this.isolation,
         onDisconnected: (connectionId) => this.sharing.onDisconnected(connectionId)
       })
     )

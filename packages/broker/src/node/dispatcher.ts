@@ -14,13 +14,15 @@ import {
   type DecodedRequestHeader,
   decodeRequestHeader,
   ErrorCode,
-  encodeResponseFrame
+  encodeResponseFrame,
+  type ProduceRequest
 } from '@odradek/protocol'
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection } from '@odradek/transport'
 import { type FileRegion, type Pause, sleep, type World } from '@odradek/world'
 import { handleAdmitted } from '../access/access.ts'
 import type { SaslSession } from '../authentication/sasl-session.ts'
 import { clientSoftware } from '../handlers/18-api-versions.ts'
+import type { Isolation } from '../lifecycle/isolation.ts'
 import type { Histogram } from '../metrics/histogram.ts'
 import type { ApiMetrics, RequestMetrics } from '../metrics/request-metrics.ts'
 import { countProduced, type Served, throttleMs } from '../quotas/throttle.ts'
@@ -40,6 +42,7 @@ export interface DispatcherOptions<B extends NodeContext> {
   /** Counts and times requests; without it nothing is measured. */
   readonly metrics?: RequestMetrics
   readonly interceptor?: RequestInterceptor
+  readonly isolation?: Isolation | undefined
   /** Called when a connection has closed, also during a request. */
   readonly onDisconnected?: (connectionId: string) => void
 }
@@ -59,6 +62,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   readonly #handlers: HandlerTable<B>
   readonly #metrics: RequestMetrics | undefined
   readonly #interceptor: RequestInterceptor | undefined
+  readonly #isolation: Isolation | undefined
   readonly #onDisconnected: ((connectionId: string) => void) | undefined
   /** The current request of each connection, without requests that may overlap. */
   readonly #waiting = new Map<ServerConnection, RequestContext>()
@@ -71,6 +75,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     this.#handlers = options.handlers
     this.#metrics = options.metrics
     this.#interceptor = options.interceptor
+    this.#isolation = options.isolation
     this.#onDisconnected = options.onDisconnected
   }
 
@@ -102,6 +107,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
 
   onClosed(connection: ServerConnection): void {
     this.#onDisconnected?.(connection.id)
+    this.#isolation?.onDisconnected(connection.id)
     this.#broker.authentication.onClosed(connection)
     this.#parkings.get(connection)?.abandon()
     this.#parkings.delete(connection)
@@ -147,6 +153,10 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const parking = handler.mayPark ? this.#parkingFor(connection) : undefined
     parking?.keep(frame)
     const context = this.#context(incoming, parking, false)
+    if (this.#isolation?.closesConnection(context)) return this.#encode(handler, context, CLOSE_CONNECTION)
+    if (header.apiKey === ApiKey.PRODUCE && this.#isolation?.refusesProduce(request as ProduceRequest))
+      return this.#failure(handler, request, ErrorCode.NOT_LEADER_OR_FOLLOWER, context)
+
     if (pause !== undefined) context.sliceWith(pause)
     if (header.apiKey === ApiKey.API_VERSIONS) connection.software ??= clientSoftware(request as ApiVersionsRequest)
     const result =

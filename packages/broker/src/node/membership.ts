@@ -12,6 +12,7 @@ import { BrokerLoads } from '../lifecycle/broker-loads.ts'
 import { DirectoryAssignments } from '../lifecycle/directory-assignments.ts'
 import { DiskFailover } from '../lifecycle/disk-failover.ts'
 import { InheritedSettings } from '../lifecycle/inherited-settings.ts'
+import { Isolation } from '../lifecycle/isolation.ts'
 import { reportLostReplicas } from '../lifecycle/lost-replicas.ts'
 import { MetadataApplier } from '../lifecycle/metadata-applier.ts'
 import { logOwnersFrom, PartitionLogs } from '../lifecycle/partition-logs.ts'
@@ -35,6 +36,7 @@ export class Membership {
   readonly assignments: DirectoryAssignments
   readonly replication: Replication
   readonly applier: MetadataApplier
+  readonly isolation: Isolation
   readonly scrubber: Scrubber
   /** Undefined unless the node was started with --join. */
   readonly inheritedSettings: InheritedSettings | undefined
@@ -98,7 +100,8 @@ export class Membership {
       host: this.replication,
       groups,
       transactions: transactions.coordinator,
-      sharing: sharing.coordinator
+      sharing: sharing.coordinator,
+      imageListeners: cluster.imageListeners
     })
 
     this.#loads = new BrokerLoads({ world, config, logs, replicas, onMoved: (moved) => this.assignments.add(moved) })
@@ -114,11 +117,14 @@ export class Membership {
       listeners: () => listeners.registered('broker'),
       directories: () => logs.directories(),
       reportDisks: () => this.#failover.report(),
+      isCutOff: () => this.isolation.wantsFence,
       reportLoads: () => this.#loads.takeFields(),
       logEnds: () => this.replication.leaderlessLogEnds(),
       appliedOffset: () => this.applier.appliedOffset
     })
 
+    const onWantsFence = () => this.lifecycle.heartbeatSoon()
+    this.isolation = new Isolation({ cluster, metadata, replicas, fetchers: this.replication.fetchers, onWantsFence })
     this.scrubber = new Scrubber(cluster, replicas, logs, onMisplaced)
     this.inheritedSettings = InheritedSettings.open(cluster, () => this.applier.reconfigureLogs())
   }
@@ -175,6 +181,7 @@ export class Membership {
       name: 'broker',
       onImage: (delta, image) => {
         lifecycle.onImage(image)
+        this.isolation.onImage()
         if (interceptor?.onImage === undefined) applier.onImage(delta, image)
         else interceptor.onImage(() => applier.onImage(delta, image))
         this.inheritedSettings?.onImage(image)
@@ -195,6 +202,7 @@ export class Membership {
   close(): void {
     this.remote?.close()
     this.scrubber.close()
+    this.isolation.close()
     this.inheritedSettings?.close()
     this.replication.close()
     this.#failover.close()

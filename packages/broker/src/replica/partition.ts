@@ -101,6 +101,8 @@ export class Partition implements RestingSource {
   readonly restingReaders = new Map<FetchPartition, SessionPartitions>()
   /** All bytes that consumers have fetched. */
   readBytes = 0
+  /** The end of the records that were acknowledged without waiting for the followers, as with acks=1. */
+  leaderAckOffset = 0
   minInsyncReplicas: number
   /** True when the throttle settings of the topic contain this replica. */
   throttles = { asLeader: false, asFollower: false }
@@ -202,6 +204,11 @@ export class Partition implements RestingSource {
 
   get highWatermark(): number {
     return this.log.highWatermark
+  }
+
+  /** True if a change of the leader could lose acknowledged records. */
+  get hasUnreplicatedAcks(): boolean {
+    return this.leaderAckOffset > this.log.highWatermark
   }
 
   /** Committed records that this follower does not have yet; 0 for a leader. */
@@ -306,6 +313,7 @@ export class Partition implements RestingSource {
   #follow(): void {
     if (this.#leader === undefined) return
     this.#leader = undefined
+    this.leaderAckOffset = 0
     this.#commitWaiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.#deletionWaiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.wakeFetches()
@@ -621,6 +629,11 @@ export class Partition implements RestingSource {
     if (this.#errorCode !== ErrorCode.NONE) waiter(this.#errorCode)
     else if (this.log.highWatermark >= offset) waiter(ErrorCode.NONE)
     else this.#commitWaiters.add(offset, waiter)
+  }
+
+  /** Fails the waiters of `whenCommitted` as a resignation does, so that their clients look for another leader. */
+  redirectWaitingWrites(): void {
+    this.#commitWaiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
   /** Removes the waiter of `whenCommitted` without calling it. */

@@ -115,6 +115,7 @@ export class ReplicaFetcher {
   #isRunning = false
   #isClosed = false
   /** The last fetch failed, and its warning is logged. */
+  #unansweredSinceMs: number | undefined
   #isLeaderSilent = false
   /** The error of the last response as a whole, which is logged once. */
   #sessionErrorCode: number = ErrorCode.NONE
@@ -132,6 +133,12 @@ export class ReplicaFetcher {
 
   get size(): number {
     return this.#copied.size
+  }
+
+  /** How long this fetcher has been waiting for a response, across retries. */
+  get unansweredMs(): number {
+    const nowMs = this.#options.world.clock.monotonicMs()
+    return nowMs - (this.#unansweredSinceMs ?? nowMs)
   }
 
   /** Starts to copy the partition. A new epoch calls it again, which ends the partition's backoff. */
@@ -248,6 +255,7 @@ export class ReplicaFetcher {
     const request = this.#session.next(this.#wanted, this.#renewed)
     this.#renewed.clear()
     const requestedMs = world.clock.now()
+    this.#unansweredSinceMs ??= world.clock.monotonicMs()
 
     let response: FetchResponse
     // The response may borrow the connection's buffer, which goes back when the logs are done with the records.
@@ -275,6 +283,7 @@ export class ReplicaFetcher {
     }
 
     this.counts.responses++
+    this.#unansweredSinceMs = undefined
     this.#isLeaderSilent = false
     if (this.#isClosed) return
     if (response.errorCode !== this.#sessionErrorCode) this.#logSessionError(response.errorCode)

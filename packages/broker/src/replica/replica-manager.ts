@@ -197,6 +197,7 @@ export class ReplicaManager {
         onDone()
       }
       waiters[index] = waiter
+      if (!isForAll) partition.leaderAckOffset = Math.max(partition.leaderAckOffset, offset)
       if (isForAll) partition.whenCommitted(offset, waiter)
       else partition.whenWritten(offset, waiter)
     })

@@ -1,0 +1,63 @@
+// Decides what a broker does when it cannot reach part of its cluster. docs/internals/metadata.md lists the invariants.
+
+/** `lookups` redirects only Metadata and FindCoordinator requests. */
+export type Redirect = 'nothing' | 'lookups' | 'everything'
+
+export interface RedirectFacts {
+  /** How long `MetadataNode.isIsolated` has been true. */
+  readonly isolatedMs: number
+  readonly hasOtherBrokers: boolean
+  readonly hearsFollower: boolean
+  /** Whether this broker leads a partition that cannot commit records. */
+  leadsBlockedPartition(): boolean
+}
+
+/** Longer than a controller election, during which no broker hears the quorum. */
+const REDIRECT_AFTER_MS = 4000
+
+export function decideRedirect(facts: RedirectFacts): Redirect {
+  if (facts.isolatedMs < REDIRECT_AFTER_MS || !facts.hasOtherBrokers) return 'nothing'
+  if (facts.leadsBlockedPartition()) return 'everything'
+  return facts.hearsFollower ? 'nothing' : 'lookups'
+}
+
+/** Another broker that the metadata shows as active. */
+export interface PeerSilence {
+  readonly id: number
+  /** How long the peer's next fetch from this broker is overdue. */
+  readonly asFollowerMs: number
+  /** How long this broker's fetch from the peer is overdue; 0 without such a fetch. */
+  readonly asLeaderMs: number
+}
+
+export interface LinkFacts {
+  readonly nodeId: number
+  readonly sessionTimeoutMs: number
+  /** How long this broker has heard the current controller without interruption. */
+  readonly connectedMs: number
+  readonly peers: readonly PeerSilence[]
+  /** The brokers that should have fetched from this one throughout the last session timeout. */
+  expectedFollowers(): readonly number[]
+}
+
+/** The time that the fencing of a broker gets to reach the others. */
+const TURN_MS = 1200
+
+/**
+ * Returns the brokers because of which this one should ask to be fenced. The controller would have fenced a dead or
+ * paused peer within a session, so longer silence from an active peer means a broken link. Both ends see that, and only
+ * one should leave, so they take turns: a leader without any follower, then the higher id, then the lower id.
+ */
+export function findBrokenLinks(facts: LinkFacts): readonly number[] {
+  const { nodeId, peers, connectedMs, sessionTimeoutMs } = facts
+  const isDue = (silenceMs: number, turn: number): boolean =>
+    Math.min(silenceMs, connectedMs) >= sessionTimeoutMs + turn * TURN_MS
+
+  if (peers.every(({ asFollowerMs }) => isDue(asFollowerMs, 0.5))) {
+    const followers = facts.expectedFollowers()
+    if (followers.length > 1) return followers
+  }
+  return peers
+    .filter(({ id, asFollowerMs, asLeaderMs }) => isDue(Math.min(asFollowerMs, asLeaderMs), nodeId > id ? 1.5 : 2.5))
+    .map(({ id }) => id)
+}

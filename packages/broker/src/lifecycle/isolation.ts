@@ -1,0 +1,217 @@
+// Keeps clients away from a broker that is cut off from its cluster. It only observes the fetches that replication and
+// the quorum send anyway; isolation-rules.ts has the decisions.
+//
+// A broker that hears the controller asks to be fenced. One that does not cannot tell whether it was replaced or is the
+// last survivor; only a client can find that out. It therefore closes connections, which makes any Kafka client ask
+// another broker, and serves the clients that come back.
+//
+// Silence is counted in checks, so a pause of this process counts as one check.
+import { isActive, type MetadataNode } from '@odradek/metadata'
+import { ApiKey, type ProduceRequest } from '@odradek/protocol'
+import type { TimerHandle } from '@odradek/world'
+import type { ClusterView } from '../cluster/cluster-view.ts'
+import { offlineReplicas } from '../cluster/endpoints.ts'
+import { isNodeClientId } from '../cluster/node-client-id.ts'
+import type { Partition } from '../replica/partition.ts'
+import type { ReplicaFetchers } from '../replica/replica-fetchers.ts'
+import type { ReplicaManager } from '../replica/replica-manager.ts'
+import type { RequestContext } from '../request/handler.ts'
+import { decideRedirect, findBrokenLinks, type Redirect } from './isolation-rules.ts'
+
+interface IsolationOptions {
+  readonly cluster: ClusterView
+  readonly metadata: Pick<MetadataNode, 'isIsolated' | 'membership' | 'leaderEpoch'>
+  readonly replicas: ReplicaManager
+  readonly fetchers: Pick<ReplicaFetchers, 'all'>
+  readonly onWantsFence: () => void
+}
+
+const LOGGER = 'kafka.server.BrokerLifecycleManager'
+const CHECK_MS = 250
+/** A follower is silent once its fetch is overdue by this long. */
+const FOLLOWER_GRACE_MS = 1500
+/** While clients are redirected, a connection is served for this long after its first request or its last records. */
+const LEASE_MS = 2000
+
+export class Isolation {
+  readonly #options: IsolationOptions
+  /** The time since the last fetch of each other active broker. */
+  #silenceMs = new Map<number, number>()
+  /** The monotonic time at which the lease of each connection began. */
+  readonly #leases = new Map<string, number>()
+  #isolatedMs = 0
+  #connectedMs = 0
+  #controllerEpoch = -1
+  #redirect: Redirect = 'nothing'
+  #wantsFence = false
+  #timer: TimerHandle | undefined
+  #isClosed = false
+
+  constructor(options: IsolationOptions) {
+    this.#options = options
+  }
+
+  get wantsFence(): boolean {
+    return this.#wantsFence
+  }
+
+  /** Starts the checks once the quorum has three voters, which `MetadataNode.isIsolated` needs. */
+  onImage(): void {
+    if (this.#timer === undefined && this.#options.metadata.membership.voters.length >= 3) this.#schedule()
+  }
+
+  onFollowerFetch(brokerId: number): void {
+    if (this.#silenceMs.has(brokerId)) this.#silenceMs.set(brokerId, 0)
+  }
+
+  /** A consumer that still gets records has no reason to leave. */
+  onRecordsServed(connectionId: string): void {
+    if (this.#redirect !== 'nothing' && this.#leases.has(connectionId)) this.#leases.set(connectionId, this.#nowMs)
+  }
+
+  onDisconnected(connectionId: string): void {
+    this.#leases.delete(connectionId)
+  }
+
+  /** Whether to close the connection instead of handling this request, which is therefore safe to repeat. */
+  closesConnection({ apiKey, connectionId, clientId, isLoggingIn }: RequestContext): boolean {
+    if (this.#timer === undefined || isLoggingIn || apiKey === ApiKey.API_VERSIONS) return false
+    const sinceMs = this.#leases.get(connectionId)
+    if (sinceMs === undefined) this.#leases.set(connectionId, this.#nowMs)
+    if (sinceMs === undefined || this.#redirect === 'nothing' || isNodeClientId(clientId)) return false
+
+    const isLookup = apiKey === ApiKey.METADATA || apiKey === ApiKey.FIND_COORDINATOR
+    const isRedirected = isLookup || (this.#redirect === 'everything' && apiKey !== ApiKey.PRODUCE)
+    return isRedirected && this.#nowMs - sinceMs >= LEASE_MS
+  }
+
+  /** Whether every write of the request would wait in vain for the in-sync replicas. */
+  refusesProduce({ acks, topicData }: ProduceRequest): boolean {
+    if (this.#redirect !== 'everything' || acks === 0) return false
+    const { replicas, cluster } = this.#options
+    if (acks === 1 && cluster.config.get('odradek.acks.one.without.quorum.enable')) return false
+
+    const wouldWait = (partition: Partition | undefined): boolean =>
+      partition !== undefined && (acks === 1 ? this.#missesFollower(partition) : this.#isBlocked(partition))
+    return topicData.every(({ name, topicId, partitionData }) => {
+      const topic = replicas.topic(name) ?? replicas.topicById(topicId)
+      return partitionData.every(({ index }) => wouldWait(topic?.partitions[index]))
+    })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  get #nowMs(): number {
+    return this.#options.cluster.world.clock.monotonicMs()
+  }
+
+  #schedule(): void {
+    if (this.#isClosed) return
+    this.#timer = this.#options.cluster.world.timers.schedule(CHECK_MS, () => {
+      this.#countSilence()
+      this.#reviewRedirect()
+      this.#reviewLinks()
+      this.#schedule()
+    })
+  }
+
+  #countSilence(): void {
+    const { image, nodeId } = this.#options.cluster
+    const { isIsolated, leaderEpoch, membership } = this.#options.metadata
+    const peers = [...image.brokers.values()].filter((broker) => broker.id !== nodeId && isActive(broker))
+    this.#silenceMs = new Map(peers.map(({ id }) => [id, (this.#silenceMs.get(id) ?? 0) + CHECK_MS]))
+    this.#isolatedMs = isIsolated ? this.#isolatedMs + CHECK_MS : 0
+
+    // A new controller gives every broker a new session.
+    const isConnected = !isIsolated && membership.voters.length >= 3 && leaderEpoch === this.#controllerEpoch
+    this.#connectedMs = isConnected ? this.#connectedMs + CHECK_MS : 0
+    this.#controllerEpoch = leaderEpoch
+  }
+
+  #overdueMs(silenceMs: number): number {
+    return Math.max(0, silenceMs - this.#options.cluster.config.get('replica.fetch.wait.max.ms'))
+  }
+
+  #isSilent(brokerId: number): boolean {
+    return this.#overdueMs(this.#silenceMs.get(brokerId) ?? 0) >= FOLLOWER_GRACE_MS
+  }
+
+  #missesFollower({ isLeader, isr }: Partition): boolean {
+    return isLeader && isr.some((id) => this.#isSilent(id))
+  }
+
+  #isBlocked(partition: Partition): boolean {
+    return (partition.isLeader && partition.isUnderMinIsr) || this.#missesFollower(partition)
+  }
+
+  #reviewRedirect(): void {
+    const { replicas, cluster } = this.#options
+    const blocked = () => [...replicas.partitions()].filter((partition) => this.#isBlocked(partition))
+    const redirect = decideRedirect({
+      isolatedMs: this.#isolatedMs,
+      hasOtherBrokers: this.#silenceMs.size > 0,
+      hearsFollower: this.#silenceMs.keys().some((id) => !this.#isSilent(id)),
+      leadsBlockedPartition: () => blocked().length > 0
+    })
+    if (redirect === this.#redirect) return
+    this.#redirect = redirect
+
+    const { logger } = cluster.world
+    if (redirect === 'nothing') {
+      logger.log('INFO', LOGGER, `Broker ${cluster.nodeId} no longer redirects its clients.`)
+      return
+    }
+    const message = `Broker ${cluster.nodeId} has lost contact with the quorum and with followers, and may have been replaced. It closes client connections so that clients try other brokers. Check the other nodes and the network.`
+    logger.log('WARN', LOGGER, message)
+    for (const partition of blocked()) partition.redirectWaitingWrites()
+  }
+
+  #reviewLinks(): void {
+    const { cluster, fetchers, replicas, onWantsFence } = this.#options
+    const { nodeId, config, world } = cluster
+    const sessionTimeoutMs = config.get('broker.session.timeout.ms')
+    const waitedMs = new Map(fetchers.all().map(({ leaderId, fetcher }) => [Number(leaderId), fetcher.unansweredMs]))
+    const unreachable = findBrokenLinks({
+      nodeId,
+      sessionTimeoutMs,
+      // An election is no reason for a broker that has left to return.
+      connectedMs: this.#wantsFence ? Number.POSITIVE_INFINITY : this.#connectedMs,
+      peers: Array.from(this.#silenceMs, ([id, silenceMs]) => ({
+        id,
+        asFollowerMs: this.#overdueMs(silenceMs),
+        asLeaderMs: this.#overdueMs(waitedMs.get(id) ?? 0)
+      })),
+      expectedFollowers: () => {
+        const led = [...replicas.partitions()].filter(
+          (each) => each.isLeader && each.leaderEpochAgeMs > sessionTimeoutMs
+        )
+        return [...new Set(led.flatMap((partition) => this.#otherReplicas(partition).online))]
+      }
+    })
+
+    const wantedFence = this.#wantsFence
+    this.#wantsFence = unreachable.length > 0 && [...replicas.partitions()].every((each) => this.#canLeave(each))
+    if (!this.#wantsFence || wantedFence) return
+    const message = `Broker ${nodeId} cannot replicate with broker ${unreachable.join(' or ')}, which the controller still reaches. It asks to be fenced so that other brokers take over. Check the network between the brokers.`
+    world.logger.log('WARN', LOGGER, message)
+    onWantsFence()
+  }
+
+  /** Whether the partition stays writable without this broker, and keeps every acknowledged record. */
+  #canLeave(partition: Partition): boolean {
+    const { online, hasSuccessor } = this.#otherReplicas(partition)
+    return hasSuccessor && online.length >= partition.effectiveMinIsr && !partition.hasUnreplicatedAcks
+  }
+
+  #otherReplicas({ topic, partition }: Partition): { online: number[]; hasSuccessor: boolean } {
+    const { cluster } = this.#options
+    const state = cluster.image.partition(topic, partition)
+    if (state === undefined) return { online: [], hasSuccessor: false }
+    const offline = offlineReplicas(cluster, state)
+    const online = state.replicas.filter((id) => this.#silenceMs.has(id) && !offline.includes(id))
+    return { online, hasSuccessor: online.some((id) => state.isr.includes(id) || state.elr.includes(id)) }
+  }
+}
