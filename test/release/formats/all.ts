@@ -1,14 +1,30 @@
 import { backups } from './backups.ts'
 import { chartValues } from './chart-values.ts'
+import { cursors } from './cursors.ts'
 import { fileSource } from './file-source.ts'
+import { generations } from './generations.ts'
 import { http } from './http.ts'
 import { logDirectories } from './log-directories.ts'
 import { names } from './names.ts'
 import { postgresSource } from './postgres-source.ts'
 import { queues } from './queues.ts'
+import { retries } from './retries.ts'
 import { tables } from './tables.ts'
+import { topologies } from './topologies.ts'
 
 /** These need no program other than Node. */
 export const coreFormats = [names, logDirectories]
-export const featureFormats = [queues, http, backups, tables, fileSource, postgresSource, chartValues]
+export const featureFormats = [
+  queues,
+  http,
+  backups,
+  tables,
+  fileSource,
+  postgresSource,
+  chartValues,
+  retries,
+  cursors,
+  topologies,
+  generations
+]
 export const allFormats = [...coreFormats, ...featureFormats]

@@ -34,6 +34,6 @@ export async function startPostgres() {
   run('pg_ctl', 'start', '--log=log', '-o', settings)
   cleanup.defer(() => run('pg_ctl', 'stop', '--mode=immediate'))
 
-  const sql = (text: string): string => run('psql', '-XAt', '--username=postgres', '-c', text).trim()
+  const sql = (text: string): string => run('psql', '-XAtq', '--username=postgres', '-c', text).trim()
   return Object.assign(cleanup.move(), { port, sql, run })
 }
