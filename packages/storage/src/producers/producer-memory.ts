@@ -14,6 +14,8 @@ const PARTITION_PRODUCERS_MAX = 50_000
 /** Above this fraction of a limit, idle producers expire early and each owner has a quota. */
 const SCARCE_SHARE = 0.8
 const OWNER_SHARE = 0.1
+/** The batches of previous leaders can triple a producer's memory, so they are kept only below this fraction. */
+const INHERITING_SHARE = 1 / 3
 const REVIEW_MS = 1_000
 const REFUSALS_MAX = 10_000
 const REFUSAL_MS = 30_000
@@ -93,7 +95,10 @@ export class ProducerMemory {
     if (periods >= 1) this.#added = { sinceMs: now, now: new Map(), before: periods < 2 ? this.#added.now : new Map() }
     const states = Array.from(this.#options.logs(), ({ state }) => state.producers).filter(({ size }) => size > 0)
     this.#count = states.reduce((count, { size }) => count + size, 0)
-    for (const producers of states) producers.markTime(now, IDLE_MS)
+    for (const producers of states) {
+      producers.markTime(now, IDLE_MS)
+      producers.keepsInherited = this.#count < this.#options.producersMax() * INHERITING_SHARE
+    }
     const scarceCount = this.#options.producersMax() * SCARCE_SHARE
     const isCrowded = ({ size }: ProducerState) =>
       this.#count >= scarceCount || size >= PARTITION_PRODUCERS_MAX * SCARCE_SHARE

@@ -53,7 +53,7 @@ export class ProducerState {
    * A producer's last batches under previous leaders. Java's client limits its requests per connection: while five wait
    * for the old leader, it sends any number to the new one, and only then retries those five.
    */
-  #inherited = new WeakMap<ProducerStateEntry, BatchMetadata[]>()
+  #inherited: WeakMap<ProducerStateEntry, BatchMetadata[]> | undefined = new WeakMap()
   /** The leader epoch of the latest batch, and the first offset that was applied in that epoch. */
   #leader = { epoch: NO_EPOCH, startOffset: 0 }
   /** Open transactions by first offset. */
@@ -109,7 +109,7 @@ export class ProducerState {
     if (recent !== undefined) return recent
 
     // Offsets advance at least as fast as sequence numbers, and do not wrap around.
-    const inherited = this.#inherited.get(entry)?.findLast(isSame)
+    const inherited = this.#inherited?.get(entry)?.findLast(isSame)
     if (inherited === undefined) return undefined
     const distance = entry.batches[entry.batches.length - 1].lastOffset - inherited.lastOffset
     return distance < RETRY_DISTANCE_MAX ? inherited : undefined
@@ -181,7 +181,7 @@ export class ProducerState {
     if (producerEpoch !== entry.producerEpoch) {
       entry.producerEpoch = producerEpoch
       entry.batches = []
-      this.#inherited.delete(entry)
+      this.#inherited?.delete(entry)
     }
     this.#inheritBatches(entry, batch)
     const { batches } = entry
@@ -206,7 +206,7 @@ export class ProducerState {
   #inheritBatches(entry: ProducerStateEntry, { partitionLeaderEpoch: epoch, baseOffset }: RecordBatch): void {
     if (epoch !== this.#leader.epoch) this.#leader = { epoch, startOffset: baseOffset }
     const last = entry.batches.at(-1)
-    if (last === undefined || last.lastOffset >= this.#leader.startOffset) return
+    if (this.#inherited === undefined || last === undefined || last.lastOffset >= this.#leader.startOffset) return
 
     // Copy the batches, because `apply` reuses their objects.
     const copies = entry.batches.map((known) => ({ ...known }))
@@ -236,7 +236,7 @@ export class ProducerState {
     if (batch.producerEpoch !== entry.producerEpoch) {
       entry.producerEpoch = batch.producerEpoch
       entry.batches = []
-      this.#inherited.delete(entry)
+      this.#inherited?.delete(entry)
     }
     const { producerId, baseOffset: lastOffset } = batch
     const firstOffset = entry.currentTxnFirstOffset
@@ -275,7 +275,7 @@ export class ProducerState {
   /** Takes over a state that was loaded from the files, and that nobody uses afterwards. */
   replace(loaded: ProducerState): void {
     this.#producers = loaded.#producers
-    this.#inherited = loaded.#inherited
+    this.#inherited &&= loaded.#inherited
     this.#leader = loaded.#leader
     this.#ongoing = loaded.#ongoing
     this.#unreplicated = loaded.#unreplicated
@@ -285,6 +285,11 @@ export class ProducerState {
     this.loadedSnapshotOffset = loaded.loadedSnapshotOffset
     this.misreadSegments = loaded.misreadSegments
     this.markLoaded()
+  }
+
+  /** Without the batches of previous leaders, their retries need a search of the log. */
+  set keepsInherited(isKept: boolean) {
+    this.#inherited = isKept ? (this.#inherited ?? new WeakMap()) : undefined
   }
 
   markLoaded(): void {

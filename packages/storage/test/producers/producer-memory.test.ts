@@ -113,3 +113,17 @@ test('a crowded partition expires idle producers, and refuses new ones, on a nod
     [REFUSED, undefined]
   )
 })
+
+test('the batches of previous leaders are dropped when a third of the limit is reached', async (t) => {
+  const { clock, log, other, send } = await startNode(t)
+  const write = (baseSequence: number) => {
+    const batch = batchOf(['x'], { producerId: 1, producerEpoch: 0, baseSequence })
+    return log.append(batch, { origin: 'client', leaderEpoch: Math.min(1, log.logEndOffset), now: clock.now })
+  }
+  for (let sequence = 0; sequence < 10; sequence++) write(sequence)
+  for (let count = 1; count < 40; count++) {
+    clock.now += 1000
+    send(other, count)
+    assert.equal(write(0).duplicate, count <= 33)
+  }
+})
