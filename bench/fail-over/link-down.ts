@@ -1,117 +1,80 @@
-// Three nodes with default timeouts, each in its own network namespace. Needs Linux, root, iproute2 and, for the soak
-// test, iptables.
+// How long clients wait while a network fault lasts, beside Apache Kafka. Needs Linux, root, iproute2, Java, Maven,
+// Python and Go. It fails if an acknowledgement or an error contradicts the stored records.
 //
-//   node bench/fail-over/link-down.ts [ROUNDS]        how long writes pause when a node's link goes down
-//   node bench/fail-over/link-down.ts soak [SECONDS]  drops 1% of all packets, and fails if a broker is fenced
+//   node bench/fail-over/link-down.ts [--broker odradek,apache] [--fault host,controller,link] [--only PATTERN] [--cap SECONDS]
+//   node bench/fail-over/link-down.ts soak [SECONDS]
 //
-// The soak test creates no CPU load itself. It reports the load average of the machine.
+// The soak test drops 1% of all packets with iptables, and fails if a broker is fenced. It creates no CPU load itself.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { Kafka } from '../../packages/client/src/index.ts'
-import type { TestHost } from '../../packages/testkit/src/hosts/test-host.ts'
-import { TestNetwork } from '../../packages/testkit/src/hosts/test-network.ts'
+import { parseArgs } from 'node:util'
+import type { Result, Scenario } from './scenario.ts'
+import { prepareClients } from './workloads.ts'
 
-const INSIDE = '--inside-namespace'
-const PARTITIONS = [0, 1, 2].map((partition) => ({ topic: 'pause', partition }))
-const FENCED = /Broker \d+ is fenced/g
-const tool = (name: string): string => join(import.meta.dirname, '../../node_modules/.bin', name)
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    broker: { type: 'string' },
+    fault: { type: 'string' },
+    only: { type: 'string', default: '' },
+    cap: { type: 'string', default: '45' }
+  }
+})
 
-if (process.argv[2] !== INSIDE) {
-  const command = [process.execPath, import.meta.filename, INSIDE, ...process.argv.slice(2)]
-  process.exit(spawnSync('unshare', ['--net', '--uts', '--mount', ...command], { stdio: 'inherit' }).status ?? 1)
+if (positionals[0] === 'soak') await run({ broker: 'odradek', fault: 'soak', seconds: Number(positionals[1] ?? 600) })
+else await compare()
+
+function select(given: string | undefined, known: string[]): string[] {
+  const names = given?.split(',') ?? known
+  for (const name of names) assert.ok(known.includes(name), `${name} is not one of ${known.join(', ')}`)
+  return names
 }
 
-await using network = await TestNetwork.create()
-network.join('client')
-const hosts = await Promise.all([1, 2, 3].map((id) => network.addHost(`node${id}`)))
-const nodes = await Promise.all(hosts.map((host, index) => startNode(host, index + 1)))
-await using kafka = new Kafka({ brokers: hosts.map(({ address }) => `${address}:9092`) })
-const admin = kafka.admin()
-const producer = kafka.producer()
-await admin.createTopics([{ name: 'pause', replicasAssignments: { 0: [1, 2, 3], 1: [2, 3, 1], 2: [3, 1, 2] } }])
-
-const [mode = '3', seconds = '600'] = process.argv.slice(3)
-if (mode === 'soak') await soak(Number(seconds))
-else for (let cuts = 0; cuts < 2 * Number(mode); cuts++) await cutLink(cuts % 2 === 1)
-
-async function startNode(host: TestHost, id: number) {
-  const file = join(host.folder, 'server.properties')
-  const settings = [
-    `node.id=${id}`,
-    'process.roles=broker,controller',
-    `listeners=PLAINTEXT://${host.address}:9092,CONTROLLER://${host.address}:9093`,
-    'controller.listener.names=CONTROLLER',
-    `controller.quorum.voters=${hosts.map(({ address }, index) => `${index + 1}@${address}:9093`)}`,
-    `log.dirs=${join(host.folder, 'data')}`,
-    'min.insync.replicas=2'
-  ]
-  writeFileSync(file, settings.join('\n'))
-  await host.start(tool('kafka-storage'), 'format', '-t', 'Z29sZGVuLWNsdXN0ZXItMQ', '-c', file).result()
-  const node = host.start(tool('kafka-server-start'), file)
-  await node.printed(/Kafka Server started/)
-  return node
+async function run(scenario: Scenario): Promise<Result[]> {
+  const command = [process.execPath, join(import.meta.dirname, 'scenario.ts'), JSON.stringify(scenario)]
+  const child = spawn('unshare', ['--net', '--uts', '--mount', ...command], {
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc']
+  })
+  const results: Result[] = []
+  child.on('message', (message: Result[]) => results.push(...message))
+  const [code] = await once(child, 'close')
+  assert.equal(code, 0, `the scenario ${scenario.fault} failed on ${scenario.broker}`)
+  return results
 }
 
-function countInLogs(pattern: RegExp): number {
-  return nodes.flatMap(({ output }) => output.match(pattern) ?? []).length
+function formatWait({ waitMs, errors }: Result): string {
+  return (waitMs === null ? `>${values.cap}` : (waitMs / 1000).toFixed(1)) + (errors.length > 0 ? ' (errors)' : '')
 }
 
-/** Writes a record to each partition, and returns how long that took. */
-async function write(): Promise<number> {
-  const startMs = performance.now()
-  await Promise.all(PARTITIONS.map(({ topic, partition }) => producer.send(topic, { partition, value: 'x' })))
-  return Math.round(performance.now() - startMs)
-}
+async function compare(): Promise<void> {
+  const brokers = select(values.broker, ['odradek', 'apache'])
+  const faults = select(values.fault, ['host', 'controller', 'link'])
+  const clients = prepareClients()
+  const rows = new Map<string, string[][]>()
 
-async function until(condition: () => boolean | Promise<boolean>, intervalMs: number): Promise<number> {
-  const startMs = performance.now()
-  for (; !(await condition()); await sleep(intervalMs))
-    assert.ok(performance.now() - startMs < 60_000, `never true: ${condition}`)
-  return Math.round(performance.now() - startMs)
-}
+  for (const [column, fault] of faults.entries()) {
+    for (const broker of brokers) {
+      const results = await run({ broker, fault, clients, only: values.only, seconds: Number(values.cap) })
+      const checked = results.reduce((sum, result) => sum + result.checked, 0)
+      console.log(`${broker}, ${fault}: ${checked} records checked, load average ${loadavg()[0]}`)
 
-async function cutLink(isController: boolean): Promise<void> {
-  await until(async () => {
-    await admin.electLeaders('PREFERRED', PARTITIONS).outcomes()
-    const { partitions } = (await admin.describeTopics(['pause'])).get('pause') ?? assert.fail()
-    return partitions.every(({ isr, leader, partition }) => isr.length === 3 && leader?.id === partition + 1)
-  }, 500)
-  // The cut falls anywhere between two heartbeats.
-  await sleep(2500 + Math.random() * 2000)
-  await write()
-
-  const { leaderId } = await admin.describeMetadataQuorum()
-  const host = hosts[isController ? leaderId - 1 : leaderId % 3]
-  const before = countInLogs(FENCED)
-  host.setCable(false)
-  const [fencedMs, writeMs] = await Promise.all([until(() => countInLogs(FENCED) > before, 20), write()])
-  host.setCable(true)
-  const cut = isController ? 'active controller' : 'other node'
-  console.log(JSON.stringify({ cut, fencedMs, writeMs, load: loadavg()[0] }))
-}
-
-async function soak(durationSeconds: number): Promise<void> {
-  const rule = '-A INPUT -i eth0 -m statistic --mode random --probability 0.01 -j DROP'.split(' ')
-  for (const host of hosts) await host.start('iptables', ...rule).result()
-
-  const loads: number[] = []
-  let longestWriteMs = 0
-  for (const endMs = performance.now() + durationSeconds * 1000; performance.now() < endMs; await sleep(500)) {
-    longestWriteMs = Math.max(longestWriteMs, await write())
-    loads.push(loadavg()[0])
+      for (const result of results) {
+        const { name, errors, violations } = result
+        console.log(
+          [`  ${name}: ${formatWait(result)}`, ...errors.slice(0, 3), ...violations.slice(0, 3)].join('\n    ')
+        )
+        if (violations.length > 0) process.exitCode = 1
+        const cells = rows.get(name) ?? faults.map((): string[] => [])
+        cells[column].push(formatWait(result))
+        rows.set(name, cells)
+      }
+    }
   }
 
-  const rules = await Promise.all(hosts.map((host) => host.start('iptables', '-nvxL', 'INPUT').result()))
-  const dropped = rules.map((text) => Number(/(\d+) +\d+ DROP/.exec(text)?.[1]))
-  const fenced = countInLogs(FENCED)
-  const elections = countInLogs(/Became leader of the metadata quorum/g)
-  loads.sort((a, b) => a - b)
-  const load = { min: loads[0], median: loads[loads.length >> 1], max: loads.at(-1) }
-  console.log(JSON.stringify({ fenced, elections, dropped, longestWriteMs, load }))
-  assert.ok(Math.min(...dropped) > 0, 'no packets were dropped')
-  assert.equal(fenced, 0, 'a healthy broker was fenced')
+  console.log(`\n| longest wait in seconds, ${brokers.join(' / ')} | ${faults.join(' | ')} |`)
+  console.log(`|---|${'---|'.repeat(faults.length)}`)
+  for (const [name, cells] of rows) console.log(`| ${name} | ${cells.map((cell) => cell.join(' / ')).join(' | ')} |`)
 }
