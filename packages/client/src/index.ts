@@ -183,6 +183,7 @@ export { findQueues, type QueueLayout, queueLayout } from './queue/layout.ts'
 export type {
   AddManyOptions,
   AddOptions,
+  CountsOptions,
   FailedJobSelection,
   JobOptions,
   ListFailedOptions,

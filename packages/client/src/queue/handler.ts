@@ -6,7 +6,7 @@ import { backoff } from '../consumer/run/run.ts'
 import { PermanentError } from '../failures/failures.ts'
 import { linked } from '../network/retry.ts'
 import type { ShareHandler } from '../share/options.ts'
-import { QUEUE_STORE, type QueueStore, type WorkerRunOptions } from '../share/worker/job-store.ts'
+import { GRACE_MS, QUEUE_STORE, type QueueStore, type WorkerRunOptions } from '../share/worker/job-store.ts'
 import { type Job, jobId, toKeyText } from './jobs.ts'
 import { callerHeaders, readRetryState } from './retry-header.ts'
 import type { JobHandler, WorkOptions } from './work-options.ts'
@@ -30,6 +30,7 @@ export function toRunOptions<V>(
     retry: backoff(attempts - 1, { initialMs, maxMs }),
     deadLetter: failedTopic,
     [QUEUE_STORE]: store,
+    [GRACE_MS]: options.graceMs,
     onFailure(error, record, { attempt, next }) {
       const key = toKeyText(record.rawKey)
       return onFailure?.(error, { id: jobId(record), key, attempt, isFinal: next === 'deadLetter' })

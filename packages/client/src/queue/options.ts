@@ -55,6 +55,11 @@ export interface AddManyOptions {
 
 export interface AddOptions extends JobOptions, AddManyOptions {}
 
+export interface CountsOptions extends CallOptions {
+  /** Adds `retrying` to the result: how many of the delayed jobs are retries. This reads up to 10,000 delayed jobs. */
+  readonly retrying?: boolean
+}
+
 export interface ListJobsOptions extends CallOptions {
   /** The maximum number of jobs to list, up to 10,000. Default 100. */
   readonly limit?: number
@@ -134,6 +139,13 @@ export function checkQueueOptions<V, In>(options: QueueOptions<V, In>): void {
 export function checkCallOptions(what: string, options: CallOptions): CallOptions {
   requireOptions(what, options, callNames)
   return withTimeouts(what, options)
+}
+
+export function checkCountsOptions(options: CountsOptions): CallOptions & { readonly retrying: boolean } {
+  requireOptions('counts()', options, { ...callNames, retrying: true })
+  const { retrying = false } = options
+  if (typeof retrying !== 'boolean') throw invalidConfig(`retrying must be true or false, not ${quoted(retrying)}`)
+  return { ...options, retrying }
 }
 
 export function checkListOptions(what: string, options: ListJobsOptions): CallOptions & { readonly limit: number } {

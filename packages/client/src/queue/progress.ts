@@ -9,7 +9,7 @@ import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts
 import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { beginTrim, shouldTrim } from './trim.ts'
 
-interface Progress extends Pick<Backlog, 'waiting' | 'acquired' | 'delayed' | 'partitions'> {
+interface Progress extends Pick<Backlog, 'waiting' | 'acquired' | 'delayed' | 'delayedRecords' | 'partitions'> {
   readonly isExact: boolean
 }
 
@@ -25,9 +25,12 @@ export function readBacklog(context: QueueContext, options: CallOptions & { limi
   return explainDenial(context, `Read on the topic ${topic}, and Describe on the group ${groupId}`, describing)
 }
 
-export async function readProgress(context: QueueContext, options: CallOptions): Promise<Progress> {
+export async function readProgress(
+  context: QueueContext,
+  { limit = 0, ...options }: CallOptions & { limit?: number }
+): Promise<Progress> {
   try {
-    return { ...(await readBacklog(context, options)), isExact: true }
+    return { ...(await readBacklog(context, { ...options, limit })), isExact: true }
   } catch (error) {
     if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
 
@@ -55,7 +58,7 @@ async function estimateProgress(context: QueueContext, options: CallOptions): Pr
     return { partition, logStartOffset, startOffset, waiting, acquired: 0, delayed: 0 }
   })
   const waiting = partitions.reduce((sum, partition) => sum + partition.waiting, 0)
-  return { waiting, acquired: 0, delayed: 0, partitions, isExact: false }
+  return { waiting, acquired: 0, delayed: 0, delayedRecords: [], partitions, isExact: false }
 }
 
 export async function readLogRanges(

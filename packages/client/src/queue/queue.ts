@@ -2,7 +2,7 @@
 // `work` create these on first use, but counting and listing create nothing. The queue connects on its first call.
 
 import { QUEUE_OPTIONS } from '@odradek/base'
-import { ErrorCode } from '@odradek/protocol'
+import { BACKLOG_LIMIT_MAX, ErrorCode } from '@odradek/protocol'
 import type { Backlog } from '../admin/backlog.ts'
 import { withTimeouts } from '../call-checks.ts'
 import { closedError, KafkaError } from '../errors.ts'
@@ -37,7 +37,9 @@ import {
   type AddOptions,
   addManyNames,
   addNames,
+  type CountsOptions,
   checkCallOptions,
+  checkCountsOptions,
   checkListFailedOptions,
   checkListOptions,
   checkQueueOptions,
@@ -56,6 +58,7 @@ import { readParkedJobs } from './parked-jobs.ts'
 import type { QueueConnections, QueuePool } from './pool.ts'
 import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
 import { type Resolution, resolveFailedJobs } from './resolve-failed.ts'
+import { readRetryState } from './retry-header.ts'
 import { Setup } from './setup.ts'
 import { runWorker } from './work.ts'
 import type { JobHandler, WorkOptions } from './work-options.ts'
@@ -148,14 +151,26 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     await this.#within('setUp()', options, (signal) => unlessAborted(this.#setup.prepareAll(), signal))
   }
 
-  /** Counts the waiting, active, delayed and failed jobs. */
-  counts(options: CallOptions = {}): Promise<JobCounts> {
-    return this.#within('counts()', options, async (signal) => {
+  /** Counts the waiting, active, delayed and failed jobs. `{ retrying: true }` also counts the delayed retries. */
+  counts(options: CountsOptions & { readonly retrying: true }): Promise<JobCounts & { readonly retrying: number }>
+  counts(options?: CountsOptions): Promise<JobCounts>
+  async counts(options: CountsOptions = {}): Promise<JobCounts> {
+    const { retrying, ...call } = checkCountsOptions(options)
+    const limit = retrying ? BACKLOG_LIMIT_MAX : 0
+    return this.#within('counts()', call, async (signal) => {
       // The states are read in the order in which a job passes through them, so that none is missed.
-      const { waiting, acquired, delayed, isExact } = await readProgress(this.#context, { signal })
+      const { waiting, acquired, delayed, delayedRecords, isExact } = await readProgress(this.#context, {
+        signal,
+        limit
+      })
       const parked = await readParkedJobs(this.#context, 0, signal)
       const failed = await countFailedJobs(this.#context, signal)
-      return { waiting: waiting + parked.waiting, active: acquired + parked.acquired, delayed, failed, isExact }
+      const counts = { waiting: waiting + parked.waiting, active: acquired + parked.acquired, delayed, failed, isExact }
+      if (!retrying) return counts
+
+      // A job beyond the end of the list counts as a retry, so that a program that waits for 0 never stops too early.
+      const scheduled = delayedRecords.filter(({ headers }) => readRetryState(headers) === undefined).length
+      return { ...counts, retrying: delayed - scheduled, isExact: isExact && delayedRecords.length === delayed }
     })
   }
 

@@ -45,6 +45,11 @@ export interface WorkOptions {
   readonly signal?: AbortSignal
   /** The graceful shutdown timeout in ms. If handlers take longer, `work` rejects. Default 9,000. */
   readonly endTimeoutMs?: number
+  /**
+   * The time in ms from the start of a shutdown until the signals of running jobs abort. With 0, they abort
+   * immediately. Default and maximum: until shortly before the shutdown times out.
+   */
+  readonly graceMs?: number
 }
 
 const workNames: NamesOf<WorkOptions> = {
@@ -54,13 +59,14 @@ const workNames: NamesOf<WorkOptions> = {
   timeoutMs: true,
   onFailure: true,
   signal: true,
-  endTimeoutMs: true
+  endTimeoutMs: true,
+  graceMs: true
 }
 
 export function checkWorkOptions(given: WorkOptions): WorkOptions {
   requireOptions('work()', given, workNames, { retry: 'attempts', retries: 'attempts', timeout: 'timeoutMs' })
-  const options = withTimeouts('work()', given)
-  const { concurrency, attempts, timeoutMs, onFailure } = options
+  const options = withTimeouts('work()', withTimeouts('work()', given), ['graceMs'])
+  const { concurrency, attempts, timeoutMs, onFailure, graceMs = 0 } = options
 
   const givenBackoff = options.backoff ?? {}
   requireOptions('The backoff of work()', givenBackoff, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
@@ -72,6 +78,7 @@ export function checkWorkOptions(given: WorkOptions): WorkOptions {
   requireCount('concurrency', concurrency)
   if (attempts !== Infinity) requireCount('attempts', attempts)
   if (timeoutMs !== undefined && timeoutMs <= 0) throw invalidConfig(`timeoutMs must be above 0, not ${timeoutMs}`)
+  if (graceMs < 0) throw invalidConfig(`graceMs must be at least 0, not ${graceMs}`)
   if (onFailure !== undefined && typeof onFailure !== 'function') throw invalidConfig('onFailure must be a function')
   return { ...options, backoff }
 }

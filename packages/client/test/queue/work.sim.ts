@@ -4,7 +4,8 @@ import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
-import { buffer, type Queue } from '../../src/index.ts'
+import { sleep, type World } from '@odradek/world'
+import { buffer, Kafka, type Queue } from '../../src/index.ts'
 
 const fail = () => Promise.reject(new Error('no database', { cause: new Error('refused') }))
 const numbered = (length: number) => Array.from({ length }, (_, value) => ({ value }))
@@ -171,4 +172,88 @@ scenario('a handler that overwrites its key, header or value does not change the
   assert.equal((await keyed.listFailed())[0].key, 'a')
   assert.equal(String((await traced.listFailed())[0].headers[0].value), 'b')
   assert.equal(String((await binary.listFailed())[0].value), 'c')
+})
+
+scenario('graceMs sets when a shutdown aborts signals, within its timeout', async (cluster, open) => {
+  await open('app').add('a')
+  const seconds: number[] = []
+  for (const graceMs of [0, 3000, Infinity]) {
+    const queue = open('worker')
+    await new Promise((resolve) =>
+      queue.work((_, { signal }) => Promise.all([resolve(0), untilAborted(signal)]), { graceMs })
+    )
+    const startMs = cluster.sim.nowMs
+    await queue.close({ timeoutMs: 25_000 })
+    seconds.push(Math.floor((cluster.sim.nowMs - startMs) / 1000))
+  }
+  assert.deepEqual(seconds, [0, 3, 21])
+})
+
+scenario('counts tells retries from other delayed jobs on request', async (cluster, open) => {
+  const queue = open('app')
+  await queue.addMany([...numbered(2), { value: 2, delayMs: 60_000 }])
+  void queue.work(fail, { backoff: { initialMs: 60_000 } })
+  await cluster.sleep(5000)
+  const counts = { waiting: 0, active: 0, delayed: 3, failed: 0, isExact: true }
+  assert.deepEqual(await queue.counts(), counts)
+  assert.deepEqual(await queue.counts({ retrying: true }), { ...counts, retrying: 2 })
+})
+
+/** Runs a worker with its own client for each queue, in one process that restarts after each crash. */
+function supervise(
+  cluster: SimulatedCluster,
+  handlers: Record<string, (world: World, crash: () => Promise<void>) => unknown>,
+  run = 0
+): void {
+  const node = cluster.sim.node(`worker-${run}`)
+  const { world } = node
+  const crash = () =>
+    new Promise<void>(() =>
+      world.timers.schedule(0, () => {
+        void cluster.sleep(500).then(() => supervise(cluster, handlers, run + 1))
+        node.kill()
+      })
+    )
+  for (const [name, handler] of Object.entries(handlers)) {
+    const kafka = new Kafka({ brokers: 'broker-1:9092', world: { ...world } })
+    void kafka.queue(name).work(() => handler(world, crash), { concurrency: 5 })
+  }
+}
+
+for (const [name, durationMs] of [
+  ['reports', 15_000],
+  ['exports', 70_000]
+] as const) {
+  scenario(`a poison job fails no job of ${durationMs} ms in another queue of its process`, async (cluster) => {
+    const [mail, other] = [cluster.kafka.queue('mail'), cluster.kafka.queue(name)]
+    await Promise.all([mail.add('poison'), other.addMany(numbered(3))])
+    supervise(cluster, {
+      [name]: (world) => sleep(world, durationMs),
+      mail: (world, crash) => sleep(world, 4000).then(crash)
+    })
+    for (const queue of [mail, other])
+      await cluster.until(
+        () => cluster.sleep(10_000).then(async () => (await queue.listWaiting()).length === 0),
+        600_000
+      )
+    assert.deepEqual([(await mail.counts()).failed, (await other.counts()).failed], [1, 0])
+  })
+}
+
+scenario('a suspected job may wait for one of another queue, and delays no healthy queue', async (cluster) => {
+  for (const name of ['a', 'b']) await cluster.kafka.queue(name).add(name)
+  const child = Promise.withResolvers<void>()
+  const finished: string[] = []
+  let runs = 0
+  supervise(cluster, {
+    a: (world, crash) => (++runs <= 4 ? sleep(world, 3000).then(crash) : child.promise.then(() => finished.push('a'))),
+    b: (world) => sleep(world, 5000).then(() => finished.push('b') && child.resolve()),
+    healthy: () => finished.push('healthy')
+  })
+  await cluster.until(() => runs === 5)
+  await cluster.kafka.queue('healthy').add(1)
+  await cluster.sleep(1000)
+  assert.deepEqual(finished, ['healthy'])
+  await cluster.sleep(70_000)
+  assert.deepEqual(finished, ['healthy', 'b', 'a'])
 })

@@ -22,14 +22,15 @@ export class Drain {
   /** Resolves after the stop, when no handler runs and no request is in flight. */
   readonly drained: Promise<void> = this.#drained.promise
   readonly #world: World
-  readonly #hasGracePeriod: boolean
+  readonly #graceMs: number | undefined
   readonly #onGraceEnd: () => void
   #isStopping = false
+  #stoppedAtMs: number | undefined
   #graceTimer: TimerHandle | undefined
 
-  constructor(world: World, { hasGracePeriod, onGraceEnd }: { hasGracePeriod: boolean; onGraceEnd: () => void }) {
+  constructor(world: World, { graceMs, onGraceEnd }: { graceMs: number | undefined; onGraceEnd: () => void }) {
     this.#world = world
-    this.#hasGracePeriod = hasGracePeriod
+    this.#graceMs = graceMs
     this.#onGraceEnd = onGraceEnd
     // Each job may listen to these signals, so many listeners are not a leak.
     setMaxListeners(0, this.stopSignal, this.exitSignal)
@@ -43,18 +44,22 @@ export class Drain {
     if (this.#isStopping) return
 
     this.#isStopping = true
+    this.#stoppedAtMs = this.#world.clock.monotonicMs()
     this.#stop.abort(reason)
     this.#stopped.resolve()
-    if (!this.#hasGracePeriod) this.#onGraceEnd()
+    if (this.#graceMs === 0) this.#onGraceEnd()
   }
 
-  /** Handlers have `workMs` from now. Their signals abort shortly before that, which leaves them time to clean up. */
+  /** Handlers have `workMs` from now. Their signals abort before that, which leaves them time to clean up. */
   setDeadline(workMs: number): void {
-    if (!this.#hasGracePeriod || this.exitSignal.aborted) return
+    if (this.#graceMs === 0 || this.exitSignal.aborted) return
 
-    const graceMs = workMs === Infinity ? GRACE_WITHOUT_DEADLINE_MS : workBudgetMs(workMs)
+    const nowMs = this.#world.clock.monotonicMs()
+    const defaultMs = workMs === Infinity ? GRACE_WITHOUT_DEADLINE_MS : Infinity
+    const leftMs = this.#graceMs === undefined ? defaultMs : (this.#stoppedAtMs ?? nowMs) + this.#graceMs - nowMs
+    const graceMs = Math.min(Math.max(0, leftMs), workBudgetMs(workMs))
     this.#graceTimer?.cancel()
-    this.#graceTimer = this.#world.timers.schedule(graceMs, this.#onGraceEnd)
+    if (graceMs < Infinity) this.#graceTimer = this.#world.timers.schedule(graceMs, this.#onGraceEnd)
   }
 
   onDrained(): void {

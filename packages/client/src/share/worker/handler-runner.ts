@@ -9,7 +9,7 @@ import type { AnyRecord } from '../share-partition.ts'
 import { type Cancellation, type Delivery, LOGGER } from './delivery.ts'
 import { type GroupRules, readGroupRules } from './group-rules.ts'
 import { hasHandler } from './job.ts'
-import type { JobStore, WorkerRunOptions } from './job-store.ts'
+import { GRACE_MS, type JobStore, type WorkerRunOptions } from './job-store.ts'
 import type { JobRunner, Outcome } from './runner.ts'
 
 interface HandlerRunnerInit {
@@ -42,12 +42,14 @@ class AttemptContext implements ShareHandlerContext {
 
 export class HandlerRunner implements JobRunner {
   readonly concurrency: number
+  readonly graceMs: number | undefined
   readonly canDrain = true
   readonly #init: HandlerRunnerInit
 
   constructor(init: HandlerRunnerInit) {
     this.#init = init
     this.concurrency = init.options.concurrency ?? 1
+    this.graceMs = init.options[GRACE_MS]
   }
 
   async attempt(delivery: Delivery, cancellation: Cancellation, rules: GroupRules): Promise<Outcome> {

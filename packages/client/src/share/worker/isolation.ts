@@ -34,10 +34,10 @@ export class PoisonJobIsolation {
     this.#waiting.push(delivery)
   }
 
-  /** The jobs that would be charged if the next one crashed the worker. */
-  behindNext(): Delivery[] {
+  /** In the order in which they will start. */
+  listWaiting(): readonly Delivery[] {
     this.#sort()
-    return this.#waiting.slice(1)
+    return this.#waiting
   }
 
   takeNext(): Delivery | undefined {

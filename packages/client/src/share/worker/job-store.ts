@@ -17,8 +17,9 @@ import { createCompanion, readPermissions } from './companion-topic.ts'
 import { type Delivery, LOGGER } from './delivery.ts'
 import type { JobPolicy } from './job.ts'
 
-/** The key of an internal option of `run`, which only `queue.work()` passes. */
+/** The keys of internal options of `run`, which only `queue.work()` passes. */
 export const QUEUE_STORE = Symbol('queueStore')
+export const GRACE_MS = Symbol('graceMs')
 
 export interface Retry {
   readonly record: AnyRecord
@@ -40,6 +41,7 @@ export interface QueueStore {
 
 export interface WorkerRunOptions<K = unknown, V = unknown> extends ShareRunOptions<K, V> {
   readonly [QUEUE_STORE]?: QueueStore
+  readonly [GRACE_MS]?: number | undefined
 }
 
 interface JobStoreInit {

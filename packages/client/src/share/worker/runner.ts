@@ -15,6 +15,8 @@ export interface JobRunner {
   readonly concurrency: number
   /** False if no job can start after the stop. */
   readonly canDrain: boolean
+  /** The longest time from a queue's stop until the signals of its jobs abort. */
+  readonly graceMs?: number | undefined
   /** A rejection stops the worker with that error. */
   attempt(delivery: Delivery, cancellation: Cancellation, rules: GroupRules): Promise<Outcome>
 }

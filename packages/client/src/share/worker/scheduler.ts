@@ -4,11 +4,13 @@
 import type { Delivery } from './delivery.ts'
 import type { WorkerRules } from './group-rules.ts'
 import { PoisonJobIsolation } from './isolation.ts'
+import type { IsolationTurns } from './isolation-turns.ts'
 import { Prefetch } from './prefetch.ts'
 
 interface SchedulerOptions {
   readonly concurrency: number
   readonly prefetchMax: number
+  readonly turns: IsolationTurns
   readonly rules: () => WorkerRules
   /** True while records, acknowledgements or lock requests are in flight. */
   readonly isExchanging: () => boolean
@@ -66,7 +68,9 @@ export class Scheduler {
 
   /** The number of further jobs to lock. */
   room(nowMs: number): number {
-    const { concurrency, isFull, rules } = this.#options
+    const { concurrency, isFull, rules, turns } = this.#options
+    // A fetch would return the job that this worker has just released.
+    if (turns.mustWait(nowMs)) return 0
     if (this.#mustFlush || isFull() || this.#isolation.suspendsFetching(nowMs)) return 0
 
     const freeHandlers = concurrency - this.#busyHandlers - this.#ready.length
@@ -88,6 +92,7 @@ export class Scheduler {
       this.#turnStartMs ??= nowMs
       this.#busyHandlers++
       this.#isolation.onStart(next, nowMs, this.#options.rules().lastRun)
+      if (next.job.state === 'isolated') this.#options.turns.onStart(next, nowMs)
       return next
     }
     return undefined
@@ -126,15 +131,21 @@ export class Scheduler {
   }
 
   #takeNext(nowMs: number): Delivery | undefined {
-    const { concurrency, isExchanging, isFull, evict } = this.#options
+    const { concurrency, isExchanging, isFull, evict, rules, turns } = this.#options
     if (this.#isolation.isOneRunningAlone(nowMs)) return undefined
 
     // An isolated job starts when the brokers know of all finished jobs, and no other job is in transit.
-    if (this.#isolation.hasWaiting) {
-      for (const delivery of this.#isolation.behindNext()) {
+    const waiting = this.#isolation.hasWaiting ? this.#isolation.listWaiting() : undefined
+    if (waiting !== undefined && waiting.length > 0) {
+      const willRun = waiting[0].job.crashes < rules().crashesMax
+      if (willRun) turns.claim(waiting[0], nowMs)
+      const mustWait = willRun && turns.mustWait(nowMs)
+
+      // A crash would also count against the jobs that only wait.
+      for (const delivery of waiting.slice(mustWait ? 0 : 1)) {
         if (delivery.backend.requeueCost(delivery) === 'free') evict(delivery)
       }
-      return isExchanging() ? undefined : this.#isolation.takeNext()
+      return mustWait || isExchanging() ? undefined : this.#isolation.takeNext()
     }
 
     const mayRetry = this.#retriesSinceFetch < concurrency || isFull()

@@ -17,6 +17,7 @@ import { Drain } from './drain.ts'
 import { type Acquired, JobExecutor, settlesBefore } from './executor.ts'
 import { DEFAULT_RULES, type GroupRules, readGroupRules, toWorkerRules, type WorkerRules } from './group-rules.ts'
 import { WorkerHistory } from './history.ts'
+import { IsolationTurns } from './isolation-turns.ts'
 import { hasHandler, type JobPolicy } from './job.ts'
 import type { JobStore } from './job-store.ts'
 import { OdradekBackend } from './odradek-backend.ts'
@@ -52,6 +53,7 @@ export class ShareWorker {
   readonly drain: Drain
   readonly #options: WorkerOptions
   readonly #scheduler: Scheduler
+  readonly #turns: IsolationTurns
   readonly #executor: JobExecutor
   readonly #renewal: LockRenewal
   readonly #odradek: OdradekBackend
@@ -83,13 +85,15 @@ export class ShareWorker {
     this.#apache = new ApacheBackend({ ...shared, hasAttemptLimit: store.policy.attemptsMax < Infinity })
     this.#renewal = new LockRenewal(deliveries, (delivery) => this.#executor.send(delivery, { type: 'lockLost' }))
     this.drain = new Drain(world, {
-      hasGracePeriod: options.isQueue,
+      graceMs: options.isQueue ? runner.graceMs : 0,
       onGraceEnd: () => {
         for (const delivery of deliveries.all()) this.#executor.send(delivery, { type: 'graceEnded' })
       }
     })
+    this.#turns = new IsolationTurns(world.clock, options.groupId)
     this.#scheduler = new Scheduler({
       ...shared,
+      turns: this.#turns,
       concurrency: runner.concurrency,
       isExchanging: () => this.#isExchanging,
       isFull: () => deliveries.isFull,
@@ -160,6 +164,7 @@ export class ShareWorker {
       for (const delivery of this.deliveries.all()) this.#abandon(delivery)
     } finally {
       this.#hasExited = true
+      this.#turns.close()
       this.#ticker?.timer.cancel()
       await this.#apache.close(signal)
       await store.close()
@@ -269,6 +274,7 @@ export class ShareWorker {
 
       this.#activeAtMs = this.#now()
       this.#scheduler.onEnd(next, this.#activeAtMs - startMs)
+      this.#turns.onEnd(next, this.#activeAtMs)
       startMs = this.#activeAtMs
     }
     this.wake()

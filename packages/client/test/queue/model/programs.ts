@@ -42,6 +42,7 @@ const WORK_CHOICES: Choices<Omit<WorkOptions, 'signal'>> = {
   backoff: [undefined, { initialMs: 0 }, { initialMs: 300, maxMs: 500 }, { initialMs: 3000, maxMs: 3000 }],
   timeoutMs: [undefined, undefined, 5000, 60_000],
   onFailure: [undefined, failingCallback],
+  graceMs: [undefined, undefined, 0, 1000],
   endTimeoutMs: [undefined, 20_000]
 }
 
