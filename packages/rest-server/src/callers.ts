@@ -5,7 +5,7 @@ import type { KafkaOptions } from '@odradek/client'
 import { HttpError, parseBasicCredentials, readHeader } from '@odradek/http'
 import { Logins } from '@odradek/operations/logins'
 import type { ServedRequest } from '@odradek/world'
-import { ServiceError } from './failure.ts'
+import { keyRefused, ServiceError } from './failure.ts'
 import type { ClientOptions } from './principals.ts'
 import { TokenKeys } from './token-keys.ts'
 import { type Grant, readClaims, TOKEN_AUDIENCE, tokenExpired } from './tokens.ts'
@@ -133,10 +133,7 @@ export class Callers {
     const tokens = await this.#tokenKeys.load()
     const { key, subject, grants, expiresAtMs } = tokens.check(text, this.#options.world.clock.now())
     const login = key.login === undefined ? this.#options : await this.#passwords.clientsFor(key.login, request)
-    if (login === undefined) {
-      const message = `The cluster rejected token.key.${key.name}.username or its password`
-      throw new ServiceError({ status: 502, code: 'TOKEN_KEY_REFUSED', message })
-    }
+    if (login === undefined) throw new ServiceError(keyRefused(key.name))
     return {
       name: `token ${key.name} ${subject}`,
       client: login.client,

@@ -29,12 +29,19 @@ const statusByCode: Readonly<Record<string, number>> = {
   UNKNOWN_SERVER_ERROR: 502
 }
 
-export function describeFailure(error: unknown): Failure {
+export function keyRefused(keyName: string): Failure {
+  const message = `The cluster rejected token.key.${keyName}.username or its password`
+  return { status: 502, code: 'TOKEN_KEY_REFUSED', message }
+}
+
+/** `keyName` is the key of the caller's signed token. A failed login is then the service's fault, not the caller's. */
+export function describeFailure(error: unknown, { keyName }: { readonly keyName?: string } = {}): Failure {
   if (error instanceof HttpError) return { status: error.status, code: error.code, message: error.message }
   if (!(error instanceof OdradekError))
     return { status: 500, code: 'UNEXPECTED', message: 'The service has failed: its log has the cause' }
 
   const { code, message, retriable } = error
+  if (code === 'SASL_AUTHENTICATION_FAILED' && keyName !== undefined) return keyRefused(keyName)
   const status = statusByCode[code] ?? (code.endsWith('AUTHORIZATION_FAILED') ? 403 : retriable ? 503 : 400)
   return { status, code, message }
 }

@@ -194,7 +194,7 @@ export class RestService {
       isStreamed = typeof response.body === 'object'
       return response
     } catch (error) {
-      throw withAclHint(error, caller)
+      throw withKeyHint(error, caller)
     } finally {
       body.release()
       if (isStreamed) releaseAfter(request.signal, release)
@@ -203,9 +203,11 @@ export class RestService {
   }
 }
 
-/** Reports whose ACL is missing, which the holder of a token that allows the topic could not guess. */
-function withAclHint(error: unknown, { keyName }: Caller): unknown {
-  const failure = describeFailure(error)
+/** Reports whose login or ACL has failed, which the holder of a token that allows the topic could not guess. */
+function withKeyHint(error: unknown, caller: Caller): unknown {
+  const { keyName } = caller
+  const failure = describeFailure(error, caller)
+  if (failure.code === 'TOKEN_KEY_REFUSED') return new ServiceError(failure)
   if (keyName === undefined || failure.code !== 'TOPIC_AUTHORIZATION_FAILED') return error
   const message = `The user of token.key.${keyName} needs an ACL for this topic: Read to read it, and Write to send`
   return new ServiceError({ ...failure, message })

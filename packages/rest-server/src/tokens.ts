@@ -48,10 +48,9 @@ export class Tokens {
 
   /** Throws CONFIG_INVALID. */
   constructor(settings: RestSettings) {
-    this.#keys = settings.tokenKeys.flatMap((given) => {
-      const blocks = given.publicKey.match(PEM_BLOCK) ?? [given.publicKey]
-      return blocks.map((publicKey) => ({ given, key: readPublicKey({ ...given, publicKey }) }))
-    })
+    this.#keys = settings.tokenKeys.flatMap((given) =>
+      splitKeys(given.publicKey).map((publicKey) => ({ given, key: readPublicKey({ ...given, publicKey }) }))
+    )
     this.#lifetimeMsMax = settings['token.lifetime.max.ms']
 
     for (const { given, key } of this.#keys) {
@@ -132,6 +131,27 @@ function readGrants(allow: unknown): Grant[] {
 
 /** Strings with half a surrogate pair would share their bytes with others. */
 const isWellFormed = (value: unknown): value is string => typeof value === 'string' && value.isWellFormed()
+
+/** Finds PEM blocks and lines of Base64 with one key each. The first key may span several lines. */
+function splitKeys(text: string): string[] {
+  const lines = text
+    .replace(PEM_BLOCK, '')
+    .split('\n')
+    .map((line) => line.trim())
+  const keys = [...(text.match(PEM_BLOCK) ?? []), ...[...lines, lines.join('')].filter(isCompleteKey)]
+  return keys.length > 0 ? keys : [text]
+}
+
+function isCompleteKey(line: string): boolean {
+  // Decoding ignores other characters, so it would accept a key that is commented out.
+  if (!/^[\w+/-]+=*$/.test(line)) return false
+  try {
+    createPublicKey({ key: Buffer.from(line, 'base64'), format: 'der', type: 'spki' })
+    return true
+  } catch {
+    return false
+  }
+}
 
 function readPublicKey({ name, publicKey }: TokenKey): KeyObject {
   const invalid = (what: string) => new OdradekError('CONFIG_INVALID', `token.key.${name} ${what}`)

@@ -111,3 +111,44 @@ scenario('a grant can forbid uncommitted reads, and invalid replay options are r
       assert.equal((await http.fetch(`${path}?token=${token}&${query}`)).status, status, query)
   }
 })
+
+scenario(
+  'partitions=key finds a record in any partition, and counts only one towards maxReplay',
+  async (cluster) => {
+    const client = new Instance(cluster).client()
+    const options = { key: 'ann', partitions: 'key', maxReplay: 1 } as const
+    const { cursor } = await client.read('news', options)
+    const records = Array.from({ length: 6 }, (_, partition) => ({ partition, key: 'ann', value: `${partition}` }))
+    await cluster.kafka.producer().sendBatch('news', records)
+    const { events } = await client.read('news', { ...options, cursor })
+    assert.equal(events.map(summarize).sort().join(''), '012345')
+  },
+  { topics: { news: 6 } }
+)
+
+const OTHERS = Array(20).fill({ key: 'bob', value: 'other' })
+const READ_ANN = [{ topic: 'news', verbs: ['read'], key: 'ann' }] as const
+
+for (const cause of ['an expired token', 'a shutdown']) {
+  scenario(`a stream sends its current cursor before it ends for ${cause}`, async (cluster) => {
+    const http = new Instance(cluster, { 'token.key.app': keys.publicKey })
+    const text = (await http.fetch(`${EVENTS}?token=${http.token('ann', [...READ_ANN], 5000)}`)).text()
+    await cluster.kafka.producer().sendBatch('news', OTHERS)
+    await cluster.sleep(1000)
+    if (cause === 'a shutdown') await http.service.close()
+
+    const cursor = (await text).match(/(?<=^id: ).*/gm)?.at(-1)
+    const { events } = await new Instance(cluster, {}, 'other').client().read('news', { cursor, maxReplay: 0 })
+    assert.deepEqual(events, [])
+  })
+}
+
+scenario('records that arrive while a token is renewed cause no gap', async (cluster) => {
+  const http = new Instance(cluster, { 'token.key.app': keys.publicKey })
+  let calls = 0
+  const token = async () => {
+    if (++calls === 2) await cluster.kafka.producer().sendBatch('news', [...OTHERS, { key: 'ann', value: 'tea' }])
+    return http.token('ann', [...READ_ANN], 5000)
+  }
+  assert.deepEqual(await take(http.client({ token }).follow('news', { maxReplay: 5 }), 1), ['tea'])
+})

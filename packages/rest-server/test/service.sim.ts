@@ -194,6 +194,17 @@ scenario('keys are added and revoked through their file, and an invalid file cha
   }
   assert.deepEqual(await acceptedWith(oldPem), [true, false])
   assert.deepEqual(await acceptedWith(oldPem + newPem), [true, true])
+  const [oldLine, newLine] = [oldPem, newPem].map((pem) => pem.replace(/-----.*?-----|\s/g, ''))
+  for (const first of [oldLine, oldPem])
+    assert.deepEqual(await acceptedWith(`${first}\r\n${newLine}\r\n`), [true, true])
+  assert.deepEqual(await acceptedWith(`# ${oldLine}\n${newLine}`), [false, true])
   for (const text of [newPem, '', 'damaged']) assert.deepEqual(await acceptedWith(text), [false, true])
   assert.equal(errors, 1)
+})
+
+scenario("a failed login of a key's user is not reported as the caller's fault", async (cluster) => {
+  const http = new Instance(cluster, { 'token.key.app': keys.publicKey })
+  cluster.inject('Produce', { error: 'SASL_AUTHENTICATION_FAILED' })
+  const { status, body } = await send(http, 'ann', TEA)
+  assert.deepEqual([status, body.code], [502, 'TOKEN_KEY_REFUSED'])
 })

@@ -1,6 +1,6 @@
 // A model-based test of a topic behind two instances, through the real routes and the real client. Users send, follow,
 // poll and reload while instances and brokers are killed, connections break, tokens expire, records are deleted,
-// partitions are added, transactions abort, and the topic is recreated.
+// partitions are added, producers keep old partition counts, transactions abort, and the topic is recreated.
 //
 // The model is the list of sent records. Each reader must receive exactly its records, once and in partition order,
 // except those that a gap covers, and no gap may cover existing records. A rejected record affects no other record, a
@@ -8,6 +8,7 @@
 // the sweep.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { murmur2, toPositive } from '@odradek/base'
 import { simulate, testSeeds } from '@odradek/testkit'
 import { CALM, SimulatedCluster } from '@odradek/testkit/cluster'
 import {
@@ -39,6 +40,7 @@ interface Sent {
 interface Reader {
   readonly selection: { readonly key?: string; readonly keyPrefix?: string }
   readonly from: 'earliest' | 'latest'
+  readonly partitions: 'all' | 'key'
   readonly openedAtMs: number
   /** The time of the reader's first cursor, that cursor's topic id, and the log start offsets at that time. */
   start?: { readonly atMs: number; readonly topicId: string; readonly logStarts: ReadonlyMap<string, number> }
@@ -54,9 +56,11 @@ const counts = {
   deleted: 0,
   recreated: 0,
   commits: 0,
+  misplaced: 0,
   tokens: 0,
   retries: 0
 }
+const hashKey = (key: string): number => toPositive(murmur2(Buffer.from(key)))
 const readId = (record: RecordEvent): string => String(record.headers[0].value)
 const hex = (bytes: Bytes): string | null => (bytes === null ? null : Buffer.from(toBytes(bytes)).toString('hex'))
 const wants = ({ selection: { key, keyPrefix } }: Reader, sent: Sent): boolean =>
@@ -155,7 +159,14 @@ class Model {
   /** A reader starts between two steps, so that the model knows its starting position. */
   async addReader(): Promise<void> {
     const from = this.pick(['earliest', 'latest'] as const)
-    const reader: Reader = { selection: this.pick(SELECTIONS), from, openedAtMs: this.cluster.sim.nowMs, events: [] }
+    const partitions = this.readers.length % 3 === 2 ? 'all' : 'key'
+    const reader: Reader = {
+      selection: this.pick(SELECTIONS),
+      from,
+      partitions,
+      openedAtMs: this.cluster.sim.nowMs,
+      events: []
+    }
     this.readers.push(reader)
     this.running.push(this.#keepReading(reader).catch((error) => this.cluster.sim.fail(error)))
     await this.cluster.until(() => reader.cursor !== undefined)
@@ -168,7 +179,14 @@ class Model {
     while (!signal.aborted) {
       const isByToken = this.below(2) === 0
       const client = this.connect({ verbs: ['read'], ...(isByToken && reader.selection) })
-      const options = { ...(!isByToken && reader.selection), from: reader.from, cursor: reader.cursor, signal }
+      const partitions = reader.selection.key === undefined ? 'all' : reader.partitions
+      const options = {
+        ...(!isByToken && reader.selection),
+        partitions,
+        from: reader.from,
+        cursor: reader.cursor,
+        signal
+      }
       if (this.below(3) === 0) await this.#poll(reader, client, options)
       else await this.#follow(reader, client, options)
       await this.cluster.sleep(this.pick([10, 10, 6000]))
@@ -269,9 +287,22 @@ async function sendInvalid(model: Model): Promise<void> {
 async function addPartition(model: Model): Promise<void> {
   await model.cluster.admin.createPartitions({ [TOPIC]: { totalCount: ++model.partitionCount } })
   await model.cluster.sleep(100)
-  const sent = model.draw()
+  // A reader with `partitions: 'key'` is promised gaps only for records that the default partitioner has placed.
+  const sent = model.draw({ key: 'team/a' })
   await using producer = model.cluster.kafka.producer()
   model.confirm(sent, await producer.send(TOPIC, { ...toRecord(sent), partition: model.partitionCount - 1 }))
+}
+
+/** Producers that still use each lower partition count, however long ago the topic has grown. */
+async function sendWithStaleMetadata(model: Model): Promise<void> {
+  await using producer = model.cluster.kafka.producer()
+  for (let count = 1; count < model.partitionCount; count++) {
+    for (const key of ['ann', 'bob']) {
+      const [sent, hash] = [model.draw({ key, value: key }), hashKey(key)]
+      if (hash % count !== hash % model.partitionCount) counts.misplaced++
+      model.confirm(sent, await producer.send(TOPIC, { ...toRecord(sent), partition: hash % count }))
+    }
+  }
 }
 
 /** `late` sends while the topic is missing. */
@@ -362,7 +393,7 @@ async function startConsuming(model: Model, instance: Instance): Promise<() => P
 const steps: Record<string, (model: Model) => Promise<void>> = {
   send,
   sendAgain: send,
-  sendOnceMore: send,
+  sendOnceMore: (model) => send(model).then(() => sendWithStaleMetadata(model)),
   sendInvalid,
   changeInUse,
   wait: (model) => model.cluster.sleep(model.below(5000)),
@@ -493,10 +524,14 @@ async function live(cluster: SimulatedCluster): Promise<void> {
   await model.addReader()
   for (let count = 0; count < 12; count++) await model.pick(Object.values(steps))(model)
 
-  // A last record of each key in each partition shows when a reader has reached the end.
+  // A last record of each key in each of its partitions shows when a reader has reached the end.
   await using producer = cluster.kafka.producer()
+  const isReachable = (key: string, partition: number) =>
+    Array.from({ length: model.partitionCount }, (_, index) => hashKey(key) % (index + 1)).includes(partition)
   const last = Array.from({ length: model.partitionCount }, (_, partition) =>
-    ['ann', 'bob', 'team/a'].map((key) => ({ sent: model.draw({ key, value: 'last' }), partition }))
+    ['ann', 'bob', 'team/a']
+      .filter((key) => key === 'team/a' || isReachable(key, partition))
+      .map((key) => ({ sent: model.draw({ key, value: 'last' }), partition }))
   ).flat()
   await Promise.all(
     last.map(async ({ sent, partition }) =>

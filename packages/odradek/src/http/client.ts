@@ -1,4 +1,4 @@
-// Sends, reads and follows. Every request gets a fresh token, and each call stays with one user (credentials.ts).
+// Sends, reads and follows. Each call stays with one user (credentials.ts).
 // A send is repeated only after its token was rejected, and keeps its id. A follower reconnects at the cursor of the last
 // event that it yielded, so it neither skips nor repeats an event.
 import { type CallLogin, type CredentialOptions, Credentials } from './credentials.ts'
@@ -43,7 +43,7 @@ interface Selection extends CallOptions {
   readonly keyPrefix?: string | undefined
   /** Default `read_committed`. */
   readonly isolation?: 'read_committed' | 'read_uncommitted' | undefined
-  /** `key` replays only the partition that the default partitioner assigns to the key. Default `all`. */
+  /** With `key`, `maxReplay` counts only the partition that the default partitioner assigns to the key. Default `all`. */
   readonly partitions?: 'all' | 'key' | undefined
   /** The most offsets to replay, counting all keys. With this option, reading resumes at the end after any gap. */
   readonly maxReplay?: number | undefined
@@ -75,6 +75,8 @@ interface ServiceRequest extends CallOptions {
   /** Relative to the topic's URL. */
   readonly path: string
   readonly login: CallLogin
+  /** The service itself has ended the previous stream, so the time until this request must not cause a gap. */
+  readonly isContinued?: boolean
   readonly send?: { readonly id: string; readonly body: string }
 }
 
@@ -90,13 +92,18 @@ export class KafkaHttp {
   readonly #credentials: Credentials
 
   constructor(options: KafkaHttpOptions) {
-    requireNames('KafkaHttp', options, 'url, token, username, password, fetch, timers')
+    requireNames('KafkaHttp', options, 'url, token, username, password, fetch, timers, cacheToken')
     const { url } = options
     if (typeof url !== 'string' || !/^(https?:\/\/|\/)/.test(url))
       throw new TypeError(`url must begin with http:// or https://, and is ${url}`)
     this.#credentials = new Credentials(options)
     this.#options = options
     this.#timers = options.timers ?? realTimers
+  }
+
+  /** Call this after the login has ended or changed. It forgets a cached token, and open streams check the login. */
+  logout(): void {
+    this.#credentials.logout()
   }
 
   /** Resolves when the record is stored. */
@@ -153,6 +160,7 @@ export class KafkaHttp {
     const { signal, onRetry, ...query } = requireNames('follow()', options, `${SELECTION}, onRetry`)
     const login = this.#credentials.forCall('read')
     let hasFollowed = false
+    let isContinued = false
     let missing = 0
 
     for (let failures = 0; !signal?.aborted; failures++) {
@@ -160,10 +168,11 @@ export class KafkaHttp {
       let count = 0
       try {
         const path = `events?${encodeQuery(query)}`
-        for await (const event of this.#connect({ topic, path, login, signal: attempt.signal })) {
+        for await (const event of this.#connect({ topic, path, login, isContinued, signal: attempt.signal })) {
           if (attempt.signal.aborted) break
           query.cursor = event.cursor
           hasFollowed = true
+          isContinued = false
           missing = 0
           // Every connection starts with a position, so only a second event shows that it is healthy.
           if (count++ > 0) failures = 0
@@ -172,6 +181,8 @@ export class KafkaHttp {
       } catch (error) {
         if (attempt.signal.aborted) continue
         if (!(error instanceof KafkaHttpError)) throw error
+        if (error.status === 401) login.discardToken()
+        isContinued ||= count > 0 && error.code !== 'NO_RESPONSE' && query.maxReplay !== undefined
         const isRenewal = count > 0 && error.status === 401 && this.#credentials.canRenew
         const mayBeRecreated = hasFollowed && error.status === 404 && missing++ < MISSING_ATTEMPTS_MAX
         if (!isRenewal && !mayBeRecreated && !error.retriable) throw error
@@ -226,7 +237,7 @@ export class KafkaHttp {
     }
   }
 
-  async #request({ topic, path, login, signal, send }: ServiceRequest): Promise<Response> {
+  async #request({ topic, path, login, signal, send, isContinued }: ServiceRequest): Promise<Response> {
     const { url, fetch: fetchResponse = fetch } = this.#options
     if (typeof topic !== 'string' || !/^(?!\.\.?$)[\w.-]+$/.test(topic))
       throw new TypeError(`${topic} is not a valid topic name`)
@@ -234,6 +245,8 @@ export class KafkaHttp {
 
     for (let mayRenew = this.#credentials.canRenew; ; mayRenew = false) {
       const headers: Record<string, string> = send ? { 'content-type': contentTypeWithId(send.id) } : {}
+      // Older services ignore this parameter, and the Accept header needs no CORS permission.
+      if (isContinued) headers.accept = 'text/event-stream; continued=true, */*'
       const authorization = await login.authorize(signal)
       if (authorization !== undefined) headers.authorization = authorization
 
@@ -245,6 +258,7 @@ export class KafkaHttp {
       if (response.ok) return response
 
       const error = await readFailure(response, { isSend: send !== undefined })
+      if (error.status === 401) login.discardToken()
       if (!mayRenew || error.status !== 401 || error.records !== undefined) throw error
     }
   }

@@ -1,4 +1,4 @@
-// Only the application knows who is logged in, so no token is cached or shared: each request calls the token function.
+// Only the application knows who is logged in, so each request calls the token function, unless `cacheToken` is set.
 // A call belongs to the user of its first token. It fails instead of retrying or reconnecting as another user,
 // except that a read continues if the new token has identical grants, and therefore selects the same records.
 import { KafkaHttpError } from './error.ts'
@@ -11,6 +11,8 @@ export interface CredentialOptions {
    * nobody is logged in, and throws for a temporary failure.
    */
   readonly token?: string | (() => string | null | Promise<string | null>) | undefined
+  /** Reuses the function's token until the service rejects it or you call `logout()`. Default false. */
+  readonly cacheToken?: boolean | undefined
   /** A user of the cluster. */
   readonly username?: string | undefined
   readonly password?: string | undefined
@@ -20,6 +22,8 @@ export interface CredentialOptions {
 export interface CallLogin {
   /** Returns the Authorization header for the call's next request. */
   authorize(signal: AbortSignal | undefined): Promise<string | undefined>
+  /** Removes the token of the call's last request from the cache. */
+  discardToken(): void
   /** Calls back when a newer call finds another user, or nobody, logged in. Returns a function that unsubscribes. */
   onOutdated(callback: () => void): () => void
 }
@@ -36,13 +40,20 @@ export class Credentials {
   readonly #options: CredentialOptions
   readonly #listeners = new Set<(current: User, callNumber: number) => void>()
   #calls = 0
+  #cached: Promise<string | null> | undefined
 
   constructor(options: CredentialOptions) {
     const { token, username, password } = options
     if ((username === undefined) !== (password === undefined) || (username !== undefined && token !== undefined))
       throw new TypeError('Give either a token, or username and password')
+    if (typeof (options.cacheToken ?? false) !== 'boolean') throw new TypeError('cacheToken must be true or false')
     this.#options = options
     this.canRenew = typeof token === 'function'
+  }
+
+  logout(): void {
+    this.#cached = undefined
+    for (const notify of this.#listeners) notify(null, this.#calls)
   }
 
   forCall(verb: Verb): CallLogin {
@@ -60,15 +71,28 @@ export class Credentials {
       reported = current
       checkOwner()
     }
+    let resolving: Promise<string | null> | undefined
+    const discardToken = (): void => {
+      if (this.#cached === resolving) this.#cached = undefined
+    }
 
     return {
+      discardToken,
       authorize: async (signal) => {
         const { token: source, username, password } = this.#options
         if (username !== undefined) return `Basic ${toBase64(toBytes(`${username}:${password}`))}`
         if (source === undefined) return undefined
 
         reported = undefined
-        const token = await untilAborted(resolveToken(source), signal)
+        resolving = this.#cached ?? resolveToken(source)
+        if (this.#options.cacheToken) this.#cached = resolving
+        let token: string | null = null
+        try {
+          token = await untilAborted(resolving, signal)
+        } finally {
+          // Later calls must not inherit a failure, a logout, or a token function that hangs.
+          if (token === null) discardToken()
+        }
         const user = token === null ? null : identifyUser(token)
         for (const notify of this.#listeners) notify(user, callNumber)
         if (user === null) throw unauthorized('LOGGED_OUT', 'Nobody is logged in: the token function returned null')

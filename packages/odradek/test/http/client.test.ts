@@ -206,3 +206,35 @@ test('signToken rejects a token that is too long for the service', async () => {
   assert.ok((await sign(5900)).length > 8000)
   await assert.rejects(sign(6000), RangeError)
 })
+
+test('cacheToken shares one token until it is rejected or the user logs out', async () => {
+  const tokens = ['first', 'renewed', null, 'next']
+  const failures: Response[] = []
+  const used: unknown[] = []
+  const kafka = new KafkaHttp({
+    url: 'http://localhost',
+    cacheToken: true,
+    token: async () => tokens.shift() ?? null,
+    fetch: async (_, { headers }) => {
+      used.push(new Headers(headers).get('authorization')?.slice('Bearer '.length))
+      return failures.shift() ?? Response.json({ events: [] })
+    }
+  })
+  await Promise.all([kafka.read('news'), kafka.read('news')])
+  failures.push(failure(401))
+  await kafka.read('news')
+  kafka.logout()
+  await assert.rejects(kafka.read('news'), { code: 'LOGGED_OUT' })
+  await kafka.read('news')
+  assert.deepEqual(used, ['first', 'first', 'first', 'renewed', 'next'])
+})
+
+test('logout ends an open stream', async () => {
+  const page = new Page()
+  const events = page.kafka.follow('news')
+  await events.next()
+  const next = events.next()
+  page.user = null
+  page.kafka.logout()
+  await assert.rejects(next, { code: 'LOGGED_OUT' })
+})

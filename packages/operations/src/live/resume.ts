@@ -59,7 +59,7 @@ export interface ResumePolicy {
   readonly filter?: KeyFilter | undefined
   /** Restricts the subscription to one partition. */
   readonly partition?: number | undefined
-  /** Replays only the partitions that the default partitioner assigns to the filter's keys. */
+  /** Producers use the default partitioner, so only some partitions can cause a gap. All are still replayed. */
   readonly isKeyPartitioned?: boolean | undefined
   /** The most offsets to replay. Such a client reloads its state after any gap, so it continues at the end. */
   readonly replayOffsetsMax?: number | undefined
@@ -95,16 +95,19 @@ export function decideResume(cursor: Cursor, topic: TopicFacts, policy: ResumePo
   const hasGrown = cursor.isMerging === true || all.some(({ partition }) => !known.has(partition))
   const isMerging = hasGrown && !isRecreated && policy.filter !== undefined
   const keyPartitions = isMerging ? undefined : findKeyPartitions(topic.partitionCount, policy)
-  const isReplayed = ({ partition }: Backlog) => keyPartitions?.includes(partition) ?? true
+  const findLoss = (backlogs: readonly Backlog[]) =>
+    findTruncation(backlogs) ??
+    findDeletion(backlogs, policy) ??
+    findUnresolved(backlogs) ??
+    findCompaction(backlogs, cursor, topic)
 
-  const replayed = all.filter(isReplayed)
+  // An intact backlog is never skipped, because a producer may assume more partitions than this instance knows of.
+  const isReplayed = (backlog: Backlog) =>
+    (keyPartitions?.possible.has(backlog.partition) ?? true) || findLoss([backlog]) === undefined
+  const counted = all.filter(({ partition }) => keyPartitions?.current.has(partition) ?? true)
   const loss: Loss | undefined = isRecreated
     ? { gap: { reason: 'recreated' }, moves: [] }
-    : (findTruncation(replayed) ??
-      findDeletion(replayed, policy) ??
-      findUnresolved(replayed) ??
-      findCompaction(replayed, cursor, topic) ??
-      findExcess(replayed, policy))
+    : (findLoss(all.filter(isReplayed)) ?? findExcess(counted, policy))
 
   const moves = new Map(loss?.moves)
   const skipsBacklog = loss !== undefined && policy.replayOffsetsMax !== undefined
@@ -132,10 +135,23 @@ export function listPartitions(count: number, { partition }: ResumePolicy): numb
   return Array.from({ length: count }, (_, index) => index).filter((each) => each === (partition ?? each))
 }
 
+interface KeyPartitions {
+  readonly current: ReadonlySet<number>
+  /** Includes the partitions under every lower partition count, which a producer may use for any length of time. */
+  readonly possible: ReadonlySet<number>
+}
+
 /** Undefined if the keys may be in any partition. */
-export function findKeyPartitions(count: number, { filter, isKeyPartitioned }: ResumePolicy): number[] | undefined {
+export function findKeyPartitions(
+  count: number,
+  { filter, isKeyPartitioned }: ResumePolicy
+): KeyPartitions | undefined {
   if (!isKeyPartitioned || filter === undefined) return undefined
-  return [...new Set(filter.keys.map((key) => toPositive(murmur2(Buffer.from(key, 'latin1'))) % count))]
+  const hashes = filter.keys.map((key) => toPositive(murmur2(Buffer.from(key, 'latin1'))))
+  return {
+    current: new Set(hashes.map((hash) => hash % count)),
+    possible: new Set(hashes.flatMap((hash) => Array.from({ length: count }, (_, index) => hash % (index + 1))))
+  }
 }
 
 const hasDiverged = ({ divergence, isCursorAhead = false }: Backlog): boolean =>

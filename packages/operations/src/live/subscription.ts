@@ -24,6 +24,8 @@ import type { Position } from './spans.ts'
 
 export interface SubscriptionOptions extends ReadPolicy {
   readonly from: Start | Cursor
+  /** The service ended the client's previous stream, so `replayOffsetsMax` applies only from the first recheck on. */
+  readonly isContinued?: boolean | undefined
 }
 
 export type Taken =
@@ -80,7 +82,7 @@ export class Subscription implements Listener, Disposable {
     options: SubscriptionOptions
   ): Promise<Subscription> {
     const subscription = new Subscription(source, findReader, options)
-    await subscription.#start(options.from)
+    await subscription.#start(options.from, options.isContinued)
     return subscription
   }
 
@@ -195,12 +197,16 @@ export class Subscription implements Listener, Disposable {
     return partition === (this.#policy.partition ?? partition)
   }
 
+  /** Omits the partitions without a responding leader to which the keys are not assigned. */
   #listReplayed(): number[] {
     const keyPartitions = this.#isMerging ? undefined : findKeyPartitions(this.#partitionCount, this.#policy)
-    return keyPartitions ?? listPartitions(this.#partitionCount, this.#policy)
+    const unavailable = new Set([...this.#state.offline, ...this.#reader.silent])
+    return listPartitions(this.#partitionCount, this.#policy).filter(
+      (partition) => !unavailable.has(partition) || (keyPartitions?.possible.has(partition) ?? true)
+    )
   }
 
-  async #start(from: Start | Cursor): Promise<void> {
+  async #start(from: Start | Cursor, isContinued = false): Promise<void> {
     const [source, policy] = [this.#source, this.#policy]
     const isResumed = typeof from === 'object' && 'positions' in from
     let state = await source.describe()
@@ -211,8 +217,10 @@ export class Subscription implements Listener, Disposable {
     const cursor: Cursor = isResumed
       ? from
       : { topicId: state.topicId, positions: await findStart(source, state, from, policy), syncedAtMs }
+    const isExempt = isContinued && isResumed && policy.replayOffsetsMax !== undefined
+    const limited = isExempt ? { ...policy, replayOffsetsMax: Infinity } : policy
     // A client that starts at the end has no backlog to skip or to limit.
-    const initial = from === 'latest' ? { ...policy, isKeyPartitioned: false, replayOffsetsMax: undefined } : policy
+    const initial = from === 'latest' ? { ...policy, isKeyPartitioned: false, replayOffsetsMax: undefined } : limited
     const facts = await collectFacts(source, state, { cursor, policy: initial })
     if (this.#isClosed) return
 

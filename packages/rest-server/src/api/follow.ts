@@ -5,7 +5,7 @@ import { readHeader } from '@odradek/http'
 import type { Subscription } from '@odradek/operations/follower'
 import type { ServedResponse } from '@odradek/world'
 import type { Call } from '../call.ts'
-import { describeFailure } from '../failure.ts'
+import { describeFailure, type Failure } from '../failure.ts'
 import { tokenExpired } from '../tokens.ts'
 import { encodeCursor } from './cursor.ts'
 import { parseReadQuery } from './read-query.ts'
@@ -30,10 +30,10 @@ export async function follow(call: Call, readers: Readers): Promise<ServedRespon
     return { status: 200, headers: HEADERS, body: stream(call, readers, subscription, query.topic) }
   } catch (error) {
     // An EventSource gives up on any response that is not a stream, but reconnects when a stream ends.
-    const { status } = describeFailure(error)
-    const isTransient = status === 429 || status > 500
+    const failure = describeFailure(error, call.caller)
+    const isTransient = failure.status === 429 || failure.status > 500
     if (!isTransient || readHeader(call.request, 'last-event-id') === undefined) throw error
-    return { status: 200, headers: HEADERS, body: endEvent(error) }
+    return { status: 200, headers: HEADERS, body: endEvent(failure) }
   }
 }
 
@@ -44,15 +44,15 @@ async function* stream(
   topic: string
 ): AsyncGenerator<string> {
   const { request, caller, world } = call
-  const event = (name: string, data: string) =>
-    `id: ${encodeCursor(topic, subscription.cursor)}\n${name}data: ${data}\n\n`
+  let lastId = ''
+  const event = (name: string, data: string): string => {
+    lastId = encodeCursor(topic, subscription.cursor)
+    return `id: ${lastId}\n${name}data: ${data}\n\n`
+  }
   let unavailable: readonly number[] = []
   const positionEvent = (): string => {
     unavailable = subscription.silent
-    return event(
-      'event: position\n',
-      JSON.stringify({ type: 'position', ...(unavailable.length > 0 && { unavailable }) })
-    )
+    return event('event: position\n', encodePosition(unavailable))
   }
   const holdUnread = readers.countUnread(call)
   let heartbeatAtMs = 0
@@ -97,11 +97,15 @@ async function* stream(
       else chunk = positionEvent()
     }
   } catch (error) {
-    if (describeFailure(error).status === 500)
-      world.logger.log('ERROR', 'odradek.http', `A stream of ${topic} has failed`, error)
-    yield endEvent(error)
+    const failure = describeFailure(error, caller)
+    if (failure.status === 500) world.logger.log('ERROR', 'odradek.http', `A stream of ${topic} has failed`, error)
+    // The cursor may have passed many records of other keys. After an unsent chunk, it would skip the client's own.
+    else if (chunk === '' && encodeCursor(topic, subscription.cursor) !== lastId) yield positionEvent()
+    yield endEvent(failure)
   }
 }
 
-const endEvent = (error: unknown): string =>
-  `event: end\ndata: ${JSON.stringify({ type: 'end', ...describeFailure(error) })}\n\n`
+const encodePosition = (unavailable: readonly number[]): string =>
+  JSON.stringify({ type: 'position', ...(unavailable.length > 0 && { unavailable }) })
+
+const endEvent = (failure: Failure): string => `event: end\ndata: ${JSON.stringify({ type: 'end', ...failure })}\n\n`

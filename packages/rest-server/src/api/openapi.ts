@@ -114,7 +114,7 @@ const reading = [
   query('from', 'latest, earliest, or @ and a time in ms since 1970.', { ...text, default: 'latest' }),
   query('key', 'Only the records with this key.'),
   query('keyPrefix', 'Only the records whose key begins with this.'),
-  query('partitions', "With key, only the key's partition under the default partitioner is replayed.", {
+  query('partitions', "With key, maxReplay counts only the key's partition under the default partitioner.", {
     enum: ['all', 'key'],
     default: 'all'
   }),

@@ -12,6 +12,7 @@ export interface ReadQuery {
   readonly filter: KeyFilter | undefined
   readonly isCommittedOnly: boolean
   readonly isKeyPartitioned: boolean
+  readonly isContinued: boolean
   readonly replayOffsetsMax: number | undefined
 }
 
@@ -34,6 +35,7 @@ export function parseReadQuery(call: Call): ReadQuery {
     filter,
     isCommittedOnly: isolation === 'read_committed',
     isKeyPartitioned: isKeyPartitioned(call.query, filter),
+    isContinued: /;\s*continued=true\b/i.test(readHeader(call.request, 'accept') ?? ''),
     replayOffsetsMax: call.query.has('maxReplay') ? parseNumber(call.query, 'maxReplay', MAX_REPLAY) : undefined
   }
 }

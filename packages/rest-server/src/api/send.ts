@@ -64,7 +64,7 @@ export class Sender {
       await requirePartitions(call, topic, records)
     } catch (error) {
       if (previous.length === 0) throw error
-      return previous.map((each) => (each.stored === 'yes' ? each : { ...each, ...describeFailure(error) }))
+      return previous.map((each) => (each.stored === 'yes' ? each : { ...each, ...describeFailure(error, caller) }))
     }
 
     const producer = principal.producerOfExisting
@@ -84,7 +84,7 @@ export class Sender {
         }
         const outcome = producer
           .send(topic, record)
-          .then(describeStored, (error) => describeFailed(error, storedBefore))
+          .then(describeStored, (error) => describeFailed(call, error, storedBefore))
         return { outcome: outcome.finally(release) }
       }
     )
@@ -156,7 +156,7 @@ function describeStored({ partition, offset, timestamp }: RecordMetadata): Outco
   return { stored: 'yes', partition, offset, timestamp }
 }
 
-function describeFailed(error: unknown, storedBefore: 'no' | 'unknown'): Outcome {
-  const failure = describeFailure(error)
+function describeFailed({ caller }: Call, error: unknown, storedBefore: 'no' | 'unknown'): Outcome {
+  const failure = describeFailure(error, caller)
   return { stored: NOT_STORED.test(failure.code) && !isAfterRetry(error) ? storedBefore : 'unknown', ...failure }
 }
