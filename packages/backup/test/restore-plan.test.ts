@@ -3,9 +3,10 @@ import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
 import { type SavedLog, savedLogs } from '../src/archive/manifest.ts'
 import type { Finding } from '../src/findings/findings.ts'
+import { listSettings } from '../src/findings/restore.ts'
 import type { RestoreOptions } from '../src/restore/options.ts'
 import { Brokers } from '../src/restore/plan/brokers.ts'
-import { planPosition } from '../src/restore/plan/groups.ts'
+import { type GroupPosition, planPosition } from '../src/restore/plan/groups.ts'
 import { History } from '../src/restore/plan/history.ts'
 import { planRestore } from '../src/restore/plan/plan.ts'
 import { type Copies, type Evidence, rollForward, wholeLog } from '../src/restore/plan/roll-forward.ts'
@@ -24,18 +25,19 @@ interface Situation {
   expired?: number
   host?: string
   maySplit?: boolean
+  position?: Partial<GroupPosition>
 }
 
 function plan(
   options: RestoreOptions,
-  { backups = [{}], existing = [], hasMembers = false, expired = 0, host = '', maySplit = false }: Situation
+  { backups = [{}], existing = [], hasMembers = false, expired = 0, host = '', maySplit = false, position }: Situation
 ) {
   const brokers = new Brokers([[{ name: 'listeners', value: `PLAINTEXT://${host}:9092`, source: 'DEFAULT_CONFIG' }]])
   const topicIds = new Map(existing.map((name) => [name, name]))
   const cluster = { nowMs: 9000, brokers, registeredCount: 1, machineCount: 1, topicIds, topics: new Map() }
   const inputs = { catalog: sketchCatalog(backups), cluster, options }
   const { sources, base, findings } = chooseSources(inputs, new History(inputs), new Map())
-  if (base === undefined) return codes(findings)
+  if (base === undefined) return { findings, actions: undefined }
 
   const layout = planLayout(inputs, {
     sources,
@@ -46,12 +48,12 @@ function plan(
     const selection = new Selection(wholeLog(savedLogs(topic)[0]), new Commits(Infinity))
     Object.assign(selection.counts, { records: 10, expired })
     selection.maySplitTransaction = maySplit
-    const positions = [{ group: 'billing', topic: topic.name, partition: 0, offset: 1 }]
+    const positions = [{ group: 'billing', topic: topic.name, partition: 0, offset: 1, ...position }]
     return [topic.name, { selections: [selection], positions, parkedJobs: 0 }] as const
   })
   const scan = { topics: new Map(topics), schemas: { current: undefined, merged: undefined, uses: [] }, findings }
   const groups = { byName: new Map([['billing', { hasMembers, isShared: false }]]), mayWriteDeliveries: true }
-  return codes(planRestore(inputs, { layout, scan, groups }).findings)
+  return planRestore(inputs, { layout, scan, groups })
 }
 
 test('a plan has exactly the findings of its situation', () => {
@@ -81,7 +83,59 @@ test('a plan has exactly the findings of its situation', () => {
     [{}, { backups: secured, host: '127.0.0.1' }, 'SETTINGS_WITHHELD']
   ]
   for (const [options, situation, expected] of rows)
-    assert.equal(plan(options, situation), expected, JSON.stringify([options, situation]))
+    assert.equal(codes(plan(options, situation).findings), expected, JSON.stringify([options, situation]))
+})
+
+test('a plan writes the offsets, settings and group state of its situation', () => {
+  const only = { topics: ['orders'] }
+  const acknowledged = { firstOffset: 3, lastOffset: 4, deliveryState: 2, deliveryCount: 1 }
+  const position = { group: 'mail.jobs', deliveries: { stateBatches: [acknowledged], deliveryCompleteCount: 2 } }
+  const group = { type: 'GROUP', name: 'mail.jobs', configs: { 'share.isolation.level': 'read_committed' } } as const
+  const defaults = { type: 'BROKER', name: '', configs: { 'log.retention.ms': '-1' } } as const
+  const settings = { configs: [group, defaults], acls: [], quotas: [], secrets: [] }
+  const queue = { backups: [{ topics: { 'mail.jobs': {} }, settings }], position }
+  const grown = { backups: [{}, { topics: { orders: { startOffset: 5, endOffset: 20 } } }] }
+  const rows: [RestoreOptions, Situation, string[]][] = [
+    [{}, {}, ['logs 0-10 billing@1', 'orders 0-10 billing@1']],
+    [{}, grown, ['orders 5-20 billing@1']],
+    [{ ...only, backup: 1 }, grown, ['orders 0-10 billing@1']],
+    [{ skipsExisting: true }, { existing: ['orders'] }, ['logs 0-10 billing@1']],
+    [{ ...only, skippedGroups: ['billing'] }, {}, ['orders 0-10']],
+    [{ ...only, newName: 'copy' }, { hasMembers: true }, ['copy 0-10']],
+    [{ ...only, configs: { 'retention.ms': '5' } }, {}, ['orders 0-10 retention.ms=5 billing@1']],
+    [only, { backups: [{ topics: { orders: UNREADABLE } }], position: { offset: 15 } }, ['orders 0-10 billing@10']],
+    [only, { ...grown, position: { doubt: 'compacted' } }, ['orders 5-20 billing@5']],
+    [
+      {},
+      queue,
+      [
+        'BROKER log.retention.ms=-1',
+        'GROUP mail.jobs share.isolation.level=read_committed',
+        'mail.jobs 0-10 mail.jobs@1 acknowledged:3-4'
+      ]
+    ],
+    [
+      { topics: ['mail.jobs'], newName: 'old.jobs' },
+      queue,
+      ['GROUP old.jobs share.isolation.level=read_committed', 'old.jobs 0-10 retention.ms=-1 old.jobs@1 acknowledged:3-4']
+    ]
+  ]
+
+  for (const [options, situation, expected] of rows) {
+    const { topics, settings, queueGroups } = plan(options, situation).actions!
+    const lines = topics.map(({ name, selections, configs, positions }) => [
+      name,
+      ...selections[0].log.pieces.map(({ startOffset, endOffset }) => `${startOffset}-${endOffset}`),
+      listSettings(configs),
+      ...positions.map(({ group, offset }) => `${group}@${offset}`),
+      ...(positions.at(0)?.deliveries?.stateBatches ?? []).map(
+        (each) => `acknowledged:${each.firstOffset}-${each.lastOffset}`
+      )
+    ])
+    for (const { type, name, configs } of [...(settings?.configs ?? []), ...queueGroups])
+      lines.push([type, name, listSettings(configs)])
+    assert.deepEqual(lines.map((words) => words.filter(Boolean).join(' ')).sort(), expected)
+  }
 })
 
 test('rolling forward needs an option only for what retention and queue cleanup do not explain', () => {
@@ -91,19 +145,22 @@ test('rolling forward needs an option only for what retention and queue cleanup 
   })
   const added = { bytes: 0, hasLaterRecord: true }
   const hole = { offset: 12, afterMs: 900 }
-  const rows: [laterStart: number, Partial<Copies>, Partial<Evidence>, startAndCodes: string][] = [
-    [0, {}, {}, '0 '],
-    [5, {}, deleted(150), '0 '],
-    [5, {}, deleted(150, 3), '3 RECORDS_CLEANED_UP'],
-    [5, { includesDeleted: true }, deleted(150, 3), '0 '],
-    [5, {}, deleted(250), '0 RECORDS_ERASED'],
-    [5, { retentionBytes: 50 }, deleted(250), '0 '],
-    [15, {}, deleted(150), '0 RECORDS_MISSING'],
-    [15, {}, { ...deleted(150), added: { ...added, firstMs: 300 } }, '0 RECORDS_CLEANED_UP'],
-    [15, { isQueue: true }, { ...deleted(250), isOneHistory: false }, '0 RECORDS_CLEANED_UP'],
-    [0, {}, { added: { ...added, hole } }, '0 RECORDS_MISSING'],
-    [0, {}, { added: { ...added, hole, hasLaterRecord: false } }, '0 '],
-    [0, {}, { isOneHistory: false }, '0 RECORDS_MISSING']
+  const rows: [laterStart: number, Partial<Copies>, Partial<Evidence>, piecesAndCodes: string][] = [
+    [0, {}, {}, '0-10,10-20 '],
+    [5, {}, deleted(150), '0-10,10-20 '],
+    [5, {}, deleted(150, 3), '3-10,10-20 RECORDS_CLEANED_UP'],
+    [5, { includesDeleted: true }, deleted(150, 3), '0-10,10-20 '],
+    [5, {}, deleted(250), '0-10,10-20 RECORDS_ERASED'],
+    [5, { retentionBytes: 50 }, deleted(250), '0-10,10-20 '],
+    [15, {}, deleted(150), '0-10,15-20 RECORDS_MISSING'],
+    [15, {}, { ...deleted(150), added: { ...added, firstMs: 300 } }, '0-10,15-20 RECORDS_CLEANED_UP'],
+    [15, { isQueue: true }, { ...deleted(250), isOneHistory: false }, '0-10,15-20 RECORDS_CLEANED_UP'],
+    [0, {}, { added: { ...added, hole } }, '0-10,10-20 RECORDS_MISSING'],
+    [0, {}, { added: { ...added, hole, hasLaterRecord: false } }, '0-20 '],
+    [0, {}, { divergedMs: 1001 }, '0-10 RECORDS_MISSING'],
+    [0, {}, { divergedMs: 1000 }, '0-20 '],
+    [0, { earlier: undefined }, {}, '0-20 '],
+    [0, {}, { isOneHistory: false }, '0-10,10-20 RECORDS_MISSING']
   ]
   const expiredMs = { atTime: 100, atBackup: 200, onRestore: 300 }
   const rules = { asOfMs: 1000, includesDeleted: false, isQueue: false, expiredMs, retentionBytes: Infinity }
@@ -113,7 +170,9 @@ test('rolling forward needs an option only for what retention and queue cleanup 
       { ...rules, ...copies, ...given },
       { isOneHistory: true, added, ...deleted(-Infinity), ...evidence }
     )
-    assert.equal(`${result.startOffset} ${codes(result.findings)}`, expected, `row ${index}`)
+    const pieces = result.pieces.map(({ startOffset, endOffset }) => `${startOffset}-${endOffset}`)
+    assert.equal(result.startOffset, result.pieces[0].startOffset)
+    assert.equal(`${pieces} ${codes(result.findings)}`, expected, `row ${index}`)
   }
 })
 

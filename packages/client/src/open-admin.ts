@@ -13,6 +13,8 @@ export { configResourceKey } from './admin/configs.ts'
 export { findDifferences, findLackingAcls, ownSettings, toPresent } from './admin/differences.ts'
 export { quotaEntityKey } from './admin/quotas.ts'
 export { replicaKey } from './admin/replicas.ts'
+export { jobId } from './queue/jobs.ts'
+export { callerHeaders, type JobOrigin, readRetryState, toRetryHeaders } from './queue/retry-header.ts'
 export { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS } from './queue/settings.ts'
 export { partitionKey } from './types.ts'
 export { Admin, Cluster }

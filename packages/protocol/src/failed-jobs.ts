@@ -5,7 +5,6 @@
 //
 // A job is failed while it has a dead letter and no resolution record, in either order.
 
-export const FAILED_JOBS_SUFFIX = '.jobs.failed'
 export const RESOLUTION_HEADER = 'queue.resolved'
 /** Has the attempt count of a job, which starts over when the failed job is retried. */
 const RETRY_HEADER = 'queue.retry'
@@ -21,6 +20,12 @@ interface FailedTopicRecord extends Position {
   readonly timestamp: number
   readonly value: unknown
   readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[]
+}
+
+export function classifyFailedRecord({ headers, value }: FailedTopicRecord): 'letter' | 'report' | 'resolution' {
+  // An error report that did not fit into its dead letter is a separate record.
+  if (headers.at(-1)?.key === 'dlq.report.only') return 'report'
+  return value === null && headers.length === 1 && headers[0].key === RESOLUTION_HEADER ? 'resolution' : 'letter'
 }
 
 export function parseFailedJob(record: FailedTopicRecord) {
@@ -51,11 +56,11 @@ export class FailedJobIndex {
   }
 
   add(record: FailedTopicRecord): void {
-    const { partition, offset, headers, value } = record
-    // An error report that did not fit into its dead letter is a separate record.
-    if (headers.at(-1)?.key === 'dlq.report.only') return
+    const { partition, offset, headers } = record
+    const kind = classifyFailedRecord(record)
+    if (kind === 'report') return
 
-    const isResolution = value === null && headers.length === 1 && headers[0].key === RESOLUTION_HEADER
+    const isResolution = kind === 'resolution'
     const id = isResolution ? String(headers[0].value) : parseFailedJob(record).id
     const entries = isResolution ? this.#resolutions : this.#letters
     // Deleting first keeps the map in log order.

@@ -18,6 +18,7 @@ export * from './generated/tables/enums.ts'
 // types inside messages, which other packages need to name inferred types
 export type * as messages from './generated/types.ts'
 export * from './json.ts'
+export * from './queue-topics.ts'
 export * from './records/index.ts'
 export * from './restore.ts'
 export { type FieldPlan, planMessage, type StructPlan } from './schema.ts'

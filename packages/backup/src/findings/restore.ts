@@ -74,6 +74,7 @@ const SKIPS = {
 
 const WITHHELD = {
   inUse: 'the cluster is in use. To add them, run the restore with --with-settings --skip-existing',
+  internal: 'the cluster creates its own internal topics. Once the topic exists, run',
   unsafe: 'existing topics could lose records',
   noAuthorizer: 'the cluster has no authorizer. It listens only on loopback addresses'
 }
@@ -101,7 +102,7 @@ const UNCHECKED_SCHEMAS = {
 
 export interface RestoreFindings {
   NOT_IN_BACKUP: { topic?: string; backup?: number }
-  TOPIC_EXISTS: { topic: string; isUnfinished: boolean; freeName?: string }
+  TOPIC_EXISTS: { topic: string; isUnfinished: boolean; freeName?: string; cause?: 'recreated' }
   GROUP_IN_USE: { group: string; cause: 'members' | 'type' }
   CLUSTER_TOO_SMALL: { subject: string; unit: keyof typeof SHORTAGES; needed: number; available: number }
   PERMISSION_MISSING: { operation: string; resource: string; group?: string; isBySavedAcls?: boolean }
@@ -126,7 +127,11 @@ export interface RestoreFindings {
   SETTINGS_UNKNOWN: { topic: string; configs: Configs }
   SCHEMAS_NOT_RESTORED: { subject: string; cause: keyof typeof UNCHECKED_SCHEMAS }
   GROUP_NOT_FOUND: { group: string }
+  JOBS_UNDATED: { topic: string; count: number }
+  JOBS_UNCHECKED: { topic: string; failedTopic: string; backup: number }
 
+  JOBS_RECOVERED: { topic: string; count: number }
+  JOBS_OMITTED: { topic: string; count: number; backup: number }
   SOURCE_CHOSEN: { topic: string; backup: number; timeMs: number; namesakeBackup?: number }
   RECORDS_EXPIRE: Expiry
   RECORDS_CLEANED_UP: Offsets & { cause: 'retention' | 'queue' }
@@ -153,8 +158,8 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
     severity: 'error',
     when: 'A topic already exists, and was not created by an interrupted run of the same command.',
     override: 'Delete the topic, or use `--as` or `--skip-existing`.',
-    message: ({ topic, isUnfinished }) =>
-      `Topic ${topic} already exists${isUnfinished ? ' (from a different, unfinished restore)' : ''}, and a restore never overwrites. Delete it, restore a copy with --as, or use --skip-existing.`,
+    message: ({ topic, isUnfinished, cause }) =>
+      `Topic ${topic} already exists${isUnfinished ? ' (from a different, unfinished restore)' : ''}, and a restore never overwrites. Delete it, restore a copy with --as, or use --skip-existing.${cause ? ' It is not the topic that was backed up. If running clients recreated it, stop them, delete the new topic, and repeat this command.' : ''}`,
     fix: ({ freeName }) => (freeName === undefined ? { skipsExisting: true } : { newName: freeName })
   },
   GROUP_IN_USE: {
@@ -320,7 +325,33 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
     when: '`--skip-group` matches nothing.',
     message: ({ group }) => `--skip-group ${group} matches no group with saved offsets.`
   },
+  JOBS_UNDATED: {
+    severity: 'warning',
+    when: 'Unfinished jobs may have been retried by hand or become due after `--as-of`, and no backup shows when they were added.',
+    message: ({ topic, count }) =>
+      `${topic} gets ${counted(count, 'job')} that may have been added after that time. A job gets a new timestamp when it is retried by hand or its delay ends, and no backup has the original record.`
+  },
+  JOBS_UNCHECKED: {
+    severity: 'warning',
+    when: 'A queue cleaned up between the backups around `--as-of`, and the later backup lacks its failed jobs.',
+    override: 'Back up both topics of a queue.',
+    message: ({ topic, failedTopic, backup }) =>
+      `${topic} may lack jobs that failed after that time, because backup ${backup} has no complete copy of ${failedTopic}.`
+  },
 
+  JOBS_RECOVERED: {
+    severity: 'note',
+    when: 'Jobs that were unfinished at `--as-of` are saved only as later retries, parked jobs or failed jobs.',
+    message: ({ topic, count }) =>
+      `${topic}: recovering ${counted(count, 'job')} from later retries, parked jobs or failed jobs.`
+  },
+  JOBS_OMITTED: {
+    severity: 'note',
+    when: 'Failed or retrying jobs first became due after `--as-of`, and no backup has their first record.',
+    override: '`--backup` with `--as`',
+    message: ({ topic, count, backup }) =>
+      `${topic}: omitting ${counted(count, 'failed or retrying job')} that first became due after that time. This can include jobs that were added earlier with a delay. Backup ${backup} has them.`
+  },
   SOURCE_CHOSEN: {
     severity: 'note',
     when: 'A topic comes from an earlier time than requested, or an older backup has a different topic of that name.',
@@ -335,10 +366,10 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
   },
   RECORDS_CLEANED_UP: {
     severity: 'note',
-    when: 'A point-in-time restore omits expired records, or finished jobs that no backup has.',
+    when: 'A point-in-time restore omits expired records, or records that a queue cleaned up between two backups.',
     override: '`--with-deleted`, if a backup has them',
     message: ({ cause, ...range }) =>
-      `${offsets(range)}: omitted, because ${cause === 'queue' ? 'the queue finished these jobs before the next backup' : 'the records have expired'}.`
+      `${offsets(range)}: omitted, because ${cause === 'queue' ? 'the queue cleaned up these records before a backup saved them' : 'the records have expired'}.`
   },
   RECORDS_UNDELETED: {
     severity: 'note',

@@ -1,5 +1,5 @@
 // A restore into a running cluster: read, plan, validate, and execute (docs/internals/backup.md).
-import { offsetCount } from '../archive/manifest.ts'
+
 import { Spool } from '../archive/spool.ts'
 import { type Catalog, loadCatalog } from '../catalog/catalog.ts'
 import { describeFinding, type Finding, hasSeverity } from '../findings/findings.ts'
@@ -10,6 +10,7 @@ import { validate } from './execute/validate.ts'
 import { checkOptions, type RestoreOptions } from './options.ts'
 import { History } from './plan/history.ts'
 import { type Actions, planRestore, type Scan } from './plan/plan.ts'
+import type { Selection } from './plan/selection.ts'
 import { chooseSources } from './plan/sources.ts'
 import { listQueueGroups, planLayout } from './plan/targets.ts'
 import { readCluster, readGroups, readSettings } from './read/cluster.ts'
@@ -87,11 +88,18 @@ function createPlanner(job: Job, catalog: Catalog) {
   }
 }
 
+/** The offsets after the requested time stay unused, and do not count. */
+function countOffsets({ log, jobs, keptEndOffset }: Selection, asOfMs: number): number {
+  const limit = asOfMs === Infinity ? Infinity : keptEndOffset
+  const counts = log.pieces.map(({ startOffset, endOffset }) => Math.max(0, Math.min(endOffset, limit) - startOffset))
+  return counts.reduce((sum, count) => sum + count, jobs.inserted.size + jobs.appended.length)
+}
+
 function summarize({ topics, settings, queueGroups }: Actions, findings: readonly Finding[]): RestoreResult {
   const rows = topics.map(({ name, source, selections, positions, reachedMs }) => ({
     topic: name,
     partitions: selections.length,
-    offsets: selections.flatMap(({ log }) => log.pieces).reduce((sum, piece) => sum + offsetCount(piece), 0),
+    offsets: selections.reduce((sum, selection) => sum + countOffsets(selection, source.asOfMs), 0),
     backup: source.manifest.number,
     timeMs: reachedMs,
     groups: [...new Set(positions.map(({ group }) => group))].sort()

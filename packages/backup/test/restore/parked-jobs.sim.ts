@@ -8,12 +8,13 @@ import { type Fixture, scenario, WITH_SHARES } from '../support/restore-fixture.
 const QUEUE = ['mails.jobs', 'mails.jobs.failed']
 const ASIDE = 'mails.jobs.set-aside'
 
-/** Leaves 80 jobs that are set aside, and no worker. */
-async function setJobsAside(site: Fixture, { workerLeadMs = 0 } = {}): Promise<void> {
+/** Leaves 80 jobs that are set aside, and no worker. Returns a time at which all jobs still waited. */
+async function setJobsAside(site: Fixture, { workerLeadMs = 0 } = {}): Promise<number> {
   const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
   await site.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'mails.jobs', ops }])
   const queue = site.kafka.queue<number>('mails', { partitions: 1 })
   await queue.addMany(Array.from({ length: 120 }, (_, value) => ({ value })))
+  const timeMs = site.pause()
 
   site.operator.clockOffsetMs += workerLeadMs
   // A worker parks jobs only on a broker that behaves like Apache Kafka, and only when they block others.
@@ -28,6 +29,7 @@ async function setJobsAside(site: Fixture, { workerLeadMs = 0 } = {}): Promise<v
   await site.sleep(3000)
   await Promise.all([queue.close(), worker.close(), working])
   site.operator.clockOffsetMs -= workerLeadMs
+  return timeMs
 }
 
 async function countWaiting(site: Fixture): Promise<number> {
@@ -230,3 +232,15 @@ scenario(
     assert.deepEqual(run.sort(), ['moved', 'saved'])
   }
 )
+
+scenario('a point in time has the jobs that were parked afterwards', { settings: WITH_SHARES }, async (site) => {
+  await site.backUp()
+  const asOfMs = await setJobsAside(site)
+  await site.admin.deleteRecords([{ topic: 'mails.jobs', partition: 0, beforeOffset: -1 }])
+  await site.backUp()
+  await site.admin.deleteTopics([...QUEUE, ASIDE])
+
+  await site.interruptEndOfRestore({ topics: QUEUE, asOfMs })
+  await site.restore({ topics: QUEUE, asOfMs })
+  assert.equal(await countWaiting(site), 80)
+})

@@ -97,8 +97,12 @@ export class Fixture extends Scenario {
   }
 }
 
-export function scenario(title: string, layout: Layout, steps: (site: Fixture) => Promise<void>): void {
-  sweepSeeds(title, { seeds: 1 }, async (sim) => {
+export function scenario(
+  title: string,
+  { seeds = 1, ...layout }: Layout & { seeds?: number },
+  steps: (site: Fixture) => Promise<void>
+): void {
+  sweepSeeds(title, { seeds }, async (sim) => {
     const operator = sim.node('operator')
     const nodes = await sim.complete(Nodes.start(operator, { ...ONE_BROKER, ...layout }))
     await sim.complete(steps(new Fixture(operator, nodes)))

@@ -1,5 +1,5 @@
 // The failed jobs of the queues whose failed-jobs topic this broker leads.
-import { FAILED_JOBS_SUFFIX } from '@odradek/protocol'
+import { classifyCandidate, findQueueCandidate } from '@odradek/protocol'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { shareSettings } from '../share/share-settings.ts'
@@ -23,14 +23,15 @@ export async function failedJobSamples(
   const samples: Sample[] = []
   for (const { name, partitions } of broker.replicas.topics()) {
     const [partition] = partitions
-    if (!name.endsWith(FAILED_JOBS_SUFFIX) || partition?.isLeader !== true) continue
+    const names = findQueueCandidate(name)
+    if (names?.failedTopic !== name || partition?.isLeader !== true) continue
 
-    // Ordinary topics may have such a name. A queue also has a share group that reads committed records.
-    const queue = name.slice(0, -FAILED_JOBS_SUFFIX.length)
-    if (!shareSettings(broker, `${queue}.jobs`).isCommitted) continue
+    // The topics' settings are left unknown, so that a changed retention never silences an alert on this metric.
+    const hasGroupIsolation = shareSettings(broker, names.groupId).isCommitted
+    if (classifyCandidate({ hasGroupIsolation, topics: [undefined] }) !== 'queue') continue
 
     const failed = await broker.sharing.backlogs.failedJobs.count(partition, pause).catch(() => undefined)
-    if (failed !== undefined) samples.push({ labels: { queue }, value: failed.count })
+    if (failed !== undefined) samples.push({ labels: { queue: names.name }, value: failed.count })
   }
   return samples
 }

@@ -1,6 +1,6 @@
 // The names of a queue's topics and group. The suffix reserves a topic for the queue: a queue deletes finished records,
 // so it must never take over a topic that other consumers read.
-import { FAILED_JOBS_SUFFIX } from '@odradek/protocol'
+import { findQueueCandidate, queueNames } from '@odradek/protocol'
 import { invalidConfig, quoted } from '../options.ts'
 
 export interface QueueLayout {
@@ -15,7 +15,6 @@ export interface QueueLayout {
   readonly transactionalId: string
 }
 
-const JOBS_SUFFIX = '.jobs'
 /** The length limit leaves space for the suffix `.jobs.set-aside` in a topic name. */
 const NAME = /^[a-zA-Z0-9._-]{1,234}$/
 
@@ -27,8 +26,7 @@ export function queueLayout(name: string): QueueLayout {
     )
   }
 
-  const topic = name + JOBS_SUFFIX
-  return { name, topic, failedTopic: name + FAILED_JOBS_SUFFIX, groupId: topic, transactionalId: topic }
+  return queueNames(name)
 }
 
 /**
@@ -38,8 +36,9 @@ export function queueLayout(name: string): QueueLayout {
 export function findQueues(topicNames: Iterable<string>): string[] {
   const topics = new Set(topicNames)
   return [...topics]
-    .filter((topic) => topic.endsWith(FAILED_JOBS_SUFFIX))
-    .map((topic) => topic.slice(0, -FAILED_JOBS_SUFFIX.length))
-    .filter((name) => name !== '' && topics.has(name + JOBS_SUFFIX))
+    .flatMap((topic) => {
+      const names = findQueueCandidate(topic)
+      return names?.failedTopic === topic && topics.has(names.topic) ? names.name : []
+    })
     .sort()
 }

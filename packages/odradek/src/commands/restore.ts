@@ -89,7 +89,9 @@ function suggestCommand(
   { argv, args, options }: { argv: readonly string[]; args: Arguments; options: RestoreOptions }
 ): string {
   if (addedArguments.length === 0) return ''
-  const intro = isResolved ? 'To proceed' : 'After you fix the problems that no option resolves'
+  const isRecreated = findings.some(({ code, cause }) => code === 'TOPIC_EXISTS' && cause === 'recreated')
+  const proceed = isRecreated ? 'To proceed without replacing the new topic' : 'To proceed'
+  const intro = isResolved ? proceed : 'After you fix the problems that no option resolves'
   // Do not echo secrets, because the output may end up in a log.
   if (Object.keys(args.pairs('set')).some((name) => /password|secret|jaas|token|key$/i.test(name))) {
     return `${intro}, repeat the command with: ${quote(addedArguments)}\n`

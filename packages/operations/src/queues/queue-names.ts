@@ -1,16 +1,7 @@
-// Finds the queues of a cluster. Topic names only select candidates, because any application may use `X.jobs` and
-// `X.jobs.failed`. The settings that a queue's setup writes identify it.
-import { type Admin, type ConfigEntry, configResourceKey, type ResourceConfig } from '@odradek/client'
-import { failedTopicSettings, findDifferences, KEEP_RECORDS, ownSettings } from '@odradek/client/admin'
-
-type Entries = ReadonlyMap<string, Pick<ConfigEntry, 'value' | 'source'>>
-
-/** Settings are undefined if this user cannot read them. */
-interface Candidate {
-  readonly group: ResourceConfig | undefined
-  /** The jobs topic, and the failed-jobs topic unless it is deleted or hidden. */
-  readonly topics: readonly (Entries | undefined)[]
-}
+// Finds the queues of a cluster, from the settings that this user can read.
+import { type Admin, type ConfigEntry, configResourceKey } from '@odradek/client'
+import { ownSettings } from '@odradek/client/admin'
+import { classifyCandidate, findQueueCandidate, queueNames } from '@odradek/protocol'
 
 export async function listQueueNames(admin: Admin): Promise<string[]> {
   return identifyQueues(admin, (await admin.listTopics()).keys())
@@ -19,15 +10,20 @@ export async function listQueueNames(admin: Admin): Promise<string[]> {
 /** The queues among the `existing` topics. */
 export async function identifyQueues(admin: Admin, existing: Iterable<string>): Promise<string[]> {
   const topics = new Set(existing)
-  const names = [...topics].flatMap((topic) => /^(.+)\.jobs$/.exec(topic)?.[1] ?? []).sort()
+  const names = [...topics]
+    .flatMap((topic) => {
+      const queue = findQueueCandidate(topic)
+      return queue?.topic === topic ? queue.name : []
+    })
+    .sort()
   if (names.length === 0) return []
 
-  const resources = names.map((queue) => [
-    { type: 'GROUP' as const, name: `${queue}.jobs` },
-    ...[`${queue}.jobs`, `${queue}.jobs.failed`]
-      .filter((name) => topics.has(name))
-      .map((name) => ({ type: 'TOPIC' as const, name }))
-  ])
+  const resources = names
+    .map(queueNames)
+    .map(({ groupId, topic, failedTopic }) => [
+      { type: 'GROUP' as const, name: groupId },
+      ...[topic, failedTopic].filter((name) => topics.has(name)).map((name) => ({ type: 'TOPIC' as const, name }))
+    ])
   // Separate calls, because a broker without group settings can reject the whole request.
   const described = await Promise.all(
     ['GROUP', 'TOPIC'].map((type) =>
@@ -35,12 +31,15 @@ export async function identifyQueues(admin: Admin, existing: Iterable<string>): 
     )
   )
   const configs = new Map(described.flatMap(({ values }) => [...values]))
-  const verdicts = resources.map(([group, ...own]) =>
-    classifyCandidate({
-      group: configs.get(configResourceKey(group)),
-      topics: own.map((topic) => configs.get(configResourceKey(topic))?.entries)
+  const verdicts = resources.map((candidate) => {
+    const [group, ...own] = candidate.map((resource) => configs.get(configResourceKey(resource)))
+    return classifyCandidate({
+      hasGroupIsolation: group && ownSettings(group).has('share.isolation.level'),
+      topics: own.map(
+        (topic) => topic && { effective: toValues(topic.entries), overrides: toValues(ownSettings(topic)) }
+      )
     })
-  )
+  })
 
   // Without readable settings, a candidate is protected as a queue unless its group is of another type.
   const groups = verdicts.includes('unknown') ? await admin.listGroups() : []
@@ -48,25 +47,10 @@ export async function identifyQueues(admin: Admin, existing: Iterable<string>): 
     groups.filter(({ type }) => type?.toLowerCase() !== 'share').map(({ groupId }) => groupId)
   )
   return names.filter((name, at) =>
-    verdicts[at] === 'unknown' ? !otherGroups.has(`${name}.jobs`) : verdicts[at] === 'queue'
+    verdicts[at] === 'unknown' ? !otherGroups.has(queueNames(name).groupId) : verdicts[at] === 'queue'
   )
 }
 
-function classifyCandidate({ group, topics }: Candidate): 'queue' | 'ordinary' | 'unknown' {
-  // One topic suffices, because an operator may have changed the retention of the other.
-  const mayKeepJobs = topics.some((topic) => topic === undefined || hasSettings(topic, KEEP_RECORDS))
-  if (!mayKeepJobs) return 'ordinary'
-  if (group !== undefined && ownSettings(group).has('share.isolation.level')) return 'queue'
-  if (topics.length < 2) return 'ordinary'
-
-  // A queue that was declared or restored as two topics has no group settings until its first use.
-  const [jobs, failed] = topics.map(
-    (topic) => new Map([...(topic ?? [])].filter(([, { source }]) => source === 'DYNAMIC_TOPIC_CONFIG'))
-  )
-  if (hasSettings(jobs, KEEP_RECORDS) && hasSettings(failed, failedTopicSettings(failed))) return 'queue'
-  return group === undefined || topics.includes(undefined) ? 'unknown' : 'ordinary'
-}
-
-function hasSettings(entries: Entries, settings: Record<string, string>): boolean {
-  return Object.keys(findDifferences(settings, entries)).length === 0
+function toValues(entries: ReadonlyMap<string, ConfigEntry>) {
+  return Object.fromEntries(Array.from(entries, ([name, { value }]) => [name, value]))
 }

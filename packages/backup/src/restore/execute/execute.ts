@@ -6,12 +6,13 @@ import { partitionKey } from '@odradek/client/admin'
 import { recordBackup } from '@odradek/operations/last-backup'
 import { runTask } from '@odradek/operations/tasks'
 import { CommandSetting, ErrorCode, type RecordBatch } from '@odradek/protocol'
-import { offsetCount } from '../../archive/manifest.ts'
+import { offsetCount, type SavedLog } from '../../archive/manifest.ts'
 import type { Job } from '../../job.ts'
 import { appendBatches } from '../../leaders.ts'
 import { runStep } from '../../steps.ts'
 import type { ExistingTopic } from '../plan/context.ts'
 import type { Actions, PlannedTopic } from '../plan/plan.ts'
+import { encodeJobs } from '../plan/selection.ts'
 import { isDenied, readTopics } from '../read/cluster.ts'
 import { readPieces } from '../read/pieces.ts'
 import { commitOffsets } from './offsets.ts'
@@ -124,18 +125,35 @@ async function writeRecords(job: Job, topics: readonly PlannedTopic[], topicIds:
 
   const step = { step: 'Restoring', items, size: ({ selection }: (typeof items)[number]) => offsetCount(selection.log) }
   await runStep(reporter, step, async ({ at, source, selection }, advance) => {
-    const { pieces, startOffset, endOffset, hasUnsavedRange } = selection.log
+    const { pieces, startOffset, endOffset, unsaved } = selection.log
     const log = { ...at, topicId: topicIds.get(at.topic)! }
     const fromOffset = ends.get(partitionKey(at.topic, at.partition))!.offset
     advance(Math.max(0, fromOffset - startOffset))
 
     // Delivery control records refer to each other by offset, so they are rebuilt if some of them are missing.
-    const rebuildsDelays = hasUnsavedRange && 'odradek.deliver.at.enable' in source.topic.configs
-    const keptBelow = (batch: RecordBatch) => (rebuildsDelays && batch.isControl ? 0 : selection.keptBelow(batch))
-    const chunks = readPieces(archive, pieces, { fromOffset, advance, borrows: true })
+    const rebuildsDelays = unsaved !== undefined && 'odradek.deliver.at.enable' in source.topic.configs
+    const inserted = new Set(encodeJobs(selection.jobs.inserted))
+    const keptBelow = (batch: RecordBatch): number => {
+      if (inserted.has(batch)) return Infinity
+      return rebuildsDelays && batch.isControl ? 0 : selection.keptBelow(batch)
+    }
+    async function* read(): AsyncGenerator<RecordBatch[]> {
+      const options = { fromOffset, advance, borrows: true }
+      const isEarlier = (piece: SavedLog) => piece.startOffset < (unsaved?.endOffset ?? 0)
+      yield* readPieces(archive, pieces.filter(isEarlier), options)
+      yield [...inserted]
+      yield* readPieces(
+        archive,
+        pieces.filter((piece) => !isEarlier(piece)),
+        options
+      )
+    }
     const append = (records: Buffer) => appendBatches(cluster, log, records)
-    await restorePartition({ chunks, selection: { keptBelow }, fromOffset, endOffset, append })
-    if (rebuildsDelays) await rewriteDelayedRecords(job, { ...log, selection }, source.asOfMs)
+    await restorePartition({ chunks: read(), selection: { keptBelow }, fromOffset, endOffset, append })
+
+    const next = rebuildsDelays ? await rewriteDelayedRecords(job, { ...log, selection }, source.asOfMs) : endOffset
+    const chunks = [encodeJobs(selection.jobs.appended.map((record, index) => [next + index, record]))]
+    await restorePartition({ chunks, selection: { keptBelow: () => Infinity }, fromOffset: next, endOffset, append })
   })
 
   const starts = items.map(({ at, selection }) => ({ ...at, beforeOffset: selection.log.startOffset }))

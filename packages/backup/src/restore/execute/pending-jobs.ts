@@ -1,21 +1,20 @@
 // Appends pending jobs after the restored records, where copying their original records is not enough. The appended
 // batches depend only on the plan, so a second run writes the same offsets.
-import { hash } from 'node:crypto'
+
 import { findJobsTopic, SET_ASIDE_STATE_HEADER, type Uuid } from '@odradek/base'
-import { decodeRecords, ExtensionValue, encodeBatch, type KafkaRecord, RecordBatch } from '@odradek/protocol'
+import { readRetryState } from '@odradek/client/admin'
+import { decodeRecords, encodeBatch, type KafkaRecord, RecordBatch } from '@odradek/protocol'
 import { coversTopic } from '../../catalog/coverage.ts'
 import type { Job } from '../../job.ts'
 import { appendBatches, type LogName } from '../../leaders.ts'
 import { leftOutTopics } from '../plan/history.ts'
 import type { PlannedTopic } from '../plan/plan.ts'
-import type { Selection } from '../plan/selection.ts'
+import { ANY_SIZE, type Selection } from '../plan/selection.ts'
+import { HELD, readPendingDelays } from '../read/delayed-records.ts'
+import { heldJobId } from '../read/job-forms.ts'
 import { isObsolete, type JobState, readParkedJobs } from '../read/parked-jobs.ts'
 import { readPieces } from '../read/pieces.ts'
 import { restorePartition } from './partition.ts'
-
-/** Byte positions in the values of delivery control records (broker/src/delivery/delivery-records.ts). */
-const HELD = { nextCrc: 2, dueMs: 10, producerId: 18, records: 26 }
-const DELIVERED_OFFSETS = 10
 
 /**
  * A parked job stores the ids of the jobs topic and of the parking topic, and workers discard the job if only the jobs
@@ -54,40 +53,26 @@ export async function rewriteParkedJobs(job: Job, topics: readonly PlannedTopic[
   }
 }
 
-/**
- * Before a broker deletes the start of a log, it moves the delayed records to the end. If no backup has the deleted
- * range, the only copy of such a record may therefore be after the requested time.
- */
+/** Writes the delayed records that were pending at the requested time, and returns the new end offset. */
 export async function rewriteDelayedRecords(job: Job, at: LogName & { selection: Selection }, asOfMs: number) {
-  const { selection } = at
-  const pending = new Map<number, string>()
-  let linked: number[] = []
-
-  const replay = (batch: RecordBatch): void => {
-    // A new delayed record is restored only if the batch after it is restored.
-    const isKept = batch.baseOffset < selection.keptBelow(batch)
-    for (const offset of isKept ? [] : linked) pending.delete(offset)
-    linked = []
-
-    for (const { offset, key, value } of batch.isControl ? decodeRecords(batch) : []) {
-      const type = key?.readInt16BE(2)
-      if (value !== null && type === ExtensionValue.DELIVERED_RECORDS && isKept) {
-        for (let at = DELIVERED_OFFSETS; at < value.length; at += 8) pending.delete(Number(value.readBigInt64BE(at)))
-      } else if (value !== null && type === ExtensionValue.HELD_RECORDS) {
-        const isMoved = value.readBigInt64BE(HELD.nextCrc) === -1n
-        const existed = isKept || (isMoved && new RecordBatch(value, HELD.records).maxTimestamp <= asOfMs)
-        if (existed) pending.set(offset, hash('sha256', value.subarray(HELD.records)))
-        if (!isMoved) linked.push(offset)
-      }
-    }
-  }
-  for await (const batches of readPieces(job.archive, selection.log.pieces)) batches.forEach(replay)
-  if (pending.size === 0) return
+  const { log, jobs } = at.selection
+  const pending = await readPendingDelays(readPieces(job.archive, log.pieces), at.selection, asOfMs)
+  if (pending.size === 0) return log.endOffset
 
   const unwritten = new Set(pending.values())
-  await appendAgain(job, at, (record) => {
-    if (record.value === null || !unwritten.delete(pending.get(record.offset) ?? '')) return undefined
-    const value = Buffer.from(record.value)
+  return await appendAgain(job, at, (record) => {
+    const groupHash = pending.get(record.offset) ?? ''
+    if (record.value === null || !unwritten.delete(groupHash)) return undefined
+
+    const held = new RecordBatch(record.value, HELD.records)
+    const records = decodeRecords(held, ANY_SIZE).filter(
+      (each) =>
+        (readRetryState(each.headers)?.attempts ?? 0) > (jobs.supersededAttempts.get(heldJobId(groupHash, each)) ?? -1)
+    )
+    if (records.length === 0) return undefined
+
+    const bytes = records.length === held.count ? held.bytes() : encodeBatch({ records, compression: held.compression })
+    const value = Buffer.concat([record.value.subarray(0, HELD.records), bytes])
       .fill(0xff, HELD.nextCrc, HELD.dueMs)
       .fill(0xff, HELD.producerId, HELD.records)
     return { ...record, value }
@@ -98,7 +83,7 @@ async function appendAgain(
   { archive, cluster }: Job,
   at: LogName & { selection: Selection },
   rewrite: (record: KafkaRecord) => KafkaRecord | undefined
-): Promise<void> {
+): Promise<number> {
   const { pieces, endOffset } = at.selection.log
   let baseOffset = endOffset
   const encode = (batch: RecordBatch): RecordBatch[] =>
@@ -121,4 +106,5 @@ async function appendAgain(
     endOffset,
     append
   })
+  return baseOffset
 }

@@ -28,6 +28,20 @@ export const NO_DELIVERIES: Deliveries = { stateBatches: [], deliveryCompleteCou
 export const isShared = ({ deliveries }: GroupPosition): boolean => deliveries !== undefined
 export const hasDeliveries = ({ deliveries }: GroupPosition): boolean => Boolean(deliveries?.stateBatches.length)
 
+/** The delivery states ACKNOWLEDGED and ARCHIVED. */
+const FINAL_STATES = [2, 4]
+
+export function isAcknowledged(position: GroupPosition | undefined, offset: number): boolean {
+  const { stateBatches } = position?.deliveries ?? NO_DELIVERIES
+  return (
+    offset < (position?.offset ?? 0) ||
+    stateBatches.some(
+      ({ firstOffset, lastOffset, deliveryState }) =>
+        firstOffset <= offset && offset <= lastOffset && FINAL_STATES.includes(deliveryState)
+    )
+  )
+}
+
 /**
  * Whether the topic is restored as a copy and the group reads the original, so the group does not depend on the
  * restore.

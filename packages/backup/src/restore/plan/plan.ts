@@ -30,7 +30,7 @@ export interface Scan {
 }
 
 export interface PlannedTopic extends Target, TopicScan {
-  /** The time up to which the topic is complete. */
+  /** The time that the topic is restored to. */
   readonly reachedMs: number
 }
 
@@ -129,7 +129,11 @@ function findTimeReached({ cluster, options, findings }: Context, { source, sele
     findings.push({ code: 'TIME_NOT_REACHED', topic, reachedMs, cause: 'transaction' })
   }
 
-  const missing = selections.flatMap(({ log }) => log.findings).filter((each) => each.code === 'RECORDS_MISSING')
+  // A log with a gap in the middle still reaches the requested time.
+  const missing = selections
+    .filter(({ log }) => log.endsEarly)
+    .flatMap(({ log }) => log.findings)
+    .filter((each) => each.code === 'RECORDS_MISSING')
   return Math.min(reachedMs, ...missing.map((each) => each.reachedMs ?? Infinity))
 }
 

@@ -3,10 +3,13 @@
 // The earlier copy has everything that existed at its own time. The later copy adds what was appended since, except for
 // records that retention or compaction removed first. After an unclean election or a rollback of the data directory,
 // it may also hold a different history.
+import { assert } from '@odradek/base'
 import { COORDINATOR_TOPICS, type Configs, type SavedLog } from '../../archive/manifest.ts'
 import type { Finding } from '../../findings/findings.ts'
 
 export interface LogToRestore extends SavedLog {
+  /** The scan lowers it for a job that returns to an earlier offset. */
+  startOffset: number
   /**
    * An earlier backup proves that the records below this offset existed at the requested time, whatever their
    * timestamps.
@@ -18,8 +21,8 @@ export interface LogToRestore extends SavedLog {
   /** The copy in the backup after the requested time, and the first offset that is taken from it. */
   readonly later?: SavedLog
   readonly laterOffset?: number
-  /** Some offsets before `laterOffset` are in no backup. */
-  readonly hasUnsavedRange?: boolean
+  /** The offsets before `laterOffset` that are in no backup. */
+  readonly unsaved?: Pick<SavedLog, 'startOffset' | 'endOffset'>
   /** The log continued after `endOffset`, and no backup has that part. */
   readonly endsEarly?: boolean
 }
@@ -29,7 +32,7 @@ export interface Copies {
   readonly later: SavedLog
   readonly asOfMs: number
   readonly includesDeleted: boolean
-  /** The topic belongs to a queue, which deletes its finished jobs. */
+  /** The topic belongs to a queue, whose cleanup is routine. jobs.ts recovers the jobs that were not finished. */
   readonly isQueue: boolean
   /**
    * Records up to these timestamps are past retention: at the requested time, at the later backup, and once restored.
@@ -76,60 +79,109 @@ export function wholeLog(log: SavedLog): LogToRestore {
   return { ...log, certainOffset: log.cutOffset, pieces: [log], findings: [finding], endsEarly: true }
 }
 
-export function rollForward(copies: Copies, evidence: Evidence): LogToRestore {
-  const { earlier, later, asOfMs, expiredMs } = copies
-  const { added, deleted, divergedMs } = evidence
-  const at = { topic: later.topic, partition: later.partition }
-  const missing = { code: 'RECORDS_MISSING', ...at, reachedMs: earlier?.timeMs, backup: earlier?.backup } as const
+/** Which copies a partition is restored from. `base` is the earlier copy, unless it is of a different history. */
+type Case =
+  | { readonly name: 'earlier copy' | 'both copies'; readonly base: SavedLog }
+  | { readonly name: 'later copy'; readonly base: SavedLog | undefined }
 
-  if (earlier !== undefined && divergedMs !== undefined && divergedMs > asOfMs) {
-    const findings = [{ ...missing, startOffset: earlier.endOffset, cause: 'truncated' } as const]
-    const log = { ...wholeLog(earlier), certainOffset: earlier.cutOffset, findings, endsEarly: true }
-    return classifyDeletion(log, copies, evidence)
+export function rollForward(copies: Copies, evidence: Evidence): LogToRestore {
+  const log = planCase(chooseCase(copies, evidence), copies, evidence)
+
+  let offset = log.startOffset
+  for (const { startOffset, endOffset } of log.pieces.filter((piece) => piece.startOffset < piece.endOffset)) {
+    assert(offset <= startOffset, 'the pieces of a log are ordered and do not overlap')
+    offset = endOffset
   }
+  return log
+}
+
+function chooseCase(copies: Copies, evidence: Evidence): Case {
+  const { earlier: base, later, asOfMs } = copies
+  const { added, deleted, divergedMs } = evidence
+  if (base === undefined) return { name: 'later copy', base }
+  if (divergedMs !== undefined) {
+    return divergedMs > asOfMs ? { name: 'earlier copy', base } : { name: 'later copy', base: undefined }
+  }
+  if (isOneHistory(copies, evidence) && added.hole === undefined) return { name: 'both copies', base }
 
   // If in doubt, avoid the earlier copy: it could resurrect erased keys or a different history.
-  const base = divergedMs === undefined ? earlier : undefined
-  const isCleanedQueue = copies.isQueue && later.startOffset > 0
-  const isOneHistory = evidence.isOneHistory || isCleanedQueue
-  const uselessMs = Math.max(expiredMs.atTime, expiredMs.onRestore)
-  const isBaseNeeded = COORDINATOR_TOPICS.includes(later.topic)
+  const mayHaveReplacedValues = added.hasLaterRecord && later.startOffset < base.endOffset
+  const hasDeletedRecords = deleted.newestMs > (copies.includesDeleted ? -Infinity : findUselessMs(copies))
+  const isNeeded = COORDINATOR_TOPICS.includes(later.topic)
     ? added.hasLaterRecord
-    : (added.hasLaterRecord && later.startOffset < (base?.endOffset ?? 0)) ||
-      deleted.newestMs > (copies.includesDeleted ? -Infinity : uselessMs)
-  const usesBase = base !== undefined && (isBaseNeeded || (isOneHistory && added.hole === undefined))
+    : mayHaveReplacedValues || hasDeletedRecords
+  return isNeeded ? { name: 'both copies', base } : { name: 'later copy', base }
+}
+
+function planCase(chosen: Case, copies: Copies, evidence: Evidence): LogToRestore {
+  const { name, base } = chosen
+  const { later } = copies
+  const certainOffset = base?.cutOffset ?? 0
+
+  switch (name) {
+    case 'earlier copy': {
+      const findings = [{ ...describeMissing(copies), startOffset: base.endOffset, cause: 'truncated' } as const]
+      return classifyDeletion({ ...wholeLog(base), certainOffset, findings, endsEarly: true }, copies, evidence)
+    }
+    case 'later copy': {
+      const { findings, unsaved } = findUnsaved(chosen, copies, evidence)
+      const { topic, partition } = later
+      const range = {
+        startOffset: base?.startOffset ?? 0,
+        endOffset: Math.min(later.startOffset, base?.endOffset ?? 0)
+      }
+      if (range.startOffset < range.endOffset) {
+        findings.push({ code: 'RECORDS_CLEANED_UP', topic, partition, ...range, cause: 'retention' })
+      }
+      return { ...later, later, certainOffset, findings, unsaved, laterOffset: later.startOffset, pieces: [later] }
+    }
+    case 'both copies': {
+      const { findings, unsaved } = findUnsaved(chosen, copies, evidence)
+      const { startOffset } = base
+      if (!isOneHistory(copies, evidence)) findings.push({ ...describeMissing(copies), startOffset, cause: 'unproven' })
+      const laterOffset = Math.max(later.startOffset, base.endOffset)
+      const pieces = [base, { ...later, startOffset: laterOffset }]
+      const log = { ...later, later, startOffset, certainOffset, findings, unsaved, laterOffset, pieces }
+      return classifyDeletion(log, copies, evidence)
+    }
+  }
+}
+
+/** The records that were deleted or compacted before the later backup could save them. */
+function findUnsaved({ name, base }: Case, copies: Copies, { added }: Evidence) {
+  const { earlier, later, asOfMs } = copies
+  const { topic, partition, startOffset: endOffset } = later
+  const startOffset = base?.endOffset ?? earlier?.startOffset ?? 0
+  const unsaved = startOffset < endOffset ? { topic, partition, startOffset, endOffset } : undefined
 
   const findings: Finding[] = []
-  const unsaved = { ...at, startOffset: base?.endOffset ?? earlier?.startOffset ?? 0, endOffset: later.startOffset }
-  const hasUnsavedRange = unsaved.startOffset < unsaved.endOffset
-  if (hasUnsavedRange) {
-    // Records that the restored topic would delete immediately do not count as missing.
-    const isExpired = Math.min(asOfMs, added.firstMs ?? asOfMs) <= uselessMs || added.bytes >= copies.retentionBytes
-    const cause = isCleanedQueue ? 'queue' : 'retention'
-    if (isCleanedQueue || isExpired) findings.push({ code: 'RECORDS_CLEANED_UP', ...unsaved, cause })
-    else findings.push({ ...missing, ...unsaved, cause: 'deleted' })
+  if (unsaved !== undefined) {
+    const newestMs = Math.min(asOfMs, added.firstMs ?? asOfMs)
+    const isExpired = newestMs <= findUselessMs(copies) || added.bytes >= copies.retentionBytes
+    const cause = copies.isQueue ? 'queue' : 'retention'
+    if (copies.isQueue || isExpired) findings.push({ code: 'RECORDS_CLEANED_UP', ...unsaved, cause })
+    else findings.push({ ...describeMissing(copies), ...unsaved, cause: 'deleted' })
   }
-  if (added.hole !== undefined && (added.hasLaterRecord || usesBase)) {
-    const { offset: startOffset, afterMs = 0 } = added.hole
+  if (added.hole !== undefined && (added.hasLaterRecord || name === 'both copies')) {
+    const { offset, afterMs = 0 } = added.hole
     const reachedMs = Math.max(afterMs, earlier?.timeMs ?? 0) || undefined
-    findings.push({ ...missing, startOffset, cause: 'compacted', reachedMs })
+    findings.push({ ...describeMissing(copies), startOffset: offset, cause: 'compacted', reachedMs })
   }
+  return { findings, unsaved }
+}
 
-  const log = { ...later, later, certainOffset: base?.cutOffset ?? 0, findings, hasUnsavedRange }
-  if (!usesBase) {
-    const range = {
-      ...at,
-      startOffset: base?.startOffset ?? 0,
-      endOffset: Math.min(later.startOffset, base?.endOffset ?? 0)
-    }
-    if (range.startOffset < range.endOffset) findings.push({ code: 'RECORDS_CLEANED_UP', ...range, cause: 'retention' })
-    return { ...log, laterOffset: later.startOffset, pieces: [later] }
-  }
+/** Queue cleanup routinely deletes the records that would prove it. */
+function isOneHistory({ isQueue, later }: Copies, evidence: Evidence): boolean {
+  return evidence.isOneHistory || (isQueue && later.startOffset > 0)
+}
 
-  if (!isOneHistory) findings.push({ ...missing, startOffset: base.startOffset, cause: 'unproven' })
-  const laterOffset = Math.max(later.startOffset, base.endOffset)
-  const pieces = [base, { ...later, startOffset: laterOffset }]
-  return classifyDeletion({ ...log, startOffset: base.startOffset, laterOffset, pieces }, copies, evidence)
+/** Records up to this timestamp had expired, or the restored topic would delete them immediately. */
+function findUselessMs({ expiredMs }: Copies): number {
+  return Math.max(expiredMs.atTime, expiredMs.onRestore)
+}
+
+function describeMissing({ earlier, later: { topic, partition } }: Copies) {
+  return { code: 'RECORDS_MISSING', topic, partition, reachedMs: earlier?.timeMs, backup: earlier?.backup } as const
 }
 
 /**

@@ -1,6 +1,6 @@
 // Decides which records of a partition a restore writes, and counts them, in one pass over its batches.
 import { countUpTo } from '@odradek/base'
-import { decodeControlRecords, decodeRecords, type RecordBatch } from '@odradek/protocol'
+import { decodeControlRecords, decodeRecords, encodeBatch, type KafkaRecord, RecordBatch } from '@odradek/protocol'
 import { COORDINATOR_TOPICS } from '../../archive/manifest.ts'
 import type { LogToRestore } from './roll-forward.ts'
 import type { Commits, CommittedPart } from './transactions.ts'
@@ -29,8 +29,28 @@ interface ProducerParts {
   open: OpenPart | undefined
   /** The first offset and the marker's offset of each aborted part, alternating. */
   readonly aborted: number[]
-  readonly undecided: (CommittedPart & { readonly content: OpenPart })[]
+  readonly undecided: (CommittedPart & { readonly content: OpenPart & { readonly endOffset: number } })[]
   droppedFrom: number
+}
+
+type JobRecord = Pick<KafkaRecord, 'key' | 'value' | 'headers' | 'timestamp'>
+
+/** The changes to a queue's saved records (read/queues.ts). */
+interface JobChanges {
+  /** By offset, in the range that no backup has. */
+  readonly inserted: Map<number, JobRecord>
+  readonly appended: JobRecord[]
+  /** By job id: its delayed records with up to this many attempts are omitted. */
+  readonly supersededAttempts: Map<string, number>
+  /** Where the saved batches resume. A batch can begin before the log start offset. */
+  resumeOffset: number
+}
+
+/** One batch for each record, in offset order. */
+export function encodeJobs(byOffset: Iterable<[number, JobRecord]>): RecordBatch[] {
+  return [...byOffset]
+    .sort(([a], [b]) => a - b)
+    .map(([baseOffset, record]) => new RecordBatch(encodeBatch({ baseOffset, records: [record] }), 0))
 }
 
 export class Selection {
@@ -43,6 +63,14 @@ export class Selection {
   reachedMs = Infinity
   /** A producer in this partition is cut off at a point that may be in the middle of a commit. */
   maySplitTransaction = false
+  /** The offset after the last restored record or its commit marker. */
+  keptEndOffset = 0
+  readonly jobs: JobChanges = {
+    inserted: new Map(),
+    appended: [],
+    supersededAttempts: new Map(),
+    resumeOffset: Infinity
+  }
   readonly #commits: Commits
   readonly #expiredMs: number
   readonly #producers = new Map<number, ProducerParts>()
@@ -77,6 +105,9 @@ export class Selection {
   add(batch: RecordBatch): void {
     if (batch.magic >= 2 && batch.baseOffset < this.#nextOffset) this.overlapping.add(batch.nextOffset - 1)
     this.#nextOffset = batch.nextOffset
+    if (batch.nextOffset > (this.log.unsaved?.endOffset ?? Infinity)) {
+      this.jobs.resumeOffset = Math.min(this.jobs.resumeOffset, batch.baseOffset)
+    }
 
     if (!batch.isTransactional) this.#addPlain(batch)
     else if (batch.isControl) this.#addMarker(batch)
@@ -107,6 +138,7 @@ export class Selection {
       this.#plainEndOffset =
         decodeRecords(batch, ANY_SIZE).find(({ timestamp }) => timestamp > asOfMs)?.offset ?? this.#plainEndOffset
     }
+    if (batch.baseOffset < this.#plainEndOffset) this.keptEndOffset = Math.min(batch.nextOffset, this.#plainEndOffset)
     if (!batch.isControl) this.#count(this.counts, batch, this.#plainEndOffset)
   }
 
@@ -138,7 +170,7 @@ export class Selection {
     }
 
     const part = {
-      content: open,
+      content: { ...open, endOffset: marker.nextOffset },
       log: this.log,
       producerId: marker.producerId,
       epoch: marker.producerEpoch,
@@ -167,7 +199,8 @@ export class Selection {
     }
   }
 
-  #keep({ records, expired, bytes }: Counts): void {
+  #keep({ records, expired, bytes, endOffset }: Counts & { endOffset: number }): void {
+    this.keptEndOffset = Math.max(this.keptEndOffset, endOffset)
     this.counts.records += records
     this.counts.expired += expired
     this.counts.bytes += bytes

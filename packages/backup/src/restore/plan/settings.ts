@@ -107,11 +107,27 @@ export function planSettings(
     return undefined
   }
 
+  checkInternalTopics(context, base)
   for (const subject of base.settings.secrets) findings.push({ code: 'SKIPPED', subject, cause: 'secret' })
   const additions = use.kind !== 'new' && use.others.length > 0 ? withoutUnsafeDefaults(context, lacking) : lacking
   const brokers = cluster.brokers.with(additions.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
   const internalReplicationFactor = brokers.highest(DEFAULT_FACTOR) || savedFactors(base).groups
   return { ...additions, brokers, internalReplicationFactor, overrides: protectRestoredTopics(context, use, brokers) }
+}
+
+/** The overrides that the cluster itself gives to a coordinator's topic. */
+const SET_BY_CLUSTER =
+  /^(cleanup\.policy|compression\.type|segment\.bytes|retention\.ms|min\.insync\.replicas|unclean\.leader\.election\.enable|remote\.storage\.enable|.*\.throttled\.replicas)$/
+
+/** A coordinator creates its topic on first use, so the topic may not exist until applications run. */
+function checkInternalTopics({ cluster, findings }: Context, base: Manifest): void {
+  for (const { name: topic, topicId, configs } of base.topics.filter(({ name }) => isInternalTopic(name))) {
+    const own = Object.entries(configs).filter(([name]) => !SET_BY_CLUSTER.test(name))
+    if (own.length === 0 || cluster.topicIds.get(topic) === topicId) continue
+
+    const command = `odradek config set topic ${topic} ${own.map((pair) => pair.join('=')).join(' ')}`
+    findings.push({ code: 'SETTINGS_WITHHELD', items: [command], cause: 'internal' })
+  }
 }
 
 /** The saved defaults, with a replication factor and a minimum ISR that suit this cluster. */

@@ -1,6 +1,7 @@
 // Plans the topics to create. A restored topic keeps its records at least as long and as safely as the original did.
 import { isDeepStrictEqual } from 'node:util'
 import { counted, GROUP_METADATA_TOPIC, SCHEMAS_TOPIC, setAsideTopic } from '@odradek/base'
+import { findQueueCandidate } from '@odradek/protocol'
 import { type Configs, findTopic, type Manifest, type SavedTopic } from '../../archive/manifest.ts'
 import { isLegacyBackup } from '../../catalog/catalog.ts'
 import type { Finding } from '../../findings/findings.ts'
@@ -55,7 +56,10 @@ export const KEEP_EVERYTHING: Configs = { 'cleanup.policy': 'delete', 'retention
 
 /** Whether both the saved topic and the target are a queue's jobs topic. A queue's share group has the topic's name. */
 export function isQueue({ name, source }: Pick<Target, 'name' | 'source'>): boolean {
-  return !isLegacyBackup(source.manifest) && [source.topic.name, name].every((each) => each.endsWith('.jobs'))
+  return (
+    !isLegacyBackup(source.manifest) &&
+    [source.topic.name, name].every((each) => findQueueCandidate(each)?.topic === each)
+  )
 }
 
 /** The settings of the queues' groups. Without them, a worker would start after the waiting jobs. */
@@ -132,7 +136,15 @@ function isFree({ cluster, options, findings }: Context, source: Source): boolea
   const isOnlyTopic = options.topics?.length === 1 && options.topics[0] === source.topic.name
   let freeName = `restored-${topic}`
   for (let count = 2; cluster.topicIds.has(freeName); count++) freeName = `restored${count}-${topic}`
-  findings.push({ code: 'TOPIC_EXISTS', topic, isUnfinished, freeName: isOnlyTopic ? freeName : undefined })
+  const isRecreated =
+    !isUnfinished && topic === source.topic.name && cluster.topicIds.get(topic) !== source.topic.topicId
+  findings.push({
+    code: 'TOPIC_EXISTS',
+    topic,
+    isUnfinished,
+    ...(isRecreated && { cause: 'recreated' }),
+    freeName: isOnlyTopic ? freeName : undefined
+  })
   return isOnlyTopic
 }
 

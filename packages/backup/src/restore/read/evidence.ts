@@ -1,10 +1,18 @@
 // Reads the facts about saved records that a point-in-time restore is planned from.
 import { isDeepStrictEqual } from 'node:util'
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, setAsideTopic } from '@odradek/base'
-import { decodeRecords, type KafkaRecord, NO_TIMESTAMP, type RecordBatch } from '@odradek/protocol'
+import {
+  classifyCandidate,
+  decodeRecords,
+  findQueueCandidate,
+  type KafkaRecord,
+  NO_TIMESTAMP,
+  type RecordBatch
+} from '@odradek/protocol'
 import type { Archive } from '../../archive/archive.ts'
 import { findTopic, type Manifest, offsetCount, type SavedLog, savedLogs } from '../../archive/manifest.ts'
 import { offsetCommits } from '../../coordinator-logs.ts'
+import { TOPIC_DEFAULTS } from '../../inheritance.ts'
 import type { Inputs } from '../plan/context.ts'
 import type { History } from '../plan/history.ts'
 import {
@@ -83,7 +91,7 @@ export async function readLogs(
 
   const read = async (later: SavedLog): Promise<LogToRestore> => {
     const earlier = earlierLogs?.at(later.partition)
-    const copies = { ...rules, earlier, later, isQueue: hasQueueCleanup(manifest, topic.name) }
+    const copies = { ...rules, earlier, later, isQueue: findCleanedQueue(manifest, topic.name) !== undefined }
     const lineage = earlier && offsetCount(earlier) > 0 ? catalog.lineage(later, previous, manifest) : 'continues'
     const isComparable = earlier !== undefined && !catalog.sharesChunks(later, previous, manifest)
     const { divergedMs, sharesEnd = false } =
@@ -106,11 +114,18 @@ export async function readLogs(
   return logs
 }
 
-/** A queue deletes the jobs that its group has finished, and the failed jobs that were retried or removed. */
-function hasQueueCleanup({ settings, sharePositions }: Manifest, topic: string): boolean {
-  const group = /^(.+\.jobs)(\.failed)?$/.exec(topic)?.[1]
-  const isSetUp = settings.configs.some(({ type, name }) => type === 'GROUP' && name === group)
-  return isSetUp && sharePositions.some((position) => position.group === group)
+/** The names of the topic's queue, if it has had workers, which delete the records that they no longer need. */
+export function findCleanedQueue(manifest: Manifest, topic: string) {
+  const names = findQueueCandidate(topic)
+  if (names === undefined || !manifest.sharePositions.some(({ group }) => group === names.groupId)) return undefined
+
+  const group = manifest.settings.configs.find(({ type, name }) => type === 'GROUP' && name === names.groupId)
+  const topics = [names.topic, names.failedTopic].map((name) => {
+    const saved = findTopic(manifest, name)
+    return saved && { overrides: saved.configs, effective: { ...TOPIC_DEFAULTS, ...saved.inherited, ...saved.configs } }
+  })
+  const verdict = classifyCandidate({ hasGroupIsolation: group && 'share.isolation.level' in group.configs, topics })
+  return verdict === 'queue' || (verdict === 'unknown' && group !== undefined) ? names : undefined
 }
 
 async function readAdded(

@@ -13,6 +13,8 @@ export interface JobState {
   readonly asideTopicId?: Uuid
   readonly partition: number
   readonly offset: number
+  readonly timestamp: number
+  readonly hasValue: boolean
 }
 
 /** Whether the job belongs to a topic that was deleted. */

@@ -8,14 +8,15 @@ import type { Context, Inputs } from '../plan/context.ts'
 import type { GroupPosition } from '../plan/groups.ts'
 import type { Scan, TopicScan } from '../plan/plan.ts'
 import { retentionLimit } from '../plan/roll-forward.ts'
-import { Selection } from '../plan/selection.ts'
+import { encodeJobs, Selection } from '../plan/selection.ts'
 import type { Source } from '../plan/sources.ts'
 import { KEEP_EVERYTHING, type Layout, type Target } from '../plan/targets.ts'
 import { Commits } from '../plan/transactions.ts'
-import { readLogs } from './evidence.ts'
+import { findCleanedQueue, readLogs } from './evidence.ts'
 import { countParkedJobs } from './parked-jobs.ts'
 import { scanPieces } from './pieces.ts'
 import { listPositions, replayPositions } from './positions.ts'
+import { recoverJobs } from './queues.ts'
 import { prepareSchemaScan, type SchemaFinder } from './schema-uses.ts'
 
 interface ScanContext extends Context, Pick<Job, 'archive' | 'reporter'> {
@@ -73,6 +74,29 @@ async function scanBackup(scanning: ScanContext, targets: readonly Target[]): Pr
     ]
     const parkedJobs = await countParkedJobs(archive, source)
     scanning.topics.set(source.topic.name, { selections: selections[index], positions, parkedJobs })
+  }
+  await scanQueues(scanning, targets, { commits, selections: selections.flat() })
+}
+
+async function scanQueues(
+  scanning: ScanContext,
+  targets: readonly Target[],
+  selected: { commits: Commits; selections: Selection[] }
+) {
+  const seen = new Set<string>()
+  for (const { source } of targets) {
+    const names = source.asOfMs === Infinity ? undefined : findCleanedQueue(source.manifest, source.topic.name)
+    if (names === undefined || seen.has(names.name)) continue
+
+    seen.add(names.name)
+    const positions = scanning.topics.get(names.topic)?.positions ?? []
+    await recoverJobs(scanning, { ...selected, names, source, positions })
+  }
+
+  for (const { log, jobs } of selected.selections) {
+    for (const batch of encodeJobs([...jobs.inserted, ...jobs.appended.entries()])) {
+      scanning.finders.get(log.topic)?.add(batch, Infinity)
+    }
   }
 }
 

@@ -1,0 +1,174 @@
+// Reads every form in which the backups around a time hold the jobs of a queue (plan/jobs.ts).
+import { hash } from 'node:crypto'
+import { callerHeaders, type JobOrigin, jobId, readRetryState } from '@odradek/client/admin'
+import {
+  classifyFailedRecord,
+  DELIVER_AT_HEADER,
+  decodeRecords,
+  ExtensionValue,
+  FailedJobIndex,
+  type KafkaRecord,
+  parseFailedJob,
+  RecordBatch
+} from '@odradek/protocol'
+import type { Archive } from '../../archive/archive.ts'
+import type { Position } from '../../archive/manifest.ts'
+import { type GroupPosition, isAcknowledged } from '../plan/groups.ts'
+import type { JobForm } from '../plan/jobs.ts'
+import { ANY_SIZE, Selection } from '../plan/selection.ts'
+import { Commits } from '../plan/transactions.ts'
+import { HELD, hashHeld, readPendingDelays } from './delayed-records.ts'
+import { readParkedJobs } from './parked-jobs.ts'
+import { readPieces } from './pieces.ts'
+
+export interface SavedQueue {
+  readonly archive: Archive
+  readonly asOfMs: number
+  readonly jobs: readonly Selection[]
+  readonly failed: readonly Selection[]
+  readonly parked: readonly Selection[]
+  /** The workers' progress at the requested time, and at the later backup. */
+  readonly positions: readonly GroupPosition[]
+  readonly laterPositions: readonly Position[]
+  /** Set if failed jobs that no backup has may have been retried by hand: by which producers, and until when. */
+  readonly manualRetries?: { readonly producerIds?: ReadonlySet<number>; readonly untilMs: number }
+}
+
+export type JobContents = Pick<KafkaRecord, 'key' | 'value' | 'headers'>
+type Visit = (form: JobForm, contents: JobContents) => void
+type Add = (form: Omit<JobForm, 'id' | 'contents' | 'attempts'> & { id?: string }, record: JobContents) => void
+
+export async function visitJobForms(queue: SavedQueue, visit: Visit): Promise<void> {
+  const add: Add = (form, { key, value, headers: all }) => {
+    const retry = readRetryState(all)
+    const { partition, offset, timestamp } = retry ?? form.origin
+    const origin = { partition, offset, timestamp }
+    const headers = callerHeaders(all)
+    const parts = [key, value, ...headers.flatMap((header) => [header.key, header.value])]
+    const contents = hash('sha256', parts.map((part) => part && hash('sha256', part)).join(), 'base64')
+    const mayBeRetried = form.kind !== 'delayed' && timestamp <= (queue.manualRetries?.untilMs ?? -Infinity)
+    const defaults = { id: jobId(origin), mayContinue: mayBeRetried ? 'failed' : undefined } as const
+    visit({ ...defaults, ...form, origin, contents, attempts: retry?.attempts ?? 0 }, { key, value, headers })
+  }
+
+  for (const selection of queue.jobs) await visitJobs(queue, selection, add)
+  for (const selection of queue.parked) await visitParked(queue, selection, add)
+  await visitFailed(queue, add)
+}
+
+/** Identifies a record inside a HELD record. */
+export function heldJobId(groupHash: string, { offset, headers }: KafkaRecord): string {
+  const retry = readRetryState(headers)
+  return retry === undefined ? `${groupHash}-${offset}` : jobId(retry)
+}
+
+/** Visits the committed records and the delivery control records, including those after the requested time. */
+async function visitRecords(
+  archive: Archive,
+  selection: Selection,
+  visit: (record: KafkaRecord, batch: RecordBatch) => void
+) {
+  const { log } = selection
+  const committed = new Selection(log, new Commits(Infinity))
+  for (const piece of log.pieces) {
+    if (log.unsaved?.endOffset === piece.startOffset) committed.interrupt(log.unsaved.startOffset)
+    for await (const batches of archive.borrow(piece)) for (const batch of batches) committed.add(batch)
+  }
+  Selection.settle([committed])
+
+  for await (const batches of readPieces(archive, log.pieces)) {
+    for (const batch of batches.filter((each) => each.baseOffset < committed.keptBelow(each))) {
+      for (const record of decodeRecords(batch, ANY_SIZE)) visit(record, batch)
+    }
+  }
+}
+
+const stateAtTime = ({ isKept, isPending }: { isKept: boolean; isPending: boolean }): JobForm['atTime'] =>
+  !isKept ? 'absent' : isPending ? 'pending' : 'settled'
+
+async function visitJobs(queue: SavedQueue, selection: Selection, add: Add): Promise<void> {
+  const { archive, asOfMs, manualRetries } = queue
+  const { partition, pieces, startOffset, unsaved, later = selection.log } = selection.log
+  const position = queue.positions.find((each) => each.partition === partition)
+  const laterPosition = queue.laterPositions.find((each) => each.partition === partition)
+  const openOffset = Math.max(later.startOffset, laterPosition?.offset ?? 0)
+  const pending = await readPendingDelays(readPieces(archive, pieces), selection, asOfMs)
+  const open = await readPendingDelays(readPieces(archive, pieces), { keptBelow: () => Infinity }, Infinity)
+
+  await visitRecords(archive, selection, (record, batch) => {
+    const { offset, timestamp, key, value, headers } = record
+    const isKept = offset < selection.keptBelow(batch)
+
+    if (!batch.isControl) {
+      const atTime = stateAtTime({ isKept, isPending: offset >= startOffset && !isAcknowledged(position, offset) })
+      const form = { origin: { partition, offset, timestamp }, atTime, isOpen: offset >= openOffset }
+      const wasDelayed = unsaved !== undefined && headers.some((header) => header.key === DELIVER_AT_HEADER)
+      const wasRetried = manualRetries && (manualRetries.producerIds?.has(batch.producerId) ?? batch.isTransactional)
+      const mayContinue = wasDelayed ? 'delayed' : wasRetried ? 'failed' : undefined
+      add(readRetryState(headers) ? { ...form, kind: 'retry' } : { ...form, kind: 'first', mayContinue }, record)
+    } else if (value !== null && key?.readInt16BE(2) === ExtensionValue.HELD_RECORDS) {
+      const groupHash = hashHeld(value)
+      const form = {
+        atTime: pending.has(offset) ? 'pending' : stateAtTime({ isKept, isPending: false }),
+        isOpen: offset >= later.startOffset && open.has(offset),
+        dueMs: Number(value.readBigInt64BE(HELD.dueMs))
+      }
+      for (const held of decodeRecords(new RecordBatch(value, HELD.records), ANY_SIZE)) {
+        const kind = readRetryState(held.headers) ? 'backoff' : 'delayed'
+        add(
+          { ...form, kind, id: heldJobId(groupHash, held), origin: { partition, offset, timestamp: held.timestamp } },
+          held
+        )
+      }
+    }
+  })
+}
+
+async function visitParked({ archive, jobs }: SavedQueue, selection: Selection, add: Add): Promise<void> {
+  const { pieces } = selection.log
+  const isKept = ({ offset }: KafkaRecord, batch: RecordBatch) => offset < selection.keptBelow(batch)
+  const pending = await readParkedJobs(readPieces(archive, pieces), isKept)
+  const open = await readParkedJobs(readPieces(archive, pieces), () => true)
+  const { topic: group, topicId } = jobs[0].log
+
+  await visitRecords(archive, selection, (record) => {
+    const origin = pending.get(record.offset) ?? open.get(record.offset)
+    if (origin?.topicId !== topicId || !String(record.key).startsWith(`${group}/`)) return
+
+    const [, { value: key }, ...headers] = record.headers
+    const atTime = pending.has(record.offset) ? 'pending' : 'absent'
+    add(
+      { kind: 'parked', origin, atTime, isOpen: open.has(record.offset) },
+      { key, value: origin.hasValue ? record.value : null, headers }
+    )
+  })
+}
+
+async function visitFailed({ archive, failed }: SavedQueue, add: Add): Promise<void> {
+  const indexes = { atTime: new FailedJobIndex(), later: new FailedJobIndex() }
+  for (const selection of failed) {
+    const { partition, later = selection.log } = selection.log
+    await visitRecords(archive, selection, (record, batch) => {
+      if (record.offset < selection.keptBelow(batch)) indexes.atTime.add({ ...record, partition })
+      if (record.offset >= later.startOffset) indexes.later.add({ ...record, partition })
+    })
+  }
+  const [pending, open] = [indexes.atTime, indexes.later].map(
+    (index) => new Set(index.listFailed().map(({ id }) => id))
+  )
+
+  for (const selection of failed) {
+    await visitRecords(archive, selection, (record, batch) => {
+      const letter = { ...record, partition: selection.log.partition }
+      if (classifyFailedRecord(letter) !== 'letter') return
+
+      const { id, timestamp, headers, readReport } = parseFailedJob(letter)
+      const [partition, offset] = ['partition', 'offset'].map((name) =>
+        Number(readReport(`dlq.original.${name}`) ?? -1)
+      )
+      const origin: JobOrigin = { partition, offset, timestamp }
+      const atTime = stateAtTime({ isKept: record.offset < selection.keptBelow(batch), isPending: pending.has(id) })
+      add({ kind: 'failed', id, origin, atTime, isOpen: open.has(id) }, { ...record, headers })
+    })
+  }
+}
