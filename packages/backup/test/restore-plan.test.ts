@@ -117,7 +117,10 @@ test('a plan writes the offsets, settings and group state of its situation', () 
     [
       { topics: ['mail.jobs'], newName: 'old.jobs' },
       queue,
-      ['GROUP old.jobs share.isolation.level=read_committed', 'old.jobs 0-10 retention.ms=-1 old.jobs@1 acknowledged:3-4']
+      [
+        'GROUP old.jobs share.isolation.level=read_committed',
+        'old.jobs 0-10 retention.ms=-1 old.jobs@1 acknowledged:3-4'
+      ]
     ]
   ]
 

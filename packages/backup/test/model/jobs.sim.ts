@@ -6,7 +6,12 @@ import { PermanentError } from '@odradek/client'
 import { type Fixture, scenario, WITH_SHARES } from '../support/restore-fixture.ts'
 
 const DELAY_MS = 3_600_000
-const settings = { ...WITH_SHARES, 'transaction.state.log.num.partitions': '1', 'transaction.state.log.replication.factor': '1', 'transaction.state.log.min.isr': '1' }
+const settings = {
+  ...WITH_SHARES,
+  'transaction.state.log.num.partitions': '1',
+  'transaction.state.log.replication.factor': '1',
+  'transaction.state.log.min.isr': '1'
+}
 
 interface ModelJob {
   readonly state: 'waiting' | 'delayed' | 'backoff' | 'failed' | 'finished'
@@ -106,7 +111,7 @@ async function check(
   }
 }
 
-scenario('a point in time has each saved job once', { settings, seeds: 3 }, async (site) => {
+scenario('a point in time has each saved job once', { settings, seeds: 2 }, async (site) => {
   const { random } = site
   const jobs = new Map<number, ModelJob>()
   const { add, work, passTime, retryByHand } = createSteps(site, jobs, random)

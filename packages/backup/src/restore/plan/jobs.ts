@@ -99,7 +99,7 @@ function describeJob(own: readonly JobForm[], asOfMs: number) {
     existed,
     pending,
     hasFirst: first !== undefined,
-    isOpen: forms.some(({ isOpen }) => isOpen),
+    isOpen: forms.some((each) => each.isOpen && rank(each) === rank(forms[forms.length - 1])),
     superseded: restored.filter(isSuperseded),
     recovered: isLacking ? forms.find(({ atTime }) => atTime === 'absent') : undefined
   }

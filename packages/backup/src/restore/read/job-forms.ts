@@ -12,7 +12,6 @@ import {
   RecordBatch
 } from '@odradek/protocol'
 import type { Archive } from '../../archive/archive.ts'
-import type { Position } from '../../archive/manifest.ts'
 import { type GroupPosition, isAcknowledged } from '../plan/groups.ts'
 import type { JobForm } from '../plan/jobs.ts'
 import { ANY_SIZE, Selection } from '../plan/selection.ts'
@@ -29,9 +28,9 @@ export interface SavedQueue {
   readonly parked: readonly Selection[]
   /** The workers' progress at the requested time, and at the later backup. */
   readonly positions: readonly GroupPosition[]
-  readonly laterPositions: readonly Position[]
-  /** Set if failed jobs that no backup has may have been retried by hand: by which producers, and until when. */
-  readonly manualRetries?: { readonly producerIds?: ReadonlySet<number>; readonly untilMs: number }
+  readonly laterPositions: readonly GroupPosition[]
+  /** Set if failed jobs that no backup has may have been retried by hand: by which producers, and when. */
+  readonly manualRetries?: { readonly producerIds?: ReadonlySet<number>; includes(timeMs: number): boolean }
 }
 
 export type JobContents = Pick<KafkaRecord, 'key' | 'value' | 'headers'>
@@ -46,7 +45,7 @@ export async function visitJobForms(queue: SavedQueue, visit: Visit): Promise<vo
     const headers = callerHeaders(all)
     const parts = [key, value, ...headers.flatMap((header) => [header.key, header.value])]
     const contents = hash('sha256', parts.map((part) => part && hash('sha256', part)).join(), 'base64')
-    const mayBeRetried = form.kind !== 'delayed' && timestamp <= (queue.manualRetries?.untilMs ?? -Infinity)
+    const mayBeRetried = form.kind !== 'delayed' && queue.manualRetries?.includes(timestamp)
     const defaults = { id: jobId(origin), mayContinue: mayBeRetried ? 'failed' : undefined } as const
     visit({ ...defaults, ...form, origin, contents, attempts: retry?.attempts ?? 0 }, { key, value, headers })
   }
@@ -88,10 +87,9 @@ const stateAtTime = ({ isKept, isPending }: { isKept: boolean; isPending: boolea
 
 async function visitJobs(queue: SavedQueue, selection: Selection, add: Add): Promise<void> {
   const { archive, asOfMs, manualRetries } = queue
-  const { partition, pieces, startOffset, unsaved, later = selection.log } = selection.log
+  const { partition, pieces, unsaved, later = selection.log } = selection.log
   const position = queue.positions.find((each) => each.partition === partition)
   const laterPosition = queue.laterPositions.find((each) => each.partition === partition)
-  const openOffset = Math.max(later.startOffset, laterPosition?.offset ?? 0)
   const pending = await readPendingDelays(readPieces(archive, pieces), selection, asOfMs)
   const open = await readPendingDelays(readPieces(archive, pieces), { keptBelow: () => Infinity }, Infinity)
 
@@ -100,8 +98,9 @@ async function visitJobs(queue: SavedQueue, selection: Selection, add: Add): Pro
     const isKept = offset < selection.keptBelow(batch)
 
     if (!batch.isControl) {
-      const atTime = stateAtTime({ isKept, isPending: offset >= startOffset && !isAcknowledged(position, offset) })
-      const form = { origin: { partition, offset, timestamp }, atTime, isOpen: offset >= openOffset }
+      const atTime = stateAtTime({ isKept, isPending: !isAcknowledged(position, offset) })
+      const isOpen = offset >= later.startOffset && !isAcknowledged(laterPosition, offset)
+      const form = { origin: { partition, offset, timestamp }, atTime, isOpen }
       const wasDelayed = unsaved !== undefined && headers.some((header) => header.key === DELIVER_AT_HEADER)
       const wasRetried = manualRetries && (manualRetries.producerIds?.has(batch.producerId) ?? batch.isTransactional)
       const mayContinue = wasDelayed ? 'delayed' : wasRetried ? 'failed' : undefined

@@ -1,6 +1,6 @@
 // Finds what a point-in-time restore has to change in a queue's records, so that it has each job once (plan/jobs.ts).
 // All topics of the queue are read, even if only one is restored. The recovered jobs are kept in memory.
-import { setAsideTopic, TRANSACTION_STATE_TOPIC } from '@odradek/base'
+import { SHARE_STATE_TOPIC, setAsideTopic, TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import { toRetryHeaders } from '@odradek/client/admin'
 import {
   decodeRecords,
@@ -16,16 +16,18 @@ import type { Finding } from '../../findings/findings.ts'
 import type { Context } from '../plan/context.ts'
 import { type GroupPosition, isAcknowledged } from '../plan/groups.ts'
 import { type JobForm, planJobs } from '../plan/jobs.ts'
+import { wholeLog } from '../plan/roll-forward.ts'
 import { Selection } from '../plan/selection.ts'
 import type { Source } from '../plan/sources.ts'
 import { KEEP_EVERYTHING } from '../plan/targets.ts'
-import type { Commits } from '../plan/transactions.ts'
+import { Commits } from '../plan/transactions.ts'
 import { readLogs } from './evidence.ts'
 import { type JobContents, type SavedQueue, visitJobForms } from './job-forms.ts'
-import { scanPieces, visitUntil } from './pieces.ts'
+import { scanPieces, unlessDamaged, visitUntil } from './pieces.ts'
+import { replayPositions } from './positions.ts'
 
-/** How far the clock of a client that retries failed jobs may be ahead of the transaction coordinator's. */
-const CLOCK_LEAD_MS = 1000
+/** How far the clock of a client that retries failed jobs may differ from the transaction coordinator's. */
+const CLOCK_SKEW_MS = 1000
 
 interface QueueScan {
   readonly names: ReturnType<typeof queueNames>
@@ -45,6 +47,10 @@ export async function recoverJobs(context: Context & { archive: Archive }, scan:
   const hasUnsaved = ({ selections }: typeof jobs) => selections.some(({ log }) => log.unsaved !== undefined)
   if (jobs.selections.length === 0 || !(hasUnsaved(jobs) || hasUnsaved(failed))) return
 
+  // Cleanup can stop inside a batch, whose earlier jobs are then saved too.
+  for (const { log, jobs: changes } of jobs.selections)
+    log.startOffset = Math.min(log.startOffset, changes.resumeOffset)
+
   const isOwn = (position: GroupPosition) => position.group === groupId && position.topic === topic
   const queue: SavedQueue = {
     archive,
@@ -53,7 +59,7 @@ export async function recoverJobs(context: Context & { archive: Archive }, scan:
     failed: failed.selections,
     parked: (await selectTopic(context, scan, setAsideTopic(topic))).selections,
     positions: scan.positions.filter(isOwn),
-    laterPositions: manifest.sharePositions.filter(isOwn),
+    laterPositions: (await readLaterPositions(archive, manifest, topic)).filter(isOwn),
     manualRetries: hasUnsaved(failed) ? await readManualRetries(archive, manifest, transactionalId) : undefined
   }
   const { recovered, undated, superseded, laterCount } = planJobs(await readForms(queue), asOfMs)
@@ -107,22 +113,39 @@ async function readManualRetries(
 ): Promise<SavedQueue['manualRetries']> {
   const topic = findTopic(manifest, TRANSACTION_STATE_TOPIC)
   if (topic === undefined)
-    return mayLackTopic(manifest.leftOut, TRANSACTION_STATE_TOPIC) ? { untilMs: Infinity } : undefined
+    return mayLackTopic(manifest.leftOut, TRANSACTION_STATE_TOPIC) ? { includes: () => true } : undefined
 
   const wanted = TransactionLogKey.encode({ transactionalId: id }, 0)
-  const found = { producerIds: new Set<number>(), untilMs: -Infinity }
+  const producerIds = new Set<number>()
+  const periods: { startMs: number; endMs: number }[] = []
   for (const log of savedLogs(topic)) {
     await visitUntil(archive, log, (batch) => {
       for (const { key, value } of decodeRecords(batch)) {
         if (value === null || !key?.subarray(2).equals(wanted)) continue
         const state = decodeVersioned(TransactionLogValue, value).value
-        found.producerIds.add(state.producerId)
-        found.untilMs = state.transactionLastUpdateTimestampMs + CLOCK_LEAD_MS
+        const { transactionStartTimestampMs: startMs, transactionLastUpdateTimestampMs: endMs } = state
+        const isCompacted = producerIds.size === 0 && state.producerEpoch > 0
+        if (isCompacted || startMs >= 0) periods.push({ startMs: isCompacted ? -Infinity : startMs, endMs })
+        producerIds.add(state.producerId)
       }
       return false
     })
   }
-  return found
+  const includes = (timeMs: number) =>
+    periods.some(({ startMs, endMs }) => startMs - CLOCK_SKEW_MS <= timeMs && timeMs <= endMs + CLOCK_SKEW_MS)
+  return { producerIds, includes }
+}
+
+/** The manifest has only start offsets, which omit the jobs that were finished out of order. */
+async function readLaterPositions(archive: Archive, manifest: Manifest, topic: string): Promise<GroupPosition[]> {
+  const states = findTopic(manifest, SHARE_STATE_TOPIC)
+  const topics = manifest.topics.filter(({ name }) => name === topic)
+  const replayed: GroupPosition[] = []
+  for (const log of states === undefined ? [] : savedLogs(states)) {
+    const selection = new Selection(wholeLog(log), new Commits(Infinity))
+    replayed.push(...((await unlessDamaged(replayPositions(archive, selection, topics))) ?? []))
+  }
+  return [...replayed, ...manifest.sharePositions]
 }
 
 /** Omits the jobs that have only their first record and resemble no other job, so that a backlog needs no memory. */
