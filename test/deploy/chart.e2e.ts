@@ -33,15 +33,13 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
       'tls.secretname=a',
       'persistence.size=1Ti',
       'storage.class=a',
-      'storge.size=1Ti',
       'console.auth.user=a',
       'listeners.client.protocol=SSL',
-      'config.super.users=User:ci',
-      'global.storageClass=a'
+      'config.super.users=User:ci'
     ]
     assert.throws(
       () => render(values.join()),
-      (error) => values.every((value) => String(error).includes(`${value.split('=')[0]} has no effect`))
+      (error) => values.every((value) => String(error).includes(`\n${value.split('=')[0]} has no effect`))
     )
   })
 
@@ -55,21 +53,26 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
     assert.match(render('listeners[0].tls=false,listeners[0].name=authors'), /WARNING: listeners/)
   })
 
-  test('rejects the image of a release that lacks the probes', () => {
-    assert.throws(() => render('image.tag=0.4.0'), /older than this chart/)
-    for (const tag of ['latest', '0.1.37', '0.4.0@sha256:ab']) assert.ok(render(`image.tag=${tag}`).includes(tag))
+  test('accepts global values and the holders of YAML anchors', () => {
+    const anchor = `${TOPIC},auth.type=tls,apply.resources[1].spec.authentication.type=tls,x-storage.tls=a`
+    const text = render(`${anchor},global.storageClass=a,global.imagePullSecrets[0]=b,shared.secretName=c`)
+    assert.deepEqual(text.match(/(?<=WARNING: )\S+/g), [
+      'global.imagePullSecrets',
+      'global.storageClass',
+      'shared.secretName'
+    ])
   })
 
-  test('runs a pinned image of release 0.5 with the probes that it can pass, and warns', () => {
-    const findFeatures = (tag: string) => {
-      const text = render(`image.tag=${tag}`)
-      return ['/live', '/ready', 'may-upgrade', 'cluster info', 'WARNING'].filter((each) => text.includes(each))
-    }
+  test('draws no conclusion from the tag of a pinned image', () => {
+    const renderWithoutTag = (tag: string) => render(`${TOPIC},image.tag=${tag}`).replace(/(image|checksum): .*/g, '')
+    const expected = renderWithoutTag('e343369e')
+    assert.match(expected, /GET \/live.* = 404 ]; then odradek cluster info/)
+    for (const tag of ['0.4.0', '0.5.0']) assert.equal(renderWithoutTag(tag), expected)
+  })
 
-    for (const tag of ['0.5.0', 'v0.5', '0.5.0@sha256:ab', '0.5.0-shop'])
-      assert.deepEqual(findFeatures(tag), ['cluster info', 'WARNING'], tag)
-    for (const tag of ['', '0.6.0', '0.5.37', 'latest'])
-      assert.deepEqual(findFeatures(tag), ['/live', '/ready', 'may-upgrade'], tag)
+  test('reverts manual changes only on request', () => {
+    const enforces = (value: string) => /apply \$file( --complete)? &&/.test(render(`${TOPIC},apply.${value}`))
+    assert.deepEqual(['enforce=auto', 'enforce=true', 'complete=true'].map(enforces), [false, true, true])
   })
 
   test('warns about other unknown values', () => {

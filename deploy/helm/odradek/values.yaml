@@ -1,7 +1,7 @@
 # docs/guides/kubernetes.md explains upgrades, scaling and credential rotation.
 image:
   repository: odradek
-  # Default: the appVersion of the chart. The chart also runs the image of release 0.5, but no older one.
+  # Default: the appVersion of the chart. The chart also runs the images of releases 0.5 and 0.6.
   tag: ""
   pullPolicy: IfNotPresent
 
@@ -45,7 +45,7 @@ clusterId: ""
 config: {}
 #  log.retention.hours: 24
 
-# A Job runs `odradek apply` after each install, upgrade and rollback. Changing these values restarts no broker.
+# Jobs create the missing resources, and apply what has changed here or in the Secret. Changing these values restarts no broker.
 apply:
   # Quote numbers with more than 15 digits. The limit is 1 MiB.
   resources: []
@@ -55,7 +55,9 @@ apply:
   #    spec: { partitions: 6, config: { retention.ms: 604800000 } }
   # A Secret with the passwords of the declared users. Its keys become files in /etc/kafka/passwords.
   secretName: ""
-  # The flags --complete (recommended), --allow-loss and --allow-delete.
+  # Also reverts manual changes to the declared resources. "auto" is true for a release that Helm upgraded from chart 0.6.
+  enforce: auto
+  # The flags --complete (which implies enforce), --allow-loss and --allow-delete.
   complete: false
   allowLoss: false
   allowDelete: false
@@ -79,7 +81,7 @@ resources:
   requests: { cpu: auto, memory: auto }
   limits: { memory: auto }
 
-# The apply Job and the upgrade check.
+# The apply Jobs and the upgrade check.
 jobs:
   resources:
     requests: { cpu: 100m, memory: 128Mi }

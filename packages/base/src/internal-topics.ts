@@ -19,6 +19,9 @@ export function holdsBrokerState(name: string): boolean {
 
 export const SCHEMAS_TOPIC = '_schemas'
 
+/** The records of `odradek apply --last-applied`. They describe one cluster, so they are not copied to another. */
+export const LAST_APPLIED_TOPIC = '__odradek_last_applied'
+
 /** The topic in which share group workers park unfinished jobs of `topic` that the broker considers finished. */
 export function setAsideTopic(topic: string): string {
   return `${topic}.set-aside`

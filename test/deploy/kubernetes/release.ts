@@ -1,8 +1,10 @@
 // The Helm release `shop` in its own Kubernetes cluster, with the operations that its operator has.
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { eventually } from '@odradek/testkit'
 import { TestNetwork } from '@odradek/testkit/hosts'
+import { ROOT } from '../../release/releases.ts'
 import { buildImage } from '../container.ts'
 import { ControlPlane, NAMESPACE } from './control-plane.ts'
 import { Kubelet, SERVICE } from './kubelet.ts'
@@ -11,6 +13,8 @@ export const CHART: string = join(import.meta.dirname, '../../../deploy/helm/odr
 export const STATEFUL_SET = '/apis/apps/v1/namespaces/data/statefulsets/shop-odradek'
 export const WAIT: readonly string[] = ['--wait', '--timeout=3m']
 
+const RELEASED = { '0.5': 'e343369e', '0.6': '2d069cf0' }
+
 export class Release {
   readonly api: ControlPlane
   readonly kubelet: Kubelet
@@ -18,6 +22,13 @@ export class Release {
   constructor(api: ControlPlane, kubelet: Kubelet) {
     this.api = api
     this.kubelet = kubelet
+  }
+
+  /** Returns the path of a released chart. */
+  packChart(version: keyof typeof RELEASED): string {
+    const chart = join(this.api.host.folder, `chart-${version}.tgz`)
+    execFileSync('git', ['archive', `--output=${chart}`, `${RELEASED[version]}:deploy/helm`], { cwd: ROOT })
+    return chart
   }
 
   upgrade(...args: string[]): Promise<string> {

@@ -4,11 +4,9 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LibrdkafkaLoad } from '../../hosts/programs.ts'
-import { ROOT } from '../../release/releases.ts'
 import { SERVICE } from './kubelet.ts'
 import { type Release, WAIT } from './release.ts'
 
-const RELEASE_0_5 = 'e343369e'
 /** As from a file, with characters that JAAS and the shell treat specially. */
 const NEW_PASSWORD = 'se"c\\o $nd&\n'
 
@@ -53,8 +51,7 @@ export async function securedUpgrade(release: Release): Promise<void> {
   await release.setSecret('admin', { password: 'first' })
   await release.setSecret('users', { alice: 'hers' })
 
-  const chart = join(folder, 'chart.tgz')
-  execFileSync('git', ['archive', `--output=${chart}`, `${RELEASE_0_5}:deploy/helm`], { cwd: ROOT })
+  const chart = release.packChart('0.5')
   const values =
     'tls.secretName=tls,sasl.secretName=admin,apply.secretName=users,config.offsets\\.topic\\.num\\.partitions=3'
   await api.helm('install', 'shop', chart, ...WAIT, `--set=${values}`, declare('orders', 'payments'))

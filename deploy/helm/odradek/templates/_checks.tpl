@@ -11,12 +11,27 @@
 {{- end -}}
 {{- end -}}
 
+{{/*
+Ignoring a request for security or storage would leave a cluster open or too small. An unknown value is such a request if it has one of
+these keys, and lies in a section of this chart or in one of these sections of other Kafka charts. Keys are lowercase here.
+*/}}
+{{- define "odradek.criticalKeys" -}}
+sections: [auth, authentication, authorization, broker, controller, extraConfig, kafka, listeners, networkPolicy, persistence, pools, security, ssl]
+keys: [auth, authentication, authorization, authorizer, existingsecret, networkpolicy, password, persistence, sasl, secretname, security, ssl, storage, tls, users]
+{{- end -}}
+
 {{/* Returns the warnings about values without effect as a JSON list. Fails if such a value asks for security or storage. */}}
 {{- define "odradek.warnings" -}}
 {{- $found := dict -}}
 {{- /* A parent chart passes its own `global` values, and the condition `enabled`. */ -}}
 {{- $values := ternary .Values (omit .Values "global" "enabled") .Chart.IsRoot -}}
-{{- include "odradek.findUnknown" (dict "values" $values "known" (include "odradek.knownValues" . | fromYaml) "path" "" "found" $found) -}}
+{{- $known := include "odradek.knownValues" . | fromYaml -}}
+{{- /* A key that holds a YAML anchor takes effect through its aliases. */ -}}
+{{- range $key, $value := $values -}}
+  {{- $isAliased := and (has (kindOf $value) (list "map" "slice")) (contains (toJson $value) (toJson $.Values.apply.resources)) -}}
+  {{- if or (hasPrefix "x-" $key) (and $isAliased (not (hasKey $known $key))) }}{{ $values = omit $values $key }}{{ end -}}
+{{- end -}}
+{{- include "odradek.findUnknown" (dict "values" $values "known" $known "path" "" "found" $found) -}}
 {{- range $path, $settings := dict "config." .Values.config "http.config." .Values.http.config -}}
   {{- range $key, $value := $settings -}}
     {{- if or (kindIs "map" $value) (has (print $path $key) (list "config.node.id" "config.process.roles" "config.listeners" "config.advertised.listeners")) -}}
@@ -25,8 +40,7 @@
   {{- end -}}
 {{- end -}}
 
-{{- $security := "sasl|ssl|tls|auth|acl|secur|secret|passw|credential|cert|crypt|kerberos|scram|jaas|keystore|truststore|users|login|networkpolic" -}}
-{{- $storage := "storage|persist|volume|pvc|disk|retention|^[^.]+\\.size$" -}}
+{{- $critical := include "odradek.criticalKeys" . | fromYaml -}}
 {{- $warnings := list -}}
 {{- $errors := list -}}
 {{- range $path, $value := $found -}}
@@ -36,13 +50,16 @@
   {{- end -}}
   {{- /* A list or a block of properties has keys of its own, as in listeners: [{ tls: true }]. */ -}}
   {{- $content := regexReplaceAll `"[^"]*":(false|null|""|\[\]|\{\})` (toJson $value) "" -}}
-  {{- $keys := append (regexFindAll `[\w.-]+(":|=)` $content -1) $path | join "\n" | lower -}}
-  {{- $isCritical := or (regexMatch (print "(?m)" $security "|" $storage) $keys) (regexMatch "SASL|SSL|TLS" (toJson $value)) -}}
+  {{- $keys := regexSplit `[.":=]` (append (regexFindAll `[\w.-]+(":|=)` $content -1) $path | join "." | lower) -1 -}}
+  {{- $section := splitList "." $path | first -}}
+  {{- $hasCriticalKey := has (toString $value) (list "SSL" "SASL_SSL" "SASL_PLAINTEXT") -}}
+  {{- range $keys }}{{ $hasCriticalKey = or $hasCriticalKey (has . $critical.keys) (and (eq $section "config") (eq . "retention")) }}{{ end -}}
+  {{- $isCritical := and $hasCriticalKey (or (hasKey $known $section) (has $section $critical.sections)) -}}
   {{- $isSatisfied := get (dict "sasl.enabled" $.Values.sasl.secretName "tls.enabled" $.Values.tls.secretName "persistence.enabled" true) $path -}}
   {{- if and $isCritical $value (not $isSatisfied) }}{{ $errors = append $errors $text }}{{ else }}{{ $warnings = append $warnings $text }}{{ end -}}
 {{- end -}}
 {{- if $errors -}}
-  {{- fail (printf "\n%s\nConfigure security with sasl.secretName and tls.secretName, and storage with storage.size and storage.className. `helm show values` lists all values. To clear a reused value, add --set NAME=null." (join "\n" $errors)) -}}
+  {{- fail (printf "\n%s\nConfigure security with sasl.secretName and tls.secretName, and storage with storage.size and storage.className. `helm show values` lists all values. To clear a reused value, add --set NAME=null.%s" (join "\n" $errors) (prepend $warnings "" | join "\nWARNING: ")) -}}
 {{- end -}}
 
 {{- range .Values.apply.resources -}}
@@ -52,9 +69,6 @@
 {{- end -}}
 {{- if and .Values.serviceAccount.annotations (not (include "odradek.createsServiceAccount" .)) -}}
   {{- $warnings = append $warnings "serviceAccount.annotations has no effect without serviceAccount.create." -}}
-{{- end -}}
-{{- if include "odradek.isImage05" . -}}
-  {{- $warnings = append $warnings (printf "image.tag=%v keeps the brokers on release 0.5, so upgrades are not checked and readiness does not wait for replicas. Set image.tag=%s to upgrade them." .Values.image.tag .Chart.AppVersion) -}}
 {{- end -}}
 {{- toJson $warnings -}}
 {{- end -}}
@@ -67,11 +81,6 @@
 
 {{/* Fails for a change that cannot work, however healthy the cluster is. */}}
 {{- define "odradek.checkChange" -}}
-{{- /* Images up to 0.4 cannot run under this chart. Only a release's own tag identifies one. */ -}}
-{{- $tag := toString .Values.image.tag -}}
-{{- if regexMatch "^v?0\\.[1-4](\\.0)?$" $tag -}}
-  {{- fail (printf "image.tag=%s is older than this chart, and its pods would never become ready. Set image.tag=%s, or use the chart of that release. If the tag is your own number for a current image, append the digest: %[1]s@sha256:DIGEST." $tag .Chart.AppVersion) -}}
-{{- end -}}
 {{- if and .Values.http.enabled (not (or .Values.sasl.secretName .Values.http.config .Values.http.secretName)) -}}
   {{- fail "http.enabled needs sasl.secretName, or token.key.NAME or allow.anonymous in http.config" -}}
 {{- end -}}

@@ -13,11 +13,6 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end -}}
 
-{{/* Whether the tag pins the image of release 0.5, which lacks /live, /ready and `odradek cluster may-upgrade`. */}}
-{{- define "odradek.isImage05" -}}
-{{- if regexMatch "^v?0\\.5(\\.0)?([@-].*)?$" (toString .Values.image.tag) }}true{{ end -}}
-{{- end -}}
-
 {{/* 16 bytes in base64, as Kafka writes an id. */}}
 {{- define "odradek.clusterId" -}}
 {{- .Values.clusterId | default (printf "%s/%s" .Release.Namespace .Release.Name | sha256sum | trunc 16 | b64enc | replace "=" "") -}}

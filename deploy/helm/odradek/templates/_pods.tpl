@@ -74,7 +74,16 @@ printf 'sasl.mechanism=PLAIN\nsasl.jaas.config=%s;\n' "$login" | sed 's/\\/&&/g'
 {{- end }}
 {{- end -}}
 
-{{/* The fields that the containers of both Jobs share. The caller may append volume mounts. */}}
+{{/* Commands that end a Job with the given exit code if it can connect to no broker. */}}
+{{- define "odradek.exitIfUnreachable" -}}
+connects() { for broker in ${ODRADEK_BROKERS//,/ }; do timeout 5 bash -c "exec 3<>/dev/tcp/${broker/://}" && return; done; }
+if ! connects; then
+  echo 'This Job did nothing, because it cannot reach any broker. A NetworkPolicy must admit the pods whose app.kubernetes.io/name is odradek-check or odradek-apply.'
+  exit {{ . }}
+fi
+{{- end -}}
+
+{{/* The fields that the containers of all Jobs share. The caller may append volume mounts. */}}
 {{- define "odradek.jobContainer" -}}
 {{ include "odradek.container" . }}
 resources: {{- toYaml .Values.jobs.resources | nindent 2 }}
@@ -104,7 +113,9 @@ volumeMounts: {{- include "odradek.mounts" . | nindent 2 }}
   {{- end -}}
   {{- if eq (toString $request) "auto" -}}
     {{- /* A higher request could leave the pods of an existing release unschedulable. */ -}}
-    {{- if eq $name "memory" }}{{ $auto = printf "%dMi" (mul 256 $cores) }}{{ $amount = include "odradek.quantity" $auto | float64 }}{{ end -}}
+    {{- $shares := ternary 1 $cores (eq (include "odradek.upgradedFrom" $) "0.5") -}}
+    {{- $auto = ternary (printf "%dMi" (mul 256 $shares)) (printf "%dm" (mul 250 $shares)) (eq $name "memory") -}}
+    {{- $amount = include "odradek.quantity" $auto | float64 -}}
     {{- $limit := get $limits $name | default $auto -}}
     {{- $_ := set $requests $name (ternary $limit $auto (lt (include "odradek.quantity" $limit | float64) $amount)) -}}
   {{- end -}}

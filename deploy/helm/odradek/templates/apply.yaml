@@ -13,18 +13,46 @@
   {{- if not (include "odradek.lacksService" (list $ .)) }}{{ $resources = append $resources . }}{{ end -}}
 {{- end -}}
 {{- if and $resources $replicas }}
+{{- /* The nodes of chart 0.5 created their own declaration. Until it changes, the Jobs need not reach them. */ -}}
+{{- $created := dig "metadata" "annotations" "odradek/created-by-nodes" "" (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-apply")) -}}
+{{- with (include "odradek.installed" . | fromJson).declaration }}{{ $created = nospace . | sha256sum }}{{ end -}}
+{{- $documents := list -}}
+{{- range $apply.resources }}{{ $documents = append $documents (print "---" (toYaml .)) }}{{ end -}}
+{{- $job := dict "root" . "isOptional" (eq $created (join "" $documents | nospace | sha256sum)) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-apply
   labels: {{- include "odradek.labels" . | nindent 4 }}
     odradek/apply: "true"
+  {{- if $job.isOptional }}
+  annotations: { odradek/created-by-nodes: {{ quote $created }} }
+  {{- end }}
 data:
   resources.yaml: |
     {{- range $resources }}
     ---
+    # {{ include "odradek.planLine" . }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+{{- /*
+A hook waits for all pods of the release, which may be waiting for their users and topics. There can be such pods in a parent chart, and
+under Argo CD, which renders every sync as an install.
+*/}}
+{{- if or .Release.IsInstall (not .Chart.IsRoot) }}
+{{- $pod := include "odradek.applyPod" (set $job "isHook" false) }}
+{{- /* A Job is immutable and runs once, so each version has its own name. No password goes into that name. */}}
+{{- $version := list .Release.Revision $pod }}
+{{- range $resources }}{{ $version = append $version (list .metadata (omit (.spec | default dict) "authentication")) }}{{ end }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-add-{{ toJson $version | sha256sum | trunc 8 }}
+  labels: {{- include "odradek.labels" . | nindent 4 }}
+spec:
+  template: {{- $pod | nindent 4 }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -39,34 +67,5 @@ spec:
   # Without --wait, the Job runs while the brokers restart.
   backoffLimit: 2
   ttlSecondsAfterFinished: 86400
-  template:
-    metadata: {{- include "odradek.podMetadata" (list . "odradek-apply" dict) | nindent 6 }}
-    spec:
-      restartPolicy: Never
-      {{- include "odradek.pod" . | nindent 6 }}
-        - { name: apply, configMap: { name: {{ $name }}-apply } }
-        {{- with $apply.secretName }}
-        - { name: passwords, secret: { secretName: {{ . | quote }} } }
-        {{- end }}
-      containers:
-        - name: apply
-          {{- include "odradek.jobContainer" . | nindent 10 }}
-            - { name: apply, mountPath: /etc/kafka/apply, readOnly: true }
-            {{- if $apply.secretName }}
-            - { name: passwords, mountPath: /etc/kafka/passwords, readOnly: true }
-            {{- end }}
-          args:
-            - |
-              {{- include "odradek.adminFile" . | nindent 14 }}
-              {{- /* New topics should be spread over all brokers. A registered broker that is down does not delay the Job. */}}
-              until [ $SECONDS -ge 180 ] || [ $(odradek node ls -o table --command-config /tmp/client.properties | grep -c ' broker') -ge {{ $replicas }} ]; do
-                echo 'Waiting for the brokers to register.'
-                sleep 3
-              done
-              odradek apply /etc/kafka/apply/resources.yaml --command-config /tmp/client.properties
-                {{- if $apply.complete }} --complete{{ end }}
-                {{- if $apply.allowLoss }} --allow-loss{{ end }}
-                {{- if $apply.allowDelete }} --allow-delete{{ end }} && exit
-              echo 'In the chart, the flags --allow-loss and --allow-delete are the values apply.allowLoss and apply.allowDelete.'
-              exit 1
+  template: {{- include "odradek.applyPod" (set $job "isHook" true) | nindent 4 }}
 {{- end }}

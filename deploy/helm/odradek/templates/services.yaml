@@ -27,9 +27,11 @@ kind: Service
 metadata:
   name: {{ $name }}-nodes
   labels: {{- include "odradek.labels" . | nindent 4 }}
-  {{- if include "odradek.hasGrown" . }}
-  annotations: { odradek/quorum-has-grown: "true" }
-  {{- end }}
+  annotations:
+    odradek/upgraded-from: {{ include "odradek.upgradedFrom" . | quote }}
+    {{- if include "odradek.hasGrown" . }}
+    odradek/quorum-has-grown: "true"
+    {{- end }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

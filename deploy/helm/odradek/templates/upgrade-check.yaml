@@ -9,7 +9,7 @@
   {{- $isNeeded = and $isNeeded .replicas $stopsPods -}}
   {{- $addsVoters = lt (int .voters) (int (include "odradek.voterCount" $)) -}}
 {{- end -}}
-{{- if and $isNeeded (not (include "odradek.isImage05" .)) }}
+{{- if $isNeeded }}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -33,6 +33,12 @@ spec:
           args:
             - |
               {{- include "odradek.adminFile" . | nindent 14 }}
+              help=$(odradek cluster --help) || exit
+              [[ $help = *may-upgrade* ]] || { echo 'The upgrade is not checked, because the image is older than 0.6.'; exit; }
+              {{- /* Chart 0.5 had no Jobs, so a NetworkPolicy that was written for it does not admit them. */}}
+              {{- if and (eq (include "odradek.upgradedFrom" .) "0.5") (include "odradek.installed" . | fromJson).isReady }}
+              {{- include "odradek.exitIfUnreachable" 0 | nindent 14 }}
+              {{- end }}
               odradek cluster may-upgrade --nodes {{ $replicas }}{{ if $addsVoters }} --voters 3{{ end }} --wait {{ int $check.waitSeconds }} --command-config /tmp/client.properties |
                 sed -e 's,^  \(odradek .*\),  {{ include "odradek.exec" . }} \1 -b {{ include "odradek.access" . }},' \
                   -e 's,^  \(kafka-features\),  {{ include "odradek.exec" . }} \1 --bootstrap-server {{ include "odradek.access" . }},'
@@ -40,7 +46,7 @@ spec:
                 0) exit ;;
                 2) ;;
                 *)
-                  echo 'The cluster could not be checked. The image must not be older than the chart, and TLS and SASL cannot be switched on or off in a rolling update.'
+                  echo 'The cluster could not be checked. TLS and SASL cannot be switched on or off in a rolling update.'
                   echo 'If you replaced the password or the CA, restore the old one. First roll out the new one as alternatePassword, or as a second certificate in ca.crt.' ;;
               esac
               echo 'The upgrade was stopped, and nothing was changed.'

@@ -1,7 +1,7 @@
 // The status that backups store in the cluster's dynamic settings, for the next backup, the doctor and the metrics.
 //
 // Each location adds and removes only its own list entries, so jobs with different locations can run concurrently.
-import { errorText, isInternalTopic, REMOTE_LOG_METADATA_TOPIC, SCHEMAS_TOPIC } from '@odradek/base'
+import { errorText, isInternalTopic, LAST_APPLIED_TOPIC, REMOTE_LOG_METADATA_TOPIC, SCHEMAS_TOPIC } from '@odradek/base'
 import { type BackupSettingChange, recordBackup } from '@odradek/operations/last-backup'
 import { CommandSetting } from '@odradek/protocol'
 import type { Manifest } from '../archive/manifest.ts'
@@ -23,7 +23,7 @@ const TIMEOUT = { timeoutMs: 10_000 }
 const TIMESTAMPS_MAX = 100
 
 /** Tiered storage and the schema registry create these topics even in an unused cluster. */
-export const SERVICE_TOPICS = [REMOTE_LOG_METADATA_TOPIC, SCHEMAS_TOPIC]
+export const SERVICE_TOPICS = [LAST_APPLIED_TOPIC, REMOTE_LOG_METADATA_TOPIC, SCHEMAS_TOPIC]
 
 /** Returns false if the cluster did not store the timestamp. */
 export function addTimestamp({ admin }: Job, timeMs: number): Promise<boolean> {

@@ -1,6 +1,6 @@
 // Describes the topics that a backup copies, and lists those that it omits.
 
-import { holdsBrokerState, OdradekError, SHARE_STATE_TOPIC, ZERO_UUID } from '@odradek/base'
+import { holdsBrokerState, LAST_APPLIED_TOPIC, OdradekError, SHARE_STATE_TOPIC, ZERO_UUID } from '@odradek/base'
 import { KafkaError, type TopicDescription } from '@odradek/client'
 import { configResourceKey } from '@odradek/client/admin'
 import { findTopicGap } from '@odradek/operations/whole-lists'
@@ -28,7 +28,7 @@ export async function findTopics(job: Job, choice: TopicChoice): Promise<FoundTo
   const visible = await job.admin.listTopics({ listInternal: true })
   const gap = await findTopicGap(job.admin, visible.keys())
   const hidden = gap?.hidden ?? []
-  const names = [...visible.keys(), ...hidden].filter((name) => !holdsBrokerState(name)).sort()
+  const names = [...visible.keys(), ...hidden].filter(isPortable).sort()
   const unknown = choice.topics?.filter((name) => !names.includes(name)) ?? []
   if (unknown.length > 0) throw backupRefusal({ code: 'SOURCE_TOPIC_UNKNOWN', topics: unknown })
   for (const name of choice.topics ?? []) {
@@ -46,7 +46,7 @@ export async function findTopics(job: Job, choice: TopicChoice): Promise<FoundTo
   const { topics, unreadable } = await describeWanted(job, wanted)
   const lacking = [...unreadable, ...unwanted].map((topic) => ({ ...topic, topicId: visible.get(topic.name)?.topicId }))
   const hidesUnnamed = gap !== undefined && hidden.length === 0
-  const hidesWanted = hidden.some((name) => !holdsBrokerState(name) && wanted.includes(name))
+  const hidesWanted = hidden.some((name) => isPortable(name) && wanted.includes(name))
   const hiddenTopics = hidesUnnamed ? 'unknown' : hidesWanted ? 'some' : 'none'
   const exclusions = choice.excluded ?? []
   return {
@@ -113,3 +113,5 @@ function toSourceTopic(topic: TopicDescription, entries: ConfigEntries, moves: M
   }
   return { saved: { name, topicId, ...countReplicas(topic, moves), ...topicSettings(entries) }, traits, partitions }
 }
+
+const isPortable = (name: string): boolean => !holdsBrokerState(name) && name !== LAST_APPLIED_TOPIC

@@ -13,6 +13,12 @@ export const spec: CommandSpec = {
     'Creates and updates topics, queues, users, schemas and connectors to match their declarations. A FILE is rendered Strimzi YAML, a folder of such files, - for standard input, or a TypeScript module that exports topic() objects and queues.',
   options: {
     complete: { help: 'reset the settings that a declared resource omits; undeclared resources are kept' },
+    'last-applied': {
+      value: 'NAME',
+      help: 'create what is missing, and change only what the files changed since the last run with NAME'
+    },
+    additive: { help: 'with --last-applied: only create resources, add ACLs and set changed passwords' },
+    'new-cluster': { help: 'with --last-applied: let the first run change existing topics' },
     'dry-run': { help: 'show the plan without applying it' },
     check: { help: 'like --dry-run, but exit with 2 if the cluster has drifted; needs no passwords' },
     'allow-loss': { help: 'apply changes that can lose data, marked with ! in the plan, without asking' },
@@ -43,24 +49,37 @@ export async function apply(argv: readonly string[], io: CommandIo): Promise<num
     return 0
   }
 
+  const name = args.text('last-applied')
+  const misplaced = (name === undefined ? ['additive', 'new-cluster'] : ['complete', 'check']).find((flag) =>
+    args.has(flag)
+  )
+  if (misplaced !== undefined)
+    throw usageError(`--${misplaced} ${name === undefined ? 'needs' : 'cannot be used with'} --last-applied`)
+
   const throttle = args.number('throttle', 1)
-  const { formatPlan, planApply, readDeclarations, SeenFiles } = await import('@odradek/operations/apply')
+  const { formatPlan, planApply, planSinceLastApplied, readDeclarations, SeenFiles } = await import(
+    '@odradek/operations/apply'
+  )
   const { withApplyClients } = await import('./support/apply-clients.ts')
   const files = new SeenFiles()
   const declarations = await readDeclarations(args.rest, {
     cwd: io.cwd,
     env: io.env,
     seen: files,
-    defersPasswords: args.has('check'),
+    defersPasswords: args.has('check') || name !== undefined,
     input: args.rest.includes('-') ? io.input : undefined
   })
 
   const needsRegistry = () => declarations.subjects.length > 0
-  return await withApplyClients(args, io, needsRegistry, async (clients, address) => {
-    const plan = await planApply(clients, declarations, {
-      isComplete: args.has('complete'),
-      isCheck: args.has('check')
-    })
+  return await withApplyClients(args, io, needsRegistry, async (clients, address, kafka) => {
+    const plan =
+      name === undefined
+        ? await planApply(clients, declarations, { isComplete: args.has('complete'), isCheck: args.has('check') })
+        : await planSinceLastApplied(
+            { ...clients, producer: kafka.producer(), openConsumer: (options) => kafka.consumer(options) },
+            declarations,
+            { name, isAdditive: args.has('additive'), isNewCluster: args.has('new-cluster'), signal: io.signal }
+          )
     io.out(formatPlan(plan, { address }))
     return await runPlan(plan, { args, io, throttle, files })
   })

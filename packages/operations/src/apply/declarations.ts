@@ -50,6 +50,8 @@ export interface DeclaredUser extends Declared {
   readonly passwordProblem?: string
   readonly acls: readonly Required<AclBinding>[]
   readonly quotas: Readonly<Record<string, number>>
+  /** The only ACLs and quotas that a partial plan removes. */
+  readonly removed?: { readonly acls: readonly Required<AclBinding>[]; readonly quotas: readonly string[] }
 }
 
 export interface DeclaredSubject extends Declared {

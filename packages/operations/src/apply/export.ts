@@ -1,7 +1,7 @@
 // Prints a cluster as the resources that `odradek apply` reads, without secrets. Applying an export to the same cluster
 // changes nothing. Any read failure fails the whole export, so that an incomplete file never looks complete.
 import { createHash } from 'node:crypto'
-import { counted } from '@odradek/base'
+import { counted, LAST_APPLIED_TOPIC } from '@odradek/base'
 import type { AclBinding, Admin, ResourceConfig, ScramCredentialInfo } from '@odradek/client'
 import { aclKey, findDifferences, ownSettings, quotaEntityKey } from '@odradek/client/admin'
 import { formatValue, topicConfigDefinitions } from '@odradek/config'
@@ -112,7 +112,8 @@ async function exportTopics({ clients: { admin }, pattern, select, omissions }: 
   if (gap?.hidden.length === 0) omissions.push('any matching topics that ACLs hide from this user')
   omissions.push(...select(gap?.hidden ?? []).map((name) => `the topic ${name}, which this user may not describe`))
 
-  const { names = [], guarded = [] } = Object.groupBy(select(listed), (name) =>
+  const selected = select(listed).filter((name) => name !== LAST_APPLIED_TOPIC)
+  const { names = [], guarded = [] } = Object.groupBy(selected, (name) =>
     guardedContent(name) === undefined ? 'names' : 'guarded'
   )
   omissions.push(...guarded.map((name) => `the topic ${name}, which holds ${guardedContent(name)}`))

@@ -83,7 +83,7 @@ export async function offsetRanges(
 
 /** Reads each partition in order, up to its end offset at the time of the call. Fails if a partition has no leader. */
 export async function* readAll(
-  { openConsumer }: Clients,
+  { openConsumer }: Pick<Clients, 'openConsumer'>,
   query: LiveQuery,
   signal: AbortSignal
 ): AsyncGenerator<ConsumerRecord> {

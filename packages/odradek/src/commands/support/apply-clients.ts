@@ -3,17 +3,20 @@ import { clientEnvironment } from '@odradek/cli/tool'
 import { Kafka } from '@odradek/client'
 import type { ApplyClients } from '@odradek/operations/apply'
 import { parseJaasSection } from '@odradek/security'
+import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { type Arguments, usageError } from './arguments.ts'
 import { adminSettings, withKafka } from './connect.ts'
 import type { CommandIo } from './io.ts'
 import { openRegistry } from './registry.ts'
 
+type CommandClients = ApplyClients & { readonly world: World }
+
 export function withApplyClients(
   args: Arguments,
   io: CommandIo,
   needsRegistry: (settings: Readonly<Record<string, string>>) => boolean,
-  use: (clients: ApplyClients, brokers: string) => Promise<number>
+  use: (clients: CommandClients, brokers: string, kafka: Kafka) => Promise<number>
 ): Promise<number> {
   const connectUrl = args.text('connect')
   if (connectUrl !== undefined && !/^https?:\/\//i.test(connectUrl)) {
@@ -27,7 +30,7 @@ export function withApplyClients(
     const silent = { isEnabled: () => false, log() {} }
     await using queueKafka = new Kafka({ ...adminConfig, brokers, ...clientEnvironment(io, silent) })
 
-    const clients: ApplyClients = {
+    const clients: CommandClients = {
       admin: kafka.admin(adminConfig),
       world: io.world ?? createNodeWorld({ logLevel: 'OFF' }),
       openQueue: (name, shape) => queueKafka.queue(name, shape),
@@ -35,7 +38,7 @@ export function withApplyClients(
       connectUrl,
       ...findCaller(settings)
     }
-    return await use(clients, brokers)
+    return await use(clients, brokers, kafka)
   })
 }
 

@@ -104,6 +104,8 @@ export interface PlanOptions {
   readonly onlyMissing?: boolean
   /** Resets whatever the declaration of a resource omits. */
   readonly isComplete?: boolean
+  /** The declarations contain only changes, so whatever they omit is kept without a note. */
+  readonly isPartial?: boolean
   /** The plan only reports drift and is never executed, so it needs no passwords. */
   readonly isCheck?: boolean
 }
@@ -120,12 +122,17 @@ export class Draft {
   readonly clients: ApplyClients
   readonly onlyMissing: boolean
   readonly isComplete: boolean
+  readonly isPartial: boolean
   readonly isCheck: boolean
 
-  constructor(clients: ApplyClients, { onlyMissing = false, isComplete = false, isCheck = false }: PlanOptions) {
+  constructor(
+    clients: ApplyClients,
+    { onlyMissing = false, isComplete = false, isPartial = false, isCheck = false }: PlanOptions
+  ) {
     this.clients = clients
     this.onlyMissing = onlyMissing
     this.isComplete = isComplete
+    this.isPartial = isPartial
     this.isCheck = isCheck
   }
 

@@ -83,7 +83,7 @@ async function planSubject(draft: Draft, subject: DeclaredSubject, planning: Pla
   const ownLevel = await registry.compatibilityLevel(name, { defaultToGlobal: false })
   const hasUndeclaredLevel = level === undefined && ownLevel !== undefined
   const resetsLevel = hasUndeclaredLevel && draft.isComplete && !subject.isFromSerde
-  if (hasUndeclaredLevel && !resetsLevel) {
+  if (hasUndeclaredLevel && !resetsLevel && !draft.isPartial) {
     draft.notes.push({ kind: 'subject', name, text: `keeps compatibilityLevel=${ownLevel}, which no file declares` })
   }
   const newLevel = level === ownLevel ? undefined : level

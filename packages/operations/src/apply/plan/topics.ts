@@ -148,7 +148,7 @@ function compare(
 
   const unnamed = [...state.own.values()].filter(({ name }) => !Object.hasOwn(topic.configs, name))
   const listed = unnamed.map(({ name, value }) => `${name}=${value ?? '(hidden)'}`)
-  if (listed.length > 0 && !topic.isQueueTopic) {
+  if (listed.length > 0 && !topic.isQueueTopic && !draft.isPartial) {
     const isManaged = draft.isComplete && !topic.isReference
     const hint = draft.onlyMissing || topic.isReference ? '' : ' (see --complete)'
     note(

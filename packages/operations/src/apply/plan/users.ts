@@ -59,7 +59,7 @@ export async function planUsers(
     if (change.losesPassword) losses.push('the password is deleted, because the user declares no SCRAM authentication')
     draft.add({ ...outline, kind: 'user', losses }, change.user)
   }
-  for (const change of changes) noteForeignRevocations(draft, change, topics)
+  for (const change of draft.isPartial ? [] : changes) noteForeignRevocations(draft, change, topics)
 
   const renewed = draft.onlyMissing ? [] : compared.filter((each) => hasPassword(each) && !isFirstPassword(each))
   await validate(draft, { changes, renewed })
@@ -161,7 +161,8 @@ function findAlternatePrincipals(draft: Draft, users: readonly DeclaredUser[], a
     if (user.isDeleted && user.authentication === undefined) return { ...user, name }
 
     const text = `User:${name} exists too, and no file declares it`
-    if (draft.onlyMissing || user.isDeleted) draft.notes.push({ kind: 'user', name: user.name, text })
+    if (draft.onlyMissing || draft.isPartial || user.isDeleted)
+      draft.notes.push({ kind: 'user', name: user.name, text })
     else draft.refuse(user, `${text}: add a KafkaUser ${name} for it, with odradek/delete if it is replaced`)
     return []
   })
@@ -175,7 +176,7 @@ function compare(draft: Draft, user: DeclaredUser, access: Access): UserChange {
   const lacksAuthorizer = access.acls === undefined && user.acls.length > 0 && !isDeleted
   if (lacksAuthorizer) {
     const cause = 'the cluster has no authorizer, so every request is allowed'
-    if (draft.onlyMissing) note(`gets no ACLs: ${cause}`)
+    if (draft.onlyMissing || draft.isPartial) note(`gets no ACLs: ${cause}`)
     else draft.refuse(user, `the user ${name} cannot have ACLs: ${cause}. Set authorizer.class.name`, 'authorization')
   }
 
@@ -198,16 +199,18 @@ function compare(draft: Draft, user: DeclaredUser, access: Access): UserChange {
   if (losesPassword && draft.clients.caller === `User:${name}`) {
     draft.refuse(user, `this run would delete its own password: add authentication.type: scram-sha-512 to ${name}`)
   }
-  if (!isDeleted && !losesPassword) checkPassword(draft, user, state)
+  if (!isDeleted && !losesPassword && !draft.isPartial) checkPassword(draft, user, state)
 
   const acls = isDeleted || lacksAuthorizer ? [] : user.acls
-  const none = Object.fromEntries(Object.keys(state.quotas).map((quota) => [quota, null]))
+  const { removed } = user
+  const wanted = removed === undefined ? [...acls, ...kept] : findLackingAcls(state.acls, removed.acls)
+  const none = Object.fromEntries((removed?.quotas ?? Object.keys(state.quotas)).map((quota) => [quota, null]))
   return {
     user,
     state,
     losesPassword,
     added: findLackingAcls(acls, state.acls),
-    removed: findLackingAcls(state.acls, [...acls, ...kept]),
+    removed: findLackingAcls(state.acls, wanted),
     quotas: findDifferences<number | null>({ ...none, ...(isDeleted ? {} : user.quotas) }, toPresent(state.quotas))
   }
 }
