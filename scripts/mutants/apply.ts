@@ -30,7 +30,7 @@ export const applyMutants: MutantsBySimulation = {
       name: 'apply: an ACL that leaves the file stays',
       breaks: 'AP1',
       file: 'packages/operations/src/apply/plan/users.ts',
-      edits: [['findLackingAcls(state.acls, [...acls, ...kept])', 'isDeleted ? state.acls : []']],
+      edits: [['findLackingAcls(state.acls, wanted)', 'isDeleted ? state.acls : []']],
       killedBy: { file: 'test/apply/users.sim.ts', title: 'a declared user is complete, and other principals stay' }
     },
     {
