@@ -9,13 +9,14 @@ export class Load {
   readonly workload: Workload
   readonly topic: string
   readonly errors = new Set<string>()
-  /** The longest time that an operation took, or that passed without a successful one. */
+  /** Since the fault, the longest time that an operation took, or that passed without a successful one. */
   longestWaitMs = 0
   /** The start times of the running operations, oldest first. */
   readonly #running = new Map<number, number>()
   readonly #acknowledged = new Map<number, number | undefined>()
   readonly #failed: number[] = []
   #succeededAtMs = Number.NEGATIVE_INFINITY
+  #faultAtMs = Number.POSITIVE_INFINITY
   #timer: NodeJS.Timeout | undefined
 
   constructor(workload: Workload, topic: string) {
@@ -41,7 +42,8 @@ export class Load {
       this.#running.set(number, startMs)
       try {
         this.#acknowledged.set(number, await operate(number))
-        this.longestWaitMs = Math.max(this.longestWaitMs, performance.now() - Math.min(startMs, this.#succeededAtMs))
+        const sinceMs = Math.max(this.#faultAtMs, Math.min(startMs, this.#succeededAtMs))
+        this.longestWaitMs = Math.max(this.longestWaitMs, performance.now() - sinceMs)
         this.#succeededAtMs = performance.now()
       } catch (error) {
         this.#failed.push(number)
@@ -49,6 +51,11 @@ export class Load {
       }
       this.#running.delete(number)
     }, this.workload.intervalMs)
+  }
+
+  onFault(): void {
+    this.#faultAtMs = performance.now()
+    this.errors.clear()
   }
 
   /** Stops the load, and returns the outcomes that the topic contradicts. */

@@ -76,16 +76,13 @@ async function measure(): Promise<Result[]> {
   // The fault falls anywhere between two heartbeats.
   await sleep(3000 + Math.random() * 2000)
   assert.equal((await admin.describeMetadataQuorum()).leaderId, leaderId, 'the controller changed before the fault')
-  for (const load of loads) {
-    load.longestWaitMs = 0
-    load.errors.clear()
-  }
 
   const [host, controller] = [hosts[victim - 1], hosts[leaderId - 1]]
   if (fault === 'link') {
     host.lose(controller.address)
     controller.lose(host.address)
   } else host.setCable(false)
+  for (const load of loads) load.onFault()
   await sleep(OBSERVATION_MS)
   await within(seconds * 1000 - OBSERVATION_MS, () => loads.every(({ isPrompt }) => isPrompt))
 
