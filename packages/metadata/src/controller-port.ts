@@ -124,6 +124,8 @@ const routes: Codecs = {
   updateFeatures: route(protocol.UpdateFeaturesRequest, protocol.UpdateFeaturesResponse)
 }
 
+/** Requests may fail for this long without a warning, while a controller that shuts down hands over to the next. */
+const HANDOVER_MS = 2000
 const LOGGER = 'kafka.server.NodeToControllerChannelManager'
 const BACKOFF_MIN_MS = 20
 const BACKOFF_MAX_MS = 100
@@ -137,6 +139,7 @@ export class ControllerPort {
   /** Calls that wait for a leader or for the end of a back-off. */
   readonly #waiting = new Set<() => void>()
   #isAway = false
+  #firstFailureMs: number | undefined
   #isClosed = false
 
   constructor(options: ControllerPortOptions) {
@@ -287,9 +290,12 @@ export class ControllerPort {
   }
 
   #logReachability(isAway: boolean, { host, port }: PeerAddress, error?: OdradekError): void {
-    if (isAway === this.#isAway) return
+    const { logger, clock } = this.#options.world
+    const nowMs = clock.monotonicMs()
+    this.#firstFailureMs = isAway ? (this.#firstFailureMs ?? nowMs) : undefined
+    const mayBeHandover = this.#firstFailureMs !== undefined && nowMs - this.#firstFailureMs < HANDOVER_MS
+    if (mayBeHandover || isAway === this.#isAway) return
     this.#isAway = isAway
-    const { logger } = this.#options.world
     if (isAway)
       logger.log(
         'WARN',

@@ -77,6 +77,8 @@ interface FollowedPartition {
   failing?: { readonly sinceMs: number; isLogged: boolean }
 }
 
+/** A leader that shuts down cleanly may close its connections just before this broker learns of the new leader. */
+const UNANSWERED_FETCHES_LOGGED = 3
 const LOGGER = 'kafka.server.ReplicaFetcherThread'
 /**
  * The delay after the first error; it doubles up to replica.fetch.backoff.ms. A new leader often knows its role a
@@ -114,9 +116,8 @@ export class ReplicaFetcher {
   #restoringCount = 0
   #isRunning = false
   #isClosed = false
-  /** The last fetch failed, and its warning is logged. */
   #unansweredSinceMs: number | undefined
-  #isLeaderSilent = false
+  #unansweredFetches = 0
   /** The error of the last response as a whole, which is logged once. */
   #sessionErrorCode: number = ErrorCode.NONE
   /** Ends the wait for fetchable partitions. */
@@ -269,7 +270,7 @@ export class ReplicaFetcher {
     } catch (error) {
       this.#session.onFailure()
       if (this.#isClosed) return
-      if (!this.#isLeaderSilent) {
+      if (++this.#unansweredFetches === UNANSWERED_FETCHES_LOGGED) {
         const reason = errorText(error)
         world.logger.log(
           'WARN',
@@ -277,14 +278,13 @@ export class ReplicaFetcher {
           `Broker ${leaderId} did not answer a fetch, which is retried until it does: ${reason}`
         )
       }
-      this.#isLeaderSilent = true
       await this.#pause(RETRY_MS_MIN)
       return
     }
 
     this.counts.responses++
     this.#unansweredSinceMs = undefined
-    this.#isLeaderSilent = false
+    this.#unansweredFetches = 0
     if (this.#isClosed) return
     if (response.errorCode !== this.#sessionErrorCode) this.#logSessionError(response.errorCode)
     const isUsable = this.#session.onResponse(response.errorCode, response.sessionId)
