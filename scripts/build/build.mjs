@@ -13,10 +13,8 @@ import { parseArgs } from 'node:util'
 import { installMissing, root } from '../setup.mjs'
 import { bundle, bundledPackages, bundleServers, serverLoader } from './bundle.mjs'
 import {
-  compressTables,
   conditionsOf,
   declarationsOf,
-  inlineEnums,
   linkDeclarations,
   markConstantsPure,
   refuseOldNode,
@@ -56,6 +54,9 @@ async function emit(to) {
   // Each further checker would repeat most of the work of the first.
   const options = ['-p', join(root, 'tsconfig.build.json'), '--checkers', '1', '--outDir', emitted]
   run(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), ...options], root)
+  // tsc does not emit JSON modules.
+  const generated = 'packages/protocol/src/generated'
+  cpSync(join(root, generated), join(emitted, generated), { recursive: true, filter: (file) => !file.endsWith('.ts') })
   for (const folder of bundledPackages)
     await bundle(
       join(emitted, 'packages', folder),
@@ -103,12 +104,7 @@ function writeModules(emitted, lib, modules) {
     const [folder, ...rest] = file.split('/')
     const to = join(lib, file.endsWith('.d.ts') ? 'cjs' : '', file)
     mkdirSync(dirname(to), { recursive: true })
-    if (file.endsWith('.json')) cpSync(join(root, 'packages', folder, 'src', ...rest), to)
-    else
-      writeFileSync(
-        to,
-        readFileSync(join(emitted, 'packages', folder, 'src', ...rest), 'utf8').replace(specifiers, link)
-      )
+    writeFileSync(to, readFileSync(join(emitted, 'packages', folder, 'src', ...rest), 'utf8').replace(specifiers, link))
   }
   return new Set([...found].map((file) => file.split('/')[0]))
 }
@@ -155,8 +151,6 @@ async function writeLib(emitted, to, modules, folders) {
       modules.filter((module) => module !== 'odradek/http/index.js'),
       oldestNode
     )
-    await inlineEnums(lib)
-    await compressTables(lib)
   }
   await markConstantsPure(lib)
   return parts

@@ -33,7 +33,9 @@ export async function bundle(folder, entries) {
     input: Object.fromEntries(names.map((name) => [name, join(folder, 'src', `${name}.js`)])),
     cwd: folder,
     platform: 'node',
-    external: /^node:|^@odradek\/|\.json$/,
+    external: /^node:|^@odradek\//,
+    // An import of JSON is a syntax error for older bundlers, and for a Node that should get the version message.
+    plugins: [{ name: 'parsed-json', load: asParsedJson }],
     preserveEntrySignatures: 'strict',
     // A running process keeps its sources in memory, so the comments stay in the declarations only.
     output: {
@@ -51,7 +53,7 @@ export const serverLoader = 'cli/server-scripts.js'
 
 /** One script has the packages of a broker, because a call into another script is a look-up by name. */
 const brokerScript = new RegExp(
-  `/(${brokerPackages.join('|')})/(?!part-(tls-server|tls|http|http-server|kerberos-process)-[\\w-]{8}\\.js$)[^/]*$|/(world/node|protocol/generated)/(?!http-server)`
+  `/(${brokerPackages.join('|')})/(?!part-(tls-server|tls|http|http-server|kerberos-process)-[\\w-]{8}\\.js$)[^/]*$|/world/node/(?!http-server)`
 )
 
 /**
@@ -106,7 +108,6 @@ export function scriptOptions(lib) {
     plugins: [
       {
         name: 'script',
-        load: asParsedJson,
         transform: (code, file) => withOwnPlace(code, relative(lib, file).replaceAll(sep, '/'))
       }
     ],
@@ -117,7 +118,8 @@ export function scriptOptions(lib) {
 /** V8 parses JSON faster than it builds the same objects from a literal. */
 function asParsedJson(file) {
   if (!file.endsWith('.json')) return undefined
-  return { code: `export default JSON.parse(${JSON.stringify(readFileSync(file, 'utf8'))})`, moduleType: 'js' }
+  const json = JSON.stringify(JSON.parse(readFileSync(file, 'utf8')))
+  return { code: `export default JSON.parse(${JSON.stringify(json)})`, moduleType: 'js' }
 }
 
 /** A module that finds files by `import.meta` goes on looking beside its own place, `path`. */

@@ -1,11 +1,8 @@
 // Fits the modules of a built package to the tools of applications: bundlers, Jest, TypeScript, and a Node that is too
 // old.
-import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join, sep } from 'node:path'
-import { runInThisContext } from 'node:vm'
-import { brotliCompressSync } from 'node:zlib'
 import { bundledPackages, scriptOptions } from './bundle.mjs'
 
 export const declarationsOf = (module) => module.replace(/\.js$/, '.d.ts')
@@ -118,72 +115,6 @@ export async function markConstantsPure(lib) {
         (value) => `/* @__PURE__ */ ${isPlainCall(value) ? value : `(() => (${value}))()`}`
       )
     })
-}
-
-const protocolEnums = ['ApiKey', 'BatchLayout', 'ErrorCode', 'ExtensionTag', 'ExtensionValue']
-
-/**
- * Writes the numbers of those enums where they are used, as TypeScript does for a `const enum`, so that bundles need no
- * names.
- */
-export async function inlineEnums(lib) {
-  const { parseAst } = await import('rolldown/parseAst')
-  const { Visitor } = await import('rolldown/utils')
-  const protocol = readFileSync(join(lib, 'protocol/index.js'), 'utf8')
-  const numbers = new Map()
-  for (const { id, init } of constantsOf(parseAst(protocol)).filter(({ id }) => protocolEnums.includes(id.name)))
-    for (const [name, value] of Object.entries(runInThisContext(`(${protocol.slice(init.start, init.end)})`)))
-      numbers.set(`${id.name}.${name}`, value)
-  for (const file of modulesIn(lib, (folder) => ['protocol', 'transport', 'client', 'kafkajs'].includes(folder)))
-    edit(file, (code) => {
-      const uses = []
-      new Visitor({
-        MemberExpression(node) {
-          if (numbers.has(code.slice(node.start, node.end))) uses.push({ init: node })
-        }
-      }).visit(parseAst(code))
-      return replaceValues(code, uses, (name) => `(${numbers.get(name)} /* ${name} */)`)
-    })
-}
-
-/** The large constants of plain data. Their rows are found by name or number, so a bundler can drop none. */
-const largeTables = {
-  'protocol/index.js': ['clientSchemasJson', 'serverSchemasJson', 'apiTable', 'errorTable'],
-  'config/index.js': ['clientRows'],
-  'client/index.js': ['adminCalls']
-}
-/** The constants of the same module from which a table is put together, in their order. */
-const tableParts = { adminCalls: ['call', 'validated', 'described', 'quotaRetried', 'grouped', 'partitions'] }
-
-/** Replaces those tables by compressed JSON. */
-export async function compressTables(lib) {
-  const { parseAst } = await import('rolldown/parseAst')
-  edit(join(lib, 'protocol/index.js'), (code) =>
-    code.replace(/^import (\w+) from ['"](.*schemas\.json).*/gm, (_, name, path) => {
-      const json = readFileSync(join(lib, 'protocol', path))
-      rmSync(join(lib, 'protocol', path))
-      return `const ${name} = ${json};`
-    })
-  )
-  for (const [module, names] of Object.entries(largeTables))
-    edit(join(lib, module), (code) => {
-      const constants = constantsOf(parseAst(code))
-      const tables = constants.filter(({ id }) => names.includes(id.name))
-      assert.equal(tables.length, names.length, `${module} lacks one of ${names}`)
-
-      const partNames = names.flatMap((name) => tableParts[name] ?? [])
-      const parts = constants.filter(({ id }) => partNames.includes(id.name))
-      const declarations = parts.map(({ start, end }) => `const ${code.slice(start, end)};`).join('')
-      return replaceValues(code, tables, (literal) => compressed(literal, declarations))
-    })
-}
-
-function compressed(literal, declarations) {
-  const value = runInThisContext(`(LONG_MAX) => { ${declarations} return (${literal}) }`)(2 ** 63)
-  const json = JSON.stringify(value)
-  assert.deepEqual(JSON.parse(json), value)
-  const bytes = `Buffer.from('${brotliCompressSync(json).toString('base64')}', 'base64')`
-  return `JSON.parse(process.getBuiltinModule('node:zlib').brotliDecompressSync(${bytes}))`
 }
 
 const constantsOf = ({ body }) => body.flatMap((node) => (node.type === 'VariableDeclaration' ? node.declarations : []))
