@@ -9,7 +9,7 @@ import * as builtins from './builtins.js'
 const here = (name) => join(import.meta.dirname, name)
 const read = (name) => readFileSync(here(name), 'utf8')
 if (!existsSync(here('node_modules/rolldown')))
-  execSync('npm ci --no-audit --no-fund --loglevel=error', { cwd: here('.'), stdio: 'inherit' })
+  execSync('npm ci --include=dev --no-audit --no-fund --loglevel=error', { cwd: here('.'), stdio: 'inherit' })
 const { rolldown } = await import('rolldown')
 
 /** A module with the exports of one of Node: constants keep their value, and functions throw unless builtins.js has them. */
