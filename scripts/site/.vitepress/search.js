@@ -5,7 +5,8 @@ import { summaries } from './sidebar.js'
 /** Lets "retry" find "retries", and "upgrade" find "upgrading". */
 const processTerm = (term) =>
   term
-    .toLowerCase().replace(/^(an?|the|to|of|in|how|do|i|my)$/, '')
+    .toLowerCase()
+    .replace(/^(an?|the|to|of|in|how|do|i|my)$/, '')
     .replace(/ie[sd]$/, 'y')
     .replace(/(?<=\w\w[^s])s$/, '')
     .replace(/(?<=\w{3})(ing|ed|e)$/, '')
@@ -25,10 +26,15 @@ function extractField(section, field) {
 export const search = {
   provider: 'local',
   options: {
-    miniSearch: { options: { fields: ['title', 'titles', 'summary', 'text'], extractField, processTerm }, searchOptions: {
-boost: { title: 4, summary: 4, text: 2, titles: 1 }, boostDocument,
-// A short word with one letter changed is another word: "acl" and "all".
-fuzzy: (term) => term.length > 5 && 0.2 } },
+    miniSearch: {
+      options: { fields: ['title', 'titles', 'summary', 'text'], extractField, processTerm },
+      searchOptions: {
+        boost: { title: 4, summary: 4, text: 2, titles: 1 },
+        boostDocument,
+        // A short word with one letter changed is another word: "acl" and "all".
+        fuzzy: (term) => term.length > 5 && 0.2
+      }
+    },
     // The home page is a copy of the README.
     _render: (source, env, md) => (env.relativePath === 'index.md' ? '' : md.render(source, env))
   }
