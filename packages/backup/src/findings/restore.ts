@@ -131,7 +131,6 @@ export interface RestoreFindings {
   JOBS_UNCHECKED: { topic: string; failedTopic: string; backup: number }
 
   JOBS_RECOVERED: { topic: string; count: number }
-  JOBS_OMITTED: { topic: string; count: number; backup: number }
   SOURCE_CHOSEN: { topic: string; backup: number; timeMs: number; namesakeBackup?: number }
   RECORDS_EXPIRE: Expiry
   RECORDS_CLEANED_UP: Offsets & { cause: 'retention' | 'queue' }
@@ -329,7 +328,7 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
     severity: 'warning',
     when: 'Unfinished jobs may have been retried by hand or become due after `--as-of`, and no backup shows when they were added.',
     message: ({ topic, count }) =>
-      `${topic} gets ${counted(count, 'job')} that may have been added after that time. A job gets a new timestamp when it is retried by hand or its delay ends, and no backup has the original record.`
+      `${topic} gets ${counted(count, 'job')} that may have been added after that time, or may repeat a restored job. No backup has the original record, and only Odradek's clients from 0.7 on preserve the time of adding through delays and retries.`
   },
   JOBS_UNCHECKED: {
     severity: 'warning',
@@ -344,13 +343,6 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
     when: 'Jobs that were unfinished at `--as-of` are saved only as later retries, parked jobs or failed jobs.',
     message: ({ topic, count }) =>
       `${topic}: recovering ${counted(count, 'job')} from later retries, parked jobs or failed jobs.`
-  },
-  JOBS_OMITTED: {
-    severity: 'note',
-    when: 'Failed or retrying jobs first became due after `--as-of`, and no backup has their first record.',
-    override: '`--backup` with `--as`',
-    message: ({ topic, count, backup }) =>
-      `${topic}: omitting ${counted(count, 'failed or retrying job')} that first became due after that time. This can include jobs that were added earlier with a delay. Backup ${backup} has them.`
   },
   SOURCE_CHOSEN: {
     severity: 'note',

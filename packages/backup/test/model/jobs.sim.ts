@@ -96,13 +96,7 @@ async function check(
     ([value, job]) =>
       isUnfinished(job) && !found.includes(value) && (earlier.has(value) || isUnfinished(later.get(value)))
   )
-  const isExcused = ([value, { state }]: [number, ModelJob]) => state === 'delayed' && !earlier.has(value)
-  assert.deepEqual(
-    lacking.filter((each) => !isExcused(each)),
-    [],
-    'every saved job comes back'
-  )
-  assert.ok(lacking.length <= reported('JOBS_OMITTED'), 'a job whose delay no backup shows is reported')
+  assert.deepEqual(lacking, [], 'every saved job comes back')
 
   for (const { id, value } of run.filter((job) => !earlier.has(job.value) && then.has(job.value))) {
     const { state, identity } = then.get(value)!
@@ -131,3 +125,36 @@ scenario('a point in time has each saved job once', { settings, seeds: 2 }, asyn
   site.jump(2 * DELAY_MS)
   for (const [asOfMs, then] of moments) await check(site, asOfMs, { earlier, then, later: jobs })
 })
+
+for (const hasLineage of [true, false]) {
+  const title = `identical delayed jobs that fail later are restored ${hasLineage ? 'exactly' : 'with a warning'}`
+  scenario(title, { settings, seeds: 1 }, async (site) => {
+    const queue = site.kafka.queue<number>('mail', { partitions: 1 })
+    await using producer = site.kafka.producer()
+    const add = () =>
+      hasLineage
+        ? queue.add(1, { delayMs: DELAY_MS })
+        : producer.send('mail.jobs', { value: '1', headers: { deliverAt: String(site.pause() + DELAY_MS) } })
+    await queue.add(1, { delayMs: DELAY_MS })
+    await site.backUp()
+    await add()
+    const asOfMs = site.pause()
+    await add()
+
+    site.jump(2 * DELAY_MS)
+    const stop = new AbortController()
+    const working = queue.work(() => Promise.reject(new PermanentError('failed')), { signal: stop.signal })
+    while ((await queue.counts()).failed < 3) await site.sleep(500)
+    stop.abort()
+    await working
+    await site.admin.deleteRecords([{ topic: 'mail.jobs', partition: 0, beforeOffset: -1 }], { cancelDelayed: false })
+    await site.backUp()
+
+    const { findings } = await site.restore({ topics: ['mail.jobs'], newName: 'copy.jobs', asOfMs })
+    await site.restore({ topics: ['mail.jobs.failed'], newName: 'copy.jobs.failed', asOfMs })
+    await site.sleep(5000)
+    const { waiting, delayed } = await site.kafka.queue('copy').counts()
+    const hasWarning = findings.some(({ code }) => code === 'JOBS_UNDATED')
+    assert.deepEqual([waiting + delayed, hasWarning], hasLineage ? [2, false] : [3, true])
+  })
+}

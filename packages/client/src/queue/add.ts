@@ -83,7 +83,13 @@ async function write<In>(
 
   const kind = dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
   const { clockLeadMs } = await unlessAborted(setup.prepareAdding(kind), signal)
-  const records = serialized.map((record, at) => withDueTime(record, dueTimes[at], clockLeadMs))
+  const records = serialized.map((record, at) => {
+    const due = dueTimes[at]
+    if (due === undefined) return record
+
+    const id = context.cluster.world.random.bytes(12).toString('base64url')
+    return withDueTime(record, due, clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
+  })
 
   progress.isSent = true
   const results = await sendJobs(

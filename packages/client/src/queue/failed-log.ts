@@ -6,9 +6,12 @@ import type { ConsumerRecord } from '../consumer/record.ts'
 import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { CAUSE_HEADER, STACK_HEADER } from './error-details.ts'
 import type { FailedJob, RawJob } from './jobs.ts'
+import { LINEAGE_REPORT_HEADER, type Lineage, parseLineage } from './lineage.ts'
 import { type LogRange, readLogRanges } from './progress.ts'
 
-export interface FailedRecord extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {}
+export interface FailedRecord extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {
+  readonly lineage: Lineage | undefined
+}
 
 /** Polls are short, because a poll that only skips a transaction marker does not return before its timeout. */
 const POLL_MS = 20
@@ -105,6 +108,7 @@ function parseFailedRecord(record: ConsumerRecord): FailedRecord {
     value: record.rawValue,
     headers: headers.filter(({ key }) => key !== DELIVER_AT_HEADER),
     timestamp,
+    lineage: parseLineage(readReport(LINEAGE_REPORT_HEADER), timestamp),
     error: {
       name: readReport('dlq.error.name') ?? 'Error',
       message: readReport('dlq.error.message') ?? 'The dead letter has no error',

@@ -7,6 +7,7 @@ import type { Header } from '../producer/types.ts'
 import { jsonDetails, serializeValue } from '../serdes/json.ts'
 import { builtInKind } from '../serdes/json-values.ts'
 import type { Serialized, Serializer } from '../serdes/serde.ts'
+import { type Lineage, toLineageHeaders } from './lineage.ts'
 import type { JobOptions, NewJob } from './options.ts'
 
 export interface JobRecord {
@@ -20,6 +21,9 @@ export interface DueTime {
   readonly ms: number
   readonly isRelative: boolean
 }
+
+/** A larger job gets no lineage, which could take it over the default size limit. */
+const LINEAGE_JOB_BYTES_MAX = 1_000_000
 
 export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: string): JobRecord {
   const { value } = job
@@ -43,11 +47,15 @@ export function toDueTime(job: JobOptions, nowMs: number): DueTime | undefined {
   return ms > nowMs ? { ms, isRelative: job.delayMs !== undefined } : undefined
 }
 
-export function withDueTime(record: JobRecord, due: DueTime | undefined, clockLeadMs: number): JobRecord {
-  if (due === undefined) return record
-
+export function withDueTime(record: JobRecord, due: DueTime, clockLeadMs: number, lineage: Lineage): JobRecord {
   const dueMs = Math.ceil(due.ms + (due.isRelative ? clockLeadMs : 0))
-  return { ...record, headers: [...(record.headers ?? []), { key: DELIVER_AT_HEADER, value: String(dueMs) }] }
+  const added = measure(record) < LINEAGE_JOB_BYTES_MAX ? toLineageHeaders(lineage, dueMs) : []
+  return { ...record, headers: [...(record.headers ?? []), ...added, { key: DELIVER_AT_HEADER, value: String(dueMs) }] }
+}
+
+export function measure({ key, value, headers = [] }: JobRecord): number {
+  const parts = [key, value, ...headers.flatMap((header) => [header.key, header.value])]
+  return parts.reduce((bytes, part) => bytes + Buffer.byteLength(part ?? ''), 0)
 }
 
 export function isDelayed({ headers }: JobRecord): boolean {

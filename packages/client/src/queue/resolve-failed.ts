@@ -11,6 +11,7 @@ import { backoffMs, sleep, unlessAborted } from '../network/retry.ts'
 import type { Producer } from '../producer/producer.ts'
 import { ANY_SIZE, explainDenial, hasErrorCode, type QueueContext, warn } from './context.ts'
 import { createResolutionRecord, type FailedRecord, indexFailedJobs, readFailedRecords } from './failed-log.ts'
+import { toLineageHeaders } from './lineage.ts'
 import type { FailedJobSelection } from './options.ts'
 import { beginTrim } from './trim.ts'
 
@@ -87,7 +88,9 @@ async function resolvePass(
     } catch (error) {
       if (!isTooLarge(error)) throw error
       if (failedRecords.length === 1) {
-        tooLarge.push(failedRecords[0].id)
+        const [only] = failedRecords
+        if (only.lineage === undefined) tooLarge.push(only.id)
+        else await commitWhatFits([{ ...only, lineage: undefined }])
         return
       }
 
@@ -133,7 +136,11 @@ function commit(
   { action, signal }: Resolution
 ): Promise<void> {
   const { topic, failedTopic } = context.layout
-  const jobs = failedRecords.map(({ key, value, headers }) => ({ key, value, headers }))
+  const timestamp = Math.floor(context.cluster.world.clock.now())
+  const jobs = failedRecords.map(({ key, value, headers, lineage }) => {
+    const next = lineage && { ...lineage, manualRetries: lineage.manualRetries + 1 }
+    return { key, value, timestamp, headers: [...headers, ...toLineageHeaders(next, timestamp)] }
+  })
   const marks = failedRecords.map(({ id }) => createResolutionRecord(id))
 
   const committing = producer.transaction(

@@ -14,7 +14,7 @@ export interface RetryState extends JobOrigin {
   readonly dueMs: number
 }
 
-const RETRY_HEADER = 'queue.retry'
+export const RETRY_HEADER = 'queue.retry'
 
 export function toRetryHeaders(state: RetryState): RecordHeader[] {
   return [

@@ -10,6 +10,7 @@ import type { QueueStore, Retry } from '../share/worker/job-store.ts'
 import { type QueueContext, warn } from './context.ts'
 import { errorDetailHeaders } from './error-details.ts'
 import { jobId } from './jobs.ts'
+import { LINEAGE_REPORT_HEADER, readLineage, toLineageHeaders } from './lineage.ts'
 import { callerHeaders, readRetryState, toRetryHeaders } from './retry-header.ts'
 import type { Setup } from './setup.ts'
 
@@ -53,7 +54,8 @@ export class RetryStore implements QueueStore {
       const previous = readRetryState(record.headers)
       const { partition, offset, timestamp } = previous ?? record
       const state = { partition, offset, timestamp, attempts, crashes: (previous?.crashes ?? 0) + retry.crashes, dueMs }
-      const headers = [...callerHeaders(record.headers), ...toRetryHeaders(state)]
+      const lineage = toLineageHeaders(readLineage(record), dueMs)
+      const headers = [...callerHeaders(record.headers), ...lineage, ...toRetryHeaders(state)]
       const { topic, rawKey: key, rawValue: value } = record
       await sender.send({ topic, partition: record.partition, key, value, headers })
       return true
@@ -69,7 +71,12 @@ export class RetryStore implements QueueStore {
 
     const { partition, offset, timestamp } = readRetryState(record.headers) ?? record
     const origin = { topic: record.topic, partition, offset, timestamp }
-    return { origin, ownHeaders: callerHeaders(record.headers), errorHeaders: errorDetailHeaders(error) }
+    const lineage = toLineageHeaders(readLineage(record), timestamp, LINEAGE_REPORT_HEADER)
+    return {
+      origin,
+      ownHeaders: callerHeaders(record.headers),
+      errorHeaders: [...errorDetailHeaders(error), ...lineage]
+    }
   }
 
   #onRefusal(error: unknown): void {

@@ -11,7 +11,7 @@ import { DELIVERIES, type JoinedProducer } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { raw } from '../topic.ts'
 import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
-import { isDelayed, type JobRecord } from './new-jobs.ts'
+import { isDelayed, type JobRecord, measure } from './new-jobs.ts'
 import type { QueuePool } from './pool.ts'
 
 interface Sending {
@@ -82,9 +82,4 @@ async function sendWithFallback(
     let resentAt = 0
     return results.map((result) => (result.status === 'fulfilled' ? result.value : resent[resentAt++]))
   }
-}
-
-function measure({ key, value, headers = [] }: JobRecord): number {
-  const parts = [key, value, ...headers.flatMap((header) => [header.key, header.value])]
-  return parts.reduce((bytes, part) => bytes + Buffer.byteLength(part ?? ''), 0)
 }

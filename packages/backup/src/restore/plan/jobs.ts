@@ -2,8 +2,9 @@
 // job whose record of the requested time is in no backup may still be saved in a later form.
 //
 // A job keeps its id through retries, parking and failure. It gets a new id when its delay ends and when it is retried
-// by hand. Across those two steps, jobs are paired one to one by their contents.
-import type { JobOrigin } from '@odradek/client/admin'
+// by hand. Across those two steps, only its lineage identifies it. A job without a lineage may be repeated, but is
+// never dropped.
+import type { JobOrigin, Lineage } from '@odradek/client/admin'
 
 /** One saved record of a job. */
 export interface JobForm {
@@ -11,16 +12,14 @@ export interface JobForm {
   /** `first` is the record that the id refers to. A `delayed` job has no such record yet. */
   readonly kind: 'delayed' | 'first' | 'backoff' | 'retry' | 'parked' | 'failed'
   readonly origin: JobOrigin
-  /** A hash of the key, the value and the caller's headers. */
-  readonly contents: string
+  readonly lineage: Lineage | undefined
   readonly attempts: number
-  readonly dueMs?: number
   /** In the restored records: `absent` if it was written later, `settled` if it is acknowledged or resolved. */
   readonly atTime: 'absent' | 'pending' | 'settled'
   /** It was still pending at the later backup. */
   readonly isOpen: boolean
-  /** The job may continue one with a different id, whose last record is in no backup. */
-  readonly mayContinue?: 'delayed' | 'failed'
+  /** The job may continue an unsaved one, because a client that records no lineage may have delayed or retried it. */
+  readonly mayBeOlder: boolean
 }
 
 interface JobsPlan {
@@ -30,51 +29,45 @@ interface JobsPlan {
   readonly undated: JobForm[]
   /** Pending forms that another form had replaced by then. */
   readonly superseded: JobForm[]
-  /** The unfinished jobs of which only the id shows that they are later. */
-  readonly laterCount: number
 }
 
+/** The forms of a job that have the same id. */
+type Stage = ReturnType<typeof describeStage>
+
 export function planJobs(forms: readonly JobForm[], asOfMs: number): JobsPlan {
-  const jobs = Array.from(Map.groupBy(forms, ({ id }) => id).values(), (own) => describeJob(own, asOfMs))
-  const superseded = jobs.flatMap((job) => job.superseded)
-  const recovered = jobs.flatMap((job) => job.recovered ?? [])
-  const undated: JobForm[] = []
+  const stages = Array.from(Map.groupBy(forms, ({ id }) => id).values(), (own) => describeStage(own, asOfMs))
+  const jobs = Map.groupBy(stages, ({ lineage, form }) => (lineage ?? form).id)
+  const plans = Array.from(jobs.values(), (own) => planJob(own, asOfMs))
+  return {
+    recovered: plans.flatMap((plan) => plan.recovered),
+    undated: plans.flatMap((plan) => plan.undated),
+    superseded: plans.flatMap((plan) => plan.superseded)
+  }
+}
 
-  for (const same of Map.groupBy(jobs, ({ form }) => form.contents).values()) {
-    const closed = same.filter(({ isOpen }) => !isOpen)
-
-    // The earlier backup has a delayed or failed job, which had become a new job by the requested time.
-    const stale = closed.flatMap(({ pending }) => pending.slice(-1))
-    const delayed = stale.filter(({ kind, dueMs = Infinity }) => kind === 'delayed' && dueMs <= asOfMs)
-    const failed = stale.filter(({ kind }) => kind === 'failed')
-    const replaced = new Set<string>()
-    for (const { form, hasFirst } of same.filter((job) => job.existed && job.form.kind !== 'delayed')) {
-      const take = (list: JobForm[]) =>
-        list.length > 0 &&
-        list[0].id !== form.id &&
-        (list[0].dueMs ?? list[0].origin.timestamp) <= form.origin.timestamp
-          ? list.shift()
-          : undefined
-      const mayBeDelayed = form.mayContinue === 'delayed' || !hasFirst
-      const old =
-        (mayBeDelayed ? take(delayed) : undefined) ?? (form.mayContinue === 'failed' ? take(failed) : undefined)
-      if (old === undefined) continue
-      superseded.push(old)
-      replaced.add(old.id)
-    }
-
-    // A later job needs no recovery if it continues one that is restored, or one that was itself added later.
-    const predecessors = closed.filter(({ form, existed, pending, recovered }) =>
-      existed ? (pending.length > 0 && !replaced.has(form.id)) || recovered : !form.mayContinue
-    )
-    const successors = same.filter(({ form, existed, isOpen }) => !existed && isOpen && form.mayContinue)
-    for (const { form } of successors.slice(predecessors.length)) undated.push(form)
+function planJob(own: readonly Stage[], asOfMs: number): JobsPlan {
+  const stages = own.toSorted((a, b) => a.order - b.order)
+  const currentOrder = stages.findLast(({ existed }) => existed)?.order ?? -Infinity
+  const current = stages.filter(({ order }) => order === currentOrder)
+  const stale = stages
+    .flatMap(({ order, pending }) => (order < currentOrder ? pending : []))
+    .filter(({ kind }) => kind === 'delayed' || kind === 'backoff' || kind === 'failed')
+  const plan = {
+    recovered: current.flatMap((stage) => stage.recovered ?? []),
+    undated: [],
+    superseded: [...stages.flatMap((stage) => stage.superseded), ...stale]
   }
 
-  const later = jobs.filter(
-    ({ form, existed, hasFirst, isOpen }) => !existed && !hasFirst && isOpen && !form.mayContinue
-  )
-  return { recovered, undated, superseded, laterCount: later.length }
+  const next = stages.find(({ order }) => order > currentOrder)
+  const isRestored = plan.recovered.length > 0 || current.some(({ pending }) => pending.length > 0)
+  if (isRestored || next === undefined) return plan
+
+  // If the record that `add` wrote is saved, the selection has decided that the job is later.
+  const { form, lineage } = next
+  const isOriginal = form.kind === 'delayed' || lineage?.id === form.id
+  const existed = current.length > 0 || (!isOriginal && lineage !== undefined && lineage.addedMs <= asOfMs)
+  if (existed) return { ...plan, recovered: [form] }
+  return form.mayBeOlder && stages.some((stage) => stage.mayBeUnfinished) ? { ...plan, undated: [form] } : plan
 }
 
 /** Orders the forms of one job. A retry is in backoff before it is delivered. */
@@ -82,7 +75,7 @@ function rank({ kind, attempts }: JobForm): number {
   return kind === 'failed' ? Number.MAX_SAFE_INTEGER : 2 * attempts - Number(kind === 'backoff')
 }
 
-function describeJob(own: readonly JobForm[], asOfMs: number) {
+function describeStage(own: readonly JobForm[], asOfMs: number) {
   const forms = own.toSorted((a, b) => rank(a) - rank(b))
   const first = forms.find(({ kind }) => kind === 'first' || kind === 'delayed')
   const form = first ?? forms[0]
@@ -94,12 +87,16 @@ function describeJob(own: readonly JobForm[], asOfMs: number) {
   const restored = forms.filter(({ atTime }) => atTime === 'pending')
   const pending = restored.filter((each) => !isSuperseded(each))
   const isLacking = existed && pending.length === 0 && latest?.kind !== 'failed' && form.kind !== 'delayed'
+  const lineage = forms.find((each) => each.lineage !== undefined)?.lineage
+  const last = forms[forms.length - 1]
   return {
     form,
+    lineage,
+    order: form.kind === 'delayed' ? -1 : (lineage?.manualRetries ?? 0),
     existed,
     pending,
-    hasFirst: first !== undefined,
-    isOpen: forms.some((each) => each.isOpen && rank(each) === rank(forms[forms.length - 1])),
+    // A resolved failed job may have been retried under an id that nothing links to this one.
+    mayBeUnfinished: last.kind === 'failed' || forms.some((each) => each.isOpen && rank(each) === rank(last)),
     superseded: restored.filter(isSuperseded),
     recovered: isLacking ? forms.find(({ atTime }) => atTime === 'absent') : undefined
   }

@@ -1,9 +1,15 @@
 // Reads every form in which the backups around a time hold the jobs of a queue (plan/jobs.ts).
-import { hash } from 'node:crypto'
-import { callerHeaders, type JobOrigin, jobId, readRetryState } from '@odradek/client/admin'
+import {
+  callerHeaders,
+  type JobOrigin,
+  jobId,
+  LINEAGE_REPORT_HEADER,
+  parseLineage,
+  readLineage,
+  readRetryState
+} from '@odradek/client/admin'
 import {
   classifyFailedRecord,
-  DELIVER_AT_HEADER,
   decodeRecords,
   ExtensionValue,
   FailedJobIndex,
@@ -35,7 +41,10 @@ export interface SavedQueue {
 
 export type JobContents = Pick<KafkaRecord, 'key' | 'value' | 'headers'>
 type Visit = (form: JobForm, contents: JobContents) => void
-type Add = (form: Omit<JobForm, 'id' | 'contents' | 'attempts'> & { id?: string }, record: JobContents) => void
+type Add = (
+  form: Pick<JobForm, 'kind' | 'origin' | 'atTime' | 'isOpen'> & Partial<JobForm>,
+  record: JobContents
+) => void
 
 export async function visitJobForms(queue: SavedQueue, visit: Visit): Promise<void> {
   const add: Add = (form, { key, value, headers: all }) => {
@@ -43,11 +52,11 @@ export async function visitJobForms(queue: SavedQueue, visit: Visit): Promise<vo
     const { partition, offset, timestamp } = retry ?? form.origin
     const origin = { partition, offset, timestamp }
     const headers = callerHeaders(all)
-    const parts = [key, value, ...headers.flatMap((header) => [header.key, header.value])]
-    const contents = hash('sha256', parts.map((part) => part && hash('sha256', part)).join(), 'base64')
-    const mayBeRetried = form.kind !== 'delayed' && queue.manualRetries?.includes(timestamp)
-    const defaults = { id: jobId(origin), mayContinue: mayBeRetried ? 'failed' : undefined } as const
-    visit({ ...defaults, ...form, origin, contents, attempts: retry?.attempts ?? 0 }, { key, value, headers })
+    const lineage = form.kind === 'failed' ? form.lineage : readLineage({ ...form.origin, headers: all })
+    // A worker cannot distinguish a new job from one that an older client retried by hand.
+    const mayBeOlder = form.kind !== 'delayed' && (!lineage || queue.manualRetries?.includes(lineage.addedMs) === true)
+    const attempts = retry?.attempts ?? 0
+    visit({ id: jobId(origin), mayBeOlder, ...form, origin, lineage, attempts }, { key, value, headers })
   }
 
   for (const selection of queue.jobs) await visitJobs(queue, selection, add)
@@ -101,16 +110,17 @@ async function visitJobs(queue: SavedQueue, selection: Selection, add: Add): Pro
       const atTime = stateAtTime({ isKept, isPending: !isAcknowledged(position, offset) })
       const isOpen = offset >= later.startOffset && !isAcknowledged(laterPosition, offset)
       const form = { origin: { partition, offset, timestamp }, atTime, isOpen }
-      const wasDelayed = unsaved !== undefined && headers.some((header) => header.key === DELIVER_AT_HEADER)
+      const lineage = readLineage({ ...form.origin, headers })
       const wasRetried = manualRetries && (manualRetries.producerIds?.has(batch.producerId) ?? batch.isTransactional)
-      const mayContinue = wasDelayed ? 'delayed' : wasRetried ? 'failed' : undefined
-      add(readRetryState(headers) ? { ...form, kind: 'retry' } : { ...form, kind: 'first', mayContinue }, record)
+      if (readRetryState(headers)) add({ ...form, kind: 'retry' }, record)
+      else if (lineage === undefined) add({ ...form, kind: 'first', mayBeOlder: unsaved !== undefined }, record)
+      else if (lineage.manualRetries > 0) add({ ...form, kind: 'first' }, record)
+      else add({ ...form, kind: 'first', mayBeOlder: wasRetried === true }, record)
     } else if (value !== null && key?.readInt16BE(2) === ExtensionValue.HELD_RECORDS) {
       const groupHash = hashHeld(value)
       const form = {
         atTime: pending.has(offset) ? 'pending' : stateAtTime({ isKept, isPending: false }),
-        isOpen: offset >= later.startOffset && open.has(offset),
-        dueMs: Number(value.readBigInt64BE(HELD.dueMs))
+        isOpen: offset >= later.startOffset && open.has(offset)
       }
       for (const held of decodeRecords(new RecordBatch(value, HELD.records), ANY_SIZE)) {
         const kind = readRetryState(held.headers) ? 'backoff' : 'delayed'
@@ -167,7 +177,8 @@ async function visitFailed({ archive, failed }: SavedQueue, add: Add): Promise<v
       )
       const origin: JobOrigin = { partition, offset, timestamp }
       const atTime = stateAtTime({ isKept: record.offset < selection.keptBelow(batch), isPending: pending.has(id) })
-      add({ kind: 'failed', id, origin, atTime, isOpen: open.has(id) }, { ...record, headers })
+      const lineage = parseLineage(readReport(LINEAGE_REPORT_HEADER), timestamp)
+      add({ kind: 'failed', id, origin, lineage, atTime, isOpen: open.has(id) }, { ...record, headers })
     })
   }
 }

@@ -62,7 +62,7 @@ export async function recoverJobs(context: Context & { archive: Archive }, scan:
     laterPositions: (await readLaterPositions(archive, manifest, topic)).filter(isOwn),
     manualRetries: hasUnsaved(failed) ? await readManualRetries(archive, manifest, transactionalId) : undefined
   }
-  const { recovered, undated, superseded, laterCount } = planJobs(await readForms(queue), asOfMs)
+  const { recovered, undated, superseded } = planJobs(await readForms(queue), asOfMs)
 
   for (const { kind, id, attempts, origin } of superseded) {
     const headers = [{ key: RESOLUTION_HEADER, value: Buffer.from(id) }]
@@ -83,7 +83,6 @@ export async function recoverJobs(context: Context & { archive: Archive }, scan:
   const backup = manifest.number
   if (recovered.length > 0) findings.push({ code: 'JOBS_RECOVERED', topic, count: recovered.length })
   if (undated.length > 0) findings.push({ code: 'JOBS_UNDATED', topic, count: undated.length })
-  if (laterCount > 0) findings.push({ code: 'JOBS_OMITTED', topic, count: laterCount, backup })
   if (failed.isIncomplete) findings.push({ code: 'JOBS_UNCHECKED', topic, failedTopic, backup })
 }
 
@@ -148,18 +147,19 @@ async function readLaterPositions(archive: Archive, manifest: Manifest, topic: s
   return [...replayed, ...manifest.sharePositions]
 }
 
-/** Omits the jobs that have only their first record and resemble no other job, so that a backlog needs no memory. */
+/** Omits the jobs that have only their first record, so that a backlog needs no memory. */
 async function readForms(queue: SavedQueue): Promise<JobForm[]> {
-  const isOrdinary = ({ kind, mayContinue }: JobForm) => kind === 'first' && mayContinue === undefined
+  const isOrdinary = ({ id, kind, lineage, mayBeOlder }: JobForm) =>
+    kind === 'first' && (lineage?.id ?? id) === id && !mayBeOlder
   const forms: JobForm[] = []
   await visitJobForms(queue, (form) => {
     if (!isOrdinary(form)) forms.push(form)
   })
   if (forms.length === 0) return forms
 
-  const related = new Set(forms.flatMap(({ id, contents, mayContinue }) => (mayContinue ? [id, contents] : id)))
+  const related = new Set(forms.flatMap(({ id, lineage }) => [id, lineage?.id ?? id]))
   await visitJobForms({ ...queue, failed: [], parked: [] }, (form) => {
-    if (isOrdinary(form) && (related.has(form.id) || related.has(form.contents))) forms.push(form)
+    if (isOrdinary(form) && related.has(form.id)) forms.push(form)
   })
   return forms
 }
