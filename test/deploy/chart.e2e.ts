@@ -61,6 +61,9 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
       'global.storageClass',
       'shared.secretName'
     ])
+    for (const aliased of ['auth.secretName=a,sasl.secretName=a', 'persistence.size=7Gi,storage.size=7Gi'])
+      assert.doesNotMatch(render(aliased), /has no effect/)
+    assert.throws(() => render('auth.secretName=a,sasl.secretName=b'), /has no effect/)
   })
 
   test('draws no conclusion from the tag of a pinned image', () => {

@@ -29,6 +29,9 @@ keys: [auth, authentication, authorization, authorizer, existingsecret, networkp
 {{- /* A key that holds a YAML anchor takes effect through its aliases. */ -}}
 {{- range $key, $value := $values -}}
   {{- $isAliased := and (has (kindOf $value) (list "map" "slice")) (contains (toJson $value) (toJson $.Values.apply.resources)) -}}
+  {{- range list $.Values.sasl $.Values.tls $.Values.storage -}}
+    {{- $isAliased = or $isAliased (and $value (kindIs "map" $value) (kindIs "map" .) (deepEqual . (mergeOverwrite (deepCopy .) $value))) -}}
+  {{- end -}}
   {{- if or (hasPrefix "x-" $key) (and $isAliased (not (hasKey $known $key))) }}{{ $values = omit $values $key }}{{ end -}}
 {{- end -}}
 {{- include "odradek.findUnknown" (dict "values" $values "known" $known "path" "" "found" $found) -}}
