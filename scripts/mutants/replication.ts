@@ -1,6 +1,22 @@
 import type { MutantsBySimulation } from './mutant.ts'
 
 export const replicationMutants: MutantsBySimulation = {
+  'test/cluster/liveness/liveness.sim.ts': [
+    {
+      name: 'liveness: a broker keeps waiting for a fenced peer',
+      breaks: 'X3',
+      file: 'packages/broker/src/cluster/broker-peers.ts',
+      edits: [['imageListeners?.add(this.#closeOutdated)', '']],
+      killedBy: { file: 'test/cluster/liveness/liveness.sim.ts', title: 'a vanished host' }
+    },
+    {
+      name: 'liveness: a cut-off broker keeps its clients',
+      breaks: 'X3',
+      file: 'packages/broker/src/lifecycle/isolation-rules.ts',
+      edits: [['facts.isolatedMs < REDIRECT_AFTER_MS', 'true']],
+      killedBy: { file: 'test/cluster/liveness/liveness.sim.ts', title: 'a broken link to the controller' }
+    }
+  ],
   'test/cluster/replication.sim.ts': [
     {
       name: 'the high watermark does not wait for followers',

@@ -68,6 +68,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/testkit/test/simulation/broker.sim.ts',
   'test/cluster/copies/unnoticed-damage.sim.ts',
   'test/cluster/disks.sim.ts',
+  'test/cluster/liveness/targets.sim.ts',
   'test/cluster/tiered/tiered-lost-copies.sim.ts',
   'test/cluster/tiered/tiered-replay.sim.ts',
   'test/cluster/tiered/tiered-wrong-store.sim.ts',

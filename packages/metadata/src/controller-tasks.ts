@@ -17,6 +17,8 @@ export interface ControllerTasksOptions {
   readonly config: BrokerConfig
   readonly sessions: BrokerSessions
   propose(handle: (state: ControllerState) => ControllerOutcome<unknown>): void
+  /** Called after a broker was fenced because its session expired. */
+  onExpired?(brokerId: number): void
 }
 
 /** The pause between two batches of elections. */
@@ -88,7 +90,13 @@ export class ControllerTasks {
     const next = sessions.nextExpiryMs
     if (next === undefined) return
     this.#once('fence', Math.max(next - world.clock.monotonicMs(), 1), () => {
-      propose(fenceStaleBroker)
+      let fencedId: number | undefined
+      propose((state) => {
+        const outcome = fenceStaleBroker(state)
+        if ('records' in outcome && outcome.records.length > 0) fencedId = outcome.response.brokerId
+        return outcome
+      })
+      if (fencedId !== undefined) this.#options.onExpired?.(fencedId)
       this.#scheduleFencing()
     })
   }

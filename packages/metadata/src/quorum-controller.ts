@@ -31,6 +31,7 @@ import { dynamicQuorumRecords } from './controller/dynamic-quorum.ts'
 import { HealingLoop } from './controller/healing/healing-loop.ts'
 import { RecoveryLog } from './controller/recovery-log.ts'
 import { UncleanRecovery } from './controller/unclean-recovery.ts'
+import { shouldHandOver } from './controller/unreachable-hosts.ts'
 import { ControllerTasks } from './controller-tasks.ts'
 import { DecisionLog } from './events/decision-log.ts'
 import { supportedFeatures } from './features.ts'
@@ -133,6 +134,7 @@ export class QuorumController {
       world,
       config,
       sessions: this.#sessions,
+      onExpired: (brokerId) => void this.#onSessionExpired(brokerId),
       propose: (handle) => this.#propose(handle)
     })
   }
@@ -190,6 +192,15 @@ export class QuorumController {
     this.processes.check(request.brokerId)
     this.hosts.onHeartbeat(request.brokerId)
     this.#healing?.healer.onHeartbeat(this.#state(), request)
+  }
+
+  async #onSessionExpired(brokerId: number): Promise<void> {
+    const { world, quorum } = this.#options
+    if (!shouldHandOver(this.#state(), brokerId)) return
+    const refusal = await this.#committed(quorum.logEndOffset - 1, this.#controllerOptions.brokerSessionTimeoutMs)
+    if (refusal !== undefined || !this.#isActive) return
+    world.logger.log('INFO', LOGGER, 'This controller resigns, because another voter may reach the fenced brokers')
+    quorum.handOver()
   }
 
   #refuse<K extends ControllerApi>(api: K, request: ControllerRequest<K>, refusal: ApiError): ControllerResponse<K> {

@@ -28,6 +28,7 @@ export type QuorumMember = Pick<
   | 'append'
   | 'kraftVersionObstacle'
   | 'upgradeKRaftVersion'
+  | 'handOver'
   | 'resign'
   | 'whenPersisted'
 >

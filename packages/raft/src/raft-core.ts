@@ -205,6 +205,9 @@ export class RaftCore {
       case 'start':
         this.#start()
         break
+      case 'handOver':
+        if (this.#role.name === 'leader') this.#stepDown(this.#role.leadership)
+        break
       case 'resign':
         this.#leave()
         break

@@ -139,6 +139,8 @@ export type RaftEvent =
   | { readonly type: 'membershipChanged'; readonly entry: MembershipEntry }
   /** From now on, this node uses these endpoints instead of its advertised endpoints. */
   | { readonly type: 'endpointsChanged'; readonly endpoints: readonly VoterEndpoint[] }
+  /** A leader lets another voter take over, and stays in the quorum. */
+  | { readonly type: 'handOver' }
   /** This node leaves: it resigns as leader and never becomes a candidate. */
   | { readonly type: 'resign' }
   | VoteRequested

@@ -379,6 +379,11 @@ export class RaftNode {
     this.#changes.upgrade(kraftVersion)
   }
 
+  /** Lets another voter lead. */
+  handOver(): void {
+    if (!this.#isLeaving) this.#step({ type: 'handOver' })
+  }
+
   /**
    * Resigns and leaves the quorum permanently: the other voters are informed, so that one of them leads immediately.
    */

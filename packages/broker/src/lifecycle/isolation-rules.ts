@@ -36,8 +36,8 @@ export interface LinkFacts {
   /** How long this broker has heard the current controller without interruption. */
   readonly connectedMs: number
   readonly peers: readonly PeerSilence[]
-  /** The brokers that should have fetched from this one throughout the last session timeout. */
-  expectedFollowers(): readonly number[]
+  /** The brokers whose fetches this one needs to commit records, in partitions that it has led for a whole session. */
+  neededFollowers(): ReadonlySet<number>
 }
 
 /** The time that the fencing of a broker gets to reach the others. */
@@ -46,18 +46,31 @@ const TURN_MS = 1200
 /**
  * Returns the brokers because of which this one should ask to be fenced. The controller would have fenced a dead or
  * paused peer within a session, so longer silence from an active peer means a broken link. Both ends see that, and only
- * one should leave, so they take turns: a leader without any follower, then the higher id, then the lower id.
+ * one should leave, so they take turns: one with several broken links, then the higher id, then the lower id.
  */
 export function findBrokenLinks(facts: LinkFacts): readonly number[] {
   const { nodeId, peers, connectedMs, sessionTimeoutMs } = facts
   const isDue = (silenceMs: number, turn: number): boolean =>
     Math.min(silenceMs, connectedMs) >= sessionTimeoutMs + turn * TURN_MS
 
-  if (peers.every(({ asFollowerMs }) => isDue(asFollowerMs, 0.5))) {
-    const followers = facts.expectedFollowers()
-    if (followers.length > 1) return followers
+  const silent = peers.filter(({ asFollowerMs }) => isDue(asFollowerMs, 0.5))
+  if (silent.length > 1) {
+    const followers = facts.neededFollowers()
+    const broken = silent.filter(({ id, asLeaderMs }) => followers.has(id) || isDue(asLeaderMs, 0.5))
+    if (broken.length > 1) return broken.map(({ id }) => id)
   }
   return peers
     .filter(({ id, asFollowerMs, asLeaderMs }) => isDue(Math.min(asFollowerMs, asLeaderMs), nodeId > id ? 1.5 : 2.5))
     .map(({ id }) => id)
+}
+
+/** A healthy node fetches the metadata log three times in this time. */
+const CONTACT_MS = 1500
+
+/** The nodes that the controller hears, from DescribeQuorum. The newest timestamp stands for the controller's clock. */
+export function findQuorumContacts(nodes: readonly { replicaId: number; lastFetchTimestamp: number }[]): number[] {
+  const nowMs = Math.max(...nodes.map(({ lastFetchTimestamp }) => lastFetchTimestamp))
+  return nodes
+    .filter(({ lastFetchTimestamp }) => nowMs - lastFetchTimestamp < CONTACT_MS)
+    .map(({ replicaId }) => replicaId)
 }

@@ -6,8 +6,9 @@
 // another broker, and serves the clients that come back.
 //
 // Silence is counted in checks, so a pause of this process counts as one check.
+import { METADATA_TOPIC } from '@odradek/base'
 import { isActive, type MetadataNode } from '@odradek/metadata'
-import { ApiKey, type ProduceRequest } from '@odradek/protocol'
+import { ApiKey, DescribeQuorumRequest, DescribeQuorumResponse, type ProduceRequest } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { offlineReplicas } from '../cluster/endpoints.ts'
@@ -16,11 +17,11 @@ import type { Partition } from '../replica/partition.ts'
 import type { ReplicaFetchers } from '../replica/replica-fetchers.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { RequestContext } from '../request/handler.ts'
-import { decideRedirect, findBrokenLinks, type Redirect } from './isolation-rules.ts'
+import { decideRedirect, findBrokenLinks, findQuorumContacts, type Redirect } from './isolation-rules.ts'
 
 interface IsolationOptions {
   readonly cluster: ClusterView
-  readonly metadata: Pick<MetadataNode, 'isIsolated' | 'membership' | 'leaderEpoch'>
+  readonly metadata: Pick<MetadataNode, 'isIsolated' | 'membership' | 'leaderEpoch' | 'askQuorumLeader'>
   readonly replicas: ReplicaManager
   readonly fetchers: Pick<ReplicaFetchers, 'all'>
   readonly onWantsFence: () => void
@@ -44,6 +45,9 @@ export class Isolation {
   #controllerEpoch = -1
   #redirect: Redirect = 'nothing'
   #wantsFence = false
+  /** The nodes that the controller has just heard from. Each check consumes the response to the previous one. */
+  #quorumContacts: readonly number[] = []
+  #isAsking = false
   #timer: TimerHandle | undefined
   #isClosed = false
 
@@ -184,24 +188,49 @@ export class Isolation {
         asFollowerMs: this.#overdueMs(silenceMs),
         asLeaderMs: this.#overdueMs(waitedMs.get(id) ?? 0)
       })),
-      expectedFollowers: () => {
-        const led = [...replicas.partitions()].filter(
-          (each) => each.isLeader && each.leaderEpochAgeMs > sessionTimeoutMs
+      neededFollowers: () => {
+        const blocked = [...replicas.partitions()].filter(
+          (each) => this.#isBlocked(each) && each.leaderEpochAgeMs > sessionTimeoutMs
         )
-        return [...new Set(led.flatMap((partition) => this.#otherReplicas(partition).online))]
+        return new Set(blocked.flatMap((each) => (each.isUnderMinIsr ? this.#otherReplicas(each).online : each.isr)))
       }
     })
 
-    const wantedFence = this.#wantsFence
-    this.#wantsFence = unreachable.length > 0 && [...replicas.partitions()].every((each) => this.#canLeave(each))
-    if (!this.#wantsFence || wantedFence) return
+    const shouldLeave =
+      unreachable.length > 0 && [...replicas.partitions()].every((each) => this.#canLeave(each, unreachable))
+    const areAlive = unreachable.every((id) => this.#quorumContacts.includes(id))
+    this.#quorumContacts = []
+    this.#wantsFence &&= shouldLeave
+    if (!shouldLeave || this.#wantsFence) return
+    if (!areAlive) {
+      if (!this.#isAsking) void this.#askQuorumContacts()
+      return
+    }
+
+    this.#wantsFence = true
     const message = `Broker ${nodeId} cannot replicate with broker ${unreachable.join(' or ')}, which the controller still reaches. It asks to be fenced so that other brokers take over. Check the network between the brokers.`
     world.logger.log('WARN', LOGGER, message)
     onWantsFence()
   }
 
+  /** The controller may have a longer session timeout than this broker, so an unfenced peer may still be dead. */
+  async #askQuorumContacts(): Promise<void> {
+    const codecs = { request: DescribeQuorumRequest, response: DescribeQuorumResponse }
+    const request = DescribeQuorumRequest.create({
+      topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]
+    })
+    this.#isAsking = true
+    const { topics } = await this.#options.metadata.askQuorumLeader(codecs, request, { apiVersion: 1 })
+    this.#isAsking = false
+    const quorum = topics.at(0)?.partitions.at(0)
+    this.#quorumContacts =
+      quorum === undefined ? [] : findQuorumContacts([...quorum.currentVoters, ...quorum.observers])
+  }
+
   /** Whether the partition stays writable without this broker, and keeps every acknowledged record. */
-  #canLeave(partition: Partition): boolean {
+  #canLeave(partition: Partition, unreachable: readonly number[]): boolean {
+    // That leader has lost other followers too, so it is the one that must leave.
+    if (partition.isUnderMinIsr && unreachable.includes(partition.leaderId)) return false
     const { online, hasSuccessor } = this.#otherReplicas(partition)
     return hasSuccessor && online.length >= partition.effectiveMinIsr && !partition.hasUnreplicatedAcks
   }

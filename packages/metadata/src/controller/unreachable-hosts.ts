@@ -50,6 +50,20 @@ export function keepsMinIsr(view: LeadershipView, brokerIds: readonly number[]):
   )
 }
 
+/**
+ * Whether another voter should lead after this broker's session has expired. If a partition has lost several replicas
+ * and cannot be written, the fault may be in this controller's links. A successor finds dead brokers already fenced, so
+ * it does not hand over again.
+ */
+export function shouldHandOver(state: ControllerState, expiredId: number): boolean {
+  if (state.voters.length < 3) return false
+  const isFenced = (id: number): boolean => state.image.brokers.get(id)?.fenced === true
+  return partitionsWhere(
+    state.image,
+    ({ replicas }) => replicas.includes(expiredId) && replicas.filter(isFenced).length > 1
+  ).some((at) => at.partition.isr.length < partitionChange(state, at).minIsr)
+}
+
 /** The process may still be running, so it keeps its session, and no other process can register with its id. */
 export function fenceUnreachableBroker(
   state: ControllerState,
