@@ -80,7 +80,9 @@ async function visitRecords(
   const committed = new Selection(log, new Commits(Infinity))
   for (const piece of log.pieces) {
     if (log.unsaved?.endOffset === piece.startOffset) committed.interrupt(log.unsaved.startOffset)
-    for await (const batches of archive.borrow(piece)) for (const batch of batches) committed.add(batch)
+    for await (const batches of archive.borrow(piece)) {
+      for (const batch of batches) committed.add(batch)
+    }
   }
   Selection.settle([committed])
 
