@@ -149,6 +149,8 @@ export type {
 export { KafkaError, PartialFailureError } from './errors.ts'
 export { PermanentError } from './failures/failures.ts'
 export type { TopicConfigs } from './generated/options.ts'
+export type { Health, HealthOptions } from './health/health-monitor.ts'
+export type { UnfinishedWork } from './health/work-tracker.ts'
 export { type AdminOptions, Kafka, type KafkaOptions } from './kafka.ts'
 export type { LogMethods } from './logging.ts'
 export type { ApplicationMetric, ClientMetric, MetricsSnapshot } from './metrics/client-metrics.ts'

@@ -25,9 +25,10 @@ import {
   TransactionalWork
 } from './consumer/run/transactional-work.ts'
 import { createDeadLetterSender, type DeadLetterSender } from './failures/copies.ts'
+import { type Health, HealthMonitor, type HealthOptions } from './health/health-monitor.ts'
 import type { LogMethods } from './logging.ts'
 import type { FindBrokers } from './network/bootstrap.ts'
-import { Cluster } from './network/cluster.ts'
+import { Cluster, type ClusterOptions, probeCluster } from './network/cluster.ts'
 import { type ClusterIdentity, clusterOptions, type NetworkSettings } from './network/cluster-options.ts'
 import { KnownGeneration } from './network/generation.ts'
 import { SHUTDOWN_TIMEOUT_MS, workBudgetMs } from './network/shutdown-deadline.ts'
@@ -113,6 +114,8 @@ export class Kafka implements AsyncDisposable {
   readonly #clients = new Set<Closeable>()
   readonly #works = new WeakMap<object, TransactionalWork<unknown, unknown>>()
   #queues: QueuePool | undefined
+  readonly #health: HealthMonitor
+  #isClosed = false
   #made = 0
 
   /** Throws INVALID_CONFIG for unknown settings (with a suggestion) and for invalid values. */
@@ -125,6 +128,7 @@ export class Kafka implements AsyncDisposable {
     this.#brokers = String(resolved.settings['bootstrap.servers'])
     const given = worldOf({ world, logger: logger ?? undefined })
     this.#world = socketFactory ? withSocketFactory(given, socketFactory) : given
+    this.#health = new HealthMonitor(this.#world)
     this.#socketFactory = socketFactory
     this.#findBrokers = findBrokers
     warnOfSecurityNames(this.#security, given.logger)
@@ -194,7 +198,31 @@ export class Kafka implements AsyncDisposable {
     return new Queue(queueLayout(name), this.#queues, options)
   }
 
+  /**
+   * Reports whether the application is stalled (for a liveness probe) and whether the cluster is reachable (for a
+   * readiness probe). It returns immediately. If no broker has responded for 5 s, it also checks the cluster in the
+   * background, and a later call reports the result.
+   */
+  health(options: HealthOptions = {}): Health {
+    requireNames('health()', options, { stalledAfterMs: true })
+    const { stalledAfterMs } = options
+    if (stalledAfterMs !== undefined && !(stalledAfterMs > 0))
+      throw invalidConfig(`stalledAfterMs must be a positive number of milliseconds, but is ${stalledAfterMs}`)
+
+    const probe = (signal: AbortSignal): Promise<void> => {
+      const { settings, given } = this.resolve<AdminSettings>('health check', adminConfigDefinitions, {})
+      return probeCluster(this.#clusterOptions(settings, { given, kind: 'admin-client', clientId: 'health' }), signal)
+    }
+    return this.#health.health(options, this.#isClosed ? undefined : probe)
+  }
+
   #cluster(settings: NetworkSettings & TelemetrySettings, identity: ClusterIdentity): Cluster {
+    const cluster = new Cluster(this.#clusterOptions(settings, identity))
+    startTelemetry(cluster, settings)
+    return cluster
+  }
+
+  #clusterOptions(settings: NetworkSettings, identity: ClusterIdentity): ClusterOptions {
     const options = clusterOptions(this.#world, settings, { ...this.#security, ...identity, kafka: this })
     if (this.#socketFactory && options.security?.tls)
       throw invalidConfig(
@@ -203,14 +231,13 @@ export class Kafka implements AsyncDisposable {
 
     // A client with its own bootstrap addresses may connect to another cluster, so it does not share the generation.
     const generation = String(options.brokers) === this.#brokers ? this.#generation : undefined
-    const cluster = new Cluster({
+    return {
       ...options,
       findBrokers: this.#findBrokers,
       generation,
-      silentAddresses: this.#silentAddresses
-    })
-    startTelemetry(cluster, settings)
-    return cluster
+      silentAddresses: this.#silentAddresses,
+      health: this.#health
+    }
   }
 
   /**
@@ -281,6 +308,8 @@ export class Kafka implements AsyncDisposable {
       [...this.#clients].map((client) => (client instanceof Producer ? client.close(limit) : client.close()))
     )
     this.#clients.clear()
+    this.#isClosed = true
+    this.#health.cancelProbe()
   }
 
   /** Closes a consumer after its running `transaction` has finished. Both share one timeout. */

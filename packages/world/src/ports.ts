@@ -14,6 +14,8 @@ export interface Clock {
 export interface TimerHandle {
   /** Cancels the callback. Can be called twice. */
   cancel(): void
+  /** Lets the process exit while the timer is pending. Simulated timers do not have it. */
+  unref?(): void
 }
 
 export interface Timers {

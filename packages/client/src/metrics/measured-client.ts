@@ -1,14 +1,26 @@
 // The base class of all clients. It provides their metrics, and the id under which those are pushed to brokers.
+import { assert } from '@odradek/base'
+import type { WorkTracker } from '../health/work-tracker.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { clientInstanceId } from '../telemetry/instance-id.ts'
 import type { CallOptions } from '../types.ts'
 import type { ApplicationMetric, MetricsSnapshot } from './client-metrics.ts'
+
+const trackers = new WeakMap<object, WorkTracker>()
+
+/** Returns the tracker of a client's unfinished application work. */
+export function workTracker(client: Pick<MeasuredClient, 'metrics'>): WorkTracker {
+  const tracker = trackers.get(client)
+  assert(tracker !== undefined, 'every client has a work tracker')
+  return tracker
+}
 
 export abstract class MeasuredClient {
   readonly #cluster: Cluster
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster
+    trackers.set(this, cluster.work)
   }
 
   /**

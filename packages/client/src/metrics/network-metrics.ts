@@ -1,5 +1,6 @@
 // The connection and request metrics that every client has (`producer-metrics`, `producer-node-metrics`, …), and the
 // connection events for node:diagnostics_channel.
+import { ApiKey } from '@odradek/protocol'
 import type { ClientConnection, ConnectionObserver } from '@odradek/transport'
 import { publish } from '../diagnostics.ts'
 import type { ClientMetrics } from './client-metrics.ts'
@@ -7,6 +8,8 @@ import type { Sensor } from './sensor.ts'
 
 /** Called for each response of an API. */
 export type ResponseListener = (latencyMs: number, bytes: number, throttleTimeMs: number) => void
+
+const SETUP_APIS: ReadonlySet<number> = new Set([ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE])
 
 export class NetworkMetrics {
   readonly #metrics: ClientMetrics
@@ -23,6 +26,8 @@ export class NetworkMetrics {
   readonly #listeners = new Map<string, ResponseListener>()
   /** Called with each connection that opens. */
   onOpen: ((connection: ClientConnection) => void) | undefined
+  /** Called for each response that is not part of a connection's setup. */
+  onServed: (() => void) | undefined
   #count = 0
 
   /** `kafka` is the object that created the client. Listeners of events use it to tell clients apart. */
@@ -91,6 +96,7 @@ export class NetworkMetrics {
         this.#received.record(bytes)
         node?.received.record(bytes)
         node?.latency.record(latencyMs)
+        if (!SETUP_APIS.has(apiKey)) this.onServed?.()
         this.#listeners.get(api)?.(latencyMs, bytes, throttleTimeMs)
         publish('network:response', () => {
           const request = { api, apiKey, apiVersion, correlationId }

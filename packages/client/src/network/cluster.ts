@@ -3,12 +3,15 @@
 // Connections are opened lazily, and every wait is bounded by a deadline or a signal. Data from brokers is validated
 // (metadata.ts, client-connection.ts). `call` retries transient errors, and throws a KafkaError. Hot paths use the
 // synchronous `findLeader` and `peek`, and send on the connection directly.
-import type { Uuid } from '@odradek/base'
+import { formatAddress, type Uuid } from '@odradek/base'
 import { ErrorCode, type Input, type MessageCodec } from '@odradek/protocol'
 import type { ClientConnection, ClientSecurity, SendOptions } from '@odradek/transport'
 import type { SocketBuffers, TimerHandle, World } from '@odradek/world'
 import { publish } from '../diagnostics.ts'
 import { closedError, KafkaError } from '../errors.ts'
+import { HealthMonitor } from '../health/health-monitor.ts'
+import { WorkTracker } from '../health/work-tracker.ts'
+import { toLogger } from '../logging.ts'
 import { ClientMetrics } from '../metrics/client-metrics.ts'
 import { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { SensorOptions } from '../metrics/sensor.ts'
@@ -38,6 +41,8 @@ export interface ClusterOptions {
   readonly generation?: KnownGeneration
   /** Shared too, so that only the first client waits for a bootstrap address whose host is down. */
   readonly silentAddresses?: Set<string>
+  /** Shared too, because one client's callback may be waiting for another client's call. */
+  readonly health?: HealthMonitor
   readonly findBrokers?: FindBrokers
   /** client.dns.lookup=resolve_canonical_bootstrap_servers_only */
   readonly usesCanonicalNames?: boolean
@@ -117,6 +122,19 @@ const metadataErrors: ReadonlySet<number> = new Set([ErrorCode.NOT_CONTROLLER, E
 /** The errors of controllers that no longer lead the quorum. */
 const leaderErrors: ReadonlySet<number> = new Set([ErrorCode.NOT_LEADER_OR_FOLLOWER])
 
+const PROBE_TIMEOUT_MS = 5_000
+
+/** Requests metadata on a temporary connection, which no long request can block. It logs nothing. */
+export async function probeCluster(options: ClusterOptions, signal: AbortSignal): Promise<void> {
+  const world = { ...options.world, logger: toLogger({}) }
+  const cluster = new Cluster({ ...options, world, health: undefined, kafka: undefined })
+  try {
+    await cluster.metadata([], { signal, timeoutMs: PROBE_TIMEOUT_MS })
+  } finally {
+    cluster.close({ isOverdue: true })
+  }
+}
+
 export class Cluster {
   readonly world: World
   readonly backoff: Backoff
@@ -127,6 +145,7 @@ export class Cluster {
   readonly retries: number
   readonly metrics: ClientMetrics
   readonly networkMetrics: NetworkMetrics
+  readonly work: WorkTracker
   /** The id for KIP-714, after a broker has assigned it. */
   clientInstanceId: Uuid | undefined
   /** Requests the id, once for all callers. Set while metrics are pushed. */
@@ -135,6 +154,10 @@ export class Cluster {
   onClosing: ((connection: ClientConnection | undefined) => void) | undefined
   /** Returns a function that tells whether a topic is in use and must not be forgotten. */
   topicHolder: () => (name: string) => boolean = () => () => false
+  readonly #options: ClusterOptions
+  readonly #health: HealthMonitor
+  /** The running calls, oldest first. */
+  readonly #calls = new Set<{ readonly startMs: number }>()
   readonly #metadataMaxAgeMs: number
   readonly #topicIdleMs: number
   readonly #bootstrap: readonly Endpoint[]
@@ -183,6 +206,9 @@ export class Cluster {
       now
     })
     this.networkMetrics = new NetworkMetrics(this.metrics, options.kafka)
+    this.#options = options
+    this.#health = options.health ?? new HealthMonitor(world)
+    this.work = this.#trackWork()
 
     const checksCluster = (options.checksCluster ?? true) && (options.rebootstraps ?? true) && !this.usesControllers
     this.#connectionOptions = { clientId, security, requestTimeoutMs, idleMs, inFlightMax, socketBuffers }
@@ -227,6 +253,27 @@ export class Cluster {
       probe: (witness, topics) => this.#loader.probe(witness, { ...nothing, names: new Set(topics) }),
       onReplaced: (brokers, metadata, witness) => this.#onReplaced(brokers, metadata, witness)
     })
+  }
+
+  #trackWork(): WorkTracker {
+    const { metrics } = this
+    const work = new WorkTracker(this.world, metrics.clientId, this.#health)
+    metrics.gauge(`${metrics.kind}-metrics`, 'oldest-work-age-ms', () => work.unfinished().at(0)?.ageMs ?? 0)
+    this.networkMetrics.onServed = () => this.#health.onResponse()
+    this.#health.add(this)
+    return work
+  }
+
+  /** The monotonic time at which the oldest running call or send began, or Infinity. */
+  get waitingSinceMs(): number {
+    const [call] = this.#calls
+    return Math.min(call?.startMs ?? Infinity, this.work.oldestSendMs())
+  }
+
+  /** Tries the known brokers too, because the bootstrap brokers may be the only ones that are down. */
+  probe(signal: AbortSignal): Promise<void> {
+    const brokers = new Set([...this.#metadata.nodes.values(), ...this.#bootstrap].map(formatAddress))
+    return probeCluster({ ...this.#options, brokers: [...brokers] }, signal)
   }
 
   /** The currently known metadata, without a request. */
@@ -506,6 +553,8 @@ export class Cluster {
     this.#refreshTimer?.cancel()
     this.#listeners.clear()
     this.#monitor.close()
+    this.work.close()
+    this.#health.remove(this)
     this.#pool.close(isOverdue)
   }
 
@@ -519,10 +568,12 @@ export class Cluster {
     const { world, backoff } = this
     const closing = this.#closing.signal
     const obstacle = (): KafkaError | undefined => this.obstacle
+    const call = { startMs: world.clock.monotonicMs() }
+    this.#calls.add(call)
     return retrying(
       { world, what, timeoutMs: timeoutMs ?? this.apiTimeoutMs, signal, closing, backoff, retries, obstacle },
       attempt
-    )
+    ).finally(() => this.#calls.delete(call))
   }
 
   async #connect(target: Target, signal?: AbortSignal): Promise<ClientConnection> {
@@ -603,6 +654,7 @@ export class Cluster {
 
   #onSilence(): void {
     this.#connectionLog.onSilence()
+    this.#health.onSilence()
     for (const listener of this.#silenceListeners) listener()
   }
 

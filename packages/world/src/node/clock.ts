@@ -23,6 +23,7 @@ class NodeTimer implements TimerHandle {
   #callback: (() => void) | undefined
   #timeout: NodeJS.Timeout | undefined
   #hasWaited = false
+  #isUnreferenced = false
 
   constructor(delayMs: number, callback: () => void) {
     this.#deadline = performance.now() + delayMs
@@ -36,9 +37,15 @@ class NodeTimer implements TimerHandle {
     this.#timeout = undefined
   }
 
+  unref(): void {
+    this.#isUnreferenced = true
+    this.#timeout?.unref()
+  }
+
   #arm(delayMs: number): void {
     if (delayMs === Infinity) return
     this.#timeout = setTimeout(fireTimer, Math.min(Math.ceil(delayMs), MAX_TIMEOUT_MS), this)
+    if (this.#isUnreferenced) this.#timeout.unref()
   }
 
   fire(): void {

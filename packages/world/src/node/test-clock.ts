@@ -159,6 +159,7 @@ class TestTimer implements TimerHandle {
   readonly #callback: () => void
   readonly #pending: Set<TestTimer>
   #handle: TimerHandle | undefined
+  #isUnreferenced = false
 
   constructor({ dueMs, delayMs }: { dueMs: number; delayMs: number }, callback: () => void, pending: Set<TestTimer>) {
     this.dueMs = dueMs
@@ -171,6 +172,12 @@ class TestTimer implements TimerHandle {
   arm(delayMs: number): void {
     this.#handle?.cancel()
     this.#handle = nodeTimers.schedule(delayMs, () => this.fire())
+    if (this.#isUnreferenced) this.unref()
+  }
+
+  unref(): void {
+    this.#isUnreferenced = true
+    this.#handle?.unref?.()
   }
 
   disarm(): void {

@@ -1,0 +1,160 @@
+// The application's unfinished work in one client: running callbacks and unacknowledged records.
+//
+// Work is sampled, so a record costs neither a timer nor a clock read. An item's age counts from the first sample that
+// listed it, and is therefore up to one check interval too low. The tracker only reports: it never ends any work.
+import type { World } from '@odradek/world'
+
+export interface Work {
+  /** For example `handler`, `onAssigned listener` or `unacknowledged record`. */
+  readonly kind: string
+  readonly topic?: string
+  readonly partition?: number
+  readonly offset?: number
+  /** Distinguishes consecutive calls for the same record. */
+  readonly attempt?: number
+}
+
+export interface UnfinishedWork extends Work {
+  readonly clientId: string
+  /** How long the work has been unfinished, to within a second. */
+  readonly ageMs: number
+  /** The part of `ageMs` since the last outage in which no call was waiting for the cluster. */
+  readonly stalledMs: number
+}
+
+/** The part of the HealthMonitor that a tracker uses. */
+export interface Sampler {
+  setActive(tracker: WorkTracker, isActive: boolean): void
+}
+
+/** `slow` means that a call is waiting for the cluster, and `down` that no broker has responded for a while. */
+export type ClusterState = 'up' | 'slow' | 'down'
+
+interface Item {
+  readonly work: Work
+  readonly startMs: number
+  checkedAtMs: number
+  stalledMs: number
+  isAbandoned: boolean
+}
+
+interface Source {
+  readonly list: () => Iterable<Work>
+  items: Map<string, Item>
+}
+
+const LISTED_MAX = 20
+
+export class WorkTracker {
+  readonly #world: World
+  readonly #clientId: string
+  readonly #sampler: Sampler
+  readonly #sources = new Set<Source>()
+  #warnedAtMs = -Infinity
+  #isClosed = false
+  /** max.poll.interval.ms, or its default in a client without that setting. */
+  warnAfterMs = 300_000
+  /** Returns the monotonic time since which a send has been waiting for the cluster, or Infinity. */
+  oldestSendMs: () => number = () => Infinity
+
+  constructor(world: World, clientId: string, sampler: Sampler) {
+    this.#world = world
+    this.#clientId = clientId
+    this.#sampler = sampler
+  }
+
+  /** Samples `list` until the returned function is called. */
+  watch(list: () => Iterable<Work>): () => void {
+    if (this.#isClosed) return () => {}
+    const source = { list, items: new Map() }
+    this.#sources.add(source)
+    this.#sampler.setActive(this, true)
+    return () => {
+      this.#sources.delete(source)
+      this.#sampler.setActive(this, this.#sources.size > 0)
+    }
+  }
+
+  /** Tracks one piece of work until the returned function is called. Hot paths use `watch`. */
+  begin(work: Work): () => void {
+    return this.watch(() => [work])
+  }
+
+  async track<T>(work: Work, callback: () => T): Promise<Awaited<T>> {
+    const end = this.begin(work)
+    try {
+      return await callback()
+    } finally {
+      end()
+    }
+  }
+
+  /** Oldest first. */
+  unfinished(): UnfinishedWork[] {
+    const items = this.#sample()
+    const now = this.#world.clock.monotonicMs()
+    return items.map(({ work, startMs, stalledMs }) => ({
+      ...work,
+      clientId: this.#clientId,
+      ageMs: Math.round(now - startMs),
+      stalledMs: Math.round(stalledMs)
+    }))
+  }
+
+  /** Charges the time since the last check to the application or to the cluster, and warns of old work. */
+  check(cluster: ClusterState): void {
+    const items = this.#sample()
+    const now = this.#world.clock.monotonicMs()
+    for (const item of items) {
+      if (cluster === 'up') item.stalledMs += now - item.checkedAtMs
+      else if (cluster === 'down') item.stalledMs = 0
+      item.checkedAtMs = now
+    }
+
+    const overdue = items.filter(({ startMs }) => now - startMs >= this.warnAfterMs)
+    if (overdue.length === 0 || now - this.#warnedAtMs < this.warnAfterMs) return
+    this.#warnedAtMs = now
+    const advice = cluster === 'up' ? 'Check whether that code hangs' : 'That code may be waiting for the cluster'
+    this.#warn(`${this.#clientId} is still waiting for the application: ${this.#describe(overdue)}. ${advice}`)
+  }
+
+  /** Logs the work that a shutdown no longer waits for. `what` is, for example, "Closing the consumer". */
+  abandon(what: string): void {
+    const items = this.#sample().filter(({ isAbandoned }) => !isAbandoned)
+    for (const item of items) item.isAbandoned = true
+    if (items.length > 0) this.#warn(`${what} abandoned unfinished work of ${this.#clientId}: ${this.#describe(items)}`)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#sources.clear()
+    this.#sampler.setActive(this, false)
+  }
+
+  #sample(): Item[] {
+    const now = this.#world.clock.monotonicMs()
+    for (const source of this.#sources) {
+      const known = source.items
+      source.items = new Map()
+      for (const work of source.list()) {
+        const key = `${work.kind}/${work.topic}/${work.partition}/${work.offset}/${work.attempt}`
+        const item = known.get(key) ?? { work, startMs: now, checkedAtMs: now, stalledMs: 0, isAbandoned: false }
+        source.items.set(key, item)
+      }
+    }
+    return [...this.#sources].flatMap(({ items }) => [...items.values()]).sort((a, b) => a.startMs - b.startMs)
+  }
+
+  #describe(items: readonly Item[]): string {
+    const now = this.#world.clock.monotonicMs()
+    const listed = items.slice(0, LISTED_MAX).map(({ work: { kind, topic, partition, offset }, startMs }) => {
+      const where = topic === undefined ? '' : ` of ${topic}${partition === undefined ? '' : `-${partition}`}`
+      return `${kind}${where}${offset === undefined ? '' : ` at offset ${offset}`} (${Math.round((now - startMs) / 1000)} s)`
+    })
+    return listed.join(', ') + (items.length > LISTED_MAX ? ` and ${items.length - LISTED_MAX} more` : '')
+  }
+
+  #warn(message: string): void {
+    this.#world.logger.log('WARN', 'odradek.client.Health', message)
+  }
+}

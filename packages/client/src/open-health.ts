@@ -1,0 +1,3 @@
+// Lets the packages that build on the client report their callbacks to its health check.
+export type { Work, WorkTracker } from './health/work-tracker.ts'
+export { workTracker } from './metrics/measured-client.ts'
