@@ -6,7 +6,7 @@ import type { SimCluster } from '../sim-cluster.ts'
 import { findRoles, startCluster } from './cluster.ts'
 import { CLIENT_HOST, WORKLOADS, Workload, type WorkloadName } from './workloads.ts'
 
-/** A new leader withholds a partition with unfinished jobs for this long, so that running jobs keep their locks. */
+/** A new leader withholds the jobs of earlier leaders for this long, so that running jobs keep their locks. */
 const RECLAIM_MS = 3000
 /** A workload has resumed once this many consecutive rounds are fast. A single round may just have missed the fault. */
 const STEADY_ROUNDS = 4

@@ -72,7 +72,8 @@ export class SharePartition implements FetchSource {
   lockTimeouts = 0
   readonly workers = new ActiveWorkers()
   readonly #loaded: Promise<void>
-  /** Set during the reclaim period, in which workers acquire no records. */
+  /** During the reclaim period, the first offset of this leader's epoch. Workers acquire no earlier records. */
+  #reservedEnd = 0
   #reclaimTimer: TimerHandle | undefined
   readonly #options: SharePartitionOptions
   readonly #writes = new Set<Promise<unknown>>()
@@ -121,14 +122,14 @@ export class SharePartition implements FetchSource {
 
   /** Like `nextOffset`, but any number of finished records may follow an unfinished one. */
   findNextWorkerOffset(memberId: string): number | undefined {
-    return this.#reclaimTimer === undefined ? this.#findNextOffset(this.#workerLimits(memberId)) : undefined
+    return this.#findNextOffset(this.#workerLimits(memberId))
   }
 
   #workerLimits(memberId: string): Limits {
     const { recordsMax, deliveriesMax } = this.#options.settings()
     const nowMs = this.#options.world.clock.monotonicMs()
     const isWithheld: Limits['isWithheld'] = (offer) => this.workers.isWithheld(offer, memberId, nowMs)
-    return { recordsMax, deliveriesMax, countsOnlyUnfinished: true, isWithheld }
+    return { recordsMax, deliveriesMax, countsOnlyUnfinished: true, isWithheld, reservedEnd: this.#reservedEnd }
   }
 
   #findNextOffset(limits: Limits): number | undefined {
@@ -136,7 +137,7 @@ export class SharePartition implements FetchSource {
     if (records === undefined || this.#isClosed) return undefined
 
     records.skipTo(this.partition.log.logStartOffset)
-    return records.canAcquire(limits) ? records.findNextOffset(limits) : undefined
+    return records.passReserved(limits) && records.canAcquire(limits) ? records.findNextOffset(limits) : undefined
   }
 
   /** The number of offsets before `readableEnd` that wait for a member. */
@@ -192,8 +193,10 @@ export class SharePartition implements FetchSource {
     const epoch = this.#findEpoch(Math.max(startOffset, this.partition.log.logStartOffset))
     if (epoch === undefined || epoch >= this.leaderEpoch) return
 
+    const { leaderEpochs, logEndOffset } = this.partition.log
+    this.#reservedEnd = leaderEpochs.find((entry) => entry.epoch >= this.leaderEpoch)?.startOffset ?? logEndOffset
     this.#reclaimTimer = this.#options.world.timers.schedule(durationMs, () => {
-      this.#reclaimTimer = undefined
+      this.#reservedEnd = 0
       this.wake()
     })
   }

@@ -94,6 +94,8 @@ export interface Limits {
   readonly countsOnlyUnfinished?: boolean
   /** True for an offered record that the fetching member must not get. */
   readonly isWithheld?: (offer: Offer) => boolean
+  /** Records before this offset are reserved for the workers that acquired them from an earlier leader. */
+  readonly reservedEnd?: number
 }
 
 export interface Acknowledgement extends OffsetRange {
@@ -151,7 +153,7 @@ export class SharedRecords {
   }
 
   /** Like `nextOffset`, but skips withheld records. */
-  findNextOffset(limits: Pick<Limits, 'isWithheld'>): number {
+  findNextOffset(limits: Pick<Limits, 'isWithheld' | 'reservedEnd'>): number {
     return this.#spans.find((span) => isFreeFor(span, limits))?.firstOffset ?? this.#endOffset
   }
 
@@ -375,6 +377,16 @@ export class SharedRecords {
   }
 
   // ---- lock requests of workers
+
+  /** Lets deliveries continue behind the reserved records. Returns false if those alone reach `recordsMax`. */
+  passReserved(limits: Limits): boolean {
+    const { reservedEnd = 0 } = limits
+    if (reservedEnd <= this.#endOffset) return true
+    if (reservedEnd - this.#endOffset >= this.#room(limits)) return false
+
+    this.#push(this.#endOffset, reservedEnd - 1, { state: RecordState.AVAILABLE, deliveryCount: 0 })
+    return true
+  }
 
   /** Locks a record that the member acquired from an earlier leader or session, if the record is still available. */
   reclaim(offset: number, lock: Pick<Span, 'memberId' | 'lockEndMs' | 'spareDeliveries'>, limits: Limits): void {
@@ -671,8 +683,10 @@ function isFree({ state, change }: Span): boolean {
   return state === RecordState.AVAILABLE && change === undefined
 }
 
-function isFreeFor(span: Span, { isWithheld }: Pick<Limits, 'isWithheld'>): boolean {
-  return isFree(span) && (span.offer === undefined || isWithheld?.(span.offer) !== true)
+function isFreeFor(span: Span, { isWithheld, reservedEnd = 0 }: Pick<Limits, 'isWithheld' | 'reservedEnd'>): boolean {
+  return (
+    isFree(span) && span.firstOffset >= reservedEnd && (span.offer === undefined || isWithheld?.(span.offer) !== true)
+  )
 }
 
 function isDone({ state, change }: Span): boolean {
