@@ -343,6 +343,11 @@ export class MetadataNode {
     return this.membership.voters.length >= 3 && this.#quorum.quorumSilenceMs >= ISOLATED_MS
   }
 
+  /** True when too few other voters are running to replace this broker. */
+  get isQuorumDown(): boolean {
+    return this.#quorum.isQuorumDown
+  }
+
   get leaderEpoch(): number {
     return this.#quorum.epoch
   }

@@ -17,6 +17,7 @@ export type QuorumMember = Pick<
   | 'lastLeaderContact'
   | 'lastFetchTimes'
   | 'quorumSilenceMs'
+  | 'isQuorumDown'
   | 'leaderEndpoint'
   | 'highWatermark'
   | 'leaderHighWatermark'

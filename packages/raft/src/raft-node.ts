@@ -136,6 +136,8 @@ export class RaftNode {
   /** The last snapshot whose installation has begun. */
   #installed: SnapshotId | undefined
   readonly #peerLog: PeerLog
+  /** The nodes whose host refused the last connection, with the monotonic time. */
+  readonly #refusedAtMs = new Map<number, number>()
   #lastLedMs: number
   #lastLeaderContact: RaftNode['lastLeaderContact']
 
@@ -290,6 +292,14 @@ export class RaftNode {
     const now = this.#world.clock.monotonicMs()
     const asLeader = this.#core.leadership?.quorumSilenceMs(this.membership.voters, now)
     return asLeader ?? now - (this.#lastLeaderContact?.atMs ?? -Infinity)
+  }
+
+  /** True if so many voters have refused connections during this silence that the others cannot form a majority. */
+  get isQuorumDown(): boolean {
+    const sinceMs = this.#world.clock.monotonicMs() - this.quorumSilenceMs
+    const { voters } = this.membership
+    const stopped = voters.filter(({ id }) => (this.#refusedAtMs.get(id) ?? -Infinity) > sinceMs)
+    return stopped.length + (this.#core.isVoter ? 1 : 0) >= voters.length / 2
   }
 
   /** The monotonic time of each node's last fetch in this epoch. Empty unless this node leads. */
@@ -678,7 +688,10 @@ export class RaftNode {
         (error: unknown) => {
           if (!this.#isLeaving) this.#peerLog.onSilent(this.#peerName(to), error, this.leaderlessMs)
           const cause = error instanceof Error ? (error.cause as { code?: unknown } | undefined) : undefined
-          this.#step({ type: 'failed', id, isRefused: cause?.code === 'ECONNREFUSED' })
+          const isRefused = cause?.code === 'ECONNREFUSED'
+          if (isRefused) this.#refusedAtMs.set(to.nodeId, this.#world.clock.monotonicMs())
+          else this.#refusedAtMs.delete(to.nodeId)
+          this.#step({ type: 'failed', id, isRefused })
         }
       )
       .finally(() => {
@@ -691,6 +704,7 @@ export class RaftNode {
   #onResponse(id: number, to: SendEffect['to'], { partition, ...response }: PeerResponse): void {
     const name = this.#peerName(to)
     this.#peerLog.onResponse(name)
+    this.#refusedAtMs.delete(to.nodeId)
     if (response.errorCode === ErrorCode.INVALID_VOTER_KEY && partition === undefined)
       this.#peerLog.onWrongVoter(name, this.membership.kraftVersion)
     const fetched =

@@ -169,3 +169,17 @@ sweepSeeds('a controller that reaches a quorum but too few brokers lets another 
   sim.network.partition(controller.node.name, [standby.node.name, hostOf(4)])
   await sim.complete(open(sim, other.id).producer().send(ORDERS, { value: 'x' }), { maxVirtualMs: 45_000 })
 })
+
+for (const role of ['controller', 'standby'] as const) {
+  sweepSeeds(`the ${role} closes no connection when the other processes have exited`, ONCE, async (sim) => {
+    const cluster = await startCluster(sim, 3)
+    await cluster.settle()
+    const survivor = findRoles(cluster)[role]
+    const client = await connect(sim, survivor.id)
+    for (const broker of cluster.brokers) if (broker !== survivor) broker.node.kill()
+    for (let round = 0; round < 60; round++) {
+      await sim.complete(askMetadata(client))
+      await sim.advance(250)
+    }
+  })
+}

@@ -74,7 +74,7 @@ function handleFetch(
   }
   if (context.isResumed === true) return new Fetch(broker, request, context, scope).finish()
 
-  if (follower !== undefined) broker.isolation?.onFollowerFetch(follower.replicaId)
+  if (follower !== undefined) broker.isolation?.onFollowerFetch(follower.replicaId, request.maxWaitMs)
 
   // A session skips its resting partitions, so it first wakes those that metadata or retention have changed.
   scope.session?.partitions.review({

@@ -4,7 +4,7 @@
 export type Redirect = 'nothing' | 'lookups' | 'everything'
 
 export interface RedirectFacts {
-  /** How long `MetadataNode.isIsolated` has been true. */
+  /** How long `MetadataNode.isIsolated` has been true while the other voters may have had a quorum. */
   readonly isolatedMs: number
   readonly hasOtherBrokers: boolean
   readonly hearsFollower: boolean
@@ -26,8 +26,8 @@ export interface PeerSilence {
   readonly id: number
   /** How long the peer's next fetch from this broker is overdue. */
   readonly asFollowerMs: number
-  /** How long this broker's fetch from the peer is overdue; 0 without such a fetch. */
-  readonly asLeaderMs: number
+  /** How long this broker's fetch from the peer is overdue; undefined without such a fetch. */
+  readonly asLeaderMs: number | undefined
 }
 
 export interface LinkFacts {
@@ -56,11 +56,16 @@ export function findBrokenLinks(facts: LinkFacts): readonly number[] {
   const silent = peers.filter(({ asFollowerMs }) => isDue(asFollowerMs, 0.5))
   if (silent.length > 1) {
     const followers = facts.neededFollowers()
-    const broken = silent.filter(({ id, asLeaderMs }) => followers.has(id) || isDue(asLeaderMs, 0.5))
+    // A follower that answers this broker's fetches has a working link, and waits for its disk or its quota.
+    const broken = silent.filter(({ id, asLeaderMs }) =>
+      asLeaderMs === undefined ? followers.has(id) : isDue(asLeaderMs, 0.5)
+    )
     if (broken.length > 1) return broken.map(({ id }) => id)
   }
   return peers
-    .filter(({ id, asFollowerMs, asLeaderMs }) => isDue(Math.min(asFollowerMs, asLeaderMs), nodeId > id ? 1.5 : 2.5))
+    .filter(({ id, asFollowerMs, asLeaderMs = 0 }) =>
+      isDue(Math.min(asFollowerMs, asLeaderMs), nodeId > id ? 1.5 : 2.5)
+    )
     .map(({ id }) => id)
 }
 

@@ -21,7 +21,10 @@ import { decideRedirect, findBrokenLinks, findQuorumContacts, type Redirect } fr
 
 interface IsolationOptions {
   readonly cluster: ClusterView
-  readonly metadata: Pick<MetadataNode, 'isIsolated' | 'membership' | 'leaderEpoch' | 'askQuorumLeader'>
+  readonly metadata: Pick<
+    MetadataNode,
+    'isIsolated' | 'isQuorumDown' | 'membership' | 'leaderEpoch' | 'askQuorumLeader'
+  >
   readonly replicas: ReplicaManager
   readonly fetchers: Pick<ReplicaFetchers, 'all'>
   readonly onWantsFence: () => void
@@ -36,7 +39,7 @@ const LEASE_MS = 2000
 
 export class Isolation {
   readonly #options: IsolationOptions
-  /** The time since the last fetch of each other active broker. */
+  /** How long the next fetch of each other active broker is overdue; negative while its last one may be waiting. */
   #silenceMs = new Map<number, number>()
   /** The monotonic time at which the lease of each connection began. */
   readonly #leases = new Map<string, number>()
@@ -64,8 +67,8 @@ export class Isolation {
     if (this.#timer === undefined && this.#options.metadata.membership.voters.length >= 3) this.#schedule()
   }
 
-  onFollowerFetch(brokerId: number): void {
-    if (this.#silenceMs.has(brokerId)) this.#silenceMs.set(brokerId, 0)
+  onFollowerFetch(brokerId: number, maxWaitMs: number): void {
+    if (this.#silenceMs.has(brokerId)) this.#silenceMs.set(brokerId, -Math.max(0, maxWaitMs))
   }
 
   /** A consumer that still gets records has no reason to leave. */
@@ -124,10 +127,11 @@ export class Isolation {
 
   #countSilence(): void {
     const { image, nodeId } = this.#options.cluster
-    const { isIsolated, leaderEpoch, membership } = this.#options.metadata
+    const { isIsolated, isQuorumDown, leaderEpoch, membership } = this.#options.metadata
     const peers = [...image.brokers.values()].filter((broker) => broker.id !== nodeId && isActive(broker))
-    this.#silenceMs = new Map(peers.map(({ id }) => [id, (this.#silenceMs.get(id) ?? 0) + CHECK_MS]))
-    this.#isolatedMs = isIsolated ? this.#isolatedMs + CHECK_MS : 0
+    this.#silenceMs = new Map(peers.map(({ id }) => [id, (this.#silenceMs.get(id) ?? -this.#fetchWaitMs) + CHECK_MS]))
+    // Without a quorum, clients have nowhere else to go, and some exit when their last connection closes.
+    this.#isolatedMs = isIsolated && !isQuorumDown ? this.#isolatedMs + CHECK_MS : 0
 
     // A new controller gives every broker a new session.
     const isConnected = !isIsolated && membership.voters.length >= 3 && leaderEpoch === this.#controllerEpoch
@@ -135,12 +139,12 @@ export class Isolation {
     this.#controllerEpoch = leaderEpoch
   }
 
-  #overdueMs(silenceMs: number): number {
-    return Math.max(0, silenceMs - this.#options.cluster.config.get('replica.fetch.wait.max.ms'))
+  get #fetchWaitMs(): number {
+    return this.#options.cluster.config.get('replica.fetch.wait.max.ms')
   }
 
   #isSilent(brokerId: number): boolean {
-    return this.#overdueMs(this.#silenceMs.get(brokerId) ?? 0) >= FOLLOWER_GRACE_MS
+    return (this.#silenceMs.get(brokerId) ?? 0) >= FOLLOWER_GRACE_MS
   }
 
   #missesFollower({ isLeader, isr }: Partition): boolean {
@@ -177,7 +181,10 @@ export class Isolation {
     const { cluster, fetchers, replicas, onWantsFence } = this.#options
     const { nodeId, config, world } = cluster
     const sessionTimeoutMs = config.get('broker.session.timeout.ms')
-    const waitedMs = new Map(fetchers.all().map(({ leaderId, fetcher }) => [Number(leaderId), fetcher.unansweredMs]))
+    const running = fetchers.all().filter(({ fetcher }) => fetcher.size > 0)
+    const overdueMs = new Map(
+      running.map(({ leaderId, fetcher }) => [Number(leaderId), fetcher.unansweredMs - this.#fetchWaitMs])
+    )
     const unreachable = findBrokenLinks({
       nodeId,
       sessionTimeoutMs,
@@ -185,8 +192,8 @@ export class Isolation {
       connectedMs: this.#wantsFence ? Number.POSITIVE_INFINITY : this.#connectedMs,
       peers: Array.from(this.#silenceMs, ([id, silenceMs]) => ({
         id,
-        asFollowerMs: this.#overdueMs(silenceMs),
-        asLeaderMs: this.#overdueMs(waitedMs.get(id) ?? 0)
+        asFollowerMs: silenceMs,
+        asLeaderMs: overdueMs.get(id)
       })),
       neededFollowers: () => {
         const blocked = [...replicas.partitions()].filter(
