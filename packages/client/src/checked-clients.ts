@@ -122,6 +122,7 @@ const consumerCalls: Calls<Consumer> = {
       deadLetter: true,
       onFailure: true,
       listener: true,
+      timeoutMs: true,
       endTimeoutMs: true
     }
   ],

@@ -8,6 +8,7 @@ import { listConsumerGroupOffsets } from '../admin/group-offsets.ts'
 import { publish } from '../diagnostics.ts'
 import { closedError, illegalState, type KafkaError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
+import type { Work } from '../health/work-tracker.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import { CloseCoordinator } from '../network/close-coordinator.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -84,6 +85,12 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #handover: Handover
   readonly #wait: PollWait
   #isPolling = false
+  /** The first record of the last `poll`, until the next poll. */
+  #polled: Work | undefined
+  #pollCount = 0
+  #unwatchPolls: (() => void) | undefined
+  /** The rebalance that the current poll is waiting for. */
+  #groupWork: Promise<void> | undefined
   #isUpdateDue = false
   /**
    * Aborts the next wait for group work. It is reused until then, because creating a signal for each poll is costly.
@@ -104,6 +111,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#wait = new PollWait(cluster.world)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
     this.#closing = new CloseCoordinator(cluster, settings['max.poll.interval.ms'])
+    cluster.work.warnAfterMs = settings['max.poll.interval.ms']
     this.#settings = settings
     this.#deserializers = new TopicDeserializers(settings)
     this.#deadLetters = init.deadLetters
@@ -256,6 +264,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       // Commits stop at the first record of each range until the iteration has passed it. A partition may have several
       // ranges, and the program may leave its loop between them.
       for (const { state, from } of taken) state.unfinished.add(records[from].offset)
+      if (records.length > 0 && this.#subscriber.isAutomatic) this.#watchPoll(records[0])
       return new ConsumerRecords(records, taken, this.#assignment.takeSkipped())
     } finally {
       this.#isPolling = false
@@ -511,6 +520,12 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   // ---- internals
 
+  /** A group member must poll again. Streams and Connect report their own callbacks, which are more specific. */
+  #watchPoll({ topic, partition, offset }: ConsumerRecord<K, V>): void {
+    this.#polled = { kind: 'poll loop', topic, partition, offset, attempt: ++this.#pollCount }
+    this.#unwatchPolls ??= this.#cluster.work.watch(() => (this.#polled ? [this.#polled] : []), { isFallback: true })
+  }
+
   #createHost(): MembershipHost {
     return {
       assigned: () => this.#assignment.list(),
@@ -569,6 +584,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
         this.#handover.drain = drain
       },
       wake: () => this.#wait.wake(),
+      work: this.#cluster.work,
+      abandon: (what) => this.#abandon(what),
       closing: this.#closing,
       isClosing: () => this.#closed !== undefined,
       beginShutdown: (what, timeoutMs) => new ShutdownDeadline(this.#cluster, what, timeoutMs),
@@ -643,10 +660,12 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     signal?.addEventListener('abort', onAbort, { once: true })
 
     try {
+      this.#groupWork = work
       await work
     } catch (error) {
       if (error !== POLL_TIMED_OUT && !this.#cluster.isClosed) throw error
     } finally {
+      this.#groupWork = undefined
       this.#wait.onWake(undefined)
       timer.cancel()
       signal?.removeEventListener('abort', onAbort)
@@ -666,6 +685,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (!this.#subscriber.isAutomatic && !this.#subscriber.isManual)
       throw illegalState('Nothing to read: subscribe to topics or assign partitions first')
     this.#isPolling = true
+    this.#polled = undefined
+    this.#handover.onPoll()
   }
 
   #ensureOpen(): void {
@@ -756,10 +777,25 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   async #leave(shutdown: ShutdownDeadline, leaves?: boolean): Promise<void> {
     this.#pollTimer.cancel()
+    this.#unwatchPolls?.()
+    this.#unwatchPolls = undefined
     this.#shutdown = shutdown
+    void this.#releasePoll(shutdown)
     await this.#handover.revoke(this.#assignment.list(), shutdown)
     await this.#membership?.leave({ leaves, signal: shutdown.signal })
     this.#shutdown = undefined
+  }
+
+  /** A poll that is inside a rebalance waits for its listener only until the shutdown deadline. */
+  async #releasePoll(shutdown: ShutdownDeadline): Promise<void> {
+    const work = this.#groupWork?.catch(() => {})
+    if (work === undefined || (await endsWithin(this.#world, work, shutdown.workMs))) return
+    this.#abandon('Stopping the consumer')
+  }
+
+  #abandon(what: string): void {
+    this.#cluster.work.abandon(what)
+    this.#handover.release()
   }
 
   async #close({ timeoutMs, leaveGroup, signal }: CloseOptions): Promise<void> {
@@ -779,6 +815,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     shutdown.done(LEAVE_UNCONFIRMED)
     this.#assignment.replace([])
     this.#interceptors.close()
+    this.#cluster.work.abandon('Stopping the consumer')
     this.#cluster.close({ isOverdue: shutdown.signal.aborted })
   }
 
@@ -790,7 +827,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (this.#subscriber.isAutomatic) {
       await this.#leave(shutdown, leaves)
     } else {
-      await this.#handover.finish([...this.#assignment.states()], shutdown.workMs)
+      await this.#handover.finish([...this.#assignment.states()], shutdown)
       if (this.commitsAutomatically) await this.#commits.finished({ signal: shutdown.signal, isAutomatic: true })
     }
     await unlessAborted(this.#offsets?.settled() ?? Promise.resolve(), shutdown.signal)

@@ -37,8 +37,11 @@ export class ConsumerInterceptors {
     let left: readonly AnyRecord[] = [...records]
     for (const each of this.#interceptors)
       this.#guarded(() => {
-        // A result that is not an array, such as a promise, throws here and so has no effect.
-        left = [...(each.onConsume?.(left) ?? left)]
+        const result = each.onConsume?.(left) ?? left
+        this.#guarded(() => result)
+        if ('then' in result)
+          throw invalidConfig('onConsume returned a promise, which is ignored: it must be synchronous')
+        left = [...result]
       })
 
     const given = new Set(records)
@@ -59,11 +62,14 @@ export class ConsumerInterceptors {
     for (const each of this.#interceptors) this.#guarded(() => each.close?.())
   }
 
-  #guarded(call: () => void): void {
-    try {
-      call()
-    } catch (error) {
+  /** A promise is not awaited, but its rejection is logged too. */
+  #guarded(call: () => unknown): void {
+    const warn = (error: unknown): void =>
       this.#logger.log('WARN', 'odradek.client.ConsumerInterceptors', 'A consumer interceptor failed', error)
+    try {
+      Promise.resolve(call()).catch(warn)
+    } catch (error) {
+      warn(error)
     }
   }
 }

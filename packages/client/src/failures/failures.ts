@@ -59,8 +59,7 @@ export class Failures {
    * Chooses the next step, and writes the retry or dead letter record if one is needed. Rejects if that write fails.
    */
   async handle(failed: FailedAttempt): Promise<NextStep> {
-    const retried = failed.error instanceof PermanentError ? undefined : await this.#retry(failed)
-    return retried ?? this.giveUp(failed)
+    return (await this.retry(failed)) ?? this.giveUp(failed)
   }
 
   /** The step after the last attempt. */
@@ -111,10 +110,10 @@ export class Failures {
   }
 
   /** Undefined when no retry is left. */
-  async #retry(failed: FailedAttempt): Promise<NextStep | undefined> {
+  async retry(failed: FailedAttempt): Promise<NextStep | undefined> {
     const { retry, retries } = this.#options
     const { record, error, attempt } = failed
-    if (retry === undefined) return undefined
+    if (retry === undefined || error instanceof PermanentError) return undefined
     if (!isRetryTopics(retry)) {
       return attempt > retry.retries ? undefined : this.#retryInPlace(failed, retry.delayMs(attempt + 1))
     }
@@ -202,7 +201,7 @@ export function describeRecord({ topic, partition, offset }: AnyRecord): string 
   return `${topic}-${partition} at offset ${offset}`
 }
 
-function describeAttempt({ record, attempt, jobId }: FailedAttempt): string {
+export function describeAttempt({ record, attempt, jobId }: FailedAttempt): string {
   const ofJob = jobId === undefined ? '' : ` of job ${jobId}`
   return `The handler failed for ${describeRecord(record)} (try ${attempt}${ofJob})`
 }

@@ -35,11 +35,13 @@ interface Item {
   readonly startMs: number
   checkedAtMs: number
   stalledMs: number
-  isAbandoned: boolean
+  /** True if `abandon` has already listed the item, or never lists it. */
+  isReported: boolean
 }
 
 interface Source {
   readonly list: () => Iterable<Work>
+  readonly isFallback: boolean
   items: Map<string, Item>
 }
 
@@ -63,10 +65,10 @@ export class WorkTracker {
     this.#sampler = sampler
   }
 
-  /** Samples `list` until the returned function is called. */
-  watch(list: () => Iterable<Work>): () => void {
+  /** Samples `list` until the returned function is called. A fallback counts only while no other work is listed. */
+  watch(list: () => Iterable<Work>, { isFallback = false } = {}): () => void {
     if (this.#isClosed) return () => {}
-    const source = { list, items: new Map() }
+    const source = { list, isFallback, items: new Map() }
     this.#sources.add(source)
     this.#sampler.setActive(this, true)
     return () => {
@@ -120,8 +122,8 @@ export class WorkTracker {
 
   /** Logs the work that a shutdown no longer waits for. `what` is, for example, "Closing the consumer". */
   abandon(what: string): void {
-    const items = this.#sample().filter(({ isAbandoned }) => !isAbandoned)
-    for (const item of items) item.isAbandoned = true
+    const items = this.#sample().filter(({ isReported }) => !isReported)
+    for (const item of items) item.isReported = true
     if (items.length > 0) this.#warn(`${what} abandoned unfinished work of ${this.#clientId}: ${this.#describe(items)}`)
   }
 
@@ -138,9 +140,19 @@ export class WorkTracker {
       source.items = new Map()
       for (const work of source.list()) {
         const key = `${work.kind}/${work.topic}/${work.partition}/${work.offset}/${work.attempt}`
-        const item = known.get(key) ?? { work, startMs: now, checkedAtMs: now, stalledMs: 0, isAbandoned: false }
+        const item = known.get(key) ?? {
+          work,
+          startMs: now,
+          checkedAtMs: now,
+          stalledMs: 0,
+          isReported: source.isFallback
+        }
         source.items.set(key, item)
       }
+    }
+    const hasSpecific = [...this.#sources].some(({ isFallback, items }) => !isFallback && items.size > 0)
+    for (const { isFallback, items } of this.#sources) {
+      if (isFallback && hasSpecific) items.clear()
     }
     return [...this.#sources].flatMap(({ items }) => [...items.values()]).sort((a, b) => a.startMs - b.startMs)
   }

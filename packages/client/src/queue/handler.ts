@@ -1,10 +1,8 @@
 // Adapts the handler and options of `work` to a share consumer's `run`, which implements the worker loop.
 import { errorText } from '@odradek/base'
-import type { World } from '@odradek/world'
 import { type ConsumerRecord, copyRecord } from '../consumer/record.ts'
 import { backoff } from '../consumer/run/run.ts'
 import { PermanentError } from '../failures/failures.ts'
-import { linked } from '../network/retry.ts'
 import type { ShareHandler } from '../share/options.ts'
 import { GRACE_MS, QUEUE_STORE, type QueueStore, type WorkerRunOptions } from '../share/worker/job-store.ts'
 import { type Job, jobId, toKeyText } from './jobs.ts'
@@ -64,30 +62,6 @@ export function toShareHandler<V>(handler: JobHandler<V>, hooks: Hooks): ShareHa
     const { partition, offset, timestamp } = record
     const ids = new Set([jobId(record), jobId({ partition, offset, timestamp })])
     await Promise.all(Array.from(ids, (id) => hooks.markResolved(id)))
-  }
-}
-
-export function withTimeLimit<V>(world: World, handler: JobHandler<V>, timeoutMs = Infinity): JobHandler<V> {
-  if (timeoutMs === Infinity) return handler
-
-  return async (job, { signal, attempt }) => {
-    const { controller, unlink } = linked(signal)
-    const overdue = Promise.withResolvers<never>()
-    const timer = world.timers.schedule(timeoutMs, () => {
-      const error = new Error(`The job took longer than its limit of ${timeoutMs} ms`)
-      error.name = 'TimeoutError'
-
-      // Reject before aborting, so that a handler that returns on abort does not count as successful.
-      overdue.reject(error)
-      controller.abort(error)
-    })
-
-    try {
-      await Promise.race([overdue.promise, handler(job, { signal: controller.signal, attempt })])
-    } finally {
-      timer.cancel()
-      unlink()
-    }
   }
 }
 

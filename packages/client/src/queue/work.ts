@@ -2,6 +2,7 @@
 import { errorText } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { toKafkaError } from '../errors.ts'
+import { withTimeLimit } from '../failures/time-limit.ts'
 import { linked } from '../network/retry.ts'
 import { describeType, invalidConfig } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
@@ -10,7 +11,7 @@ import type { ShareConsumer } from '../share/share-consumer.ts'
 import type { Topic } from '../topic.ts'
 import { hasErrorCode, permissionError, type QueueContext, warn } from './context.ts'
 import { createResolutionRecord } from './failed-log.ts'
-import { toRunOptions, toShareHandler, withTimeLimit } from './handler.ts'
+import { toRunOptions, toShareHandler } from './handler.ts'
 import { awaitSetup, runMaintenance } from './maintenance.ts'
 import { RetryStore } from './retry-store.ts'
 import type { Setup } from './setup.ts'
@@ -37,7 +38,7 @@ export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, 
   const { groupId, failedTopic } = context.layout
   const checked = checkWorkOptions(options)
   const runOptions = toRunOptions<V>(checked, failedTopic, new RetryStore(context, host.setup))
-  const limited = withTimeLimit(context.cluster.world, handler, checked.timeoutMs)
+  const limited = withTimeLimit(context.cluster.world, 'job', handler, checked.timeoutMs)
   const firstJob = Promise.withResolvers<void>()
   const shareHandler = toShareHandler(limited, {
     queue: context.layout.name,

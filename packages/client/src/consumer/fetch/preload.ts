@@ -3,7 +3,8 @@
 // `deserialize` reports the error.
 import type { RecordHeader } from '@odradek/protocol'
 import type { World } from '@odradek/world'
-import { endsWithin } from '../../network/retry.ts'
+import { timedOut } from '../../errors.ts'
+import { endsWithin, unlessAborted } from '../../network/retry.ts'
 import { keepRecords, type RecordRange } from '../consumer-records.ts'
 import type { PollWait } from '../poll-wait.ts'
 import { type ConsumerRecord, readSource } from '../record.ts'
@@ -34,9 +35,22 @@ export function preloadDeserializers(
 
 /** Before a retry, loads the schemas that previously failed to load. Never rejects. */
 export async function reloadDeserializers(world: World, record: ConsumerRecord<unknown, unknown>): Promise<void> {
+  await findLoadErrors(world, record)
+}
+
+/** Loads the record's schemas, and returns the errors. Returns undefined if nothing had to be loaded. */
+export async function findLoadErrors(
+  world: World,
+  record: ConsumerRecord<unknown, unknown>,
+  signal?: AbortSignal
+): Promise<unknown[] | undefined> {
   const { key, value, topic } = readSource(record)
-  const loads = [loadOne(key, record, 'key', topic), loadOne(value, record, 'value', topic)]
-  if (loads.some((load) => load !== undefined)) await endsWithin(world, Promise.all(loads), RELOAD_MS_MAX)
+  const errors: unknown[] = []
+  const onError = (error: unknown): void => void errors.push(error)
+  const loads = [loadOne(key, record, 'key', topic, onError), loadOne(value, record, 'value', topic, onError)]
+  if (loads.every((load) => load === undefined)) return undefined
+  const isInTime = await endsWithin(world, unlessAborted(Promise.all(loads), signal), RELOAD_MS_MAX)
+  return isInTime ? errors : [timedOut("The deserializer's load", RELOAD_MS_MAX)]
 }
 
 function* missing(
@@ -60,14 +74,15 @@ function loadOne(
   deserializer: Any['key'],
   record: RawRecord,
   part: 'key' | 'value',
-  topic: string
+  topic: string,
+  onError: (error: unknown) => void = () => {}
 ): Promise<void> | undefined {
   const bytes = part === 'key' ? record.rawKey : record.rawValue
   if (bytes === null) return undefined
   try {
     return deserializer
       ?.load?.(deserializer.withHeaders?.(bytes, record.headers ?? [], part) ?? bytes, topic, part)
-      ?.catch(() => {})
+      ?.catch(onError)
   } catch {
     return undefined
   }

@@ -300,7 +300,12 @@ export class ClassicMembership implements Membership {
     const members = decodeSubscriptions(joined)
     const topics = await this.#watch(members, signal)
     this.#leaderSnapshot = this.#snapshot()
-    const assigned = await assignor.assign({ partitions: assignablePartitions(cluster, topics), members })
+    const assigned = await cluster.work.track({ kind: 'assignor' }, () =>
+      unlessAborted(
+        Promise.resolve(assignor.assign({ partitions: assignablePartitions(cluster, topics), members })),
+        signal
+      )
+    )
     return [...assigned].map(([memberId, { partitions, userData }]) => ({
       memberId,
       assignment: encodeAssignment(partitions, userData ?? null)

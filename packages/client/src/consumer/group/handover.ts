@@ -36,9 +36,20 @@ export class Handover {
   listener: RebalanceListener = {}
   drain: Drain | undefined
   #revoking: Promise<void> = Promise.resolve()
+  /** Aborts when the current poll must stop waiting for the application. */
+  #release = new AbortController()
 
   constructor(options: HandoverOptions) {
     this.#options = options
+  }
+
+  onPoll(): void {
+    if (this.#release.signal.aborted) this.#release = new AbortController()
+  }
+
+  /** Ends the current poll's waits for listeners and handlers, because a shutdown has reached its deadline. */
+  release(): void {
+    this.#release.abort()
   }
 
   /** `shutdown` is set when the consumer leaves its group. */
@@ -55,49 +66,48 @@ export class Handover {
     const states = assignment.pick(partitions)
     if (states.length === 0) return
     this.#report('consumer:revoke', partitions)
-    await this.finish(states, shutdown?.workMs ?? maxPollIntervalMs)
+    await this.finish(states, shutdown)
     const timeoutMs = shutdown?.leftMs ?? Math.min(cluster.apiTimeoutMs, maxPollIntervalMs)
     const committed = commitFinished({ timeoutMs, signal: shutdown?.signal, isAutomatic: true }, partitions)
-    await unlessAborted(committed, shutdown?.signal).catch((error) => {
-      if (!shutdown?.signal.aborted) log('The last commit of revoked partitions failed', error)
+    const { signal } = shutdown ?? this.#release
+    await unlessAborted(committed, signal).catch((error) => {
+      if (!signal.aborted) log('The last commit of revoked partitions failed', error)
     })
+    const listenerMs = shutdown?.leftMs ?? maxPollIntervalMs
+    const end = this.#track('onRevoked', partitions)
     try {
       const reported = Promise.resolve(this.listener.onRevoked?.(partitions))
-      const listenerTimeoutMs = shutdown?.leftMs ?? maxPollIntervalMs
-      if (!(await endsWithin(cluster.world, reported, listenerTimeoutMs)))
-        log(`onRevoked did not finish within ${Math.round(listenerTimeoutMs)} ms`)
+      await this.#await(reported, listenerMs, shutdown, `onRevoked did not finish within ${listenerMs} ms`)
     } catch (error) {
       if (shutdown === undefined) onError(toListenerError(error))
       else log('A rebalance listener threw while the consumer left its group', error)
     }
+    end()
     assignment.remove(partitions)
     onRemoved()
   }
 
   /**
-   * Stops delivering records of these partitions, and waits up to `timeoutMs` for their handlers. The records of a
+   * Stops delivering records of these partitions, and waits a limited time for their handlers. The records of a
    * handler that hangs remain unfinished.
    */
-  async finish(states: readonly PartitionState[], timeoutMs: number): Promise<void> {
+  async finish(states: readonly PartitionState[], shutdown: ShutdownDeadline | undefined): Promise<void> {
+    const timeoutMs = shutdown?.workMs ?? this.#options.maxPollIntervalMs
     for (const state of states) state.isLeaving = true
     const drained = this.drain?.(states, Math.min(GAPS_MS, timeoutMs))
-    if (drained === undefined || (await endsWithin(this.#options.cluster.world, drained, timeoutMs))) return
-    this.#options.log(`Handlers still run after ${Math.round(timeoutMs)} ms: their partitions are revoked anyway`)
+    const warning = `Handlers still run after ${timeoutMs} ms: their partitions are revoked anyway`
+    if (drained !== undefined) await this.#await(drained, timeoutMs, shutdown, warning)
   }
 
   async lose(partitions: readonly TopicPartition[]): Promise<void> {
-    const { assignment, onError, onRemoved } = this.#options
+    const { assignment, onRemoved } = this.#options
     const states = assignment.pick(partitions)
     if (states.length === 0) return
     this.#report('consumer:lose', partitions)
     for (const state of states) state.isLeaving = true
     assignment.remove(partitions)
     onRemoved()
-    try {
-      await (this.listener.onLost ?? this.listener.onRevoked)?.call(this.listener, partitions)
-    } catch (error) {
-      onError(toListenerError(error))
-    }
+    await this.#notify(this.listener.onLost ? 'onLost' : 'onRevoked', partitions)
   }
 
   async assign(partitions: readonly TopicPartition[]): Promise<void> {
@@ -105,13 +115,57 @@ export class Handover {
     this.#report('consumer:assign', partitions)
     // Nothing is read before the listener has returned, because it may seek.
     for (const state of states) state.isLeaving = true
-    try {
-      await this.listener.onAssigned?.(partitions)
-    } catch (error) {
-      this.#options.onError(toListenerError(error))
+    await this.#notify('onAssigned', partitions, () => {
+      for (const state of states) state.isLeaving = false
+      this.#options.onAssigned()
+    })
+  }
+
+  /** Calls a listener without a time limit. `after` runs when it has finished, even if the poll no longer waits. */
+  async #notify(
+    name: keyof RebalanceListener,
+    partitions: readonly TopicPartition[],
+    after?: () => void
+  ): Promise<void> {
+    const { listener } = this
+    const { signal } = this.#release
+    const call = async (): Promise<void> => {
+      try {
+        await listener[name]?.(partitions)
+      } catch (error) {
+        if (signal.aborted) this.#options.log(`An abandoned ${name} listener threw`, error)
+        else this.#options.onError(toListenerError(error))
+      }
+      after?.()
     }
-    for (const state of states) state.isLeaving = false
-    this.#options.onAssigned()
+    const end = this.#track(name, partitions)
+    await this.#unlessReleased(call()).finally(end)
+  }
+
+  #track(name: keyof RebalanceListener, partitions: readonly TopicPartition[]): () => void {
+    if (this.listener[name] === undefined) return () => {}
+    const { topic, partition } = partitions.at(0) ?? {}
+    return this.#options.cluster.work.begin({ kind: `${name} listener`, topic, partition })
+  }
+
+  /** After the timeout, a rebalance logs `warning`, and a shutdown lists the work that it abandons. */
+  async #await(
+    work: Promise<unknown>,
+    timeoutMs: number,
+    shutdown: ShutdownDeadline | undefined,
+    warning: string
+  ): Promise<void> {
+    const { cluster, log } = this.#options
+    if (await endsWithin(cluster.world, shutdown === undefined ? this.#unlessReleased(work) : work, timeoutMs)) return
+    if (shutdown === undefined) log(warning)
+    else cluster.work.abandon('Stopping the consumer')
+  }
+
+  #unlessReleased(work: Promise<unknown>): Promise<unknown> {
+    const { signal } = this.#release
+    return unlessAborted(work, signal).catch((error) => {
+      if (!signal.aborted) throw error
+    })
   }
 
   #report(event: 'consumer:assign' | 'consumer:revoke' | 'consumer:lose', partitions: readonly TopicPartition[]): void {

@@ -2,6 +2,7 @@
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { KafkaError, toKafkaError } from '../../errors.ts'
+import type { WorkTracker } from '../../health/work-tracker.ts'
 import type { CloseCoordinator } from '../../network/close-coordinator.ts'
 import type { ShutdownDeadline } from '../../network/shutdown-deadline.ts'
 import type { RecordRange } from '../consumer-records.ts'
@@ -27,6 +28,9 @@ export interface ConsumerEngine<K, V> {
   take(options: TakeOptions): Promise<{ records: ConsumerRecord<K, V>[]; taken: RecordRange[] }>
   /** Called before partitions are revoked. */
   setDrain(drain: Drain | undefined): void
+  readonly work: WorkTracker
+  /** Logs the unfinished work, and makes a running `take` stop waiting for it. */
+  abandon(what: string): void
   readonly wake: () => void
   readonly closing: CloseCoordinator
   /** True after close() was called: no more records are delivered. */

@@ -67,6 +67,11 @@ export interface RunOptions {
    */
   readonly listener?: RebalanceListener
   /**
+   * The time limit of one attempt, in ms. When it expires, the handler's signal aborts, and the attempt fails with a
+   * TimeoutError. A handler that ignores its signal then overlaps with later attempts and records. Default: none.
+   */
+  readonly timeoutMs?: number
+  /**
    * The graceful shutdown timeout in ms, which covers running handlers, the final commit and leaving the group. If
    * handlers take longer, `run` rejects and their records stay uncommitted. Default 9,000.
    */
@@ -83,6 +88,9 @@ export function validateRunOptions(options: RunOptions): RunOptions {
     !(Number(retries) >= 0 && (retries === 0 || typeof delayMs === 'function'))
   )
     throw invalidConfig('retry must be backoff(count) or retryTopics({ delaysMs }), for example retry: backoff(3)')
+
+  const { timeoutMs = Infinity } = options
+  if (timeoutMs <= 0) throw invalidConfig(`timeoutMs must be above 0, not ${timeoutMs}`)
 
   if (concurrency === undefined) return options
   const { by, max } = Object(concurrency) as { by?: unknown; max?: unknown }

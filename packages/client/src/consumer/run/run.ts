@@ -6,21 +6,24 @@
 import { exactBackoffMs, warnOfNames, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
-import { Failures } from '../../failures/failures.ts'
+import { Failures, type NextStep, PermanentError } from '../../failures/failures.ts'
+import { withTimeLimit } from '../../failures/time-limit.ts'
 import { EventLoopTurn } from '../../network/event-loop-turn.ts'
 import { sleep, unlessAborted } from '../../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS } from '../../network/shutdown-deadline.ts'
+import { toTopicName } from '../../types.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import { reloadDeserializers } from '../fetch/preload.ts'
 import { type ConsumerRecord, copyRecord } from '../record.ts'
 import type { ConsumerEngine } from './engine.ts'
 import { HandlerBacklog } from './handler-backlog.ts'
 import { LinkedQueue } from './linked-queue.ts'
+import { awaitSchema, type Waiting, writeCopy } from './outages.ts'
 import type { RetryTopicsRun } from './retry-topics.ts'
 import type { RetryPolicy, RunOptions } from './run-options.ts'
 
 export interface HandlerContext {
-  /** Aborts when the run stops, or when the partition is lost to another member. */
+  /** Aborts when the run stops, when the partition is lost to another member, or when `timeoutMs` expires. */
   readonly signal: AbortSignal
   /** Starts at 1 and continues across retry topics. */
   readonly attempt: number
@@ -64,6 +67,8 @@ interface Lane<K, V> {
 /** One of the concurrent handlers, with its current work. */
 interface Worker<K, V> {
   work: Work<K, V>
+  /** The number of the running attempt, or 0 between two attempts. */
+  attempt: number
 }
 
 const POLL_MS = 1000
@@ -113,7 +118,7 @@ class Runner<K, V> {
     retries: RetryTopicsRun | undefined
   ) {
     this.#engine = engine
-    this.#handler = handler
+    this.#handler = withTimeLimit(engine.world, 'handler', handler, options.timeoutMs)
     this.#options = options
     this.#max = max
     this.#usesRecordsAgain = options.retry !== undefined || options.deadLetter !== undefined
@@ -144,7 +149,21 @@ class Runner<K, V> {
       return this.#drain((state) => revoked.has(state), limitMs)
     })
 
-    while (!this.#stop.signal.aborted && !this.#engine.isClosing()) await this.#runOnce()
+    const unwatch = this.#engine.work.watch(() =>
+      [...this.#running]
+        .filter(({ attempt }) => attempt > 0 || this.#stop.signal.aborted)
+        .map(({ work: { record }, attempt }) => ({
+          kind: attempt > 0 ? 'handler' : 'failed record',
+          topic: record.topic,
+          partition: record.partition,
+          offset: record.offset,
+          attempt
+        }))
+    )
+
+    // The shutdown begins with the signal, even if the last poll is still waiting for a listener.
+    const polling = this.#poll()
+    await unlessAborted(polling, this.#stop.signal).catch(() => {})
 
     this.#stop.abort(closedError())
     signal?.removeEventListener('abort', onAbort)
@@ -152,18 +171,23 @@ class Runner<K, V> {
     // Let the running handlers finish, commit their records, and leave the group.
     const shutdown = this.#engine.beginShutdown('Ending the run', endTimeoutMs)
     try {
-      await this.#end(shutdown.workMs)
+      await this.#end(polling, shutdown.workMs)
       this.#retries?.close()
       await this.#engine.commitFinished(shutdown).catch((error) => this.#fail(error))
       await this.#engine.unsubscribe(shutdown).catch((error) => this.#fail(error))
       await this.#failures.close(shutdown.leftMs)
     } finally {
       shutdown.done(this.#engine.isClosing() ? undefined : 'The last offsets may not be committed')
+      unwatch()
       this.#engine.setDrain(undefined)
       this.#engine.closing.runTimeoutMs = undefined
     }
 
     if (this.#failure !== undefined) throw this.#failure.error
+  }
+
+  async #poll(): Promise<void> {
+    while (!this.#stop.signal.aborted && !this.#engine.isClosing()) await this.#runOnce()
   }
 
   #onStop(): void {
@@ -172,15 +196,19 @@ class Runner<K, V> {
     this.#dropQueuedExceptGaps(() => true)
   }
 
-  async #end(workMs: number): Promise<void> {
-    const drained = this.#drain(() => true, workMs)
+  async #end(polling: Promise<void>, workMs: number): Promise<void> {
+    const drained = polling.then(() => this.#drain(() => true, workMs))
     if (await this.#engine.closing.awaitHandlers(drained, workMs)) return
 
-    // The caller that closes the consumer already gets the error.
-    if (!this.#engine.isClosing()) this.#fail(timedOut(`Ending ${this.#running.size} handlers that still run`, workMs))
+    // A run that `close` has stopped still resolves.
+    this.#engine.abandon('Ending the run')
+    this.#forgetQueued(() => true)
+    if (!this.#engine.isClosing() && this.#running.size > 0)
+      this.#fail(timedOut(`Ending ${this.#running.size} handlers that still run`, workMs))
     for (const controller of this.#aborts.values()) controller.abort(this.#stop.signal.reason)
     this.#running.clear()
     this.#checkIdle()
+    await polling
   }
 
   async #runOnce(): Promise<void> {
@@ -278,7 +306,7 @@ class Runner<K, V> {
     while (this.#hasIdleHandler) {
       const work = this.#takeWork()
       if (work === undefined) return
-      const worker = { work }
+      const worker = { work, attempt: 1 }
       this.#running.add(worker)
       this.#engine.closing.runHandlers(() => this.#runWorker(worker))
     }
@@ -313,7 +341,7 @@ class Runner<K, V> {
         try {
           await this.#call(record, signal, 1)
         } catch (error) {
-          await this.#retry({ record, original }, signal, error)
+          await this.#retry(worker, original, signal, error)
         }
         if (state.version === version) state.unfinished.finish(record.offset)
       } catch (error) {
@@ -336,6 +364,7 @@ class Runner<K, V> {
     if (this.#hasIdleHandler && this.#backlog.isHalfEmpty(state)) this.#wake()
     if (work === undefined) return false
     worker.work = work
+    worker.attempt = 1
     this.#checkIdle()
     return true
   }
@@ -362,20 +391,31 @@ class Runner<K, V> {
 
   /** The handler receives the same `record` in each attempt, but its bytes are restored from `original`. */
   async #retry(
-    { record, original }: Record<'record' | 'original', ConsumerRecord<K, V>>,
+    worker: Worker<K, V>,
+    original: ConsumerRecord<K, V>,
     signal: AbortSignal,
     error: unknown
   ): Promise<void> {
+    const { record } = worker.work
     const restore = () => (Object.isFrozen(record) ? copyRecord(original) : Object.assign(record, copyRecord(original)))
     const before = this.#retries?.attemptsBefore(record) ?? 0
+    let hasAwaitedSchema = false
     for (let attempt = 1; !signal.aborted; attempt++) {
-      const step = await this.#failures.handle({ record: restore(), error, attempt: before + attempt })
+      worker.attempt = 0
+      const failed = { record: restore(), error, attempt: before + attempt }
+      const waiting = { world: this.#engine.world, signal, failed }
+      let step = await writeCopy(waiting, 'its retry topic', () => this.#failures.retry(failed))
+      if (step === undefined) {
+        step = await this.#giveUp(waiting, hasAwaitedSchema)
+        hasAwaitedSchema = true
+      }
       if (step.kind === 'copied') return
       if (step.kind === 'endRun') break
 
       await sleep(this.#engine.world, step.delayMs, signal)
       await unlessAborted(reloadDeserializers(this.#engine.world, original), signal)
       try {
+        worker.attempt = attempt + 1
         await this.#call(restore(), signal, attempt + 1)
         return
       } catch (next) {
@@ -383,6 +423,19 @@ class Runner<K, V> {
       }
     }
     throw error
+  }
+
+  /** A record whose schema was unavailable gets one more attempt before it becomes a dead letter. */
+  async #giveUp(waiting: Waiting, hasAwaitedSchema: boolean): Promise<NextStep> {
+    const { deadLetter } = this.#options
+    const { failed } = waiting
+    if (deadLetter === undefined) return this.#failures.giveUp(failed)
+
+    if (!hasAwaitedSchema && !(failed.error instanceof PermanentError) && (await awaitSchema(waiting))) {
+      this.#failures.reportRetry(failed)
+      return { kind: 'retry', delayMs: 0 }
+    }
+    return writeCopy(waiting, toTopicName(deadLetter), () => this.#failures.giveUp(failed))
   }
 
   /** Waits for the handlers of revoked partitions, or of all partitions at the end. */

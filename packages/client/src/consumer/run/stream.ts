@@ -1,17 +1,18 @@
 // Implements `stream`. Records are delivered one at a time on demand, so a slow reader applies backpressure to
 // fetching. A record is finished by `ack()`, or, unless `ack` is 'manual', when the next record is requested. Exiting
 // the loop with `break` or an error leaves the last record unfinished unless it was acknowledged, and then commits the
-// finished records.
+// finished records. A slow reader also polls between buffered records, so that it commits and stays in its group.
 import { Readable } from 'node:stream'
 import { ReadableStream } from 'node:stream/web'
-import { warnAsConsumer } from '../../logging.ts'
-import { endsWithin } from '../../network/retry.ts'
+import type { Work } from '../../health/work-tracker.ts'
+import { endsWithin, unlessAborted } from '../../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS, type ShutdownDeadline } from '../../network/shutdown-deadline.ts'
 import { invalidConfig } from '../../options.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import type { ConsumerRecord } from '../record.ts'
 import type { RebalanceListener } from '../types.ts'
 import type { ConsumerEngine } from './engine.ts'
+import { PollPace } from './poll-pace.ts'
 
 export interface StreamOptions {
   /** Aborting this signal stops the loop without an error. */
@@ -48,6 +49,14 @@ export class RecordStream<K = Buffer, V = Buffer>
   #current: Pulled<K, V> | undefined
   #isCurrentAcknowledged = false
   readonly #seen = new Set<PartitionState>()
+  readonly #pace: PollPace
+  /** Cancels the pending read when the stream ends. */
+  readonly #stop = new AbortController()
+  /** The pending read. It never rejects. */
+  #reading: Promise<void> | undefined
+  /** The pending poll between two buffered records. */
+  #keepingUp: Promise<void> | undefined
+  #unwatch: (() => void) | undefined
   #ended: Promise<void> | undefined
   /** Called when the reader requests the next record, or ends the iteration. */
   #onReaderReturned: (() => void) | undefined
@@ -57,14 +66,26 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#signal = options.signal
     this.#isManual = options.ack === 'manual'
     this.#ownsSubscription = ownsSubscription
+    this.#pace = new PollPace(engine.world)
     engine.setDrain((states, limitMs) => this.#drain(states, limitMs))
   }
 
   async next(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
+    // Overlapping calls receive the buffered records in order.
+    while (this.#keepingUp !== undefined) await this.#keepingUp
     this.#finishCurrent()
     this.#onReaderReturned?.()
+
+    const hasBuffered = this.#at < this.#pulled.length || this.#parked.length > 0
+    if (hasBuffered && this.#pace.isDue() && !this.#isOver) {
+      this.#keepingUp = this.#pull(0).finally(() => {
+        this.#keepingUp = undefined
+      })
+      await this.#keepingUp
+    }
+
     for (;;) {
-      if (this.#ended !== undefined || this.#signal?.aborted || this.#engine.isClosing()) {
+      if (this.#isOver) {
         await this.#end()
         return { done: true, value: undefined }
       }
@@ -75,7 +96,7 @@ export class RecordStream<K = Buffer, V = Buffer>
         this.#engine.closing.onLoopRecord('received')
         return { done: false, value: pulled.record }
       }
-      await this.#pull()
+      await this.#pull(this.#engine.maxPollRecords)
     }
   }
 
@@ -114,36 +135,74 @@ export class RecordStream<K = Buffer, V = Buffer>
       )
   }
 
-  async #pull(): Promise<void> {
-    const signal = this.#signal
-    const until = (): boolean => this.#parked.some(({ state }) => !state.isPaused)
+  get #isOver(): boolean {
+    return this.#ended !== undefined || this.#signal?.aborted === true || this.#engine.isClosing()
+  }
+
+  /** With a `max` of 0, it only does what is due: a commit or a rebalance. */
+  async #pull(max: number): Promise<void> {
+    this.#unwatch ??= this.#engine.work.watch(() => this.#unfinished())
+    const read = this.#read(max)
+    const onSettled = (): void => {
+      this.#reading = undefined
+    }
+    this.#reading ??= read.then(onSettled, onSettled)
     try {
-      for (const state of this.#seen) {
-        if (state.isGone) this.#seen.delete(state)
-      }
-      const { records, taken } = await this.#engine.take({
-        timeoutMs: POLL_MS,
-        signal,
-        max: this.#engine.maxPollRecords,
-        until
-      })
-      const pulled: Pulled<K, V>[] = []
-      for (const { state, from, to } of taken) {
-        this.#seen.add(state)
-        state.onAck = (offset) => this.#onAck(state, offset)
-        for (let at = from; at < to; at++) {
-          const record = records[at]
-          state.unfinished.add(record.offset)
-          pulled.push({ state, version: state.version, record })
-        }
-      }
-      this.#pulled = pulled
-      this.#at = 0
+      await unlessAborted(read, this.#signal)
+      this.#pace.onPoll()
     } catch (error) {
-      if (signal?.aborted) return
+      if (this.#signal?.aborted || this.#stop.signal.aborted) return
       // Closes the stream, because a loop does not close an iterator that throws.
       await this.#end().catch(() => {})
       throw error
+    }
+  }
+
+  async #read(max: number): Promise<void> {
+    for (const state of this.#seen) {
+      if (state.isGone) this.#seen.delete(state)
+    }
+    const { records, taken } = await this.#engine.take({
+      timeoutMs: max === 0 ? 0 : POLL_MS,
+      signal: this.#stop.signal,
+      max,
+      until: () => this.#parked.some(({ state }) => !state.isPaused)
+    })
+    if (max === 0) return
+
+    const pulled: Pulled<K, V>[] = []
+    for (const { state, from, to } of taken) {
+      this.#seen.add(state)
+      state.onAck = (offset) => this.#onAck(state, offset)
+      for (let at = from; at < to; at++) {
+        const record = records[at]
+        state.unfinished.add(record.offset)
+        pulled.push({ state, version: state.version, record })
+      }
+    }
+    this.#pulled = pulled
+    this.#at = 0
+  }
+
+  /** Lists the record that the loop is processing, and each partition's first delivered record that lacks its `ack()`. */
+  *#unfinished(): Generator<Work> {
+    const current = this.#current
+    const isDone = this.#isCurrentAcknowledged && this.#engine.isClosing()
+    if (current !== undefined && !current.state.isGone && !isDone) {
+      const { topic, partition, offset } = current.record
+      yield { kind: 'loop body', topic, partition, offset, attempt: current.version }
+    }
+    if (!this.#isManual) return
+
+    const waiting = Map.groupBy(
+      [...this.#parked, ...this.#pulled.slice(this.#at), ...(current ? [current] : [])],
+      ({ state }) => state
+    )
+    for (const state of this.#seen) {
+      const offset = state.unfinished.first
+      if (offset === undefined || state.isGone || state.isLeaving) continue
+      if (waiting.get(state)?.some(({ record }) => record.offset === offset)) continue
+      yield { kind: 'unacknowledged record', topic: state.topic, partition: state.partition, offset }
     }
   }
 
@@ -194,8 +253,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#onReaderReturned = resolve
     const waitMs = Math.round(this.#engine.closing.loopMs(limitMs))
     if ((await endsWithin(this.#engine.world, promise, waitMs)) || this.#isCurrentAcknowledged) return
-    const message = `The loop has not requested its next record for ${waitMs} ms: its current record stays uncommitted`
-    warnAsConsumer(this.#engine, message)
+    this.#engine.work.abandon('Stopping the consumer')
   }
 
   #end(): Promise<void> {
@@ -207,7 +265,15 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#current = undefined
     this.#onReaderReturned?.()
     const shutdown = this.#engine.beginShutdown('Ending the stream', SHUTDOWN_TIMEOUT_MS)
+    this.#unwatch?.()
+    this.#stop.abort()
     try {
+      // A pending read could otherwise take records after the rewind. If the consumer is closing, its deadline applies.
+      if (this.#reading !== undefined && !this.#engine.isClosing()) {
+        if (!(await endsWithin(this.#engine.world, this.#reading, shutdown.workMs)))
+          this.#engine.abandon('Ending the stream')
+        await this.#reading
+      }
       await this.#leave(shutdown)
     } finally {
       shutdown.done(this.#engine.isClosing() ? undefined : 'The last offsets may not be committed')
