@@ -12,9 +12,14 @@ export interface KafkaErrorOptions {
   retriable?: boolean
 }
 
+/** What became of a failed write: `not-done` if it is not stored and never will be, `unknown` if it may be. */
+export type WriteOutcome = 'not-done' | 'unknown'
+
 export class KafkaError extends OdradekError {
   override readonly name: string
   readonly errorCode: number
+  /** Set on the errors of writes. Only after `not-done` can you repeat the write without risking a duplicate. */
+  declare readonly outcome?: WriteOutcome
 
   constructor(errorCode: number, options: KafkaErrorOptions & ReasonOptions = {}) {
     const info = errorByCode(errorCode)
@@ -81,6 +86,23 @@ export function toKafkaError(error: unknown): KafkaError {
   const options = { ...copyReason(error), message, cause: error }
   if (errorCode !== undefined) return new KafkaError(errorCode, options)
   return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { ...options, code, retriable: false })
+}
+
+/** Returns the error with an outcome. It makes a copy, because one error can fail writes with different outcomes. */
+export function withOutcome(error: KafkaError, outcome: WriteOutcome, retriable = error.retriable): KafkaError {
+  if (error.outcome === outcome && error.retriable === retriable) return error
+  const copy = new Error(error.message, 'cause' in error ? { cause: error.cause } : undefined)
+  Object.setPrototypeOf(copy, Object.getPrototypeOf(error))
+  return Object.assign(copy, error, { stack: error.stack, outcome, retriable })
+}
+
+/** Like `withOutcome`, for anything thrown. The application's own errors and the signal's reason stay unchanged. */
+export function writeError(error: unknown, outcome: WriteOutcome, signal?: AbortSignal): unknown {
+  return error instanceof KafkaError && error !== signal?.reason ? withOutcome(error, outcome) : error
+}
+
+export function isNotDone(error: unknown): boolean {
+  return error instanceof KafkaError && error.outcome === 'not-done'
 }
 
 /** undefined for NONE. */

@@ -146,7 +146,7 @@ export type {
   SkippedOffsets,
   TopicPartitionOffset
 } from './consumer/types.ts'
-export { KafkaError, PartialFailureError } from './errors.ts'
+export { KafkaError, PartialFailureError, type WriteOutcome } from './errors.ts'
 export { PermanentError } from './failures/failures.ts'
 export type { TopicConfigs } from './generated/options.ts'
 export type { Health, HealthOptions } from './health/health-monitor.ts'

@@ -43,7 +43,7 @@ import {
   resolveOptions
 } from './options.ts'
 import { Producer, type ProducerOptions } from './producer/producer.ts'
-import { UNTIL_IDLE } from './producer/transaction-queue.ts'
+import { UNTIL_IDLE } from './producer/transaction-runner.ts'
 import { queueLayout } from './queue/layout.ts'
 import type { IfNotJson } from './queue/lossy-json.ts'
 import type { QueueOptions } from './queue/options.ts'

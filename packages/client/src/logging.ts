@@ -31,9 +31,34 @@ export function toLogger(given: Logger | LogMethods = standardError): Logger {
     // The error's message is appended too, because some loggers ignore the second argument.
     log(level, logger, message, error) {
       const details = isError(error) && given !== standardError ? `${message}: ${error.message}` : message
-      given[methods[level]]?.(`${details} (${logger})`, error)
+      return given[methods[level]]?.(`${details} (${logger})`, error)
     }
   }
+}
+
+/** A logger that throws or rejects loses its message, and has no other effect. */
+export function guardLogger(logger: Logger): Logger {
+  const ignore = (): void => {}
+  return {
+    isEnabled: (...args) => guarded(() => logger.isEnabled(...args), ignore) ?? false,
+    log: (...args) => void guarded(() => logger.log(...args), ignore)
+  }
+}
+
+/** Calls application code that nothing awaits, and passes what it throws or rejects with to `onError`. */
+export function guarded<T>(call: () => T, onError: (error: unknown) => void): T | undefined {
+  try {
+    const result = call()
+    if (isPromiseLike(result)) result.then(undefined, onError)
+    return result
+  } catch (error) {
+    onError(error)
+    return undefined
+  }
+}
+
+export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
+  return typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function'
 }
 
 function isLogger(given: Logger | LogMethods): given is Logger {

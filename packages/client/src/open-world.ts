@@ -3,13 +3,13 @@
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import type { KafkaOptions } from './kafka.ts'
-import { toLogger } from './logging.ts'
+import { guardLogger, toLogger } from './logging.ts'
 import { invalidConfig } from './options.ts'
 
 export type { NamesOf } from './call-checks.ts'
 export { type ClientMetric, MetricsSnapshot } from './metrics/client-metrics.ts'
 export { Sensor } from './metrics/sensor.ts'
-export { createSeparation, isAfterRetry } from './producer/separation.ts'
+export { createSeparation } from './producer/separation.ts'
 export { SHARING } from './producer/sharing.ts'
 export { jsonDetails, serializeValue } from './serdes/json.ts'
 export { builtInKind, contents, isFields, isPlainJson, isSameValue, parseBuffer } from './serdes/json-values.ts'
@@ -19,5 +19,5 @@ export { readBack, UNREADABLE } from './serdes/schema-reader.ts'
 export function worldOf({ world, logger }: Pick<KafkaOptions, 'world' | 'logger'>): World {
   if (world !== undefined && logger !== undefined)
     throw invalidConfig('Give world or logger, not both: a world has a logger')
-  return world ?? createNodeWorld({ logger: toLogger(logger), onHalt: () => {} })
+  return world ?? createNodeWorld({ logger: guardLogger(toLogger(logger)), onHalt: () => {} })
 }

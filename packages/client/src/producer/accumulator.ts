@@ -155,6 +155,7 @@ export class Accumulator {
     for (const part of parts) {
       part.seal()
       part.attempts = batch.attempts
+      part.attemptsInDoubt = batch.attemptsInDoubt
       part.reservedBytes = batch.reservedBytes / parts.length
     }
 

@@ -2,16 +2,19 @@
 // records and awaits only `flush` allocates one small object per record. With `await` there is one promise per record,
 // and all promises of a batch resolve together.
 import { KafkaError } from '../errors.ts'
-import type { ProducerBatch } from './producer-batch.ts'
+import type { BatchWait, ProducerBatch } from './producer-batch.ts'
+import { cancellable } from './signals.ts'
 import type { RecordMetadata, SendCallback } from './types.ts'
 
 export class Delivery implements Promise<RecordMetadata> {
   readonly #batch: ProducerBatch
   readonly #index: number
   readonly #timestamp: number
+  readonly #wait: BatchWait | undefined
   #isObserved = false
 
-  constructor(batch: ProducerBatch, index: number, timestamp: number) {
+  constructor(batch: ProducerBatch, index: number, timestamp: number, wait?: BatchWait) {
+    this.#wait = wait
     this.#batch = batch
     this.#index = index
     this.#timestamp = timestamp
@@ -31,7 +34,7 @@ export class Delivery implements Promise<RecordMetadata> {
     onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null
   ): Promise<A | B> {
     this.observe()
-    return settle(this.#batch, this.#index, this.#timestamp, onFulfilled, onRejected)
+    return settle(this.#batch, this.#index, this.#timestamp, onFulfilled, onRejected, this.#wait)
   }
 
   catch<B = never>(onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null): Promise<RecordMetadata | B> {
@@ -153,13 +156,26 @@ export function settle<A = RecordMetadata, B = never>(
   index: number,
   timestamp: number,
   onFulfilled?: ((value: RecordMetadata) => A | PromiseLike<A>) | null,
-  onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null
+  onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  wait?: BatchWait
 ): Promise<A | B> {
-  return batch.done().then((): A | B | PromiseLike<A | B> => {
+  return (wait?.done ?? batch.done()).then((): A | B | PromiseLike<A | B> => {
     const outcome = batch.outcome(index, timestamp)
-    if ('batch' in outcome) return settle(outcome.batch, outcome.index, timestamp, onFulfilled, onRejected)
+    if ('batch' in outcome) {
+      const partWait = wait && waitFor(outcome.batch, wait.signal)
+      return settle(outcome.batch, outcome.index, timestamp, onFulfilled, onRejected, partWait)
+    }
     if (!(outcome instanceof KafkaError)) return onFulfilled ? onFulfilled(outcome) : (outcome as A)
     if (onRejected) return onRejected(outcome)
     throw outcome
-  })
+  }, onRejected)
+}
+
+/** Returns the wait that the batch's records with this signal share. */
+export function waitFor(batch: ProducerBatch, signal: AbortSignal, onCancel?: (reason: unknown) => void): BatchWait {
+  if (batch.lastWait?.signal !== signal) {
+    batch.lastWait = { signal, done: cancellable(batch.done(), signal) }
+    batch.lastWait.done.catch((reason) => onCancel?.(reason))
+  }
+  return batch.lastWait
 }

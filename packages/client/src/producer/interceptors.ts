@@ -1,6 +1,9 @@
 // Calls the interceptors of a producer in order. Their errors are logged and have no effect, as in Java.
 import type { Logger } from '@odradek/world'
+import { writeError } from '../errors.ts'
+import { guarded, isPromiseLike } from '../logging.ts'
 import { Delivery } from './delivery.ts'
+import { refusePromise } from './prepared-record.ts'
 import type { OutgoingRecord, ProducerInterceptor, ProducerRecord, RecordMetadata, TopicLike } from './types.ts'
 
 type Target = TopicLike<unknown, unknown>
@@ -23,9 +26,7 @@ export class Interceptors {
     const name = typeof target === 'string' ? target : target.name
     let outgoing: OutgoingRecord = { ...record, topic: name }
     const records = this.#interceptors.map((each) => {
-      this.#guarded(() => {
-        outgoing = each.onSend?.(outgoing) ?? outgoing
-      })
+      if (!isPromiseLike(outgoing)) outgoing = this.#guarded(() => each.onSend?.(outgoing)) ?? outgoing
       return outgoing
     })
     const to: Target =
@@ -36,9 +37,10 @@ export class Interceptors {
         : { ...target, name: outgoing.topic }
     let delivery: Promise<RecordMetadata>
     try {
+      refusePromise('The onSend method of an interceptor', outgoing)
       delivery = send(to, outgoing)
     } catch (error) {
-      delivery = Promise.reject(error)
+      delivery = Promise.reject(writeError(error, 'not-done'))
     }
     return delivery.then(
       (metadata) => {
@@ -62,11 +64,9 @@ export class Interceptors {
       this.#guarded(() => each.onAcknowledgement?.(metadata, error, records[index]))
   }
 
-  #guarded(call: () => void): void {
-    try {
-      call()
-    } catch (error) {
+  #guarded<T>(call: () => T): T | undefined {
+    return guarded(call, (error) =>
       this.#logger.log('WARN', 'odradek.client.ProducerInterceptors', 'A producer interceptor failed', error)
-    }
+    )
   }
 }

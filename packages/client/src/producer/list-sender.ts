@@ -1,9 +1,11 @@
 // Implements `sendBatch`. A list's records are forwarded only while buffer.memory has space, so that max.block.ms does
 // not limit a long list. Later calls must not overtake the remaining records, so lists are queued, and `drain` forwards
 // the remainder immediately.
-import { unlessAborted } from '../network/retry.ts'
+import type { World } from '@odradek/world'
+import { isNotDone, writeError } from '../errors.ts'
 import { observe, settleAll } from './delivery.ts'
 import type { PendingSends } from './pending-sends.ts'
+import { cancellable } from './signals.ts'
 import type { RecordMetadata } from './types.ts'
 
 interface List {
@@ -16,12 +18,14 @@ interface List {
 }
 
 export class ListSender {
+  readonly #world: World
   readonly #room: PendingSends
   /** The lists with records that have not been forwarded yet, in call order. */
   readonly #lists = new Set<List>()
   #isWaiting = false
 
-  constructor(room: PendingSends) {
+  constructor(world: World, room: PendingSends) {
+    this.#world = world
     this.#room = room
   }
 
@@ -42,8 +46,24 @@ export class ListSender {
     const list: List = { topic, length, send, deliveries, onPassed }
     this.#lists.add(list)
     if (!this.#isWaiting) this.#pump()
-    if (this.#lists.has(list)) await unlessAborted(passed, signal).finally(() => this.#lists.delete(list))
-    return unlessAborted(settleAll(list.deliveries), signal)
+    if (this.#lists.has(list)) await cancellable(passed, signal).finally(() => this.#lists.delete(list))
+    try {
+      return await cancellable(settleAll(deliveries), signal)
+    } catch (error) {
+      const isTrueOfAll = length === 1 || !isNotDone(error) || (await this.#isNoneDone(deliveries))
+      throw isTrueOfAll ? error : writeError(error, 'unknown', signal)
+    }
+  }
+
+  /** True if every record has failed as not done. It does not wait for records that are still being sent. */
+  #isNoneDone(deliveries: List['deliveries']): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.#world.timers.defer(() => resolve(false))
+      Promise.any(deliveries).then(
+        () => resolve(false),
+        ({ errors }: AggregateError) => resolve(errors.every(isNotDone))
+      )
+    })
   }
 
   /** Forwards the remaining records of one topic, or of all topics, even if the buffer is full. */

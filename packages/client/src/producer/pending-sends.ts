@@ -8,16 +8,17 @@
 
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
-import { KafkaError, timedOut } from '../errors.ts'
-import { unlessAborted } from '../network/retry.ts'
+import { KafkaError, timedOut, withOutcome, writeError } from '../errors.ts'
 import { PendingDelivery } from './delivery.ts'
 import { type PreparedRecord, withCopiedBytes } from './prepared-record.ts'
+import { onAbort } from './signals.ts'
 import type { RecordMetadata } from './types.ts'
 
 export interface WaitingSend {
   readonly record: PreparedRecord
   readonly deadlineMs: number
   readonly delivery: PendingDelivery
+  readonly signal: AbortSignal | undefined
   /** Stops listening to the signal of the send. */
   detach?: () => void
   /** Increases with each call. */
@@ -36,7 +37,7 @@ export class PendingSends {
   readonly #maxBlockMs: number
   readonly #memoryBytes: number
   /** Tries to accept the record again; undefined when there is still no memory. Throws the record's error. */
-  readonly #take: (record: PreparedRecord) => Promise<RecordMetadata> | undefined
+  readonly #take: (record: PreparedRecord, signal?: AbortSignal) => Promise<RecordMetadata> | undefined
   readonly #queue: WaitingSend[] = []
   #head = 0
   readonly #byTopic = new Map<string, WaitingTopic>()
@@ -52,7 +53,7 @@ export class PendingSends {
   constructor(
     world: World,
     limits: { maxBlockMs: number; memoryBytes: number },
-    take: (record: PreparedRecord) => Promise<RecordMetadata> | undefined
+    take: (record: PreparedRecord, signal?: AbortSignal) => Promise<RecordMetadata> | undefined
   ) {
     this.#world = world
     this.#maxBlockMs = limits.maxBlockMs
@@ -124,7 +125,8 @@ export class PendingSends {
   }
 
   /** Each record has its own deadline. Returns true when some have time left, so that the topic is requested again. */
-  topicFailed(topic: string, error: unknown): boolean {
+  topicFailed(topic: string, cause: unknown): boolean {
+    const error = writeError(cause, 'not-done')
     const now = this.#world.clock.monotonicMs()
     const isTimeout = error instanceof KafkaError && error.errorCode === ErrorCode.REQUEST_TIMED_OUT
     const left: WaitingSend[] = []
@@ -189,7 +191,8 @@ export class PendingSends {
     }
   }
 
-  rejectAll(error: KafkaError): void {
+  rejectAll(cause: KafkaError): void {
+    const error = withOutcome(cause, 'not-done')
     this.#byTopic.clear()
     for (const waiting of [...this.#all]) this.#reject(waiting, error)
     this.pump()
@@ -199,7 +202,7 @@ export class PendingSends {
 
   #tryTake(waiting: WaitingSend): boolean {
     try {
-      const delivery = this.#take(waiting.record)
+      const delivery = this.#take(waiting.record, waiting.signal)
       if (delivery === undefined) return false
       this.#leave(waiting, delivery)
     } catch (error) {
@@ -220,22 +223,19 @@ export class PendingSends {
       record: withCopiedBytes(record),
       deadlineMs,
       delivery,
+      signal,
       id: ++this.#entered,
       isGone: false
     }
-    if (signal !== undefined) {
-      const onAbort = (): void => this.#reject(waiting, signal.reason)
-      signal.addEventListener('abort', onAbort, { once: true })
-      waiting.detach = () => signal.removeEventListener('abort', onAbort)
-    }
+    if (signal !== undefined) waiting.detach = onAbort(signal, () => this.#reject(waiting, signal.reason))
     this.#all.add(waiting)
     this.#bytes += record.sizeMax
     enqueue(waiting)
-    return unlessAborted(delivery, signal)
+    return delivery
   }
 
   #reject(waiting: WaitingSend, error: unknown): void {
-    if (!waiting.isGone) this.#leave(waiting, Promise.reject(error))
+    if (!waiting.isGone) this.#leave(waiting, Promise.reject(writeError(error, 'not-done', waiting.signal)))
   }
 
   #leave(waiting: WaitingSend, result: Promise<RecordMetadata>): void {

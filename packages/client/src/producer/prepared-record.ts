@@ -5,6 +5,7 @@ import { ErrorCode, MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD, type RecordInput
 import { type World, warnOfNames } from '@odradek/world'
 import { ownEntries } from '../call-checks.ts'
 import { KafkaError } from '../errors.ts'
+import { isPromiseLike } from '../logging.ts'
 import { describeType, invalidConfig, quoted } from '../options.ts'
 import { serializeValue } from '../serdes/json.ts'
 import type { Serialized, Serializer } from '../serdes/serde.ts'
@@ -155,7 +156,15 @@ function byteLength(bytes: Bytes): number {
 
 export function toBytes(bytes: Serialized): Exclude<Bytes, null> {
   if (typeof bytes === 'string' || Buffer.isBuffer(bytes)) return bytes
+  refusePromise('A serializer', bytes)
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}
+
+/** Throws if a callback that must be synchronous has returned a promise, whose rejection is then ignored. */
+export function refusePromise(callback: string, result: unknown): void {
+  if (!isPromiseLike(result)) return
+  result.then(undefined, () => {})
+  throw invalidConfig(`${callback} returned a promise, but must be synchronous: await the work before you send`)
 }
 
 /** undefined without headers. Duplicates and their order are kept. */

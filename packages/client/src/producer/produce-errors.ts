@@ -32,6 +32,41 @@ export function isMetadataError(errorCode: number): boolean {
   return metadataErrors.has(errorCode)
 }
 
+/**
+ * The errors that a leader returns only before it appends a batch. Others, such as NOT_LEADER_OR_FOLLOWER, can also
+ * arise while an appended batch waits for replication.
+ */
+const refusals: ReadonlySet<number> = new Set([
+  ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+  ErrorCode.CONCURRENT_TRANSACTIONS,
+  ErrorCode.CORRUPT_MESSAGE,
+  ErrorCode.INVALID_PRODUCER_EPOCH,
+  ErrorCode.INVALID_PRODUCER_ID_MAPPING,
+  ErrorCode.INVALID_RECORD,
+  ErrorCode.INVALID_REQUEST,
+  ErrorCode.INVALID_REQUIRED_ACKS,
+  ErrorCode.INVALID_TIMESTAMP,
+  ErrorCode.INVALID_TOPIC_EXCEPTION,
+  ErrorCode.INVALID_TXN_STATE,
+  ErrorCode.MESSAGE_TOO_LARGE,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+  ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+  ErrorCode.POLICY_VIOLATION,
+  ErrorCode.PRODUCER_FENCED,
+  ErrorCode.RECORD_LIST_TOO_LARGE,
+  ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  ErrorCode.TRANSACTION_ABORTABLE,
+  ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+  ErrorCode.UNKNOWN_PRODUCER_ID,
+  ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
+  ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT
+])
+
+/** True if a response with this error proves that its request stored nothing in the partition. */
+export function isRefusal(errorCode: number): boolean {
+  return refusals.has(errorCode)
+}
+
 export interface ProduceFailure {
   readonly error: KafkaError
   readonly batch: ProducerBatch

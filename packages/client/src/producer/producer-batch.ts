@@ -44,6 +44,12 @@ interface Reports {
   readonly callback: SendCallback
 }
 
+export interface BatchWait {
+  readonly signal: AbortSignal
+  /** Like `ProducerBatch.done`, but rejects if the signal aborts first. */
+  readonly done: Promise<void>
+}
+
 export class ProducerBatch {
   readonly queue: PartitionQueue
   readonly createdMs: number
@@ -51,6 +57,10 @@ export class ProducerBatch {
   /** The part of buffer.memory that this batch uses. */
   reservedBytes = 0
   attempts = 0
+  /** The requests that may have stored this batch: all that were sent, except those that the leader refused. */
+  attemptsInDoubt = 0
+  /** The wait of the last record that had a signal. Further records with that signal share it. */
+  lastWait: BatchWait | undefined
   /** The earliest time of the next attempt. */
   retryAtMs = 0
   /** Can still be true after the batch is done, because a batch may expire while its request awaits a response. */

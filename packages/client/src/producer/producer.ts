@@ -4,14 +4,14 @@
 // A partition's records arrive in call order. When buffer.memory is full, a send waits for up to max.block.ms (see
 // `isFull` and `ready` for applications that do not await each send). Every record is delivered or fails within
 // max.block.ms + delivery.timeout.ms. The producer delegates to accumulator.ts (batching), sender.ts (requests),
-// identity.ts (idempotence) and transactions.ts.
+// identity.ts (idempotence) and transaction-runner.ts.
 
 import type { ProducerSettings } from '@odradek/config'
 import { ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
 import { type World, warnOfNames } from '@odradek/world'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
 import { hasSubscribers, publish } from '../diagnostics.ts'
-import { closedError, errorForCode, KafkaError, toKafkaError } from '../errors.ts'
+import { closedError, errorForCode, KafkaError, toKafkaError, writeError } from '../errors.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicMetadata } from '../network/metadata.ts'
@@ -24,22 +24,23 @@ import type { Serializer } from '../serdes/serde.ts'
 import { type CallOptions, type TopicName, toTopicName } from '../types.ts'
 import { Accumulator } from './accumulator.ts'
 import { DelayChecks } from './delay-checks.ts'
-import { Delivery, report } from './delivery.ts'
+import { Delivery, report, waitFor } from './delivery.ts'
 import { SequenceManager } from './identity.ts'
 import { Interceptors } from './interceptors.ts'
-import { type BatchOptions, DELIVERIES, JOIN, type JoinedWork } from './joining.ts'
+import { type BatchOptions, DELIVERIES, JOIN, type Joinable, type JoinedWork } from './joining.ts'
 import { ListSender } from './list-sender.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { partitionForKey } from './partitioner.ts'
 import { PendingSends } from './pending-sends.ts'
-import { type PreparedRecord, RecordPreparer, topicName } from './prepared-record.ts'
+import { type PreparedRecord, RecordPreparer, refusePromise, topicName } from './prepared-record.ts'
 import type { Bytes } from './producer-batch.ts'
 import { ProducerMetrics } from './producer-metrics.ts'
 import { Sender } from './sender.ts'
 import { checkInterceptors, checkPartitioner, defaultBatching, producerConfig, stickyPartitioning } from './settings.ts'
 import { SHARING, type Sharing } from './sharing.ts'
 import { type TopicState, TopicTable } from './topic-table.ts'
-import { foreignCallError, TransactionQueue, UNTIL_IDLE } from './transaction-queue.ts'
+import { TransactionControl } from './transaction-control.ts'
+import { TransactionRunner, type TransactionScope, UNTIL_IDLE } from './transaction-runner.ts'
 import { stateError, TransactionManager } from './transactions.ts'
 import type {
   Fitting,
@@ -106,8 +107,6 @@ export type Transaction = Pick<Producer, 'send' | 'sendBatch'> & {
 type AnyTopic = TopicLike<unknown, unknown>
 type AnyRecord = ProducerRecord<unknown, unknown>
 
-const OLD_IDENTITY: readonly number[] = [ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.INVALID_PRODUCER_ID_MAPPING]
-const LATE_CALL = 'This transaction has ended: await all its work before its function returns or throws'
 /** How long `close` waits for pending checks of whether a topic supports `deliverAt`. */
 const DELAY_CHECK_MS = 1000
 
@@ -129,22 +128,13 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   readonly #interceptors: Interceptors | undefined
   /** Checks the records that have a `deliverAt`. */
   readonly #delays: DelayChecks
-  /** Serializes concurrent `transaction()` calls. Created by the first one. */
-  #transactionQueue: TransactionQueue | undefined
-  /** True during a call through `tx`, which belongs to its transaction regardless of the async context. */
-  #isCallOfTx = false
-  /** The unfinished work that has joined the open transaction. An abort replaces the set. */
-  #joined = new Set<Promise<unknown>>()
+  readonly #control: TransactionControl | undefined
+  readonly #runner: TransactionRunner | undefined
   #isRequestingId = false
   #fatal: KafkaError | undefined
   #closing: Promise<void> | undefined
-  /** The last commit. */
-  #committing: Promise<void> | undefined
-  /**
-   * True if `transaction` failed to abort. Its caller does not see that failure, so the next call repeats the abort.
-   */
-  #hasPendingAbort = false
   #unlisten: (() => void) | undefined
+  readonly #onRecordFailed = (error: unknown): void => this.#transactions?.batchFailed(toKafkaError(error))
 
   /** Created by `kafka.producer()`. Owns the cluster. */
   constructor(cluster: Cluster, options: ResolvedOptions<ProducerSettings>, clientId: string) {
@@ -192,6 +182,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       const wake = (): void => this.#sender.wake()
       const onFailure = (error: KafkaError, isFatal: boolean): void => this.#failTransactionRecords(error, isFatal)
       this.#transactions = new TransactionManager({ cluster, transactionalId, timeoutMs, identity, wake, onFailure })
+      this.#control = this.#createControl(this.#transactions)
+      this.#runner = new TransactionRunner(cluster, this.#control, () => this.beginTransaction())
     }
 
     const { acks, retries, inFlightMax } = config
@@ -209,9 +201,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     this.#waiting = new PendingSends(
       cluster.world,
       { maxBlockMs: settings['max.block.ms'], memoryBytes: settings['buffer.memory'] },
-      (record) => this.#appendWaiting(record)
+      (record, signal) => this.#appendWaiting(record, signal)
     )
-    this.#lists = new ListSender(this.#waiting)
+    this.#lists = new ListSender(cluster.world, this.#waiting)
 
     this.#topics = new TopicTable({
       cluster,
@@ -228,6 +220,17 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     })
     cluster.topicHolder = () => (name) => this.#topics.holds(name) || this.#waiting.isWaitingFor(name)
     this.#watch(metrics)
+  }
+
+  #createControl(manager: TransactionManager): TransactionControl {
+    return new TransactionControl(this.#cluster, manager, {
+      drainLists: () => this.#lists.drain(),
+      flush: () => this.#flush(),
+      failUnsent: (error) => {
+        this.#waiting.rejectAll(error)
+        this.#sender.failUnsent(error)
+      }
+    })
   }
 
   #watch(metrics: ProducerMetrics): void {
@@ -260,7 +263,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const record = (isTopicFirst ? rest[0] : first) as AnyRecord
     const options = (isTopicFirst ? rest[1] : rest[0]) as SendOptions | SendCallback | undefined
 
-    if (this.#isForeignCall) return this.#rejectForeignWrite(options)
+    const refusal = this.#runner?.refuseWrite(options)
+    if (refusal !== undefined) return refusal
     if (typeof options === 'object') warnOfNames('send()', options, ['signal'], this.#world.logger)
 
     // The waiting records of an earlier sendBatch go first, to keep the order.
@@ -281,7 +285,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     records: readonly RecordFor<T>[],
     options: SendOptions = {}
   ): Promise<RecordMetadata[]> {
-    if (this.#isForeignCall) return this.#rejectForeignWrite()
+    const refusal = this.#runner?.refuseWrite()
+    if (refusal !== undefined) return refusal
 
     const target = topic as AnyTopic
     const { signal, [DELIVERIES]: deliveries }: BatchOptions = options
@@ -348,18 +353,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   /**
    * Fences earlier producers with this `transactionalId`, and aborts their open transaction. Unlike in Java, it may be
-   * called again, which also recovers from an expired id.
+   * called again, which also recovers from an expired id or a denial.
    */
   async initTransactions(options: CallOptions = {}): Promise<void> {
-    const transactions = this.#transactional()
-    if (transactions.isExpired) {
-      // The failed transaction has ended without an abort. Its unfinished work must not join the next one.
-      this.#hasPendingAbort = false
-      this.#joined = new Set()
-    }
-    await this.#cluster.within('Initializing transactions', options, (signal) =>
-      unlessAborted(transactions[transactions.isExpired ? 'renew' : 'init']({ signal, timeoutMs: Infinity }), signal)
-    )
+    await transactional(this.#control).prepare(options)
   }
 
   /**
@@ -367,48 +364,23 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * `transaction()` if there are concurrent callers.
    */
   beginTransaction(): void {
-    this.#throwIfUnusable()
-    if (this.#isForeignCall) throw foreignCallError()
-    this.#transactional().begin()
+    try {
+      this.#throwIfUnusable()
+    } finally {
+      this.#control?.recoverInBackground()
+    }
+    this.#runner?.throwIfForeign()
+    transactional(this.#transactions).begin()
   }
 
   /**
    * Waits for pending `sendOffsets` calls, flushes, and commits. Records sent after this call are rejected. If a
    * record, a serializer or an offset commit has failed, the call rejects and you must abort the transaction. If the
-   * broker does not respond, you can still abort, unless the commit took effect.
+   * error's `outcome` is `unknown`, commit again. You can still abort, unless the commit took effect.
    */
   async commitTransaction(options: CallOptions = {}): Promise<void> {
-    const transactions = this.#transactional()
-    if (this.#isForeignCall) throw foreignCallError()
-
-    const joined = this.#joined
-    while (joined.size > 0) {
-      await this.#cluster.within('Committing the transaction', options, (own) =>
-        unlessAborted(Promise.all(joined), own)
-      )
-      if (joined !== this.#joined) throw stateError('The transaction was aborted before its commit')
-    }
-
-    this.#lists.drain()
-    transactions.beginCommit()
-    const committing = this.#flushAndCommit(transactions, options)
-    this.#committing = committing.catch(() => {})
-    await committing
-  }
-
-  async #flushAndCommit(transactions: TransactionManager, options: CallOptions): Promise<void> {
-    let isFlushed = false
-    try {
-      await this.#cluster.within('Committing the transaction', options, async (signal) => {
-        await unlessAborted(this.#flush(), signal)
-        isFlushed = true
-        await transactions.commit({ signal, timeoutMs: Infinity })
-      })
-    } catch (error) {
-      // No request was sent, so the transaction continues.
-      if (!isFlushed) transactions.cancelCommit()
-      throw error
-    }
+    this.#runner?.throwIfForeign()
+    await transactional(this.#control).commit(options)
   }
 
   /**
@@ -416,27 +388,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * `read_committed` consumers skip the sent ones.
    */
   async abortTransaction(options: CallOptions = {}): Promise<void> {
-    const transactions = this.#transactional()
-    this.#lists.drain()
-    transactions.beginAbort()
-    this.#hasPendingAbort = false
-    this.#joined = new Set()
-
-    const message = 'The transaction was aborted before this record was sent'
-    const aborted = new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
-      code: 'TRANSACTION_ABORTED',
-      message,
-      retriable: false
-    })
-    this.#waiting.rejectAll(aborted)
-    this.#sender.failUnsent(aborted)
-
-    // Without a timeout the call waits until all records in flight have succeeded or failed.
-    if (options.timeoutMs === undefined) await unlessAborted(this.#flush(), options.signal)
-    await this.#cluster.within('Aborting the transaction', options, async (signal) => {
-      await unlessAborted(this.#flush(), signal)
-      await transactions.abort({ signal, timeoutMs: Infinity })
-    })
+    this.#runner?.throwIfAbandoned()
+    await transactional(this.#control).abort(options)
   }
 
   /**
@@ -450,8 +403,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     options: CallOptions = {}
   ): Promise<void> {
     requireOffsets(offsets)
-    if (this.#isForeignCall) return this.#rejectForeignWrite()
-    const transactions = this.#transactional()
+    const refusal = this.#runner?.refuseWrite()
+    if (refusal !== undefined) return refusal
+    const transactions = transactional(this.#transactions)
     const metadata = typeof group === 'string' ? { groupId: group } : group
     await this.#cluster.within('Sending offsets to the transaction', options, (signal) =>
       transactions.sendOffsets(offsets, metadata, { signal, timeoutMs: Infinity })
@@ -460,120 +414,44 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   /**
    * Runs `body` in a transaction: commits when it returns, aborts when it throws. Initializes on the first use. `tx`
-   * has `send`, `sendBatch` and `sendOffsets`, and rejects calls once the transaction has ended. An abort that could
-   * not be completed is repeated by the next call. If the transactional id has expired, one call rejects with
+   * has `send`, `sendBatch` and `sendOffsets`, and rejects calls once the transaction has ended. An unfinished
+   * commit or abort is repeated by the next call. If the transactional id has expired, one call rejects with
    * INVALID_PRODUCER_ID_MAPPING, and the next one registers the id again, unless another producer holds it. Concurrent
    * calls are queued, and wait up to `timeoutMs` (default `max.block.ms`). A `send` from outside `body` is rejected,
    * and aborts the transaction.
    */
   async transaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
-    this.#transactionQueue ??= new TransactionQueue(this.#cluster)
-    return this.#transactionQueue.take(() => this.#runTransaction(body, options), options)
+    return transactional(this.#runner).run((scope) => body(this.#createTx(scope)), options)
   }
 
   /** @internal Waits for all earlier `transaction()` calls, unless the caller is inside one. */
   async [UNTIL_IDLE](timeoutMs: number): Promise<void> {
-    await this.#transactionQueue?.take(async () => {}, { timeoutMs }).catch(() => {})
+    await this.#runner?.untilIdle(timeoutMs)
   }
 
   /** @internal Makes work that sends its records later a part of the open transaction (joining.ts). */
   [JOIN](work: JoinedWork): Promise<void> {
-    if (this.#isForeignCall) return this.#rejectForeignWrite()
-    const transactions = this.#transactions
-    const joined = this.#joined
-    const hasEnded = () => joined !== this.#joined
-
-    const begin = async (): Promise<void> => {
-      transactions?.checkSend()
-      const sendBatch = this.#callOfTx(this.sendBatch, hasEnded) as Producer['sendBatch']
-      await work({ sendBatch, topicId: (name) => this.#cluster.topicId(name) })
+    const start = (hasEnded?: () => boolean): Promise<void> => {
+      const scope = this.#runner?.scope(() => (hasEnded?.() ? 'aborted' : 'running'))
+      const sendBatch = scope === undefined ? this.sendBatch.bind(this) : this.#createTx(scope).sendBatch
+      try {
+        this.#transactions?.checkSend()
+        return work({ sendBatch, topicId: (name) => this.#cluster.topicId(name) })
+      } catch (error) {
+        return Promise.reject(writeError(error, 'not-done'))
+      }
     }
-    const working = begin()
-    if (!transactions?.reportsFailures) return working
-
-    const settled = working
-      .catch((error) => hasEnded() || transactions.workFailed(toKafkaError(error)))
-      .finally(() => joined.delete(settled))
-    joined.add(settled)
-    return working
+    return this.#runner?.refuseWrite() ?? this.#control?.join(start) ?? start()
   }
 
   // ---- internals
 
-  /**
-   * Binds a method to its transaction, regardless of the async context. Calls are rejected once the transaction has
-   * ended.
-   */
-  #callOfTx<A extends unknown[], R>(call: (...args: A) => Promise<R>, hasEnded: () => boolean) {
-    return (...args: A): Promise<R> => {
-      if (hasEnded()) return rejectCall(stateError(LATE_CALL), Object.is(call, this[JOIN]) ? undefined : args.at(-1))
-      this.#isCallOfTx = true
-      try {
-        return call.apply(this, args)
-      } finally {
-        this.#isCallOfTx = false
-      }
-    }
-  }
-
-  /** True if a `transaction()` is running, and this call comes neither from its callback nor through its `tx`. */
-  get #isForeignCall(): boolean {
-    return this.#transactionQueue !== undefined && !this.#isCallOfTx && this.#transactionQueue.isForeignCall
-  }
-
-  /**
-   * Rejects a write from outside the running transaction, and fails that transaction too. A callback that its body has
-   * passed to an emitter or a pool runs in another async context. The rejected write may therefore belong to the
-   * transaction, which must not commit without it.
-   */
-  #rejectForeignWrite(lastArgument?: unknown): Promise<never> {
-    const error = foreignCallError()
-    if (this.#transactions?.reportsFailures) this.#transactions.workFailed(error)
-    return rejectCall(error, lastArgument)
-  }
-
-  async #runTransaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions): Promise<T> {
-    const { isUninitialized, isExpired } = this.#transactional()
-    if (isUninitialized || isExpired) await this.initTransactions(options)
-    if (this.#hasPendingAbort) await this.#abortOrMarkPending(options)
-    this.beginTransaction()
-
-    // Work of `body` can outlive it (a branch of a failed Promise.all), and must not become part of the next
-    // transaction.
-    let hasEnded = false
-    const isOver = () => hasEnded
-    const tx = {
-      send: this.#callOfTx(this.send, isOver) as Producer['send'],
-      sendBatch: this.#callOfTx(this.sendBatch, isOver) as Producer['sendBatch'],
-      sendOffsets: this.#callOfTx(this.sendOffsetsToTransaction, isOver),
-      [JOIN]: this.#callOfTx(this[JOIN], isOver)
-    }
-
-    try {
-      const result = await body(tx)
-      await this.commitTransaction(options)
-      return result
-    } catch (error) {
-      const { fatalError, isInTransaction } = this.#transactional()
-      // The error from `body` is more useful than an error from the abort. The signal cancels `body`, but not the
-      // abort.
-      const { timeoutMs } = options
-      if (fatalError === undefined && isInTransaction) await this.#abortOrMarkPending({ timeoutMs }).catch(() => {})
-
-      // A leader reports only an old id or epoch. The fatal error says whether the id has expired or was taken over.
-      const hasOldIdentity = error instanceof KafkaError && OLD_IDENTITY.includes(error.errorCode)
-      throw hasOldIdentity ? (this.#transactional().fatalError ?? error) : error
-    } finally {
-      hasEnded = true
-    }
-  }
-
-  async #abortOrMarkPending(options: CallOptions): Promise<void> {
-    try {
-      await this.abortTransaction(options)
-    } catch (error) {
-      this.#hasPendingAbort = true
-      throw error
+  #createTx(scope: TransactionScope): Transaction & Joinable {
+    return {
+      send: (first, ...rest) => scope(() => this.send(first, ...rest), rest.at(-1)),
+      sendBatch: (...args) => scope(() => this.sendBatch(...args)),
+      sendOffsets: (...args) => scope(() => this.sendOffsetsToTransaction(...args)),
+      [JOIN]: (work) => scope(() => this[JOIN](work))
     }
   }
 
@@ -589,9 +467,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
         )
       )
     } catch (error) {
-      const transactions = this.#transactions
-      if (transactions?.reportsFailures) transactions.batchFailed(toKafkaError(error))
-      return this.#trackInTransaction(Promise.reject(error))
+      if (this.#transactions?.reportsFailures) this.#onRecordFailed(error)
+      return this.#trackInTransaction(Promise.reject(writeError(error, 'not-done')))
     }
   }
 
@@ -600,8 +477,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * ignore the promise. Outside a transaction, only the promise reports it.
    */
   #trackInTransaction(promise: Promise<RecordMetadata>): Promise<RecordMetadata> {
-    const transactions = this.#transactions
-    if (transactions?.reportsFailures) promise.catch((error) => transactions.batchFailed(toKafkaError(error)))
+    if (this.#transactions?.reportsFailures) promise.catch(this.#onRecordFailed)
     return promise
   }
 
@@ -625,10 +501,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (signal?.aborted) return this.#trackInTransaction(Promise.reject(signal.reason))
 
     // While earlier records wait for memory, a smaller one must not overtake them.
-    const delivery = waiting.isWaitingForMemory ? undefined : this.#append(record, state)
-    if (delivery !== undefined) {
-      return signal === undefined ? delivery : this.#trackInTransaction(unlessAborted(delivery, signal))
-    }
+    const delivery = waiting.isWaitingForMemory ? undefined : this.#append(record, state, signal)
+    if (delivery !== undefined) return delivery
 
     // The record waits for memory, which the sender frees sooner when batches stop lingering.
     const delayed = this.#trackInTransaction(waiting.forMemory(record, signal))
@@ -638,17 +512,17 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /** Appends a waiting record whose topic has become known. */
-  #appendWaiting(record: PreparedRecord): Delivery | undefined {
+  #appendWaiting(record: PreparedRecord, signal: AbortSignal | undefined): Delivery | undefined {
     const state = this.#topics.get(record.topic)
     if (!hasPartitionOf(state, record)) {
       const message = `${record.topic} has no partition ${record.partition ?? 0}`
       throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message })
     }
-    return this.#append(record, state)
+    return this.#append(record, state, signal)
   }
 
   /** Appends the record to a batch of its partition. Undefined if there is no memory for a new batch. */
-  #append(record: PreparedRecord, state: TopicState): Delivery | undefined {
+  #append(record: PreparedRecord, state: TopicState, signal: AbortSignal | undefined): Delivery | undefined {
     const isSticky = record.partition === undefined && this.#partitioner === undefined && !this.#usesKey(record.key)
     const partition = isSticky
       ? state.sticky.current(state.available, state.partitionCount)
@@ -674,7 +548,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     }
 
     if (hasSubscribers('producer:send')) this.#publishSend(queue, record)
-    return new Delivery(batch, index, record.timestamp)
+    return new Delivery(batch, index, record.timestamp, signal && waitFor(batch, signal, this.#onRecordFailed))
   }
 
   #publishSend({ topic, partition }: PartitionQueue, { headers }: PreparedRecord): void {
@@ -703,6 +577,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     const partition = this.#partitioner(context)
     if (Number.isInteger(partition) && partition >= 0 && partition < partitionCount) return partition
+    refusePromise('The partitioner', partition)
     throw invalidConfig(`The partitioner returned ${partition}, but ${name} has partitions 0 to ${partitionCount - 1}`)
   }
 
@@ -843,15 +718,12 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   async #close(timeoutMs: number, idleTimeoutMs: number): Promise<void> {
     const error = closedError()
     if (timeoutMs > 0 && this.#fatal === undefined) {
-      // As in Java, an open transaction is aborted instead of being left to the coordinator's timeout.
-      const isOpen = this.#transactions?.isInTransaction ?? false
       const flushed = async (): Promise<void> => {
-        await this.#flush()
-        await this.#committing
+        await Promise.all([this.#control?.close(), this.#flush()])
         const { running } = this.#delays
         if (running.size > 0) await endsWithin(this.#world, Promise.all(running), DELAY_CHECK_MS)
       }
-      const done = (isOpen ? this.abortTransaction() : flushed()).catch(() => {})
+      const done = flushed().catch(() => {})
 
       // Without a time limit the wait continues as long as brokers acknowledge batches.
       for (let before = -1; before !== this.#sender.acknowledged; ) {
@@ -877,11 +749,12 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (this.#closing !== undefined) throw closedError()
     if (fatalError !== undefined) throw fatalError
   }
+}
 
-  #transactional(): TransactionManager {
-    if (this.#transactions === undefined) throw stateError('This producer has no transactional.id')
-    return this.#transactions
-  }
+/** Returns a part that only a transactional producer has. */
+function transactional<T>(part: T | undefined): T {
+  if (part === undefined) throw stateError('This producer has no transactional.id')
+  return part
 }
 
 /** True if the topic's metadata is known, and includes the record's explicit partition, if it has one. */
@@ -893,11 +766,4 @@ function hasPartitionOf(state: TopicState | undefined, record: PreparedRecord): 
 function isTopic(first: unknown): boolean {
   if (typeof first === 'string') return true
   return typeof first === 'object' && first !== null && 'name' in first && !('topic' in first)
-}
-
-/** The last argument of `send` may be a callback, which then gets the error. */
-function rejectCall(refusal: KafkaError, lastArgument?: unknown): Promise<never> {
-  const refused = Promise.reject(refusal)
-  if (typeof lastArgument === 'function') refused.catch((error) => lastArgument(error, null))
-  return refused
 }

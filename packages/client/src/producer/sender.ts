@@ -10,7 +10,7 @@ import type { ClientConnection } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
 import { describeProducers, type ProducerState } from '../admin/transactions.ts'
 import { publish } from '../diagnostics.ts'
-import { KafkaError, toKafkaError } from '../errors.ts'
+import { KafkaError, toKafkaError, withOutcome } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { LeaderHint } from '../network/metadata.ts'
 import { backoffMs } from '../network/retry.ts'
@@ -19,7 +19,7 @@ import { partitionKey } from '../types.ts'
 import type { Accumulator } from './accumulator.ts'
 import { isAfter, type SequenceManager } from './identity.ts'
 import type { PartitionQueue } from './partition-queue.ts'
-import { classifyProduceError, isMetadataError } from './produce-errors.ts'
+import { classifyProduceError, isMetadataError, isRefusal } from './produce-errors.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 import type { ProducerMetrics } from './producer-metrics.ts'
 
@@ -249,6 +249,7 @@ export class Sender {
       this.#identity?.assign(queue, first)
       this.#accumulator.take(queue)
       first.isInFlight = true
+      first.attemptsInDoubt++
       queue.inFlight++
       bytes += first.sizeInBytes
       batches.push(first)
@@ -359,6 +360,7 @@ export class Sender {
         this.#acknowledge(batch, reply.baseOffset, reply.logAppendTimeMs)
       } else {
         const error = new KafkaError(reply.errorCode, { message: reply.errorMessage })
+        if (isRefusal(reply.errorCode)) batch.attemptsInDoubt--
         const isNewLeader = moved?.has(partitionKey(topic, partition)) ?? false
         if (isMetadataError(error.errorCode) && !isNewLeader) stale.add(topic)
         this.#onError(batch, error, reply, isNewLeader)
@@ -505,8 +507,12 @@ export class Sender {
     }))
   }
 
-  #fail(batch: ProducerBatch, error: KafkaError, wasNotWritten: boolean): void {
+  #fail(batch: ProducerBatch, cause: KafkaError, wasNotWritten: boolean): void {
     if (batch.isDone) return
+    const outcome = batch.attemptsInDoubt > 0 ? 'unknown' : 'not-done'
+    const error = withOutcome(cause, outcome)
+    batch.recordErrors &&= new Map([...batch.recordErrors].map(([index, each]) => [index, withOutcome(each, outcome)]))
+
     const { queue } = batch
     this.#accumulator.remove(batch)
     if (batch.hasSequence) {

@@ -10,11 +10,6 @@ import type { Sharing } from './sharing.ts'
 /** A topic's size limit can change, so a rejected size is remembered only for this long. */
 const REFUSED_SIZE_AGE_MS = 1000
 
-const afterRetry = new WeakSet<object>()
-
-/** True for a shared producer's error at a retry. An earlier attempt, whose response was lost, may have stored the record. */
-export const isAfterRetry = (error: unknown): boolean => afterRetry.has(error as object)
-
 export function createSeparation(clock: Clock): NonNullable<Sharing['separate']> {
   /** The last record that was too large by itself. Brokers report neither such records nor their limit. */
   const tooLarge = new WeakMap<PartitionQueue, { readonly bytes: number; readonly untilMs: number }>()
@@ -35,10 +30,6 @@ export function createSeparation(clock: Clock): NonNullable<Sharing['separate']>
   }
 
   return (batch, error) => {
-    if (batch.attempts > 0) {
-      for (const each of [error, ...(batch.recordErrors?.values() ?? [])]) afterRetry.add(each)
-    }
-
     switch (error.errorCode) {
       case ErrorCode.MESSAGE_TOO_LARGE:
       case ErrorCode.RECORD_LIST_TOO_LARGE:

@@ -4,8 +4,8 @@
 // uninitialized → ready → inTransaction → committing | aborting → ready. A commit without a response leaves the outcome
 // undecided, and the caller must commit again or abort. An error within a transaction makes it abortable: every method
 // except abort throws that error. An error is fatal if it shows that another producer has the same id, or that this
-// producer may not continue. Every method then throws it, and the application needs a new producer. The exception is an
-// expired id: see `renew`.
+// producer may not continue. Every method then throws it, and the application needs a new producer. The exceptions are an
+// expired id (see `renew`), and a denial or an abort that came too late (see `resume`).
 import { assert, copyReason } from '@odradek/base'
 import {
   AddOffsetsToTxnRequest,
@@ -21,7 +21,8 @@ import {
   TxnOffsetCommitResponse
 } from '@odradek/protocol'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
-import { errorForCode, KafkaError, toKafkaError } from '../errors.ts'
+import { describeTransactions } from '../admin/transactions.ts'
+import { errorForCode, KafkaError, toKafkaError, withOutcome } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import { unlessAborted } from '../network/retry.ts'
 import { findReadTopicIds } from '../read-topic-ids.ts'
@@ -66,6 +67,13 @@ const fatalErrors: ReadonlySet<number> = new Set([
   ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT
 ])
 
+/** The fatal errors that leave the producer's id and epoch valid. INVALID_TXN_STATE is fatal only for an abort. */
+const resumableErrors: ReadonlySet<number> = new Set([
+  ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+  ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+  ErrorCode.INVALID_TXN_STATE
+])
+
 /** The first version of TxnOffsetCommit that contains the consumer's membership (KIP-447). */
 const MEMBERS_FROM = 3
 const TOPIC_IDS_FROM = 6
@@ -83,13 +91,12 @@ export class TransactionManager implements SenderTransactions {
   /** Undefined if the brokers accept offsets only by topic name. */
   #topicIds: OffsetTopicIds | undefined
   readonly #cluster: Cluster
-  readonly #timeoutMs: number
+  readonly timeoutMs: number
   readonly #identity: SequenceManager
   readonly #wake: () => void
   readonly #onFailure: TransactionOptions['onFailure']
   #state: State = 'uninitialized'
   #error: KafkaError | undefined
-  #initializing: Promise<void> | undefined
   #renewing: Promise<void> | undefined
   readonly #added = new Set<PartitionQueue>()
   readonly #toAdd = new Set<PartitionQueue>()
@@ -97,6 +104,8 @@ export class TransactionManager implements SenderTransactions {
   /** True if the coordinator may know about the transaction, which then needs an EndTxn request. */
   #isStarted = false
   #needsEpoch = false
+  /** The commit requests of this transaction that were sent, except those that the coordinator refused. */
+  #commitsInDoubt = 0
   #hasWarnedOfOldBroker = false
   /** The state to return to when a commit is cancelled before its request. */
   #beforeCommit: State = 'inTransaction'
@@ -106,7 +115,7 @@ export class TransactionManager implements SenderTransactions {
   constructor(options: TransactionOptions) {
     this.transactionalId = options.transactionalId
     this.#cluster = options.cluster
-    this.#timeoutMs = options.timeoutMs
+    this.timeoutMs = options.timeoutMs
     this.#identity = options.identity
     this.#wake = options.wake
     this.#onFailure = options.onFailure
@@ -121,24 +130,27 @@ export class TransactionManager implements SenderTransactions {
     return this.#state === 'inTransaction' || this.#state === 'abortable' || this.#state === 'fatal'
   }
 
+  get isReady(): boolean {
+    return this.#state === 'ready'
+  }
+
   get isUninitialized(): boolean {
     return this.#state === 'uninitialized'
   }
 
-  /**
-   * Fences older producers with this id and ends their open transactions. Runs once; later calls return the same
-   * result, and a failed call can be repeated.
-   */
-  init(options: CallOptions = {}): Promise<void> {
-    this.#throwIfFatal()
-    this.#initializing ??= this.#init(options).catch((error) => {
-      this.#initializing = undefined
-      throw error
-    })
-    return this.#initializing
+  /** True if a commit is running, or has failed but may have taken effect. */
+  get mayHaveCommitted(): boolean {
+    return this.#commitsInDoubt > 0 || this.#state === 'committing'
   }
 
-  async #init(options: CallOptions): Promise<void> {
+  get mustRepeatCommit(): boolean {
+    return this.#commitsInDoubt > 0 && this.#state === 'undecided'
+  }
+
+  /** Fences older producers with this id and ends their open transactions. Has no effect once it has succeeded. */
+  async init(options: CallOptions = {}): Promise<void> {
+    this.#throwIfFatal()
+    if (!this.isUninitialized) return
     await this.#initProducerId({ producerId: -1, producerEpoch: -1 }, options)
     this.#state = 'ready'
   }
@@ -160,6 +172,34 @@ export class TransactionManager implements SenderTransactions {
         this.#renewing = undefined
       })
     return this.#renewing
+  }
+
+  get isResumable(): boolean {
+    return resumableErrors.has(this.fatalError?.errorCode ?? ErrorCode.NONE)
+  }
+
+  /**
+   * Returns to the interrupted transaction, which the caller must then end. The producer keeps its id and epoch, so it
+   * cannot fence a successor.
+   */
+  resume(): void {
+    assert(this.isResumable, 'a fenced producer stays fenced')
+    if (this.#identity.current === undefined) this.#state = 'uninitialized'
+    else this.#state = this.#commitsInDoubt > 0 ? 'undecided' : 'abortable'
+    if (!this.isAbortable) this.#error = undefined
+  }
+
+  /** Returns the reason why the open transaction can no longer commit, if that is certain. Asks the coordinator. */
+  async findFailure(): Promise<KafkaError | undefined> {
+    if (this.#error !== undefined) return this.fatalError ?? this.#abortableError()
+    if (!this.#isStarted) return undefined
+
+    // The coordinator bumps the epoch when it aborts a transaction.
+    const { producerId, producerEpoch } = this.#current
+    const described = await describeTransactions(this.#cluster, [this.transactionalId], {}).catch(() => undefined)
+    const known = described?.get(this.transactionalId)
+    const isAborted = known !== undefined && (known.producerId !== producerId || known.producerEpoch > producerEpoch)
+    return isAborted ? this.#abortedByBrokerError() : undefined
   }
 
   begin(): void {
@@ -272,7 +312,7 @@ export class TransactionManager implements SenderTransactions {
   }
 
   async #initProducerId(before: ProducerIdentity, options: CallOptions): Promise<void> {
-    const body = { transactionalId: this.transactionalId, transactionTimeoutMs: this.#timeoutMs, ...before }
+    const body = { transactionalId: this.transactionalId, transactionTimeoutMs: this.timeoutMs, ...before }
     try {
       const response = await this.#cluster.call(
         this.#coordinator,
@@ -426,16 +466,7 @@ export class TransactionManager implements SenderTransactions {
       this.#needsEpoch || this.#identity.needsNewEpoch || (this.#error !== undefined && this.#canBumpEpoch)
 
     try {
-      if (this.#isStarted) {
-        const body = { transactionalId: this.transactionalId, ...this.#current, committed: isCommit }
-        const response = await this.#cluster.call(this.#coordinator, EndTxnRequest, EndTxnResponse, body, {
-          ...options,
-          maxVersion: this.isVersion2 ? undefined : 4,
-          findError: (response) => errorForCode(response.errorCode)
-        })
-        if (response.producerId >= 0 && this.isVersion2)
-          this.#identity.set({ producerId: response.producerId, producerEpoch: response.producerEpoch })
-      }
+      if (this.#isStarted) await this.#sendEnd(isCommit, options)
 
       // Transaction version 2 bumps the epoch with each transaction. With version 1, a new epoch must be requested if
       // sequence numbers may have been lost.
@@ -446,7 +477,46 @@ export class TransactionManager implements SenderTransactions {
     this.#becomeReady()
   }
 
+  async #sendEnd(isCommit: boolean, options: CallOptions): Promise<void> {
+    const request = { transactionalId: this.transactionalId, ...this.#current, committed: isCommit }
+    // Called for each attempt that has a connection.
+    const body = () => {
+      if (isCommit) this.#commitsInDoubt++
+      return request
+    }
+    const findError = ({ errorCode }: EndTxnResponse): KafkaError | undefined => {
+      const error = errorForCode(errorCode)
+      // A coordinator can return a retriable error after it has written the decision to its log.
+      if (isCommit && error?.fatal && errorCode !== ErrorCode.UNKNOWN_SERVER_ERROR) this.#commitsInDoubt--
+      if (errorCode !== ErrorCode.INVALID_TXN_STATE) return error
+
+      if (isCommit) this.#commitsInDoubt = 0
+      // With version 1, a coordinator that has not added any partition has nothing to abort.
+      const hasNothingToAbort = !isCommit && !this.isVersion2 && this.#commitsInDoubt === 0
+      return hasNothingToAbort ? undefined : error
+    }
+
+    const { producerId, producerEpoch } = await this.#cluster.call(
+      this.#coordinator,
+      EndTxnRequest,
+      EndTxnResponse,
+      body,
+      {
+        ...options,
+        maxVersion: this.isVersion2 ? undefined : 4,
+        findError
+      }
+    )
+    if (producerId >= 0 && this.isVersion2) this.#identity.set({ producerId, producerEpoch })
+    if (isCommit) return
+
+    // If the response with the new epoch is lost, another abort with the old epoch would be fenced.
+    this.#isStarted = false
+    this.#commitsInDoubt = 0
+  }
+
   #becomeReady(): void {
+    this.#commitsInDoubt = 0
     this.#isStarted = false
     this.#needsEpoch = false
     this.#added.clear()
@@ -482,13 +552,19 @@ export class TransactionManager implements SenderTransactions {
     if (!(cause instanceof KafkaError) || cause.errorCode !== ErrorCode.INVALID_TXN_STATE) return cause
 
     // After a rejected commit, an abort obtains the new epoch, unless another producer has taken over.
+    if (isCommit) return this.#abortedByBrokerError()
+
     const error = stateError(
-      isCommit
-        ? `The broker has aborted the transaction, as it does after transaction.timeout.ms (${this.#timeoutMs} ms)`
-        : 'The transaction cannot be aborted, and may be committed: create a new producer'
+      'The transaction cannot be aborted, and may be committed: call initTransactions() to continue'
     )
-    if (!isCommit) this.#becomeFatal(error)
-    return error
+    this.#becomeFatal(error)
+    return withOutcome(error, 'unknown')
+  }
+
+  #abortedByBrokerError(): KafkaError {
+    return stateError(
+      `The broker has aborted the transaction, as it does after transaction.timeout.ms (${this.timeoutMs} ms)`
+    )
   }
 
   /** Like `#failTransaction`, for a failed commit or abort. */
@@ -497,6 +573,7 @@ export class TransactionManager implements SenderTransactions {
     if (this.#state !== 'committing') return error
     // A call that timed out or was cancelled may be repeated.
     if (!(error instanceof KafkaError) || error.errorCode === ErrorCode.REQUEST_TIMED_OUT) this.#state = 'undecided'
+    else if (this.#commitsInDoubt > 0 && error.errorCode !== ErrorCode.TRANSACTION_ABORTABLE) this.#state = 'undecided'
     else this.#becomeAbortable(error)
     return error
   }

@@ -1,9 +1,9 @@
 // Implements `add` and `addMany`: interceptors, serialization, the queue's setup, and the write.
 import { ErrorCode } from '@odradek/protocol'
-import { KafkaError } from '../errors.ts'
-import { unlessAborted } from '../network/retry.ts'
+import { KafkaError, withOutcome, writeError } from '../errors.ts'
 import type { Interceptors } from '../producer/interceptors.ts'
 import type { JoinedProducer } from '../producer/joining.ts'
+import { cancellable } from '../producer/signals.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { jsonDetails } from '../serdes/json.ts'
 import type { Serializer } from '../serdes/serde.ts'
@@ -13,7 +13,7 @@ import { findLostCollection } from './lossy-json.ts'
 import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
 import type { NewJob } from './options.ts'
 import type { QueuePool } from './pool.ts'
-import { sendJobs } from './send-jobs.ts'
+import { type AddProgress, sendJobs } from './send-jobs.ts'
 import type { Setup } from './setup.ts'
 
 export interface AddHost<In> {
@@ -45,7 +45,9 @@ export async function addJobs<In>(host: AddHost<In>, jobs: readonly NewJob<In>[]
       }
     )
   )
-  written.resolve(writeInTime(host, intercepted, call))
+  // A job that the interceptors did not pass on must not be written without their changes.
+  const refusal = acknowledged.find((_, at) => intercepted[at] === jobs[at])
+  written.resolve(refusal?.then(() => []) ?? writeInTime(host, intercepted, call))
   await Promise.all([written.promise, ...acknowledged])
 }
 
@@ -55,17 +57,18 @@ async function writeInTime<In>(
   call: AddCall
 ): Promise<RecordMetadata[]> {
   const { cluster, layout } = host.context
-  const progress = { isSent: false }
+  const progress = { writes: 0 }
   try {
     if (call.timeoutMs === undefined) return await write(host, jobs, call, progress)
     return await cluster.within('add()', call, (signal) => write(host, jobs, { ...call, signal }, progress))
   } catch (cause) {
-    if (!hasErrorCode(cause, ErrorCode.REQUEST_TIMED_OUT)) throw cause
+    const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
+    if (!hasErrorCode(cause, ErrorCode.REQUEST_TIMED_OUT)) throw writeError(cause, outcome, call.signal)
 
-    const outcome = progress.isSent ? 'The jobs may still be added' : 'No job was added'
+    const effect = outcome === 'unknown' ? 'The jobs may still be added' : 'No job was added'
     const problem = (cluster.obstacle ?? cause).message
-    const message = `Adding to the queue ${layout.name} timed out (${problem}). ${outcome}. Check that the brokers are reachable`
-    throw new KafkaError(cause.errorCode, { message, cause })
+    const message = `Adding to the queue ${layout.name} timed out (${problem}). ${effect}. Check that the brokers are reachable`
+    throw withOutcome(new KafkaError(cause.errorCode, { message, cause }), outcome)
   }
 }
 
@@ -73,7 +76,7 @@ async function write<In>(
   host: AddHost<In>,
   jobs: readonly NewJob<In>[],
   call: AddCall,
-  progress: { isSent: boolean }
+  progress: AddProgress
 ): Promise<RecordMetadata[]> {
   const { context, setup, pool } = host
   const { producer, isOwnProducer, signal } = call
@@ -82,7 +85,7 @@ async function write<In>(
   const dueTimes = jobs.map((job) => toDueTime(job, nowMs))
 
   const kind = dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
-  const { clockLeadMs } = await unlessAborted(setup.prepareAdding(kind), signal)
+  const { clockLeadMs } = await cancellable(setup.prepareAdding(kind), signal)
   const records = serialized.map((record, at) => {
     const due = dueTimes[at]
     if (due === undefined) return record
@@ -91,15 +94,14 @@ async function write<In>(
     return withDueTime(record, due, clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
   })
 
-  progress.isSent = true
   const results = await sendJobs(
-    { context, producer, isOwnProducer, signal, fallbackPartitions: pool.fallbackPartitions },
+    { context, producer, isOwnProducer, signal, progress, fallbackPartitions: pool.fallbackPartitions },
     records
   )
 
   const topicId = producer.topicId(context.layout.topic)
-  await unlessAborted(setup.confirmTopic(topicId), signal)
-  if (!isOwnProducer && records.length > 0) await unlessAborted(setup.requireOwnTopic(topicId), signal)
+  await cancellable(setup.confirmTopic(topicId), signal)
+  if (!isOwnProducer && records.length > 0) await cancellable(setup.requireOwnTopic(topicId), signal)
   return results
 }
 

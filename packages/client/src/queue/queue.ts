@@ -5,7 +5,7 @@ import { QUEUE_OPTIONS } from '@odradek/base'
 import { BACKLOG_LIMIT_MAX, ErrorCode } from '@odradek/protocol'
 import type { Backlog } from '../admin/backlog.ts'
 import { withTimeouts } from '../call-checks.ts'
-import { closedError, KafkaError } from '../errors.ts'
+import { closedError, KafkaError, writeError } from '../errors.ts'
 import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS } from '../network/shutdown-deadline.ts'
 import { describeType, invalidConfig } from '../options.ts'
@@ -320,7 +320,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
         })
       })
     } catch (error) {
-      return Promise.reject(error)
+      return Promise.reject(writeError(error, 'not-done'))
     }
   }
 

@@ -5,7 +5,7 @@
 // transaction only the caller's next attempt can use another partition.
 import { ErrorCode } from '@odradek/protocol'
 import { describeTopics } from '../admin/topics.ts'
-import { KafkaError } from '../errors.ts'
+import { isNotDone, KafkaError } from '../errors.ts'
 import { isTooLarge } from '../failures/copies.ts'
 import { DELIVERIES, type JoinedProducer } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
@@ -14,7 +14,13 @@ import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { isDelayed, type JobRecord, measure } from './new-jobs.ts'
 import type { QueuePool } from './pool.ts'
 
+export interface AddProgress {
+  /** The `sendBatch` calls that have stored a job, or may have. */
+  writes: number
+}
+
 interface Sending {
+  readonly progress: AddProgress
   readonly context: QueueContext
   readonly producer: JoinedProducer
   readonly fallbackPartitions: QueuePool['fallbackPartitions']
@@ -54,6 +60,7 @@ async function sendWithFallback(
   const deliveries: Promise<RecordMetadata>[] = []
   const routed =
     partition === undefined ? records : records.map((each) => (isDelayed(each) ? { ...each, partition } : each))
+  sending.progress.writes++
   try {
     // The raw serdes bypass the serializers of the transaction's producer.
     return await producer.sendBatch({ name: layout.topic, key: raw, value: raw }, routed, {
@@ -61,6 +68,8 @@ async function sendWithFallback(
       [DELIVERIES]: deliveries
     })
   } catch (error) {
+    if (isNotDone(error)) sending.progress.writes--
+
     // The delivery times are valid, so this means a full partition. It also rejects the other jobs of the batch.
     if (!hasErrorCode(error, ErrorCode.INVALID_RECORD)) throw error
 

@@ -1,8 +1,7 @@
 // Stores records. Status 200 means that the brokers have acknowledged all of them. The whole request is validated
 // before the first record is produced. After that, an error response reports for each record whether it was stored.
 import { createHash } from 'node:crypto'
-import type { RecordMetadata } from '@odradek/client'
-import { isAfterRetry } from '@odradek/client/world'
+import { KafkaError, type RecordMetadata } from '@odradek/client'
 import { HttpError, readHeader } from '@odradek/http'
 import type { Clock, ServedRequest, ServedResponse } from '@odradek/world'
 import { type Call, jsonResponse } from '../call.ts'
@@ -158,5 +157,6 @@ function describeStored({ partition, offset, timestamp }: RecordMetadata): Outco
 
 function describeFailed({ caller }: Call, error: unknown, storedBefore: 'no' | 'unknown'): Outcome {
   const failure = describeFailure(error, caller)
-  return { stored: NOT_STORED.test(failure.code) && !isAfterRetry(error) ? storedBefore : 'unknown', ...failure }
+  const mayBeStored = error instanceof KafkaError && error.outcome === 'unknown'
+  return { stored: NOT_STORED.test(failure.code) && !mayBeStored ? storedBefore : 'unknown', ...failure }
 }

@@ -2,11 +2,12 @@
 // transaction. After a failure, the consumer rewinds to the start of the batch. Transient errors, such as a rebalance
 // or a coordinator change, are retried with the partitions that are assigned at that time.
 import { isError } from '@odradek/base'
+import { errorByCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { closedError, illegalState, KafkaError, toKafkaError } from '../../errors.ts'
 import { backoffMs, sleep } from '../../network/retry.ts'
 import type { Producer, Transaction } from '../../producer/producer.ts'
-import { UNTIL_IDLE } from '../../producer/transaction-queue.ts'
+import { UNTIL_IDLE } from '../../producer/transaction-runner.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
 import type { Consumer } from '../consumer.ts'
 import type { ConsumerRecords } from '../consumer-records.ts'
@@ -39,8 +40,12 @@ const transientCodes: ReadonlySet<string> = new Set([
   'CONCURRENT_TRANSACTIONS'
 ])
 
+/** An undecided commit is not retriable for others, but here the committed offsets reveal its outcome. */
 const isPassing = (error: unknown): boolean =>
-  error instanceof KafkaError && (error.retriable || transientCodes.has(error.code))
+  error instanceof KafkaError &&
+  (error.retriable ||
+    (error.outcome === 'unknown' && errorByCode(error.errorCode).retriable) ||
+    transientCodes.has(error.code))
 
 export class TransactionalWork<K, V> {
   readonly #consumer: Consumer<K, V>
