@@ -16,6 +16,7 @@ import type { RecordMetadata } from './types.ts'
 
 export interface WaitingSend {
   readonly record: PreparedRecord
+  readonly sinceMs: number
   readonly deadlineMs: number
   readonly delivery: PendingDelivery
   readonly signal: AbortSignal | undefined
@@ -63,6 +64,12 @@ export class PendingSends {
 
   get size(): number {
     return this.#all.size
+  }
+
+  /** The monotonic time since which a record has been waiting, or Infinity. */
+  get oldestMs(): number {
+    const [oldest] = this.#all
+    return oldest?.sinceMs ?? Infinity
   }
 
   /** True when records wait for memory. */
@@ -217,11 +224,12 @@ export class PendingSends {
     enqueue: (waiting: WaitingSend) => void
   ): Promise<RecordMetadata> {
     if (signal?.aborted) return Promise.reject(signal.reason)
-    const deadlineMs = this.#world.clock.monotonicMs() + this.#maxBlockMs
+    const sinceMs = this.#world.clock.monotonicMs()
     const delivery = new PendingDelivery()
     const waiting: WaitingSend = {
       record: withCopiedBytes(record),
-      deadlineMs,
+      sinceMs,
+      deadlineMs: sinceMs + this.#maxBlockMs,
       delivery,
       signal,
       id: ++this.#entered,

@@ -234,6 +234,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   #watch(metrics: ProducerMetrics): void {
+    this.#cluster.work.oldestSendMs = () => {
+      const [oldest] = this.#accumulator.incomplete
+      return Math.min(oldest?.createdMs ?? Infinity, this.#waiting.oldestMs)
+    }
     metrics.watch({
       bufferTotalBytes: this.#settings['buffer.memory'],
       bufferAvailableBytes: () => this.#accumulator.availableBytes,

@@ -30,6 +30,8 @@ interface Call {
   state: CallState
   /** The reason why the transaction was cancelled. */
   cancellation?: unknown
+  /** Abandons the function. Set once its grace period is over. */
+  giveUp?: () => void
 }
 
 /** Makes a write part of one transaction, regardless of the async context. `callback` also gets a rejection. */
@@ -138,6 +140,7 @@ export class TransactionRunner {
       if (this.#current === undefined) this.#current = call
       else {
         const turn = new Promise<void>((resolve) => this.#waiting.set(call, resolve))
+        this.#current.giveUp?.()
         await this.#cluster.within('Waiting for earlier transactions', options, (own) => unlessAborted(turn, own))
       }
       return await this.#caller.run(call, work)
@@ -190,12 +193,14 @@ export class TransactionRunner {
   /** Settles as the function does, or rejects when the function is abandoned. */
   async #runFunction<T>(call: Call, start: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const { manager } = this.#control
-    const { world, closing } = this.#cluster
+    const { world, closing, work } = this.#cluster
     const abandoned = Promise.withResolvers<never>()
+    const untrack = work.begin({ kind: 'transaction function' })
     const running = start()
     let timer: TimerHandle
 
     const abandon = (reason: unknown): void => {
+      if (call.state !== 'running' && call.state !== 'cancelled') return
       this.#abandon(call, running)
       abandoned.reject(reason)
     }
@@ -204,7 +209,11 @@ export class TransactionRunner {
       advance(call, 'cancel')
       call.cancellation = reason
       timer.cancel()
-      timer = world.timers.schedule(GRACE_MS, () => abandon(reason))
+      timer = world.timers.schedule(GRACE_MS, () => {
+        // While nobody needs the turn and the caller is still waiting, the function may as well finish.
+        call.giveUp = () => abandon(reason)
+        if (signal?.aborted || this.#waiting.size > 0) call.giveUp()
+      })
     }
     const check = async (): Promise<void> => {
       const failure = await manager.findFailure()
@@ -213,12 +222,13 @@ export class TransactionRunner {
     }
 
     timer = world.timers.schedule(manager.timeoutMs, () => void check())
-    const unlistenSignal = onAbort(signal, () => cancel(signal?.reason))
+    const unlistenSignal = onAbort(signal, () => (call.giveUp ? abandon : cancel)(signal?.reason))
     const unlistenClosing = onAbort(closing, () => abandon(call.cancellation ?? withOutcome(closedError(), 'not-done')))
     try {
       return await Promise.race([running, abandoned.promise])
     } finally {
       timer.cancel()
+      untrack()
       unlistenSignal()
       unlistenClosing()
     }
