@@ -97,7 +97,7 @@ export class SessionPartitions {
 
   /** Replicas keep no reference to a session that has ended. */
   close(): void {
-    this.#wakeAll()
+    this.wakeAll()
     this.#awake.clear()
   }
 
@@ -130,7 +130,7 @@ export class SessionPartitions {
   review(fetch: SessionFetch): void {
     const last = this.#lastFetch
     const isSameReader = last?.end === fetch.end && last.replicaId === fetch.replicaId
-    if (!isSameReader || READ_METADATA.some((part) => last.metadata[part] !== fetch.metadata[part])) this.#wakeAll()
+    if (!isSameReader || READ_METADATA.some((part) => last.metadata[part] !== fetch.metadata[part])) this.wakeAll()
     this.#lastFetch = fetch
     if (fetch.nowMs - this.#reviewedMs < REVIEW_MS) return
     this.#reviewedMs = fetch.nowMs
@@ -139,7 +139,7 @@ export class SessionPartitions {
     })
   }
 
-  #wakeAll(): void {
+  wakeAll(): void {
     for (const entry of this.#resting.keys()) this.wake(entry)
   }
 }

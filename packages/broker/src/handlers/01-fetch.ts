@@ -27,7 +27,7 @@ import type { FetchPartition } from '../fetch/session-partitions.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import type { Partition } from '../replica/partition.ts'
 import { isRackAware } from '../replica/replica-selector.ts'
-import { defineHandler, type RequestContext } from '../request/handler.ts'
+import { CLOSE_CONNECTION, defineHandler, type RequestContext } from '../request/handler.ts'
 import type { PARKED, Parking } from '../request/parking.ts'
 import { dedupePartitionsInOrder, type PartitionAccessors } from '../request/repeated-partitions.ts'
 
@@ -55,7 +55,8 @@ export const fetchHandler = defineHandler<BrokerContext, FetchRequest, FetchResp
 )
 
 type Response = Input<FetchResponse, FileRegion>
-type Outcome = Response | typeof PARKED
+type Reply = Response | typeof CLOSE_CONNECTION
+type Outcome = Reply | typeof PARKED
 
 function handleFetch(
   broker: BrokerContext,
@@ -83,6 +84,7 @@ function handleFetch(
     replicaId: follower?.replicaId,
     nowMs: broker.world.clock.monotonicMs()
   })
+  if (broker.isolation?.isRedirecting) scope.session?.partitions.wakeAll()
   return new Fetch(broker, request, context, scope).start()
 }
 
@@ -329,18 +331,34 @@ class Fetch {
   }
 
   /** Responds with the available records after the wait. */
-  finish(): Response | Promise<Response> {
+  finish(): Reply | Promise<Reply> {
     // The follower's position was recorded by the first read.
     const reads = this.#read({ ...this.#limits, follower: undefined })
     return reads instanceof Promise ? reads.then((value) => this.#respond(value)) : this.#respond(reads)
   }
 
+  /** Responds, unless this broker is cut off and the consumer waits for records that cannot arrive here. */
+  #respond(reads: readonly PartitionRead[]): Reply {
+    const { isolation } = this.#broker
+    if (!isolation?.isRedirecting || this.#limits.replicaId !== undefined) return this.#respondWithinQuota(reads)
+
+    const isBlocked = ({ partition }: PartitionRead): boolean => isolation.isBlocked(partition)
+    const isEmpty = reads.every((read) => read.sizeInBytes === 0 && !read.hasMore && !isLoadingRemote(read) && !cannotWait(read))
+    const redirect = isolation.redirectFetch(this.#context.connectionId, isEmpty && reads.some(isBlocked))
+    if (redirect === undefined) return this.#respondWithinQuota(reads)
+    if (redirect === 'disconnect') {
+      releaseBuffers(reads)
+      return CLOSE_CONNECTION
+    }
+    const errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+    return this.#respondWith(reads.map((read) => (isBlocked(read) ? { ...read, errorCode } : read)))
+  }
+
   /**
    * Responds, but omits the records if they exceed a quota, because a consumer could avoid throttling by reconnecting.
    */
-  #respond(reads: readonly PartitionRead[]): Response {
-    const { quotas, world, isolation } = this.#broker
-    if (reads.some(({ sizeInBytes }) => sizeInBytes > 0)) isolation?.onRecordsServed(this.#context.connectionId)
+  #respondWithinQuota(reads: readonly PartitionRead[]): Response {
+    const { quotas, world } = this.#broker
     if (!quotas.isActive || this.#limits.replicaId !== undefined) return this.#respondWith(reads)
 
     const used = { amount: reads.reduce((sum, read) => sum + read.sizeInBytes, 0), nowMs: world.clock.monotonicMs() }
@@ -429,6 +447,8 @@ class Fetch {
     for (const read of reads) {
       const topic = this.#broker.image.topicById(read.entry.topicId)
       if (topic === undefined || !isLeaderError(read.errorCode)) continue
+      // A redirected consumer must not be pointed back to this broker.
+      if (read.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER && read.partition?.isLeader) continue
       read.currentLeader = currentLeader(this.#broker, topic.name, read.entry.partition)
       if (read.currentLeader !== undefined) leaderIds.push(read.currentLeader.leaderId)
     }

@@ -19,7 +19,7 @@ import { GROUP, needs, READ } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
-import { defineHandler, type RequestContext } from '../request/handler.ts'
+import { CLOSE_CONNECTION, defineHandler, type RequestContext } from '../request/handler.ts'
 import { acknowledge, hasAcknowledgements } from '../share/acknowledgements.ts'
 import { serveLockRequests } from '../share/lock-requests.ts'
 import { type SharedRead, ShareFetch } from '../share/share-fetch.ts'
@@ -61,7 +61,7 @@ async function handleShareFetch(
   broker: BrokerContext,
   request: ShareFetchRequest,
   context: RequestContext
-): Promise<Response> {
+): Promise<Response | typeof CLOSE_CONNECTION> {
   if (!hasShareGroups(broker)) return { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: NO_SHARE_GROUPS }
   const errorMessage = memberProblem(request) ?? renewalProblem(request)
   if (errorMessage !== undefined) return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
@@ -102,6 +102,7 @@ async function handleShareFetch(
     await broker.sharing.partitions.end(session, { isUnseen: hasExtension(request, ExtensionTag.SHARE_UNSEEN) })
   }
 
+  if (isRedirected(broker, session, { acknowledged, reads }, context)) return CLOSE_CONNECTION
   const response = respond(broker, session, { acknowledged, reads }, context)
   if (worker === undefined) return response
 
@@ -192,6 +193,16 @@ function beginSession(
 interface Outcome {
   readonly acknowledged: readonly (SharedTopicPartition & { readonly errorCode: number })[]
   readonly reads: readonly SharedRead[]
+}
+
+/** Whether this broker is cut off, and the member waits for records that cannot arrive here. */
+function isRedirected({ isolation, replicas }: BrokerContext, session: ShareSession, { acknowledged, reads }: Outcome, { connectionId }: RequestContext): boolean {
+  if (!isolation?.isRedirecting) return false
+  const isStuck =
+    reads.every(({ acquiredRecords }) => acquiredRecords.length === 0) &&
+    acknowledged.every(({ errorCode }) => errorCode !== ErrorCode.NONE) &&
+    session.partitions.values().some(({ topicId, partition }) => isolation.isBlocked(replicas.topicById(topicId)?.partitions[partition]))
+  return isolation.redirectFetch(connectionId, isStuck) !== undefined
 }
 
 function respond(

@@ -1,7 +1,7 @@
 // Decides what a broker does when it cannot reach part of its cluster. docs/internals/metadata.md lists the invariants.
-
-/** `lookups` redirects only Metadata and FindCoordinator requests. */
-export type Redirect = 'nothing' | 'lookups' | 'everything'
+import { METADATA_TOPIC } from '@odradek/base'
+import { ApiKey } from '@odradek/protocol'
+import { GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC } from '../cluster/internal-topics.ts'
 
 export interface RedirectFacts {
   /** How long `MetadataNode.isIsolated` has been true while the other voters may have had a quorum. */
@@ -15,10 +15,37 @@ export interface RedirectFacts {
 /** Longer than a controller election, during which no broker hears the quorum. */
 const REDIRECT_AFTER_MS = 4000
 
-export function decideRedirect(facts: RedirectFacts): Redirect {
-  if (facts.isolatedMs < REDIRECT_AFTER_MS || !facts.hasOtherBrokers) return 'nothing'
-  if (facts.leadsBlockedPartition()) return 'everything'
-  return facts.hearsFollower ? 'nothing' : 'lookups'
+export function shouldRedirect(facts: RedirectFacts): boolean {
+  if (facts.isolatedMs < REDIRECT_AFTER_MS || !facts.hasOtherBrokers) return false
+  return !facts.hearsFollower || facts.leadsBlockedPartition()
+}
+
+/**
+ * After an error code, these clients ask the same broker for metadata, because its connection is the least busy. They
+ * hide a closed connection from the application, whereas kafkajs fails other calls and kcat may exit.
+ */
+export function needsDisconnect(softwareName = ''): boolean {
+  return softwareName === 'apache-kafka-java' || softwareName === 'odradek'
+}
+
+/** The internal topic that must commit a record before the request can succeed. */
+export function findWrittenTopic(apiKey: number): string | undefined {
+  switch (apiKey) {
+    case ApiKey.OFFSET_COMMIT:
+    case ApiKey.TXN_OFFSET_COMMIT:
+      return GROUP_METADATA_TOPIC
+    case ApiKey.ADD_PARTITIONS_TO_TXN:
+    case ApiKey.ADD_OFFSETS_TO_TXN:
+    case ApiKey.END_TXN:
+      return TRANSACTION_STATE_TOPIC
+    case ApiKey.CREATE_TOPICS:
+    case ApiKey.DELETE_TOPICS:
+    case ApiKey.CREATE_PARTITIONS:
+    case ApiKey.INCREMENTAL_ALTER_CONFIGS:
+      return METADATA_TOPIC
+    default:
+      return undefined
+  }
 }
 
 /** Another broker that the metadata shows as active. */

@@ -2,8 +2,8 @@
 // the quorum send anyway; isolation-rules.ts has the decisions.
 //
 // A broker that hears the controller asks to be fenced. One that does not cannot tell whether it was replaced or is the
-// last survivor; only a client can find that out. It therefore closes connections, which makes any Kafka client ask
-// another broker, and serves the clients that come back.
+// last survivor; only a client can find that out. It therefore turns away only requests that it cannot serve, and
+// never disturbs a read that it can answer.
 //
 // Silence is counted in checks, so a pause of this process counts as one check.
 import { METADATA_TOPIC } from '@odradek/base'
@@ -17,7 +17,7 @@ import type { Partition } from '../replica/partition.ts'
 import type { ReplicaFetchers } from '../replica/replica-fetchers.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { RequestContext } from '../request/handler.ts'
-import { decideRedirect, findBrokenLinks, findQuorumContacts, type Redirect } from './isolation-rules.ts'
+import { findBrokenLinks, findQuorumContacts, findWrittenTopic, needsDisconnect, shouldRedirect } from './isolation-rules.ts'
 
 interface IsolationOptions {
   readonly cluster: ClusterView
@@ -34,19 +34,19 @@ const LOGGER = 'kafka.server.BrokerLifecycleManager'
 const CHECK_MS = 250
 /** A follower is silent once its fetch is overdue by this long. */
 const FOLLOWER_GRACE_MS = 1500
-/** While clients are redirected, a connection is served for this long after its first request or its last records. */
-const LEASE_MS = 2000
+/** A consumer gets empty responses for this long before each redirect, so that it sees the end of its partitions. */
+const EMPTY_FETCHES_MS = 400
 
 export class Isolation {
   readonly #options: IsolationOptions
   /** How long the next fetch of each other active broker is overdue; negative while its last one may be waiting. */
   #silenceMs = new Map<number, number>()
-  /** The monotonic time at which the lease of each connection began. */
-  readonly #leases = new Map<string, number>()
+  /** The connections that fetch while clients are redirected. */
+  readonly #consumers = new Map<string, { readonly needsDisconnect: boolean; emptySinceMs?: number }>()
   #isolatedMs = 0
   #connectedMs = 0
   #controllerEpoch = -1
-  #redirect: Redirect = 'nothing'
+  #isRedirecting = false
   #wantsFence = false
   /** The nodes that the controller has just heard from. Each check consumes the response to the previous one. */
   #quorumContacts: readonly number[] = []
@@ -71,35 +71,47 @@ export class Isolation {
     if (this.#silenceMs.has(brokerId)) this.#silenceMs.set(brokerId, -Math.max(0, maxWaitMs))
   }
 
-  /** A consumer that still gets records has no reason to leave. */
-  onRecordsServed(connectionId: string): void {
-    if (this.#redirect !== 'nothing' && this.#leases.has(connectionId)) this.#leases.set(connectionId, this.#nowMs)
+  get isRedirecting(): boolean {
+    return this.#isRedirecting
   }
 
   onDisconnected(connectionId: string): void {
-    this.#leases.delete(connectionId)
+    this.#consumers.delete(connectionId)
   }
 
-  /** Whether to close the connection instead of handling this request, which is therefore safe to repeat. */
-  closesConnection({ apiKey, connectionId, clientId, isLoggingIn }: RequestContext): boolean {
-    if (this.#timer === undefined || isLoggingIn || apiKey === ApiKey.API_VERSIONS) return false
-    const sinceMs = this.#leases.get(connectionId)
-    if (sinceMs === undefined) this.#leases.set(connectionId, this.#nowMs)
-    if (sinceMs === undefined || this.#redirect === 'nothing' || isNodeClientId(clientId)) return false
+  /** Whether to close the connection instead of handling this write, which is therefore safe to repeat. */
+  refuses({ apiKey, connectionId, clientId, software }: RequestContext, request: unknown): boolean {
+    if (!this.#isRedirecting || isNodeClientId(clientId)) return false
+    if (apiKey === ApiKey.PRODUCE) return this.#refusesProduce(request as ProduceRequest)
+    if ((apiKey === ApiKey.FETCH || apiKey === ApiKey.SHARE_FETCH) && !this.#consumers.has(connectionId))
+      this.#consumers.set(connectionId, { needsDisconnect: needsDisconnect(software?.name) })
 
-    const isLookup = apiKey === ApiKey.METADATA || apiKey === ApiKey.FIND_COORDINATOR
-    const isRedirected = isLookup || (this.#redirect === 'everything' && apiKey !== ApiKey.PRODUCE)
-    return isRedirected && this.#nowMs - sinceMs >= LEASE_MS
+    const topic = findWrittenTopic(apiKey)
+    if (topic === undefined || !needsDisconnect(software?.name)) return false
+    if (topic === METADATA_TOPIC) return true
+    const led = [...this.#options.replicas.partitions()].filter((each) => each.topic === topic && each.isLeader)
+    return led.every((each) => this.isBlocked(each))
+  }
+
+  /** How to turn away a fetch, if at all. `isStuck` means that it found no records and includes a blocked partition. */
+  redirectFetch(connectionId: string, isStuck: boolean): 'disconnect' | 'error' | undefined {
+    const consumer = this.#consumers.get(connectionId)
+    if (consumer === undefined) return undefined
+    const sinceMs = consumer.emptySinceMs ?? this.#nowMs
+    const isDue = isStuck && this.#nowMs - sinceMs >= EMPTY_FETCHES_MS
+    consumer.emptySinceMs = isStuck && !isDue ? sinceMs : undefined
+    if (!isDue) return undefined
+    return consumer.needsDisconnect ? 'disconnect' : 'error'
   }
 
   /** Whether every write of the request would wait in vain for the in-sync replicas. */
-  refusesProduce({ acks, topicData }: ProduceRequest): boolean {
-    if (this.#redirect !== 'everything' || acks === 0) return false
+  #refusesProduce({ acks, topicData }: ProduceRequest): boolean {
+    if (acks === 0) return false
     const { replicas, cluster } = this.#options
     if (acks === 1 && cluster.config.get('odradek.acks.one.without.quorum.enable')) return false
 
     const wouldWait = (partition: Partition | undefined): boolean =>
-      partition !== undefined && (acks === 1 ? this.#missesFollower(partition) : this.#isBlocked(partition))
+      partition !== undefined && (acks === 1 ? this.#missesFollower(partition) : this.isBlocked(partition))
     return topicData.every(({ name, topicId, partitionData }) => {
       const topic = replicas.topic(name) ?? replicas.topicById(topicId)
       return partitionData.every(({ index }) => wouldWait(topic?.partitions[index]))
@@ -151,30 +163,33 @@ export class Isolation {
     return isLeader && isr.some((id) => this.#isSilent(id))
   }
 
-  #isBlocked(partition: Partition): boolean {
+  /** Whether this broker leads the partition and cannot commit records to it. */
+  isBlocked(partition: Partition | undefined): boolean {
+    if (partition === undefined) return false
     return (partition.isLeader && partition.isUnderMinIsr) || this.#missesFollower(partition)
   }
 
   #reviewRedirect(): void {
     const { replicas, cluster } = this.#options
-    const blocked = () => [...replicas.partitions()].filter((partition) => this.#isBlocked(partition))
-    const redirect = decideRedirect({
+    const blocked = () => [...replicas.partitions()].filter((partition) => this.isBlocked(partition))
+    const isRedirecting = shouldRedirect({
       isolatedMs: this.#isolatedMs,
       hasOtherBrokers: this.#silenceMs.size > 0,
       hearsFollower: this.#silenceMs.keys().some((id) => !this.#isSilent(id)),
       leadsBlockedPartition: () => blocked().length > 0
     })
-    if (redirect === this.#redirect) return
-    this.#redirect = redirect
+    if (isRedirecting) for (const partition of blocked()) partition.redirectWaitingWrites()
+    if (isRedirecting === this.#isRedirecting) return
+    this.#isRedirecting = isRedirecting
+    this.#consumers.clear()
 
     const { logger } = cluster.world
-    if (redirect === 'nothing') {
+    if (!isRedirecting) {
       logger.log('INFO', LOGGER, `Broker ${cluster.nodeId} no longer redirects its clients.`)
       return
     }
-    const message = `Broker ${cluster.nodeId} has lost contact with the quorum and with followers, and may have been replaced. It closes client connections so that clients try other brokers. Check the other nodes and the network.`
+    const message = `Broker ${cluster.nodeId} has lost contact with the quorum and with followers, and may have been replaced. It rejects requests that it cannot serve so that clients try other brokers. Check the other nodes and the network.`
     logger.log('WARN', LOGGER, message)
-    for (const partition of blocked()) partition.redirectWaitingWrites()
   }
 
   #reviewLinks(): void {
@@ -197,7 +212,7 @@ export class Isolation {
       })),
       neededFollowers: () => {
         const blocked = [...replicas.partitions()].filter(
-          (each) => this.#isBlocked(each) && each.leaderEpochAgeMs > sessionTimeoutMs
+          (each) => this.isBlocked(each) && each.leaderEpochAgeMs > sessionTimeoutMs
         )
         return new Set(blocked.flatMap((each) => (each.isUnderMinIsr ? this.#otherReplicas(each).online : each.isr)))
       }

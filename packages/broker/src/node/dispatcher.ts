@@ -14,8 +14,7 @@ import {
   type DecodedRequestHeader,
   decodeRequestHeader,
   ErrorCode,
-  encodeResponseFrame,
-  type ProduceRequest
+  encodeResponseFrame
 } from '@odradek/protocol'
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection } from '@odradek/transport'
 import { type FileRegion, type Pause, sleep, type World } from '@odradek/world'
@@ -153,9 +152,8 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const parking = handler.mayPark ? this.#parkingFor(connection) : undefined
     parking?.keep(frame)
     const context = this.#context(incoming, parking, false)
-    if (this.#isolation?.closesConnection(context)) return this.#encode(handler, context, CLOSE_CONNECTION)
-    if (header.apiKey === ApiKey.PRODUCE && this.#isolation?.refusesProduce(request as ProduceRequest))
-      return this.#failure(handler, request, ErrorCode.NOT_LEADER_OR_FOLLOWER, context)
+    if (this.#isolation?.refuses(context, request))
+      return this.#encode(handler, context, CLOSE_CONNECTION)
 
     if (pause !== undefined) context.sliceWith(pause)
     if (header.apiKey === ApiKey.API_VERSIONS) connection.software ??= clientSoftware(request as ApiVersionsRequest)

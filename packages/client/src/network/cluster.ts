@@ -222,7 +222,10 @@ export class Cluster {
       log: this.#connectionLog,
       generation: options.generation ?? new KnownGeneration(),
       clusterId: () => (checksCluster && this.#metadata.clusterId) || undefined,
-      onFailure: () => this.invalidate(),
+      onFailure: (broker) => {
+this.#loader.suspect = broker
+this.invalidate()
+},
       onAwaiting: (silentAtMs) => this.#monitor.checkAt(silentAtMs)
     })
 

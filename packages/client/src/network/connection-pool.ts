@@ -34,7 +34,7 @@ export interface PoolOptions {
   /** The cluster that a broker must belong to (KIP-1242); undefined when it is unknown or not checked. */
   readonly clusterId: () => string | undefined
   /** Called when a connection could not be opened, or has closed unexpectedly. */
-  readonly onFailure: () => void
+  readonly onFailure: (broker: Broker | undefined) => void
   /** Called with the monotonic time at which a broker becomes silent, unless it responds first. */
   readonly onAwaiting: (silentAtMs: number) => void
 }
@@ -191,7 +191,7 @@ export class ConnectionPool {
     for (const slot of this.#slots.values()) {
       if (slot.connection === undefined || !this.#options.generation.differsFrom(slot.connection)) continue
       slot.connection.destroy()
-      this.#options.onFailure()
+      this.#options.onFailure(slot.broker)
     }
   }
 
@@ -238,7 +238,7 @@ export class ConnectionPool {
       connection.onClose(() => {
         if (slot.connection === connection) slot.connection = undefined
         slot.retryAtMs = world.clock.monotonicMs() + backoffMs(reconnectBackoff, 0, world)
-        if (!connection.isClosedByUs) this.#options.onFailure()
+        if (!connection.isClosedByUs) this.#options.onFailure(slot.broker)
       })
       metrics.opened(connection)
       log.onConnected(endpoint)
@@ -249,7 +249,7 @@ export class ConnectionPool {
       slot.failures++
       metrics.failed(address, error)
       log.onFailure(endpoint, toKafkaError(error), startMs)
-      this.#options.onFailure()
+      this.#options.onFailure(slot.broker)
       throw toKafkaError(error)
     } finally {
       slot.opening = undefined

@@ -69,6 +69,8 @@ const RELIABLE_EPOCHS_FROM = 9
 /** How often a waiting round checks whether its brokers have become silent. */
 const SILENCE_CHECK_MS = 260
 const PARALLEL_ATTEMPTS_MAX = 3
+/** In `ConnectionPool.rank`, after the brokers that can be connected now and before those in backoff. */
+const SUSPECT_RANK = 1.5e6
 const TIMER_MAX_MS = 2 ** 31 - 1
 
 /**
@@ -100,6 +102,8 @@ export class MetadataLoader {
   #failedRounds = 0
   /** True if a broker has told this client to rebootstrap, which invalidates the cached metadata. */
   #isLost = false
+  /** The broker whose connection failed last. It may be cut off from its cluster, so the next round prefers others. */
+  suspect: Endpoint | undefined
 
   constructor(options: LoaderOptions) {
     this.#options = options
@@ -257,7 +261,10 @@ export class MetadataLoader {
   async #candidates(failures: KafkaError[]): Promise<readonly Endpoint[]> {
     const { pool, known, rebootstraps, world } = this.#options
     const nodes = this.#isLost ? [] : [...known().nodes.values()]
-    const ranked = shuffled(nodes, world).sort((a, b) => pool.rank(a) - pool.rank(b))
+    const { suspect } = this
+    this.suspect = undefined
+    const rank = (node: Endpoint): number => Math.max(pool.rank(node), suspect !== undefined && isSameAddress(node, suspect) ? SUSPECT_RANK : 0)
+    const ranked = shuffled(nodes, world).sort((a, b) => rank(a) - rank(b))
     if (nodes.length > 0 && !rebootstraps) return ranked
     const penalty = (endpoint: Endpoint): number => Number(this.#options.silentAddresses.has(formatAddress(endpoint)))
     const bootstrap = shuffled(await this.#bootstrap(failures), world).sort((a, b) => penalty(a) - penalty(b))
