@@ -343,7 +343,9 @@ class Fetch {
     if (!isolation?.isRedirecting || this.#limits.replicaId !== undefined) return this.#respondWithinQuota(reads)
 
     const isBlocked = ({ partition }: PartitionRead): boolean => isolation.isBlocked(partition)
-    const isEmpty = reads.every((read) => read.sizeInBytes === 0 && !read.hasMore && !isLoadingRemote(read) && !cannotWait(read))
+    const isEmpty = reads.every(
+      (read) => read.sizeInBytes === 0 && !read.hasMore && !isLoadingRemote(read) && !cannotWait(read)
+    )
     const redirect = isolation.redirectFetch(this.#context.connectionId, isEmpty && reads.some(isBlocked))
     if (redirect === undefined) return this.#respondWithinQuota(reads)
     if (redirect === 'disconnect') {

@@ -196,12 +196,19 @@ interface Outcome {
 }
 
 /** Whether this broker is cut off, and the member waits for records that cannot arrive here. */
-function isRedirected({ isolation, replicas }: BrokerContext, session: ShareSession, { acknowledged, reads }: Outcome, { connectionId }: RequestContext): boolean {
+function isRedirected(
+  { isolation, replicas }: BrokerContext,
+  session: ShareSession,
+  { acknowledged, reads }: Outcome,
+  { connectionId }: RequestContext
+): boolean {
   if (!isolation?.isRedirecting) return false
   const isStuck =
     reads.every(({ acquiredRecords }) => acquiredRecords.length === 0) &&
     acknowledged.every(({ errorCode }) => errorCode !== ErrorCode.NONE) &&
-    session.partitions.values().some(({ topicId, partition }) => isolation.isBlocked(replicas.topicById(topicId)?.partitions[partition]))
+    session.partitions
+      .values()
+      .some(({ topicId, partition }) => isolation.isBlocked(replicas.topicById(topicId)?.partitions[partition]))
   return isolation.redirectFetch(connectionId, isStuck) !== undefined
 }
 

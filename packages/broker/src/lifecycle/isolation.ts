@@ -17,7 +17,13 @@ import type { Partition } from '../replica/partition.ts'
 import type { ReplicaFetchers } from '../replica/replica-fetchers.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { RequestContext } from '../request/handler.ts'
-import { findBrokenLinks, findQuorumContacts, findWrittenTopic, needsDisconnect, shouldRedirect } from './isolation-rules.ts'
+import {
+  findBrokenLinks,
+  findQuorumContacts,
+  findWrittenTopic,
+  needsDisconnect,
+  shouldRedirect
+} from './isolation-rules.ts'
 
 interface IsolationOptions {
   readonly cluster: ClusterView

@@ -152,8 +152,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const parking = handler.mayPark ? this.#parkingFor(connection) : undefined
     parking?.keep(frame)
     const context = this.#context(incoming, parking, false)
-    if (this.#isolation?.refuses(context, request))
-      return this.#encode(handler, context, CLOSE_CONNECTION)
+    if (this.#isolation?.refuses(context, request)) return this.#encode(handler, context, CLOSE_CONNECTION)
 
     if (pause !== undefined) context.sliceWith(pause)
     if (header.apiKey === ApiKey.API_VERSIONS) connection.software ??= clientSoftware(request as ApiVersionsRequest)

@@ -223,9 +223,9 @@ export class Cluster {
       generation: options.generation ?? new KnownGeneration(),
       clusterId: () => (checksCluster && this.#metadata.clusterId) || undefined,
       onFailure: (broker) => {
-this.#loader.suspect = broker
-this.invalidate()
-},
+        this.#loader.suspect = broker
+        this.invalidate()
+      },
       onAwaiting: (silentAtMs) => this.#monitor.checkAt(silentAtMs)
     })
 

@@ -263,7 +263,8 @@ export class MetadataLoader {
     const nodes = this.#isLost ? [] : [...known().nodes.values()]
     const { suspect } = this
     this.suspect = undefined
-    const rank = (node: Endpoint): number => Math.max(pool.rank(node), suspect !== undefined && isSameAddress(node, suspect) ? SUSPECT_RANK : 0)
+    const rank = (node: Endpoint): number =>
+      Math.max(pool.rank(node), suspect !== undefined && isSameAddress(node, suspect) ? SUSPECT_RANK : 0)
     const ranked = shuffled(nodes, world).sort((a, b) => rank(a) - rank(b))
     if (nodes.length > 0 && !rebootstraps) return ranked
     const penalty = (endpoint: Endpoint): number => Number(this.#options.silentAddresses.has(formatAddress(endpoint)))
