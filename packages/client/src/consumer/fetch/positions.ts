@@ -127,7 +127,8 @@ export class Positions {
       const { topic, partition, key, fetchOffset: offset } = state
       const message = `${key} has no offset ${offset}, so its position is reset (auto.offset.reset is ${strategy.kind})`
       this.#options.cluster.world.logger.log('INFO', 'odradek.client.Consumer', message)
-      this.#options.onReset?.({ topic, partition, offset })
+      const notify = async () => this.#options.onReset?.({ topic, partition, offset })
+      notify().catch((error) => warnAsConsumer(this.#options.cluster, 'onOffsetReset threw', error))
       state.requestReset(strategy)
       // Limits repeated requests to a broker that finds every position out of range.
       this.#retryLater([state])

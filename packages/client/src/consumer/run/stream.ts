@@ -70,34 +70,19 @@ export class RecordStream<K = Buffer, V = Buffer>
     engine.setDrain((states, limitMs) => this.#drain(states, limitMs))
   }
 
-  async next(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
+  next(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
     // Overlapping calls receive the buffered records in order.
-    while (this.#keepingUp !== undefined) await this.#keepingUp
+    if (this.#keepingUp !== undefined) return this.#keepingUp.then(() => this.next())
     this.#finishCurrent()
     this.#onReaderReturned?.()
+    if (this.#isOver) return this.return()
 
     const hasBuffered = this.#at < this.#pulled.length || this.#parked.length > 0
-    if (hasBuffered && this.#pace.isDue() && !this.#isOver) {
-      this.#keepingUp = this.#pull(0).finally(() => {
-        this.#keepingUp = undefined
-      })
-      await this.#keepingUp
-    }
+    if (hasBuffered && this.#pace.isDue()) return this.#keepUp()
 
-    for (;;) {
-      if (this.#isOver) {
-        await this.#end()
-        return { done: true, value: undefined }
-      }
-      const pulled = this.#shift()
-      if (pulled !== undefined) {
-        this.#current = pulled
-        this.#isCurrentAcknowledged = false
-        this.#engine.closing.onLoopRecord('received')
-        return { done: false, value: pulled.record }
-      }
-      await this.#pull(this.#engine.maxPollRecords)
-    }
+    // A buffered record avoids the cost of an async function.
+    const pulled = this.#shift()
+    return pulled === undefined ? this.#awaitRecord() : Promise.resolve(this.#deliver(pulled))
   }
 
   async return(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
@@ -137,6 +122,32 @@ export class RecordStream<K = Buffer, V = Buffer>
 
   get #isOver(): boolean {
     return this.#ended !== undefined || this.#signal?.aborted === true || this.#engine.isClosing()
+  }
+
+  async #keepUp(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
+    this.#keepingUp = this.#pull(0)
+    try {
+      await this.#keepingUp
+    } finally {
+      this.#keepingUp = undefined
+    }
+    return this.#awaitRecord()
+  }
+
+  async #awaitRecord(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
+    while (!this.#isOver) {
+      const pulled = this.#shift()
+      if (pulled !== undefined) return this.#deliver(pulled)
+      await this.#pull(this.#engine.maxPollRecords)
+    }
+    return this.return()
+  }
+
+  #deliver(pulled: Pulled<K, V>): IteratorYieldResult<ConsumerRecord<K, V>> {
+    this.#current = pulled
+    this.#isCurrentAcknowledged = false
+    this.#engine.closing.onLoopRecord('received')
+    return { done: false, value: pulled.record }
   }
 
   /** With a `max` of 0, it only does what is due: a commit or a rebalance. */

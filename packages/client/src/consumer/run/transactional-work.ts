@@ -28,6 +28,9 @@ export interface ConsumeTransactionOptions extends PollOptions {
 }
 
 const BACKOFF = { initialMs: 100, maxMs: 1000 }
+/** The default of transaction.timeout.ms, which the producer of these transactions always has. */
+const TRANSACTION_TIMEOUT_MS = 60_000
+const expiredCodes: ReadonlySet<string> = new Set(['INVALID_PRODUCER_EPOCH', 'PRODUCER_FENCED', 'INVALID_TXN_STATE'])
 
 /** The transient errors: the group has rebalanced, or a broker requires an abort. */
 const transientCodes: ReadonlySet<string> = new Set([
@@ -114,6 +117,7 @@ export class TransactionalWork<K, V> {
       if (records.isEmpty || this.#isStopped) return 0
       this.#producer ??= this.#makeProducer(options.transactionalId)
       let isCommitting = false
+      const startMs = this.#world.clock.monotonicMs()
       try {
         await this.#producer.transaction(
           async ({ sendOffsets, ...sending }) => {
@@ -129,6 +133,7 @@ export class TransactionalWork<K, V> {
         )
         return records.count
       } catch (error) {
+        explainTimeout(error, records, this.#world.clock.monotonicMs() - startMs)
         if (isCommitting) await this.#skipCommitted(records, signal).catch(() => this.#rewind(records))
         else this.#rewind(records)
         if (isPassing(error) && failures < retries) {
@@ -168,6 +173,12 @@ export class TransactionalWork<K, V> {
       if (assigned.has(key)) this.#consumer.seek(topicPartition, { offset, inTopicId: first.topicId })
     }
   }
+}
+
+/** Brokers report a transaction that they have aborted for its age only as an old epoch. */
+function explainTimeout(error: unknown, { count }: { readonly count: number }, elapsedMs: number): void {
+  if (!(error instanceof KafkaError) || !expiredCodes.has(error.code) || elapsedMs < TRANSACTION_TIMEOUT_MS) return
+  error.message += ` (the transaction took ${Math.round(elapsedMs)} ms for ${count} records, and transaction.timeout.ms is ${TRANSACTION_TIMEOUT_MS}: lower the consumer's max.poll.records)`
 }
 
 /** Without its offset, the records of a partition would be transformed again. */

@@ -1,0 +1,79 @@
+// `kafka.health()` tells a stalled application from an unreachable cluster.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Kafka } from '../../src/index.ts'
+import { workTracker } from '../../src/open-health.ts'
+import { never, type Scene, scenario } from './consumer-scene.ts'
+
+const OUTAGE_MS = 60_000
+const LIMIT = { stalledAfterMs: 15_000 }
+
+const OUTAGES: Record<string, (scene: Scene) => Promise<void>> = {
+  'the broker is down': ({ cluster }) => cluster.killBroker(1, OUTAGE_MS),
+  async 'the network drops all packets'({ cluster }) {
+    using _ = cluster.cutOff('application')
+    await cluster.sleep(OUTAGE_MS)
+  },
+  async 'writes are refused'({ cluster }) {
+    using _ = cluster.inject('Produce', { error: 'NOT_ENOUGH_REPLICAS' })
+    await cluster.sleep(OUTAGE_MS)
+  }
+}
+
+for (const [name, begin] of Object.entries(OUTAGES)) {
+  scenario(`a handler that awaits a send while ${name} is not stalled, but a hung one is`, async (scene) => {
+    const { kafka, cluster } = scene
+    const producer = kafka.producer({ requestTimeoutMs: 30_000 })
+    await producer.send('out', { value: 'first' })
+    let outage: Promise<void> | undefined
+    let isSent = false
+    const handler = async (): Promise<void> => {
+      outage ??= begin(scene)
+      await producer.send('out', { value: 'second' })
+      await cluster.sleep(5000)
+      isSent = true
+      await never()
+    }
+    scene.follow(scene.consumer({ requestTimeoutMs: 30_000 }).run('t', handler))
+
+    const readiness: boolean[] = []
+    for (let second = 0; second < 180 && !isSent; second++) {
+      const { isStalled, isReachable } = kafka.health(LIMIT)
+      assert.equal(isStalled, false, `after ${second} s`)
+      if (readiness.at(-1) !== isReachable) readiness.push(isReachable)
+      await cluster.sleep(1000)
+    }
+    await outage
+    assert.deepEqual(readiness, name === 'writes are refused' ? [true] : [true, false, true])
+    await cluster.until(() => kafka.health(LIMIT).isStalled, 45_000)
+    assert.partialDeepStrictEqual(kafka.health().oldest, { kind: 'handler', topic: 't', partition: 0, offset: 0 })
+  })
+}
+
+for (const hasClient of [true, false]) {
+  scenario(
+    `readiness follows the cluster with ${hasClient ? 'an idle' : 'no'} client`,
+    async ({ kafka, cluster, warnings }) => {
+      if (hasClient) kafka.producer()
+      assert.equal(kafka.health().isReachable, false)
+      await cluster.until(() => kafka.health().isReachable, 1000)
+      {
+        using _ = cluster.cutOff('application')
+        await cluster.until(() => !kafka.health().isReachable, 11_000)
+      }
+      await cluster.until(() => kafka.health().isReachable, 6000)
+      await kafka.close()
+      assert.equal(kafka.health().isReachable, false)
+      assert.deepEqual(warnings, [])
+    }
+  )
+}
+
+test('tracked work does not keep the process alive', async () => {
+  await using kafka = new Kafka({ brokers: '127.0.0.1:1' })
+  const tracker = workTracker(kafka.admin())
+  const before = process.getActiveResourcesInfo()
+  tracker.begin({ kind: 'callback' })
+  assert.deepEqual(process.getActiveResourcesInfo(), before)
+  assert.equal(tracker.unfinished().length, 1)
+})
