@@ -81,7 +81,8 @@ export function createAcls(
       keys: [...wanted.keys()],
       route: toAnyNode,
       retryOn: notController,
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const creations = keys.map((key) => {
           const acl = wanted.get(key) as Required<AclBinding>
           return {
@@ -94,13 +95,7 @@ export function createAcls(
             permissionType: aclPermissions.number(acl.permission)
           }
         })
-        const { results } = await cluster.attempt(
-          target,
-          CreateAclsRequest,
-          CreateAclsResponse,
-          { creations },
-          { signal }
-        )
+        const { results } = await write(target, CreateAclsRequest, CreateAclsResponse, { creations }, { signal })
         return inOrder(keys, results, (result) => errorForCode(result.errorCode, result.errorMessage))
       }
     },
@@ -227,9 +222,10 @@ export function deleteAcls(
       keys: [...wanted.keys()],
       route: toAnyNode,
       retryOn: notController,
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const body = { filters: keys.map((key) => filterFields(wanted.get(key) as AclBindingFilter)) }
-        const { filterResults } = await cluster.attempt(target, DeleteAclsRequest, DeleteAclsResponse, body, { signal })
+        const { filterResults } = await write(target, DeleteAclsRequest, DeleteAclsResponse, body, { signal })
         return inOrder(
           keys,
           filterResults,

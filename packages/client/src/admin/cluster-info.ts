@@ -32,6 +32,7 @@ import type { CallOptions } from '../types.ts'
 import { controllerRetries, drive, toController, toNodes } from './driver.ts'
 import type { KeyedResult } from './keyed-result.ts'
 import { type AclOperationName, authorizedOperations } from './names.ts'
+import { SingleWrite } from './writes.ts'
 
 export interface ClusterDescription {
   readonly clusterId: string
@@ -117,7 +118,7 @@ async function describeByMetadata(
 
 /** Unregisters a broker that has been permanently removed. */
 export async function unregisterBroker(cluster: Cluster, brokerId: number, options: CallOptions = {}): Promise<void> {
-  await cluster.call(
+  await new SingleWrite(cluster).call(
     any,
     UnregisterBrokerRequest,
     UnregisterBrokerResponse,
@@ -132,7 +133,7 @@ export async function unregisterController(
   controllerId: number,
   options: CallOptions = {}
 ): Promise<void> {
-  await cluster.call(
+  await new SingleWrite(cluster).call(
     any,
     UnregisterControllerRequest,
     UnregisterControllerResponse,
@@ -214,7 +215,10 @@ export async function addRaftVoter(
     voterDirectoryId,
     listeners
   }
-  await cluster.call(any, AddRaftVoterRequest, AddRaftVoterResponse, body, { ...options, findError: message })
+  await new SingleWrite(cluster).call(any, AddRaftVoterRequest, AddRaftVoterResponse, body, {
+    ...options,
+    findError: message
+  })
 }
 
 export async function removeRaftVoter(
@@ -224,7 +228,10 @@ export async function removeRaftVoter(
   options: CallOptions & { readonly clusterId?: string } = {}
 ): Promise<void> {
   const body = { clusterId: options.clusterId ?? null, voterId, voterDirectoryId }
-  await cluster.call(any, RemoveRaftVoterRequest, RemoveRaftVoterResponse, body, { ...options, findError: message })
+  await new SingleWrite(cluster).call(any, RemoveRaftVoterRequest, RemoveRaftVoterResponse, body, {
+    ...options,
+    findError: message
+  })
 }
 
 export interface FeatureMetadata {
@@ -320,7 +327,8 @@ export function updateFeatures(
       route: toController,
       retryOn: controllerRetries,
       onRetry: () => cluster.invalidate(),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const featureUpdates = (version: number) =>
           keys.map((feature) => {
             const { maxVersionLevel, upgradeType = 'UPGRADE' } = updates[feature]
@@ -334,7 +342,7 @@ export function updateFeatures(
           featureUpdates: featureUpdates(version),
           validateOnly: options.validateOnly ?? false
         })
-        const response = await cluster.attempt(target, UpdateFeaturesRequest, UpdateFeaturesResponse, body, { signal })
+        const response = await write(target, UpdateFeaturesRequest, UpdateFeaturesResponse, body, { signal })
         const error = message(response)
         if (error !== undefined) return keys.map((key) => [key, error])
         const results = new Map(response.results.map((result) => [result.feature, message(result)]))

@@ -182,18 +182,15 @@ export function incrementalAlterConfigs(
       keys: [...wanted.keys()],
       route: options.throughAnyBroker ? toAnyNode : toOwners(byKey(changes)),
       retryOn: controllerRetries,
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const body = {
           resources: keys.map((key) => alterResource(wanted.get(key) as AlterConfigs[])),
           validateOnly: options.validateOnly ?? false
         }
-        const response = await cluster.attempt(
-          target,
-          IncrementalAlterConfigsRequest,
-          IncrementalAlterConfigsResponse,
-          body,
-          { signal }
-        )
+        const response = await write(target, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, body, {
+          signal
+        })
         return response.responses.map((result) => [
           resultKey(result),
           errorForCode(result.errorCode, result.errorMessage)

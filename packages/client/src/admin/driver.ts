@@ -8,6 +8,7 @@ import type { Cluster, Target } from '../network/cluster.ts'
 import type { CoordinatorKind } from '../network/coordinators.ts'
 import { addTo, type CallOptions, type TopicPartition } from '../types.ts'
 import { KeyedResult, type Outcomes } from './keyed-result.ts'
+import { failWrite, isRefusal, notifyOnSend, toWriteError } from './writes.ts'
 
 export interface Batch {
   readonly target: Target
@@ -28,7 +29,9 @@ export interface Plan<V> {
   readonly keys: readonly string[]
   readonly route: Router
   /** Sends one request. The result has a value or an error for every key of the batch; a missing key is an error. */
-  send(batch: Batch, signal: AbortSignal): Promise<KeyOutcomes<V>>
+  send(batch: Batch, signal: AbortSignal, write: Cluster['attempt']): Promise<KeyOutcomes<V>>
+  /** Gives the call's errors an `outcome`. `send` must use `write` for the request that changes the cluster. */
+  readonly isWrite?: true
   /** The error codes after which an item is retried. Connection failures are always retried. */
   readonly retryOn?: ReadonlySet<number>
   /** Called before an item is retried, to invalidate stale metadata. */
@@ -38,7 +41,8 @@ export interface Plan<V> {
 }
 
 export function drive<V>(cluster: Cluster, plan: Plan<V>, options: CallOptions = {}): KeyedResult<V> {
-  return new KeyedResult(new Driver(cluster, plan, options).run())
+  const driver = new Driver(cluster, plan, options)
+  return new KeyedResult(plan.isWrite ? driver.write() : driver.run())
 }
 
 /** Shares one deadline between the steps of a call. The returned function gives options with the remaining time. */
@@ -57,6 +61,8 @@ class Driver<V> {
   readonly #errors = new Map<string, KafkaError>()
   /** The remaining items, with their last failure. */
   readonly #pending: Map<string, KafkaError | undefined>
+  /** The items of a write that were sent at least once without being refused. */
+  readonly #possiblyApplied = new Set<string>()
 
   constructor(cluster: Cluster, plan: Plan<V>, options: CallOptions) {
     this.#cluster = cluster
@@ -64,6 +70,14 @@ class Driver<V> {
     this.#options = options
     this.#startMs = cluster.world.clock.monotonicMs()
     this.#pending = new Map(plan.keys.map((key) => [key, undefined]))
+  }
+
+  async write(): Promise<Outcomes<V>> {
+    const applied = this.#possiblyApplied
+    const { values, errors } = await this.run().catch((error) =>
+      failWrite(error, applied.size > 0, this.#options.signal)
+    )
+    return { values, errors: new Map([...errors].map(([key, error]) => [key, toWriteError(error, applied.has(key))])) }
   }
 
   async run(): Promise<Outcomes<V>> {
@@ -106,8 +120,18 @@ class Driver<V> {
   }
 
   async #sendBatch(batch: Batch, signal: AbortSignal): Promise<void> {
+    const unapplied = batch.keys.filter((key) => !this.#possiblyApplied.has(key))
+    const onSend = (): void => {
+      for (const key of unapplied) this.#possiblyApplied.add(key)
+    }
+    const write: Cluster['attempt'] = (target, request, response, body, options) =>
+      this.#cluster.attempt(target, request, response, notifyOnSend(body, onSend), options)
+
     try {
-      const outcomes = new Map(await this.#plan.send(batch, signal))
+      const outcomes = new Map(await this.#plan.send(batch, signal, write))
+      for (const key of unapplied) {
+        if (isRefusal(outcomes.get(key))) this.#possiblyApplied.delete(key)
+      }
       for (const key of batch.keys) {
         const missing = `The broker's response does not mention ${key}`
         this.#settle(

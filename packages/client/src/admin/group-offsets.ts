@@ -139,7 +139,8 @@ export function alterConsumerGroupOffsets(
     cluster,
     {
       ...oneGroupPlan(cluster, 'alterConsumerGroupOffsets', groupId, [...wanted.keys()]),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const topics = [...groupByTopic(wanted, keys)].map(([name, own]) => ({
           name,
           partitions: own.map(({ partition, offset, leaderEpoch, metadata }) => ({
@@ -150,7 +151,7 @@ export function alterConsumerGroupOffsets(
           }))
         }))
         const body = { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics }
-        const response = await cluster.attempt(target, OffsetCommitRequest, OffsetCommitResponse, body, {
+        const response = await write(target, OffsetCommitRequest, OffsetCommitResponse, body, {
           signal,
           maxVersion: BY_NAME
         })
@@ -173,18 +174,13 @@ export function deleteConsumerGroupOffsets(
     cluster,
     {
       ...oneGroupPlan(cluster, 'deleteConsumerGroupOffsets', groupId, [...wanted.keys()]),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const topics = [...groupByTopic(wanted, keys)].map(([name, own]) => ({
           name,
           partitions: own.map(({ partition }) => ({ partitionIndex: partition }))
         }))
-        const response = await cluster.attempt(
-          target,
-          OffsetDeleteRequest,
-          OffsetDeleteResponse,
-          { groupId, topics },
-          { signal }
-        )
+        const response = await write(target, OffsetDeleteRequest, OffsetDeleteResponse, { groupId, topics }, { signal })
         const error = errorForCode(response.errorCode)
         return error === undefined ? partitionErrors(response.topics) : keys.map((key) => [key, error])
       }

@@ -22,6 +22,7 @@ import type { CallOptions, TopicPartition } from '../types.ts'
 import { coordinatorRetries, drive, sharedDeadline, toCoordinators } from './driver.ts'
 import { KeyedResult } from './keyed-result.ts'
 import { type AclOperationName, authorizedOperations } from './names.ts'
+import { failWrite } from './writes.ts'
 
 export interface GroupListing {
   readonly groupId: string
@@ -386,8 +387,9 @@ export function deleteGroups(
     cluster,
     {
       ...groupPlan(cluster, 'deleteGroups', groupIds),
-      async send({ target, keys }, signal) {
-        const response = await cluster.attempt(
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
+        const response = await write(
           target,
           DeleteGroupsRequest,
           DeleteGroupsResponse,
@@ -423,7 +425,10 @@ export function removeMembersFromConsumerGroup(
   const members = named === undefined ? describeMembers(cluster, groupId, options) : Promise.resolve(new Map(named))
   const rest = sharedDeadline(cluster, options)
   return new KeyedResult(
-    members.then((found) => removeMembers(cluster, groupId, found, { ...options, ...rest() }).outcomes())
+    members.then(
+      (found) => removeMembers(cluster, groupId, found, { ...options, ...rest() }).outcomes(),
+      (error) => failWrite(error, false, options.signal)
+    )
   )
 }
 
@@ -454,9 +459,10 @@ function removeMembers(
     cluster,
     {
       ...oneGroupPlan(cluster, 'removeMembersFromConsumerGroup', groupId, [...members.keys()]),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const body = { groupId, members: keys.map((key) => ({ ...(members.get(key) as Member), reason })) }
-        const response = await cluster.attempt(target, LeaveGroupRequest, LeaveGroupResponse, body, {
+        const response = await write(target, LeaveGroupRequest, LeaveGroupResponse, body, {
           signal,
           minVersion: 3
         })

@@ -1,4 +1,4 @@
-import { type KafkaError, PartialFailureError } from '../errors.ts'
+import { isNotDone, type KafkaError, PartialFailureError, withOutcome } from '../errors.ts'
 
 /** The outcome of each item of a call: every key is in exactly one of the two maps. */
 export interface Outcomes<V> {
@@ -51,7 +51,12 @@ export class KeyedResult<V> implements Promise<ReadonlyMap<string, V>> {
 
   async #all(): Promise<ReadonlyMap<string, V>> {
     const { values, errors } = await this.#outcomes
-    if (errors.size > 0) throw new PartialFailureError(errors, values)
-    return values
+    if (errors.size === 0) return values
+
+    const failure = new PartialFailureError(errors, values)
+    const failures = [...errors.values()]
+    const isWrite = failures.some(({ outcome }) => outcome !== undefined)
+    if (!isWrite) throw failure
+    throw withOutcome(failure, values.size === 0 && failures.every(isNotDone) ? 'not-done' : 'unknown')
   }
 }

@@ -206,7 +206,8 @@ export function deleteRecordsChecked(
       retryOn: leaderRetries,
       unknownTopicMs: UNKNOWN_TOPIC_MS,
       onRetry: forget(cluster, wanted),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const topics = [...groupByTopic(wanted, keys)].map(([name, own]) => ({
           name,
           partitions: own.map(({ partition, beforeOffset }) => ({
@@ -225,7 +226,7 @@ export function deleteRecordsChecked(
           if (known.topics[0].topicId !== topicId) throw illegalState(`The topic ${name} was deleted during the trim`)
         }
 
-        const response = await cluster.attempt(target, DeleteRecordsRequest, DeleteRecordsResponse, body, { signal })
+        const response = await write(target, DeleteRecordsRequest, DeleteRecordsResponse, body, { signal })
         if (cancelDelayed === undefined) warnOfKeptRecords(cluster, response)
         return response.topics.flatMap(({ name: topic, partitions: results }) =>
           results.map(

@@ -97,7 +97,8 @@ export function alterClientQuotas(
       keys: [...wanted.keys()],
       route: toAnyNode,
       retryOn: new Set([ErrorCode.NOT_CONTROLLER]),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const entries = keys.map((key) => {
           const own = wanted.get(key) as ClientQuotaAlteration[]
           const ops = new Map(own.flatMap((each) => definedEntries(each.ops)))
@@ -107,7 +108,7 @@ export function alterClientQuotas(
           }
         })
         const body = { entries, validateOnly: options.validateOnly ?? false }
-        const response = await cluster.attempt(target, AlterClientQuotasRequest, AlterClientQuotasResponse, body, {
+        const response = await write(target, AlterClientQuotasRequest, AlterClientQuotasResponse, body, {
           signal
         })
         return response.entries.map((entry) => [

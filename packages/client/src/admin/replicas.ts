@@ -21,6 +21,7 @@ import { drive, toController, toNodes } from './driver.ts'
 import { partitionErrors } from './group-offsets.ts'
 import { KeyedResult } from './keyed-result.ts'
 import { byTopic, groupByTopic, keyed } from './partitions.ts'
+import { SingleWrite } from './writes.ts'
 
 export interface ReplicaInfo extends TopicPartition {
   readonly size: number
@@ -165,7 +166,8 @@ export function alterReplicaLogDirs(
         const brokers = Map.groupBy(keys, (key) => wanted.get(key)?.brokerId ?? -1)
         return { batches: [...brokers].map(([node, own]) => ({ target: { node }, keys: own })) }
       },
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const own = keys.flatMap((key) => wanted.get(key) ?? [])
         const dirs = [...Map.groupBy(own, ({ logDir: path }) => path)].map(([path, inDir]) => ({
           path,
@@ -174,7 +176,7 @@ export function alterReplicaLogDirs(
             partitions: partitions.map(({ partition }) => partition)
           }))
         }))
-        const response = await cluster.attempt(
+        const response = await write(
           target,
           AlterReplicaLogDirsRequest,
           AlterReplicaLogDirsResponse,
@@ -217,7 +219,8 @@ export function alterPartitionReassignments(
       route: toController,
       retryOn: notController,
       onRetry: () => cluster.invalidate(),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const topics = [...groupByTopic(wanted, keys)].map(([name, own]) => ({
           name,
           partitions: own.map(({ partition, targetReplicas }) => ({
@@ -231,7 +234,7 @@ export function alterPartitionReassignments(
           ...(allowReplicationFactorChange ? {} : { allowReplicationFactorChange })
         }
         const minVersion = allowReplicationFactorChange ? undefined : 1
-        const response = await cluster.attempt(
+        const response = await write(
           target,
           AlterPartitionReassignmentsRequest,
           AlterPartitionReassignmentsResponse,
@@ -313,7 +316,8 @@ export function electLeaders(
       ? null
       : [...byTopic(partitions)].map(([topic, own]) => ({ topic, partitions: own.map(({ partition }) => partition) }))
   const body = { electionType: ElectionType[name], topicPartitions, timeoutMs: cluster.requestTimeoutMs }
-  const call = cluster.call(controller, ElectLeadersRequest, ElectLeadersResponse, body, {
+  const write = new SingleWrite(cluster)
+  const call = write.call(controller, ElectLeadersRequest, ElectLeadersResponse, body, {
     ...options,
     minVersion: name === 'UNCLEAN' ? 1 : undefined,
     findError: ({ errorCode }) => errorForCode(errorCode)
@@ -327,7 +331,9 @@ export function electLeaders(
       const outcomes = partitionErrors(results)
       return {
         values: new Map(outcomes.filter(([, error]) => error === undefined).map(([key]) => [key, undefined])),
-        errors: new Map(outcomes.flatMap(([key, error]) => (error === undefined ? [] : [[key, error] as const])))
+        errors: new Map(
+          outcomes.flatMap(([key, error]) => (error === undefined ? [] : [[key, write.toItemError(error)] as const]))
+        )
       }
     })
   )

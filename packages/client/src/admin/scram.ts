@@ -11,7 +11,7 @@ import { errorForCode, KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { invalidConfig } from '../options.ts'
 import type { CallOptions } from '../types.ts'
-import { drive, toController } from './driver.ts'
+import { drive, type Plan, toController } from './driver.ts'
 import { KeyedResult } from './keyed-result.ts'
 import { type ScramMechanismName, scramMechanismName, scramMechanismNumber } from './names.ts'
 
@@ -92,16 +92,14 @@ export function alterUserScramCredentials(
       warnOfNames('upsert', entry.upsert, ['password', 'iterations', 'salt'], logger)
     }
 
-    const plan = {
+    const plan: Plan<void> = {
       what: 'alterUserScramCredentials',
       keys: [...new Set(wanted.map(({ name }) => name))],
       route: toController,
       retryOn: new Set([ErrorCode.NOT_CONTROLLER]),
       onRetry: () => cluster.invalidate(),
-      async send(
-        { target, keys }: { target: Parameters<Cluster['attempt']>[0]; keys: readonly string[] },
-        signal: AbortSignal
-      ) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const own = wanted.filter(({ name }) => keys.includes(name))
         const body = {
           deletions: own
@@ -111,7 +109,7 @@ export function alterUserScramCredentials(
             upsertion === undefined ? [] : [{ name, mechanism, ...upsertion }]
           )
         }
-        const response = await cluster.attempt(
+        const response = await write(
           target,
           AlterUserScramCredentialsRequest,
           AlterUserScramCredentialsResponse,

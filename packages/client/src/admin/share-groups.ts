@@ -161,12 +161,13 @@ export function alterShareGroupOffsets(
     cluster,
     {
       ...oneGroupPlan(cluster, 'alterShareGroupOffsets', groupId, [...wanted.keys()]),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const topics = [...groupByTopic(wanted, keys)].map(([topicName, own]) => ({
           topicName,
           partitions: own.map(({ partition, offset }) => ({ partitionIndex: partition, startOffset: offset }))
         }))
-        const response = await cluster.attempt(
+        const response = await write(
           target,
           AlterShareGroupOffsetsRequest,
           AlterShareGroupOffsetsResponse,
@@ -193,15 +194,12 @@ export function deleteShareGroupOffsets(
     cluster,
     {
       ...oneGroupPlan(cluster, 'deleteShareGroupOffsets', groupId, [...new Set(topics)]),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const body = { groupId, topics: keys.map((topicName) => ({ topicName })) }
-        const response = await cluster.attempt(
-          target,
-          DeleteShareGroupOffsetsRequest,
-          DeleteShareGroupOffsetsResponse,
-          body,
-          { signal }
-        )
+        const response = await write(target, DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse, body, {
+          signal
+        })
         const error = errorForCode(response.errorCode, response.errorMessage)
         if (error !== undefined) return keys.map((key) => [key, error])
         return response.responses.map(({ topicName, errorCode, errorMessage }) => [

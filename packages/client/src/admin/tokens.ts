@@ -12,6 +12,7 @@ import {
 import { errorForCode } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
+import { SingleWrite } from './writes.ts'
 
 export interface DelegationToken {
   readonly tokenId: string
@@ -54,11 +55,17 @@ export async function createDelegationToken(
     maxLifetimeMs
   })
   const minVersion = owner === undefined ? undefined : 3
-  const token = await cluster.call(any, CreateDelegationTokenRequest, CreateDelegationTokenResponse, body, {
-    ...options,
-    minVersion,
-    findError: code
-  })
+  const token = await new SingleWrite(cluster).call(
+    any,
+    CreateDelegationTokenRequest,
+    CreateDelegationTokenResponse,
+    body,
+    {
+      ...options,
+      minVersion,
+      findError: code
+    }
+  )
   const { tokenId, hmac, issueTimestampMs, expiryTimestampMs, maxTimestampMs } = token
   return {
     tokenId,
@@ -79,10 +86,16 @@ export async function renewDelegationToken(
   options: CallOptions & { readonly renewPeriodMs?: number } = {}
 ): Promise<number> {
   const body = { hmac, renewPeriodMs: options.renewPeriodMs ?? -1 }
-  const response = await cluster.call(any, RenewDelegationTokenRequest, RenewDelegationTokenResponse, body, {
-    ...options,
-    findError: code
-  })
+  const response = await new SingleWrite(cluster).call(
+    any,
+    RenewDelegationTokenRequest,
+    RenewDelegationTokenResponse,
+    body,
+    {
+      ...options,
+      findError: code
+    }
+  )
   return response.expiryTimestampMs
 }
 
@@ -93,10 +106,16 @@ export async function expireDelegationToken(
   options: CallOptions & { readonly expiryPeriodMs?: number } = {}
 ): Promise<number> {
   const body = { hmac, expiryTimePeriodMs: options.expiryPeriodMs ?? -1 }
-  const response = await cluster.call(any, ExpireDelegationTokenRequest, ExpireDelegationTokenResponse, body, {
-    ...options,
-    findError: code
-  })
+  const response = await new SingleWrite(cluster).call(
+    any,
+    ExpireDelegationTokenRequest,
+    ExpireDelegationTokenResponse,
+    body,
+    {
+      ...options,
+      findError: code
+    }
+  )
   return response.expiryTimestampMs
 }
 

@@ -26,6 +26,7 @@ import { controllerRetries, drive, type Router, sharedDeadline, toAnyNode, toCon
 import { KeyedResult, type Outcomes } from './keyed-result.ts'
 import { type AclOperationName, authorizedOperations, type ConfigSourceName, configSourceName } from './names.ts'
 import { awaitTopicPropagation } from './propagation.ts'
+import { failWrite, toWriteError } from './writes.ts'
 
 export interface NewTopic {
   readonly name: string
@@ -198,13 +199,18 @@ async function withExisting(
   options: CallOptions
 ): Promise<Outcomes<CreatedTopic>> {
   if (names.size === 0) return made
-  const described = await describeTopics(cluster, [...names], options).outcomes()
+  const described = await describeTopics(cluster, [...names], options)
+    .outcomes()
+    .catch((error) => failWrite(error, true, options.signal))
   const existing = [...described.values.values()].map(({ name, topicId, partitions }): [string, CreatedTopic] => {
     const replicationFactor = partitions[0]?.replicas.length ?? -1
     return [name, { name, isNew: false, topicId, numPartitions: partitions.length, replicationFactor, configs: [] }]
   })
   const errors = [...made.errors].filter(([name]) => !names.has(name))
-  return { values: new Map([...made.values, ...existing]), errors: new Map([...errors, ...described.errors]) }
+  for (const [name, error] of described.errors) {
+    errors.push([name, toWriteError(error, made.errors.get(name)?.outcome === 'unknown')])
+  }
+  return { values: new Map([...made.values, ...existing]), errors: new Map(errors) }
 }
 
 function makeTopics(
@@ -220,7 +226,8 @@ function makeTopics(
       route: toController,
       retryOn: retries(options),
       onRetry: () => cluster.invalidate(),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const topics = keys.map((key) => creatable(wanted.get(key) as NewTopic))
         await fillInDefaults(cluster, topics, signal)
         const body = {
@@ -228,7 +235,7 @@ function makeTopics(
           timeoutMs: cluster.requestTimeoutMs,
           validateOnly: options.validateOnly ?? false
         }
-        const response = await cluster.attempt(target, CreateTopicsRequest, CreateTopicsResponse, body, { signal })
+        const response = await write(target, CreateTopicsRequest, CreateTopicsResponse, body, { signal })
         return response.topics.map((topic) => [
           topic.name,
           errorForCode(topic.errorCode, topic.errorMessage) ?? created(topic)
@@ -301,13 +308,14 @@ export function deleteTopics(
       route: toController,
       retryOn: retries(options),
       onRetry: () => cluster.invalidate(),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const timeoutMs = cluster.requestTimeoutMs
         const body = (version: number) =>
           version >= 6
             ? { topics: keys.map((key) => (byId ? { name: null, topicId: key } : { name: key })), timeoutMs }
             : { topicNames: keys, timeoutMs }
-        const response = await cluster.attempt(target, DeleteTopicsRequest, DeleteTopicsResponse, body, {
+        const response = await write(target, DeleteTopicsRequest, DeleteTopicsResponse, body, {
           signal,
           minVersion: byId ? 6 : undefined
         })
@@ -343,7 +351,8 @@ export function createPartitions(
       route: toController,
       retryOn: retries(options),
       onRetry: () => cluster.invalidate(),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const wanted = keys.map((name) => {
           const partitions = topics[name]
           if (typeof partitions === 'number') return { name, count: partitions, assignments: null }
@@ -358,7 +367,7 @@ export function createPartitions(
           timeoutMs: cluster.requestTimeoutMs,
           validateOnly: options.validateOnly ?? false
         }
-        const response = await cluster.attempt(target, CreatePartitionsRequest, CreatePartitionsResponse, body, {
+        const response = await write(target, CreatePartitionsRequest, CreatePartitionsResponse, body, {
           signal
         })
         return response.results.map((topic) => [topic.name, errorForCode(topic.errorCode, topic.errorMessage)])

@@ -234,10 +234,11 @@ export function fenceProducers(
     {
       ...transactionPlan(cluster, 'fenceProducers', transactionalIds),
       retryOn: fenceRetries,
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const fence = async (transactionalId: string): Promise<[string, FencedProducer | KafkaError]> => {
           const body = { transactionalId, transactionTimeoutMs: options.timeoutMs ?? cluster.apiTimeoutMs }
-          const response = await cluster.attempt(target, InitProducerIdRequest, InitProducerIdResponse, body, {
+          const response = await write(target, InitProducerIdRequest, InitProducerIdResponse, body, {
             signal
           })
           const { producerId, producerEpoch } = response
@@ -282,7 +283,8 @@ export async function abortTransaction(
       retryOn: leaderRetries,
       unknownTopicMs: UNKNOWN_TOPIC_MS,
       onRetry: () => cluster.invalidate(spec.topic),
-      async send({ target, keys }, signal) {
+      isWrite: true,
+      async send({ target, keys }, signal, write) {
         const { topic, partition, producerId, producerEpoch, coordinatorEpoch } = spec
         const marker = {
           producerId,
@@ -291,7 +293,7 @@ export async function abortTransaction(
           transactionResult: false,
           topics: [{ name: topic, partitionIndexes: [partition] }]
         }
-        const response = await cluster.attempt(
+        const response = await write(
           target,
           WriteTxnMarkersRequest,
           WriteTxnMarkersResponse,

@@ -34,7 +34,7 @@ import { type ConsumerAssignor, resolveAssignors } from './group/assignors/index
 import { Commits } from './group/commits.ts'
 import { createMembership } from './group/create-membership.ts'
 import { Handover } from './group/handover.ts'
-import type { Membership, MembershipHost } from './group/membership.ts'
+import { HAS_LOST_PARTITIONS, type Membership, type MembershipHost } from './group/membership.ts'
 import { isFenced, OffsetStore } from './group/offsets.ts'
 import { PollTimer } from './group/poll-timer.ts'
 import { Subscriber, type SubscribeTo } from './group/subscriber.ts'
@@ -469,6 +469,11 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     const metadata = this.#membership.identity()
     readTopicIds.set(metadata, (partition) => this.#findTopicId(partition))
     return metadata
+  }
+
+  /** @internal */
+  get [HAS_LOST_PARTITIONS](): boolean {
+    return this.#membership?.hasLostPartitions === true
   }
 
   /** Returns the id of the topic that the partition's position refers to. */

@@ -6,6 +6,7 @@
 // acknowledgement, the next poll, commit or close accepts the records of the previous poll. `run` and `stream` use a
 // ShareWorker instead.
 import type { ShareConsumerSettings } from '@odradek/config'
+import { failWrite } from '../admin/writes.ts'
 import type { PollMetrics } from '../consumer/consumer-metrics.ts'
 import { ConsumerRecords, type RecordRange } from '../consumer/consumer-records.ts'
 import { PartitionState } from '../consumer/fetch/partition-state.ts'
@@ -41,7 +42,7 @@ import type { Acquired } from './worker/executor.ts'
 import { checkRetryTopics, checkRunOptions, HandlerRunner } from './worker/handler-runner.ts'
 import { JobStore, QUEUE_STORE, type WorkerRunOptions } from './worker/job-store.ts'
 import type { JobRunner } from './worker/runner.ts'
-import { StreamRunner } from './worker/stream-runner.ts'
+import { interruptible, StreamRunner } from './worker/stream-runner.ts'
 import { ShareWorker } from './worker/worker.ts'
 
 export interface ShareConsumerInit {
@@ -81,6 +82,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   readonly #isImplicit: boolean
   #callback: AcknowledgementCommitCallback | undefined
   #isPolling = false
+  #pollCount = 0
   #work: Work | undefined
   readonly #groupId: string
   readonly #deadLetters: (() => DeadLetterSender) | undefined
@@ -142,6 +144,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       onMetadata: () => this.#fetcher.onChange(),
       onError
     })
+    cluster.work.warnAfterMs = settings['max.poll.interval.ms']
     cluster.topicHolder = () => this.#subscriber.holder()
   }
 
@@ -178,7 +181,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#subscriber.unsubscribe()
     this.#releaseAll()
     await this.#flush('Committing acknowledgements', { timeoutMs, signal }).finally(
-      () => isSubscribed && this.#membership.leave({ signal })
+      // A caller that cancelled its wait may have subscribed again.
+      () => isSubscribed && !this.#subscriber.isAutomatic && this.#membership.leave({ signal })
     )
     this.#wait.wake()
   }
@@ -193,6 +197,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
     this.#requireReadable()
     this.#isPolling = true
+    if (this.#pollCount++ === 0) this.#cluster.work.watch(() => this.#listPolled())
     try {
       this.#settleLast()
       this.#fetcher.workerSinceMs = undefined
@@ -224,7 +229,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   commitSync(options: CallOptions = {}): Promise<Map<string, KafkaError | undefined>> {
     this.#ensureOpen()
     this.#acceptImplicitly()
-    return this.#flush('Committing acknowledgements', options)
+    // Acknowledgements can still be sent after the caller has stopped waiting.
+    return this.#flush('Committing acknowledgements', options).catch((error) => failWrite(error, true, options.signal))
   }
 
   /**
@@ -260,11 +266,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     options: ShareStreamOptions = {}
   ): AsyncGenerator<ConsumerRecord<SK, SV>, void, undefined> {
     if (to !== undefined) this.subscribe(to as ShareSubscribeTo)
-    return this.#iterate(options, to !== undefined) as unknown as AsyncGenerator<
-      ConsumerRecord<SK, SV>,
-      void,
-      undefined
-    >
+    const records = interruptible((exited) => this.#iterate(options, to !== undefined, exited))
+    return records as unknown as AsyncGenerator<ConsumerRecord<SK, SV>, void, undefined>
   }
 
   /**
@@ -364,7 +367,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   async *#iterate(
     options: ShareStreamOptions,
-    ownsSubscription: boolean
+    ownsSubscription: boolean,
+    exited: Promise<void>
   ): AsyncGenerator<ConsumerRecord<K, V>, void, undefined> {
     if (this.#closed !== undefined) return
 
@@ -373,6 +377,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     const work = this.#beginWork(runner, this.#createStore({}, undefined), options)
     const { worker } = work
     void worker.drain.stopped.then(() => runner.stop())
+    void exited.then(() => worker.stop())
 
     try {
       for (let record = await runner.next(); record !== undefined; record = await runner.next()) {
@@ -528,6 +533,15 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     )
   }
 
+  /** Lists the partitions whose records from the last poll are not acknowledged yet. */
+  *#listPolled() {
+    if (this.#isStreaming || this.#isPolling) return
+    for (const { heldCount, location } of this.#fetcher.partitions()) {
+      const { topic, partition } = location
+      if (heldCount > 0) yield { kind: 'polled records', topic, partition, attempt: this.#pollCount }
+    }
+  }
+
   #assignedTopics(): string[] {
     return this.#fetcher.assigned.flatMap(({ topicId }) => this.#cluster.topicName(topicId) ?? [])
   }
@@ -649,7 +663,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       this.#log(`${failed} acknowledgements of ${partition.key} failed: the records will be delivered again`, error)
     }
     try {
-      this.#callback?.({ topic, partition: index, offsets }, error)
+      const result: unknown = this.#callback?.({ topic, partition: index, offsets }, error)
+      if (result instanceof Promise) result.catch((thrown) => this.#log('The acknowledgement callback failed', thrown))
     } catch (thrown) {
       this.#wait.fail(toKafkaError(thrown))
     }

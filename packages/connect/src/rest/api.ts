@@ -17,7 +17,7 @@ import { ConfigError } from '../settings.ts'
 import { workerFlag } from '../worker-settings.ts'
 import { parseBody } from './body.ts'
 import { forward, SIGNATURE, SIGNATURE_ALGORITHM } from './forward.ts'
-import { checkHealth } from './health.ts'
+import { checkHealth, checkTaskHealth } from './health.ts'
 
 export interface RestRequest {
   readonly method: string
@@ -75,6 +75,7 @@ const routes: Readonly<Record<string, Readonly<Record<string, Handler>>>> = {
     }
   },
   '/health': { GET: ({ herder }) => checkHealth(herder) },
+  '/health/tasks': { GET: ({ herder, query }) => checkTaskHealth(herder, query) },
   '/connector-plugins': {
     GET: ({ herder, query }) => {
       const connectors = herder.options.plugins.all.map(({ name, type, version }) => ({ class: name, type, version }))

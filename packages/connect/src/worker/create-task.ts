@@ -1,5 +1,6 @@
 // Starts a task of any kind, in this process or through the worker's launcher.
 
+import type { Health, HealthOptions } from '@odradek/client'
 import type { Connector } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
 import { CONVERTERS } from './converters.ts'
@@ -19,7 +20,11 @@ export interface TaskSpec {
 }
 
 /** Runs a task outside the worker's process. Returns undefined if the task should run in-process. */
-export type TaskLauncher = (host: TaskHost, spec: TaskSpec) => RunningTask | undefined
+export interface TaskLauncher {
+  (host: TaskHost, spec: TaskSpec): RunningTask | undefined
+  /** Returns the health of the launched tasks. */
+  health?(options: HealthOptions): Promise<readonly Health[]>
+}
 
 export function createTask(host: TaskHost & { readonly launch?: TaskLauncher }, spec: TaskSpec): RunningTask {
   const { id, connector, settings, exactlyOnce } = spec

@@ -13,6 +13,7 @@ import type { Settings } from '../settings.ts'
 import { caseless } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
 import { explainOversized, mayBeOversized } from './oversized-record.ts'
+import { PluginCalls } from './plugin-calls.ts'
 import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
 import { committedObjects, type Outgoing, recordOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
@@ -56,6 +57,7 @@ export class ExactlyOnceTask implements RunningTask {
   readonly #intervalMs: number
   readonly #refusals = new Refusals()
   readonly #gate = new Gate()
+  readonly #calls: PluginCalls
   readonly #abort = new AbortController()
   readonly #listeners: ((partition: ConnectObject, offset: ConnectObject) => void)[] = []
   #onDelivered: ((record: SourceRecord, position: DeliveredPlace) => void) | undefined
@@ -98,6 +100,7 @@ export class ExactlyOnceTask implements RunningTask {
       'transactional.id': exactlyOnce.transactionalId
     })
 
+    this.#calls = new PluginCalls(this.#producer, host.world, id)
     this.ended = this.#run()
   }
 
@@ -112,6 +115,7 @@ export class ExactlyOnceTask implements RunningTask {
   }
 
   cancel(): void {
+    this.#calls.abandon()
     this.#failure ??= new Error('the task did not stop in time, and was cancelled')
     this.#abort.abort()
     void this.#producer.close({ timeoutMs: 0 })
@@ -135,6 +139,7 @@ export class ExactlyOnceTask implements RunningTask {
     }
 
     this.#abort.abort()
+    if (failure === undefined) await this.#calls.finish()
     await this.#producer.close(failure === undefined ? {} : { timeoutMs: 0 }).catch(() => undefined)
     return failure
   }
@@ -153,12 +158,12 @@ export class ExactlyOnceTask implements RunningTask {
         return offsets.get(this.#id.connector, partition)
       },
       topicIds: (topics) => fetchTopicIds(this.#host, context, topics),
-      onCommitted: (listener) => this.#listeners.push(listener),
+      onCommitted: (listener) => this.#listeners.push(this.#calls.guard('onCommitted listener', listener)),
       onRefused: (listener) => {
-        this.#refusals.listener = listener
+        this.#refusals.listener = this.#calls.guard('onRefused listener', listener)
       },
       onDelivered: (listener) => {
-        this.#onDelivered = listener
+        this.#onDelivered = this.#calls.guard('onDelivered listener', listener)
       },
       log,
       isExactlyOnce: true,
@@ -171,6 +176,7 @@ export class ExactlyOnceTask implements RunningTask {
       gate: this.#gate,
       backoff: this.#records.failures.connectorBackoff(),
       signal,
+      tracker: this.#calls.tracker,
       read: () => this.#connector.read(context),
       take: async (records) => {
         await this.#serialized(() => this.#send(records))
@@ -218,7 +224,7 @@ export class ExactlyOnceTask implements RunningTask {
     this.#refusals.beginGroup()
     for (const record of records) {
       if (this.#refusals.drops(record)) continue
-      const converted = this.#records.convert(record, this.#abort.signal)
+      const converted = this.#records.convert(record, this.#abort.signal, this.#calls)
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
 

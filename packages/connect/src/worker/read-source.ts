@@ -1,9 +1,11 @@
 // The read loop shared by both kinds of source task. It stops reading while the task is paused, and restarts from the
 // stored offsets after a retriable error.
 
+import type { WorkTracker } from '@odradek/client/health'
 import type { World } from '@odradek/world'
 import { RetriableError, type SourceRecord } from '../connector.ts'
 import type { Backoff } from './failures.ts'
+import { toFailure } from './plugin-calls.ts'
 import type { Gate } from './task.ts'
 import { sleep } from './waiting.ts'
 
@@ -15,6 +17,7 @@ export interface Reading {
   readonly gate: Gate
   readonly backoff: Backoff
   readonly signal: AbortSignal
+  readonly tracker: WorkTracker
   read(): AsyncIterable<SourceRecord | readonly SourceRecord[]>
   take(records: readonly SourceRecord[]): Promise<void>
   /** Commits or aborts the records taken so far, so that reading can resume from the stored offsets. */
@@ -22,13 +25,26 @@ export interface Reading {
   warn(message: string): void
 }
 
-export async function readSource({ world, gate, backoff, signal, read, take, settle, warn }: Reading): Promise<void> {
+export async function readSource({
+  world,
+  gate,
+  backoff,
+  signal,
+  tracker,
+  read,
+  take,
+  settle,
+  warn
+}: Reading): Promise<void> {
   const { clock, timers } = world
   let turnEndMs = clock.monotonicMs() + TURN_MS_MAX
   for (;;) {
     await gate.passed(signal)
     if (signal.aborted) return
 
+    // A source may wait for data indefinitely, so its wait only counts as unfinished work after the stop.
+    let isInSource = true
+    const unwatch = tracker.watch(() => (isInSource && signal.aborted ? [{ kind: 'read()' }] : []))
     try {
       for await (const some of read()) {
         // The task may have been paused while the source waited for these records.
@@ -36,7 +52,9 @@ export async function readSource({ world, gate, backoff, signal, read, take, set
         // It was stopped during the pause.
         if (!gate.isOpen) return
 
+        isInSource = false
         await take(Array.isArray(some) ? some : [some as SourceRecord])
+        isInSource = true
         backoff.reset()
 
         if (clock.monotonicMs() >= turnEndMs) {
@@ -47,12 +65,15 @@ export async function readSource({ world, gate, backoff, signal, read, take, set
       }
       return
     } catch (error) {
-      if (!(error instanceof RetriableError)) throw error
+      isInSource = false
+      if (!(error instanceof RetriableError)) throw toFailure(error)
 
       await settle()
       const delayMs = backoff.nextDelayMs(error)
       warn(`${error.message}; the source is read again in ${delayMs} ms`)
       await sleep(world, delayMs, signal)
+    } finally {
+      unwatch()
     }
   }
 }

@@ -13,6 +13,7 @@ import { type Step, transformChain } from './chain.ts'
 import { type ConverterSet, taskConverters } from './converters.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { type Backoff, type FailedStage, Failures, type RawRecord } from './failures.ts'
+import { PluginCalls } from './plugin-calls.ts'
 import { rawRecordOf, SinkConversion } from './sink-conversion.ts'
 import { createSinkNotes } from './sink-notes.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
@@ -47,6 +48,7 @@ export class SinkTask implements RunningTask {
   /** Only for an upsert sink. */
   readonly #keyed: KeyedReading | undefined
   readonly #gate = new Gate()
+  readonly #calls: PluginCalls
   readonly #abort = new AbortController()
   readonly #flushMs: number
   /** The first uncommitted offset of each partition. After a failed flush, records are redelivered from there. */
@@ -106,6 +108,7 @@ export class SinkTask implements RunningTask {
         warn: (message) => this.#warn(message)
       })
 
+    this.#calls = new PluginCalls(this.#consumer, host.world, id)
     this.ended = this.#run()
   }
 
@@ -119,6 +122,7 @@ export class SinkTask implements RunningTask {
   }
 
   cancel(): void {
+    this.#calls.abandon()
     this.#abort.abort()
     this.#delivered.clear()
     void this.#consumer.close({ timeoutMs: 0 })
@@ -136,7 +140,7 @@ export class SinkTask implements RunningTask {
     try {
       await createDeadLetterQueue(this.#host, this.#settings)
       this.#subscribe()
-      this.#sink = await this.#openSink()
+      this.#sink = await this.#calls.track('open()', this.#openSink())
       this.#nextFlushMs = this.#host.world.clock.monotonicMs() + this.#flushMs
       while (!this.#abort.signal.aborted) await this.#iterate().catch((error) => this.#recover(error))
     } catch (error) {
@@ -149,10 +153,14 @@ export class SinkTask implements RunningTask {
     // Nothing is committed from here on: leaving the group starts another flush, and a closed sink may report records
     // as flushed that it has dropped.
     this.#delivered.clear()
-    for (const part of [this.#sink, this.#consumer, this.#keyed, this.#deadLetters]) {
+    const sink = { close: () => this.#calls.track('close()', this.#sink?.close?.()) }
+    for (const part of [sink, this.#consumer, this.#keyed, this.#deadLetters]) {
       try {
-        await part?.close?.()
+        await part?.close()
       } catch (error) {
+        // The worker ignores the result of a task that it has stopped.
+        if (error !== this.#abort.signal.reason)
+          this.#host.world.logger.log('ERROR', LOGGER, `${taskName(this.#id)}: closing has failed`, error)
         recordFailure(error)
       }
     }
@@ -222,7 +230,8 @@ export class SinkTask implements RunningTask {
     else if (polled.length > 0) await this.#deliver(polled)
 
     this.#deadLetters.throwIfLost()
-    if (this.#sink?.tick !== undefined && this.#gate.isOpen) await this.#withRetries(() => this.#sink?.tick?.())
+    if (this.#sink?.tick !== undefined && this.#gate.isOpen)
+      await this.#withRetries(() => this.#calls.track('tick()', this.#sink?.tick?.()))
     if (this.#host.world.clock.monotonicMs() >= this.#nextFlushMs) await this.#flush()
   }
 
@@ -248,7 +257,10 @@ export class SinkTask implements RunningTask {
 
   async #replacesRows(consumed: ConsumerRecord): Promise<boolean> {
     const record = await this.#conversion.convert(toRawRecord(consumed), { name: 'KEY_CONVERTER', type: '' })
-    return record !== undefined && (await this.#sink?.replacesRows?.(record)) === true
+    return (
+      record !== undefined &&
+      (await this.#calls.track('replacesRows()', this.#sink?.replacesRows?.(record), consumed)) === true
+    )
   }
 
   async #poll(timeoutMs = POLL_MS): Promise<readonly ConsumerRecord[]> {
@@ -314,7 +326,7 @@ export class SinkTask implements RunningTask {
       let record: SinkRecord | undefined
       try {
         const result = this.#conversion.convert(raw, step)
-        record = result instanceof Promise ? await result : result
+        record = result instanceof Promise ? await this.#calls.track('conversion', result, raw) : result
       } catch (error) {
         const convert = () => this.#conversion.convert(raw, step)
         record = await this.#failures.recover(error, { convert, step, record: raw, signal: this.#abort.signal })
@@ -329,7 +341,7 @@ export class SinkTask implements RunningTask {
       !this.#released.has(topicPartitionKey(rawRecordOf(record) ?? record))
     const owned = this.#released.size === 0 ? records : records.filter(isOwned)
     this.#written = owned
-    if (owned.length > 0) await this.#sink?.write(owned)
+    if (owned.length > 0) await this.#calls.track('write()', this.#sink?.write(owned), rawRecordOf(owned[0]))
   }
 
   /** Finds the original bytes for a dead letter, even if the sink rejects a copy of the record. */
@@ -393,7 +405,7 @@ export class SinkTask implements RunningTask {
     if (delivered.length === 0) return
 
     try {
-      await this.#sink?.flush?.({ isFinal })
+      await this.#calls.track('flush()', this.#sink?.flush?.({ isFinal }))
       await this.#deadLetters.flush()
       this.#flushBackoff.reset()
     } catch (error) {
@@ -472,7 +484,7 @@ export class SinkTask implements RunningTask {
       this.#starts.delete(key)
       this.#released.add(key)
     }
-    this.#sink?.release?.(partitions)
+    this.#calls.guard('release()', () => this.#sink?.release?.(partitions))()
   }
 
   #warn(message: string, error?: Error): void {

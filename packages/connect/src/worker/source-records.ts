@@ -16,6 +16,7 @@ import { enter, runChain, type Step, transformChain } from './chain.ts'
 import { andThen, type ConverterSet, taskConverters } from './converters.ts'
 import { Failures } from './failures.ts'
 import { KeyBarrier } from './key-barrier.ts'
+import type { PluginCalls } from './plugin-calls.ts'
 import { stableKey } from './source-keys.ts'
 import { type TaskHost, type TaskId, taskName } from './task.ts'
 
@@ -97,14 +98,19 @@ export class SourceRecords {
    * Returns undefined if the record is skipped. Returns a promise only after an error or for an asynchronous converter,
    * because a promise per record would cost more than the conversion.
    */
-  convert(record: SourceRecord, signal: AbortSignal): Outgoing | undefined | Promise<Outgoing | undefined> {
+  convert(
+    record: SourceRecord,
+    signal: AbortSignal,
+    calls?: PluginCalls
+  ): Outgoing | undefined | Promise<Outgoing | undefined> {
     if (record.isOffsetOnly) return undefined
     const step: Step = { name: 'TRANSFORMATION', type: '' }
     try {
       const outgoing = this.#convert(record, step)
-      return outgoing instanceof Promise
-        ? outgoing.catch((error) => this.#recover(record, step, error, signal))
-        : outgoing
+      if (!(outgoing instanceof Promise)) return outgoing
+
+      const tracked = calls?.track('conversion', outgoing, { topic: record.topic }) ?? outgoing
+      return tracked.catch((error) => this.#recover(record, step, error, signal))
     } catch (error) {
       return this.#recover(record, step, error, signal)
     }

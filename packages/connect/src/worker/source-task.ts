@@ -13,6 +13,7 @@ import type { Settings } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
 import type { FailedStage } from './failures.ts'
 import { explainOversized, mayBeOversized } from './oversized-record.ts'
+import { PluginCalls } from './plugin-calls.ts'
 import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
 import { committedObjects, type Outgoing, recordOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
@@ -59,6 +60,7 @@ export class SourceTask implements RunningTask {
   readonly #topics: SourceTopicCreator
   readonly #refusals = new Refusals()
   readonly #pauseGate = new Gate()
+  readonly #calls: PluginCalls
   readonly #abort = new AbortController()
   readonly #commitListeners: ((partition: ConnectObject, offset: ConnectObject) => void)[] = []
   #onDelivered: ((record: SourceRecord, position: DeliveredPlace) => void) | undefined
@@ -88,6 +90,7 @@ export class SourceTask implements RunningTask {
       'max.block.ms': Number.MAX_SAFE_INTEGER,
       ...clientSettings(host.worker, settings, 'producer')
     })
+    this.#calls = new PluginCalls(this.#producer, host.world, id)
     this.ended = this.#run()
   }
 
@@ -104,6 +107,7 @@ export class SourceTask implements RunningTask {
   }
 
   cancel(): void {
+    this.#calls.abandon()
     this.#isCancelled = true
     this.#fail(new Error('the task did not stop in time, and was cancelled'))
     void this.#producer.close({ timeoutMs: 0 })
@@ -138,6 +142,7 @@ export class SourceTask implements RunningTask {
     await this.#commit().catch((error) => {
       failure ??= error as Error
     })
+    if (failure === undefined) await this.#calls.finish()
     await this.#producer.close().catch(() => undefined)
     return failure
   }
@@ -155,12 +160,12 @@ export class SourceTask implements RunningTask {
         return offsets.get(this.#id.connector, partition)
       },
       topicIds: (topics) => fetchTopicIds(this.#host, context, topics),
-      onCommitted: (listener) => this.#commitListeners.push(listener),
+      onCommitted: (listener) => this.#commitListeners.push(this.#calls.guard('onCommitted listener', listener)),
       onRefused: (listener) => {
-        this.#refusals.listener = listener
+        this.#refusals.listener = this.#calls.guard('onRefused listener', listener)
       },
       onDelivered: (listener) => {
-        this.#onDelivered = listener
+        this.#onDelivered = this.#calls.guard('onDelivered listener', listener)
       },
       log
     }
@@ -170,6 +175,7 @@ export class SourceTask implements RunningTask {
       gate: this.#pauseGate,
       backoff: this.#records.failures.connectorBackoff(),
       signal,
+      tracker: this.#calls.tracker,
       read: () => this.#connector.read(context),
       take: (records) => this.#send(records),
       settle: async () => {
@@ -201,7 +207,7 @@ export class SourceTask implements RunningTask {
     this.#refusals.beginGroup()
     for (const record of records) {
       if (this.#refusals.drops(record)) continue
-      const converted = this.#records.convert(record, this.#abort.signal)
+      const converted = this.#records.convert(record, this.#abort.signal, this.#calls)
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
 

@@ -43,8 +43,22 @@ function launch(t: TestContext, exactlyOnce?: object) {
   child.endsAtKill = false
   const port = Object.assign(new EventEmitter(), { send: (message: unknown) => child.emit('message', message) })
   child.on('sent', (message) => port.emit('message', message))
-  const calls: TaskCalls = { ping() {}, pause: (isPaused) => events.push(isPaused), stop: () => events.push('stop') }
-  return { world, offsets, events, task, child, calls, channel: new Channel<TaskCalls, WorkerCalls>(port, calls) }
+  const calls: TaskCalls = {
+    ping() {},
+    health: ({ stalledAfterMs }) => ({ isStalled: stalledAfterMs === 1, isReachable: true, oldest: undefined }),
+    pause: (isPaused) => events.push(isPaused),
+    stop: () => events.push('stop')
+  }
+  return {
+    launcher,
+    world,
+    offsets,
+    events,
+    task,
+    child,
+    calls,
+    channel: new Channel<TaskCalls, WorkerCalls>(port, calls)
+  }
 }
 
 test('a task gets a process when it has code of a package, or when the worker asks for it', (t) => {
@@ -102,6 +116,18 @@ test('a task that is stopped before its assignment is killed, which is not a fai
   assert.equal(child.isKilled, true)
   assert.equal(await task.ended, undefined)
   assert.equal(world.pendingTimers, 0)
+})
+
+test('the launcher reports the health of a process from its assignment until its exit', async (t) => {
+  const { launcher, task, child, channel } = launch(t)
+  const stalled = async (stalledAfterMs: number) =>
+    (await launcher.health?.({ stalledAfterMs }))?.map(({ isStalled }) => isStalled)
+  assert.deepEqual(await stalled(1), [])
+  await channel.call('assignment')
+  assert.deepEqual([await stalled(1), await stalled(2)], [[true], [false]])
+  await child.exit(0)
+  await task.ended
+  assert.deepEqual(await stalled(1), [])
 })
 
 test('a cancelled task stores no more offsets, and fails whatever it still reports', async (t) => {

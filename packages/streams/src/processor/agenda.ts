@@ -33,6 +33,8 @@ export interface Step extends PendingStep {
   readonly origin: Origin
   state: 'waiting' | 'paused' | 'calling' | 'settled' | 'removed'
   run: () => void
+  /** Only for an async call. `settled` never rejects. */
+  call: { readonly id: number; readonly settled: Promise<void> } | undefined
   previous: Step
   next: Step
 }
@@ -75,6 +77,7 @@ export class Agenda {
   readonly #rejected: Step[] = []
   #size = 0
   #callCount = 0
+  #lastCallId = 0
   #isReady = false
   #aborting = new AbortController()
   readonly #ended = { sinceMs: 0, count: 0, countBefore: 0 }
@@ -155,11 +158,19 @@ export class Agenda {
       this.#setReady()
     }
     const fail = onError ?? ((error: unknown) => this.#fail(error, gate))
-    Promise.resolve(thenable).then(
+    const settled = Promise.resolve(thenable).then(
       (value) => settle(() => onResult(value), false),
       (error) => settle(() => fail(error), true)
     )
+    step.call = { id: ++this.#lastCallId, settled }
     return step
+  }
+
+  /** The steps whose async calls are in flight. */
+  *calls(): Iterable<Step> {
+    for (let step = this.#end.next; step !== this.#end; step = step.next) {
+      if (step.state === 'calling') yield step
+    }
   }
 
   /**
@@ -321,6 +332,7 @@ export class Agenda {
       origin,
       state,
       run,
+      call: undefined,
       previous,
       next
     }

@@ -6,6 +6,8 @@ import {
   type Admin,
   type CallOptions,
   type Consumer,
+  type Health,
+  type HealthOptions,
   Kafka,
   KafkaError,
   partitionKey,
@@ -176,6 +178,11 @@ export class KafkaStreams implements AsyncDisposable {
 
   get state(): StreamsState {
     return this.#state
+  }
+
+  /** Reports whether a call is stalled (for a liveness probe) and whether the cluster is reachable, as `kafka.health()`. */
+  health(options?: HealthOptions): Health {
+    return this.#kafka.health(options)
   }
 
   /** The error that caused the ERROR state. */
@@ -398,9 +405,11 @@ export class KafkaStreams implements AsyncDisposable {
   metrics(): MetricsSnapshot {
     const threads = [...this.#threads]
     const scope = { group: 'stream-metrics', tags: { 'client-id': this.#clientId } }
+    const oldestWorkAgeMs = Math.max(0, ...threads.map((thread) => thread.oldestWorkAgeMs))
     return new MetricsSnapshot([
       { ...scope, name: 'alive-stream-threads', value: threads.length, isCounter: false },
       { ...scope, name: 'failed-stream-threads', value: this.#failedThreadCount, isCounter: true },
+      { ...scope, name: 'oldest-work-age-ms', value: oldestWorkAgeMs, isCounter: false },
       ...this.#globalMetrics.metrics(),
       ...threads.flatMap((thread) => [...thread.metrics.read()]),
       ...threads.flatMap((thread) => thread.slots()).flatMap(({ metrics, task }) => [...metrics.read(task)]),

@@ -4,6 +4,7 @@
 
 import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
+import { HAS_LOST_PARTITIONS, type WorkTracker, workTracker } from '@odradek/client/health'
 import { ErrorCode } from '@odradek/protocol'
 import type { MemberHost } from '../assignment/group-member.ts'
 import { type AssignmentDetails, type GroupMember, groupMember, missingTopics } from '../assignment/group-member.ts'
@@ -11,12 +12,14 @@ import { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { RawRecord } from '../processor/record.ts'
 import { type StreamTask, sourceFor } from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
+import { untilAborted } from '../restore/restorer.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import { isRecoverable, memberLost, type OffsetToCommit, RecordCollector } from './record-collector.ts'
 import { SinkPartitions } from './sink-partitions.ts'
 import { seekToStart } from './start-offsets.ts'
 import { TaskExecutor } from './task-executor.ts'
+import { ThreadCalls } from './thread-calls.ts'
 import { canCommit, isEnding, nextState, type ThreadEvent, type ThreadState } from './thread-state.ts'
 import { type TaskSlot, type TasksEvents, ThreadTasks } from './thread-tasks.ts'
 import { SLICE_MS, TimeSlices } from './time-slices.ts'
@@ -40,6 +43,8 @@ const COMMIT_POLL_MS = 1000
 /** Changes to stores on disk stay in memory until the commit. The thread commits early when they exceed this size. */
 const UNWRITTEN_BYTES_MAX = 32_000_000
 const RETRY_MS = 100
+/** The default of max.poll.interval.ms. */
+const POLL_INTERVAL_MS = 300_000
 /** The default of fetch.max.wait.ms. */
 const FETCH_WAIT_MS = 500
 /** The time that two fetches may spend in the network. */
@@ -69,6 +74,8 @@ export class StreamThread {
   readonly #upstream: UpstreamWatch
   readonly #slices: TimeSlices
   readonly #executor: TaskExecutor
+  readonly #calls: ThreadCalls
+  readonly #work: WorkTracker
   readonly #isExactlyOnce: boolean
   /**
    * The first offset that was read from each partition. After an aborted transaction, tasks restart there if nothing
@@ -118,6 +125,7 @@ export class StreamThread {
     const events: TasksEvents = {
       slices: this.#slices,
       abandoning: this.#abandoning.signal,
+      waitFor: (kind, call) => this.#waitFor(kind, call),
       committed: (partitions, signal) => this.#offsets.committed(partitions, { signal }),
       send: (record) => this.#collector.send(this.#sinks.withPartition(record)),
       onRestored: () => host.onChange(),
@@ -144,6 +152,12 @@ export class StreamThread {
       ...this.#member.options
     })
 
+    // The main consumer would not do, because it closes before the last tasks.
+    this.#work = workTracker(this.#offsets)
+    this.#work.warnAfterMs = Number(main.maxPollIntervalMs ?? POLL_INTERVAL_MS)
+    this.#calls = new ThreadCalls(this.#tasks)
+    this.#work.watch(() => this.#calls.list())
+
     const fetchWaitMs = Number(main.fetchMaxWaitMs ?? FETCH_WAIT_MS)
     this.#executor = new TaskExecutor({
       settings,
@@ -165,6 +179,10 @@ export class StreamThread {
 
   get longestBlockMs(): number {
     return this.#slices.longestBlockMs
+  }
+
+  get oldestWorkAgeMs(): number {
+    return this.#work.unfinished().at(0)?.ageMs ?? 0
   }
 
   get isInTransaction(): boolean {
@@ -214,10 +232,15 @@ export class StreamThread {
 
   /** Aborts everything that `stop` is waiting for. Nothing is committed after this call. */
   abandon(): void {
+    this.#work.abandon(`Closing ${this.name}`)
     this.#transition('fail')
     this.#abandoning.abort()
     this.#committing?.abort()
     this.#collector.abandon()
+  }
+
+  async #waitFor(kind: string, call: Promise<unknown> | undefined): Promise<void> {
+    if (call !== undefined) await this.#work.track({ kind }, () => untilAborted(call, this.#abandoning.signal))
   }
 
   #now(): number {
@@ -237,6 +260,7 @@ export class StreamThread {
     for (const { task, state } of this.#tasks) {
       if (state !== 'standby') task.cancel(reason)
     }
+    if (event === 'workLost') this.#host.onChange()
   }
 
   // ---- the loop
@@ -260,6 +284,7 @@ export class StreamThread {
       // With `leaveGroup: false` the consumer does not revoke its partitions when it closes, so the last commit is done
       // here.
       await this.#commit()
+      await untilAborted(this.#calls.settled, this.#abandoning.signal)
     } catch (error) {
       this.#fail(error)
     }
@@ -335,7 +360,7 @@ export class StreamThread {
   async #take({ topic, partition }: TopicPartition, records: readonly RawRecord[]): Promise<void> {
     const task = this.#tasks.at(topic, partition)?.task
     if (task === undefined || task.isCancelled) return
-    await task.load(topic, records)
+    await this.#waitFor(`load() of a serde for ${topic}`, task.load(topic, records))
     for (const record of records) task.queues.add(record)
     if (task.queues.queueSize(topic, partition) > this.#host.options.settings['buffered.records.per.partition'])
       this.#consumer.pause([{ topic, partition }])
@@ -378,7 +403,10 @@ export class StreamThread {
     // Progress resets the `task.timeout.ms` timer. A commit without offsets counts as progress only if no work is
     // waiting.
     const isIdle = !this.#tasks.isRestoring && this.#consumer.lag().every(({ lag }) => lag === 0)
-    if (offsets.length > 0 || isIdle) this.#failingSinceMs = undefined
+    if (offsets.length > 0 || isIdle) {
+      this.#failingSinceMs = undefined
+      this.#calls.onProgress()
+    }
     if (offsets.length === 0) return
     this.metrics.commit.record(this.#now() - begin)
   }
@@ -403,11 +431,28 @@ export class StreamThread {
       if (this.#mustLetOthersCommit()) await this.#letOthersCommit()
       const hasProgress = await this.#executor.process({ takesRecords: false })
 
-      if (!canPoll || !hasProgress || this.#now() < pollMs) continue
+      if (this.#hasLostTasks(running) && this.#calls.isWaiting) this.#onEvicted()
+      if (!canCommit(this.#state) || !canPoll || !hasProgress || this.#now() < pollMs) continue
       pollMs = this.#now() + COMMIT_POLL_MS
       await this.#poll(0)
     }
     return []
+  }
+
+  /** The consumer also gives up partitions when their revocation has taken `max.poll.interval.ms`. */
+  #hasLostTasks(running: readonly TaskSlot[]): boolean {
+    const partitionCount = running.reduce((count, { partitions }) => count + partitions.length, 0)
+    return this.#consumer[HAS_LOST_PARTITIONS] || this.#consumer.assignment().length < partitionCount
+  }
+
+  /** The consumer would only report the lost tasks in the next poll, which waits for their calls. */
+  #onEvicted(): void {
+    this.#calls.onMembershipLost()
+    // Calls may wait for a dependency without a limit, so that time does not count towards `task.timeout.ms`.
+    this.#failingSinceMs = undefined
+    const error = memberLost('The thread lost its tasks while it was waiting for async calls')
+    this.#log('Unfinished calls are aborted, and uncommitted records are processed again', error)
+    this.#transition('workLost', error)
   }
 
   async #offsetsToCommit(running: readonly TaskSlot[]): Promise<OffsetToCommit[]> {
@@ -484,6 +529,10 @@ export class StreamThread {
 
   /** Restarts all tasks from their committed offsets, with restored stores. */
   async #restartTasks(): Promise<void> {
+    // A call that ignores its signal must not overlap its own repetition.
+    await untilAborted(this.#calls.settled, this.#abandoning.signal)
+    if (isEnding(this.#state)) return
+
     for (const { task, state } of this.slots()) {
       if (state !== 'standby') await this.#tasks.close(task.id)
     }

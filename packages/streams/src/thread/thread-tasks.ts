@@ -13,7 +13,7 @@ import type { TaskId } from '../processor/task-id.ts'
 import { hasChangelog, storeChangelogTopic } from '../processor/task-stores.ts'
 import type { Processor } from '../processor/types.ts'
 import { RestoreWriter } from '../restore/restore-writer.ts'
-import { type ChangelogHost, renewCheckpoints, restoreStores, untilAborted } from '../restore/restorer.ts'
+import { type ChangelogHost, renewCheckpoints, restoreStores } from '../restore/restorer.ts'
 import { type StandbyEvents, StandbyReader } from '../restore/standby-reader.ts'
 import { type RestoredTask, readPositions, TaskChangelog } from '../restore/task-changelog.ts'
 import { RENEW_MS } from '../restore/verify-state.ts'
@@ -53,6 +53,8 @@ export interface TasksEvents extends StandbyEvents {
   readonly slices: TimeSlices
   /** Aborted when the thread no longer waits for anything. */
   readonly abandoning: AbortSignal
+  /** Waits for the application's code, and reports it as unfinished work meanwhile. */
+  readonly waitFor: (kind: string, call: Promise<unknown> | undefined) => Promise<void>
 }
 
 /** The maximum number of tasks that a thread restores concurrently. Each of them needs a consumer. */
@@ -396,7 +398,7 @@ export class ThreadTasks {
       this.#host.world.logger.log('ERROR', 'odradek.streams', `Task ${id} failed while closing`, error)
     await this.#standbys.remove(id, 'MIGRATED').catch(log)
     try {
-      await untilAborted(slot.task.close(slot.state === 'running'), this.#events.abandoning)
+      await this.#events.waitFor(`close() of task ${id}`, slot.task.close(slot.state === 'running'))
     } catch (error) {
       log(error)
     }

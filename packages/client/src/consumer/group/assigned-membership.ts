@@ -143,6 +143,10 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
     return this.#reconcile()
   }
 
+  get hasLostPartitions(): boolean {
+    return this.member.hasLostPartitions
+  }
+
   onPollTimeout(): void {
     this.beats.stop()
     this.#backgroundHeartbeat.withdraw()

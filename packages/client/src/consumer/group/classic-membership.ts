@@ -129,6 +129,10 @@ export class ClassicMembership implements Membership {
     return this.#rebalance(signal)
   }
 
+  get hasLostPartitions(): boolean {
+    return this.#member.hasLostPartitions
+  }
+
   onPollTimeout(): void {
     const { groupInstanceId } = this.#options
     const { memberId, generationId } = this.#member

@@ -138,6 +138,10 @@ class ChosenMembership implements Membership {
     this.#inner?.rejoin(reason)
   }
 
+  get hasLostPartitions(): boolean {
+    return this.#inner?.hasLostPartitions ?? false
+  }
+
   onPollTimeout(): void {
     this.#inner?.onPollTimeout()
   }

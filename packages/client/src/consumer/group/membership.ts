@@ -37,6 +37,8 @@ export interface LeaveOptions {
 
 export interface Membership {
   readonly kind: 'classic' | 'consumer'
+  /** True from the loss of the membership until a poll reports it to the listener. */
+  readonly hasLostPartitions: boolean
   identity(): ConsumerGroupMetadata
   /** Joins the group during the next poll, or sends the changed subscription. */
   subscribe(subscription: Subscription): void
@@ -56,3 +58,6 @@ export interface Membership {
    */
   leave(options: LeaveOptions): Promise<void>
 }
+
+/** Lets Streams see a lost membership while it cannot poll. */
+export const HAS_LOST_PARTITIONS = Symbol('hasLostPartitions')

@@ -1,6 +1,7 @@
 // The runner of `run`: calls the program's handler for a job, and turns its result or its error into an outcome.
 import { validateRunOptions } from '../../consumer/run/run-options.ts'
 import { describeRecord, PermanentError } from '../../failures/failures.ts'
+import type { Work } from '../../health/work-tracker.ts'
 import type { CloseCoordinator } from '../../network/close-coordinator.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { invalidConfig } from '../../options.ts'
@@ -10,7 +11,7 @@ import { type Cancellation, type Delivery, LOGGER } from './delivery.ts'
 import { type GroupRules, readGroupRules } from './group-rules.ts'
 import { hasHandler } from './job.ts'
 import { GRACE_MS, type JobStore, type WorkerRunOptions } from './job-store.ts'
-import type { JobRunner, Outcome } from './runner.ts'
+import { type JobRunner, type Outcome, toWork } from './runner.ts'
 
 interface HandlerRunnerInit {
   readonly cluster: Cluster
@@ -45,6 +46,8 @@ export class HandlerRunner implements JobRunner {
   readonly graceMs: number | undefined
   readonly canDrain = true
   readonly #init: HandlerRunnerInit
+  /** The callback that is running for each job. It may have acknowledged the job already. */
+  readonly #running = new Map<Delivery, string>()
 
   constructor(init: HandlerRunnerInit) {
     this.#init = init
@@ -58,15 +61,23 @@ export class HandlerRunner implements JobRunner {
 
     delivery.runs++
     const record = store.present(delivery)
+    this.#running.set(delivery, 'handler')
     try {
       return (
         toVerdict(await this.#call(record, new AttemptContext(delivery.job.attempts + 1, cancellation))) ?? 'accept'
       )
     } catch (error) {
       delivery.failure = { error }
+      this.#running.set(delivery, 'onError callback')
       const verdict = toVerdict(await options.onError?.(error, record))
       return verdict ?? this.#onError(delivery, error, { rules, isAborted: cancellation.isAborted })
+    } finally {
+      this.#running.delete(delivery)
     }
+  }
+
+  unfinished(): Work[] {
+    return Array.from(this.#running, ([delivery, kind]) => toWork(kind, delivery))
   }
 
   #call(record: AnyRecord, context: ShareHandlerContext): unknown {

@@ -1,4 +1,6 @@
 // The interface between the worker and the program: the handler of a run, or the loop of a stream.
+
+import type { Work } from '../../health/work-tracker.ts'
 import type { ShareVerdict } from '../options.ts'
 import type { Cancellation, Delivery } from './delivery.ts'
 import type { GroupRules } from './group-rules.ts'
@@ -19,4 +21,10 @@ export interface JobRunner {
   readonly graceMs?: number | undefined
   /** A rejection stops the worker with that error. */
   attempt(delivery: Delivery, cancellation: Cancellation, rules: GroupRules): Promise<Outcome>
+  /** Lists what the worker is waiting for the program to finish. */
+  unfinished(): Iterable<Work>
+}
+
+export function toWork(kind: string, { record: { topic, partition, offset }, job }: Delivery): Work {
+  return { kind, topic, partition, offset, attempt: job.attempts + 1 }
 }

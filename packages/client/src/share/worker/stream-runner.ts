@@ -1,13 +1,18 @@
 // The runner of `stream`: the body of the program's loop is the worker's one handler.
 import { copyRecord } from '../../consumer/record.ts'
 import { illegalState } from '../../errors.ts'
+import type { Work } from '../../health/work-tracker.ts'
 import type { AnyRecord } from '../share-partition.ts'
 import type { Delivery } from './delivery.ts'
-import type { JobRunner, Outcome } from './runner.ts'
+import { type JobRunner, type Outcome, toWork } from './runner.ts'
 
 interface Handoff {
   readonly delivery: Delivery
   readonly settle: (outcome: Outcome) => void
+}
+
+function isUnacknowledged({ job }: Delivery): boolean {
+  return job.state !== 'gone' && job.state !== 'releasing'
 }
 
 export class StreamRunner implements JobRunner {
@@ -42,6 +47,7 @@ export class StreamRunner implements JobRunner {
   async next(): Promise<AnyRecord | undefined> {
     if (this.#isManual && !this.#isStopped) this.#requireAcknowledgements()
     this.#current?.settle(this.#isManual ? 'keep' : 'accept')
+    this.#current = undefined
 
     if (this.#offered === undefined && !this.#isStopped) {
       await new Promise<void>((resolve) => {
@@ -62,12 +68,20 @@ export class StreamRunner implements JobRunner {
     if (this.#current !== undefined) this.#passed.push(this.#current.delivery)
     if (this.#passed.length < this.#unacknowledgedMax) return
 
-    this.#passed = this.#passed.filter(({ job }) => job.state !== 'gone' && job.state !== 'releasing')
+    this.#passed = this.#passed.filter(isUnacknowledged)
     if (this.#passed.length < this.#unacknowledgedMax) return
 
     throw illegalState(
       `${this.#passed.length} records of this stream are not acknowledged: acknowledge each record, or raise max.poll.records`
     )
+  }
+
+  *unfinished(): Iterable<Work> {
+    for (const delivery of this.#passed.filter(isUnacknowledged)) yield toWork('unacknowledged record', delivery)
+
+    // A loop that acknowledges its record and then closes the consumer abandons nothing.
+    const current = this.#current?.delivery
+    if (current !== undefined && (!this.#isStopped || isUnacknowledged(current))) yield toWork('loop body', current)
   }
 
   stop(): void {
@@ -80,5 +94,26 @@ export class StreamRunner implements JobRunner {
   /** The loop has exited. The job at which it broke or threw uses a delivery, or it could end every future loop. */
   leave(): void {
     this.#current?.settle('abandon')
+    this.#current = undefined
   }
+}
+
+/**
+ * A generator queues `return` and `throw` behind a pending `next`, which may wait for a record forever. `exited`
+ * resolves as soon as either is called, so that the generator can end that wait.
+ */
+export function interruptible<T>(
+  create: (exited: Promise<void>) => AsyncGenerator<T, void, undefined>
+): AsyncGenerator<T, void, undefined> {
+  const exit = Promise.withResolvers<void>()
+  const generator = create(exit.promise)
+  const afterExit =
+    <A, R>(method: (argument: A) => R) =>
+    (argument: A): R => {
+      exit.resolve()
+      return method.call(generator, argument)
+    }
+  generator.return = afterExit(generator.return)
+  generator.throw = afterExit(generator.throw)
+  return generator
 }

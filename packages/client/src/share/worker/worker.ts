@@ -18,7 +18,7 @@ import { type Acquired, JobExecutor, settlesBefore } from './executor.ts'
 import { DEFAULT_RULES, type GroupRules, readGroupRules, toWorkerRules, type WorkerRules } from './group-rules.ts'
 import { WorkerHistory } from './history.ts'
 import { IsolationTurns } from './isolation-turns.ts'
-import { hasHandler, type JobPolicy } from './job.ts'
+import type { JobPolicy } from './job.ts'
 import type { JobStore } from './job-store.ts'
 import { OdradekBackend } from './odradek-backend.ts'
 import { LockRenewal } from './renewal.ts'
@@ -58,6 +58,7 @@ export class ShareWorker {
   readonly #renewal: LockRenewal
   readonly #odradek: OdradekBackend
   readonly #apache: ApacheBackend
+  readonly #unwatch: () => void
   #rules: WorkerRules & JobPolicy
   /** False until the first attempt to read the group's settings is over. */
   #canFetch = false
@@ -107,6 +108,7 @@ export class ShareWorker {
       mayStart: this.#mayStart,
       fail: (error) => this.fail(error)
     })
+    this.#unwatch = cluster.work.watch(() => runner.unfinished())
     this.#tick()
   }
 
@@ -164,6 +166,7 @@ export class ShareWorker {
       for (const delivery of this.deliveries.all()) this.#abandon(delivery)
     } finally {
       this.#hasExited = true
+      this.#unwatch()
       this.#turns.close()
       this.#ticker?.timer.cancel()
       await this.#apache.close(signal)
@@ -173,11 +176,8 @@ export class ShareWorker {
 
   #evictAll(): void {
     this.#receive()
-    for (const delivery of this.deliveries.all()) {
-      if (hasHandler(delivery.job))
-        this.#warn(`The worker exits while the job ${describeRecord(delivery.record)} still runs`)
-      this.#executor.evict(delivery)
-    }
+    this.#options.cluster.work.abandon('Stopping the worker')
+    for (const delivery of this.deliveries.all()) this.#executor.evict(delivery)
   }
 
   /** Returns a job to the broker when there is no time left to write a copy. */

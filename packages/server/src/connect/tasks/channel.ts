@@ -1,4 +1,6 @@
 // RPC between a worker and one of its task processes. Calls arrive in order.
+
+import type { Health, HealthOptions } from '@odradek/client'
 import { type Settings, stackTrace, type TaskId } from '@odradek/connect'
 import type { LogLevel } from '@odradek/world'
 
@@ -51,6 +53,8 @@ export interface WorkerCalls {
 
 export interface TaskCalls {
   ping(): void
+  /** Undefined until the task has started. */
+  health(options: HealthOptions): Health | undefined
   pause(isPaused: boolean): void
   stop(): void
 }

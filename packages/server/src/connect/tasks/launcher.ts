@@ -3,6 +3,7 @@
 // carries only offsets, fencing and log messages, never records.
 
 import { totalmem } from 'node:os'
+import type { Health, HealthOptions } from '@odradek/client'
 import {
   formatOffset,
   parseOffset,
@@ -31,6 +32,8 @@ import {
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 const PING_MS = 1000
+/** Half of the default timeout of a Kubernetes probe. */
+const HEALTH_MS = 500
 /** A standalone worker handles no other change while it waits for task configs. */
 const TASK_CONFIGS_MS_MAX = 30_000
 const STALL_WARNING_MS = 10_000
@@ -50,11 +53,22 @@ type Code = Pick<Assignment, 'packageFiles' | 'providers'>
 
 export function createLauncher({ worker, providers, packageFiles }: LauncherOptions): TaskLauncher {
   const isolation = taskIsolation(worker)
-  return (host, spec) => {
+  const running = new Set<TaskProcess>()
+  const launch: TaskLauncher = (host, spec) => {
     const files = new Set(taskPluginNames(host, spec).flatMap((name) => packageFiles.get(name) ?? []))
     const isIsolated = isolation === 'all' || (isolation === 'packages' && files.size > 0)
-    return isIsolated ? new TaskProcess(host, spec, { packageFiles: [...files], providers }) : undefined
+    if (!isIsolated) return undefined
+
+    const task = new TaskProcess(host, spec, { packageFiles: [...files], providers })
+    running.add(task)
+    void task.ended.then(() => running.delete(task))
+    return task
   }
+  launch.health = async (options) => {
+    const reports = await Promise.all(Array.from(running, (task) => task.health(options)))
+    return reports.filter((report) => report !== undefined)
+  }
+  return launch
 }
 
 /** The default limit is capped at half of the machine's or container's memory, to leave room for the worker. */
@@ -133,6 +147,15 @@ class TaskProcess implements RunningTask {
 
   cancel(): void {
     this.#kill(new Error('the task did not stop in time, and was cancelled'))
+  }
+
+  /** Undefined if the process does not respond. `#watch` handles a blocked event loop. */
+  async health(options: HealthOptions): Promise<Health | undefined> {
+    if (!this.#isAssigned || this.#stalledMs > PING_MS) return undefined
+    const { promise, resolve } = Promise.withResolvers<Health | undefined>()
+    const timer = this.#host.world.timers.schedule(HEALTH_MS, () => resolve(undefined))
+    this.#channel.call('health', options).then(resolve, () => resolve(undefined))
+    return promise.finally(() => timer.cancel())
   }
 
   #kill(error: Error | undefined): void {

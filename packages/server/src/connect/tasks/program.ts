@@ -18,6 +18,7 @@ import { type Assignment, Channel, type SerializedOffsets, type TaskCalls, type 
 import { startWatchdog } from './watchdog.ts'
 
 let task: RunningTask | undefined
+let kafka: Kafka | undefined
 let isPaused = false
 let isStopped = false
 const topics = new Set<string>()
@@ -28,6 +29,7 @@ process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
 
 const channel = new Channel<TaskCalls, WorkerCalls>(process, {
   ping: () => undefined,
+  health: (options) => kafka?.health(options),
   pause: (value) => {
     isPaused = value
     task?.pause(value)
@@ -77,7 +79,7 @@ async function run(assignment: Assignment): Promise<Error | undefined> {
   })
   const { plugins } = await loadPlugins(world, KAFKA_VERSION, worker, packageFiles)
   if (isStopped) return undefined
-  const kafka = new Kafka({ ...clientSettings(worker), world })
+  kafka = new Kafka({ ...clientSettings(worker), world })
   const conceal = createConcealer(connectorSettings, createConfigResolver(assignment.providers))
   task = createTask(
     { world, kafka, worker, plugins, offsets, onTopic, conceal, resolve: (resolved) => resolved },
