@@ -13,6 +13,28 @@ export const clientMutants: MutantsBySimulation = {
       }
     }
   ],
+  'test/cluster/exactly-once.sim.ts': [
+    {
+      name: 'the client reports an unanswered batch as not done',
+      breaks: 'P2',
+      file: 'packages/client/src/producer/sender.ts',
+      edits: [['      first.attemptsInDoubt++\n', '']],
+      killedBy: {
+        file: 'packages/client/test/contract/producer.sim.ts',
+        title: 'a stored and an unsent record that fail alike have different outcomes'
+      }
+    },
+    {
+      name: 'the client reports an unanswered commit as not done',
+      breaks: 'P2',
+      file: 'packages/client/src/producer/transactions.ts',
+      edits: [['      if (isCommit) this.#commitsInDoubt++\n', '']],
+      killedBy: {
+        file: 'packages/client/test/contract/producer.sim.ts',
+        title: 'a commit that was sent is only repeated'
+      }
+    }
+  ],
   'packages/client/test/producer/producer-faults.sim.ts': [
     {
       name: 'the client sends copies of a batch without their sequence',

@@ -1,12 +1,14 @@
 // Consume, transform, produce in transactions in a cluster of three brokers, where the coordinators of transactions and
 // groups and the leaders of partitions are killed, cut off and suspended in mid-transaction: each record is copied
-// once, a transaction is visible completely or not at all, and none stays open.
+// once, a transaction is visible completely or not at all, and none stays open. Beside it runs a service whose own
+// calls fail (loads/cancelling.ts).
 import assert from 'node:assert/strict'
 import { Kafka } from '@odradek/client'
 import { drawFaultPlan, type FaultKind, scheduleFaults, sweepSeeds } from '@odradek/testkit'
 import { readLog } from '@odradek/testkit/delivery'
 import type { Simulation } from '@odradek/world/sim'
 import { COPIER_SETTINGS, Copiers, type CopyPlace } from '../../packages/client/test/support/copiers.ts'
+import { CancellingService } from './loads/cancelling.ts'
 import { operate, operationOf } from './operator.ts'
 import { hostOf, PORT, SimCluster } from './sim-cluster.ts'
 
@@ -86,6 +88,8 @@ async function copyAmongFaults(
     settings: { ...operation.cluster.settings, ...SETTINGS }
   })
   const copiers = new Copiers(placeOf(cluster), groupProtocol)
+  const service = new CancellingService(placeOf(cluster))
+  await service.start(FAULTS_MS)
   await copiers.start()
   await sim.advance(500)
   const nodes = cluster.brokers.map(({ node }) => node.name)
@@ -105,6 +109,7 @@ async function copyAmongFaults(
   cluster.heal()
   await cluster.settle()
   await copiers.finish()
+  await service.finish()
 }
 
 sweepSeeds(
