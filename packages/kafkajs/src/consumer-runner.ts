@@ -52,7 +52,7 @@ const STOP_MS = 9_000
 /** How long `stop` waits when a handler stops its own consumer, because the handler usually awaits it. */
 const OWN_HANDLER_MS = 500
 /** Identifies the partition whose handler is running in the current async context. */
-const currentPartition = new AsyncLocalStorage<PartitionWork>()
+const currentPartition = new AsyncLocalStorage<PartitionWork | undefined>()
 /** The errors that mean that the group has rebalanced without this member, which recovers by rejoining. */
 const rebalanceErrors = new Set([
   'REBALANCE_IN_PROGRESS',
@@ -344,7 +344,7 @@ export class ConsumerRunner {
     try {
       events.emit(consumerEvents.START_BATCH_PROCESS, payload)
       if (config.eachMessage !== undefined) {
-        await this.#eachMessage(work, batch)
+        await currentPartition.run(work, () => this.#eachMessage(work, batch))
       } else if (config.eachBatch !== undefined) {
         await this.#eachBatch(work, batch)
       } else {
@@ -367,12 +367,15 @@ export class ConsumerRunner {
   async #eachMessage(work: PartitionWork, batch: Batch): Promise<void> {
     const { topic, partition, version } = work
     const { config, isPaused } = this.#init
+    const heartbeat = () => this.#heartbeat(work)
+    const pause = () => this.#init.pause(topic, partition)
     for (const message of batch.messages) {
       if (!this.isRunning || work.isLeaving || work.version !== version) return
-      const tools = { heartbeat: () => this.#heartbeat(work), pause: () => this.#init.pause(topic, partition) }
-      await currentPartition.run(work, async () => config.eachMessage?.({ topic, partition, message, ...tools }))
+      await config.eachMessage?.({ topic, partition, message, heartbeat, pause })
       work.resolve(message.offset, version)
-      if (this.#autoCommits) await this.#commitIfNecessary()
+      // The commit and its event listeners are not part of the handler.
+      if (this.#autoCommits && this.#isCommitDue())
+        await currentPartition.run(undefined, () => this.#commitUnlessRebalancing())
       if (isPaused(topic, partition)) return
     }
   }
@@ -469,11 +472,14 @@ export class ConsumerRunner {
   }
 
   async #commitIfNecessary(): Promise<void> {
+    if (this.#isCommitDue()) await this.#commitUnlessRebalancing()
+  }
+
+  #isCommitDue(): boolean {
     const { autoCommitInterval, autoCommitThreshold } = this.#init.config
-    const isDue = typeof autoCommitInterval === 'number' && Date.now() >= this.#lastCommitMs + autoCommitInterval
-    const resolved = (): number => this.partitions().reduce((sum, { resolvedCount }) => sum + resolvedCount, 0)
-    if (isDue || (typeof autoCommitThreshold === 'number' && resolved() >= autoCommitThreshold))
-      await this.#commitUnlessRebalancing()
+    if (typeof autoCommitInterval === 'number' && Date.now() >= this.#lastCommitMs + autoCommitInterval) return true
+    if (typeof autoCommitThreshold !== 'number') return false
+    return this.partitions().reduce((sum, { resolvedCount }) => sum + resolvedCount, 0) >= autoCommitThreshold
   }
 
   async #commitUnlessRebalancing(offsets?: Offsets): Promise<void> {
