@@ -1,5 +1,8 @@
 // A client with its default settings, used as its guide shows: with-defaults.ts CLIENT MODE BOOTSTRAP TOPIC RECORDS
 // SIZE prints one JSON line. The clock starts after the first record, so the figures include the compiler's warm-up.
+import { createRequire } from 'node:module'
+import type { EachMessagePayload } from '@odradek/kafkajs'
+
 const [name, mode, bootstrap, topic, recordsText, sizeText] = process.argv.slice(2)
 const [records, size] = [Number(recordsText), Number(sizeText)]
 const brokers = [bootstrap]
@@ -37,6 +40,22 @@ const clients: Record<string, () => Promise<Client>> = {
   },
   'odradek/kafkajs': async () => likeKafkaJs(await import('@odradek/kafkajs')),
   kafkajs: async () => likeKafkaJs((await import('kafkajs')).default as never),
+  async confluent() {
+    const { confluentClientFolder } = await import('../../test/interop/support/toolchains.ts')
+    const { Kafka } = createRequire(import.meta.url)(confluentClientFolder()).KafkaJS
+    const kafka = new Kafka({ kafkaJS: { brokers, logLevel: 0 } })
+    const producer = kafka.producer()
+    await producer.connect()
+    return {
+      send: (messages) => producer.send({ topic, messages }),
+      async consume(onValue) {
+        const consumer = kafka.consumer({ kafkaJS: { groupId, fromBeginning: true } })
+        await consumer.connect()
+        await consumer.subscribe({ topic })
+        await consumer.run({ eachMessage: async ({ message }: EachMessagePayload) => onValue(message.value) })
+      }
+    }
+  },
   async platformatic() {
     const { Consumer, Producer } = await import('@platformatic/kafka')
     const base = { clientId: 'bench', bootstrapBrokers: brokers }
@@ -86,5 +105,3 @@ if (mode === 'consume') {
     await client.send(Array.from({ length }, (_, at) => message(sent + at)))
   end()
 }
-
-export {}

@@ -37,6 +37,7 @@ const GROUPS: Readonly<Record<string, { gate: Step[]; full: Step[] }>> = {
       tools.unsupportedNodes,
       tools.awsProvidersFolder,
       tools.registryClientsFolder,
+      tools.confluentClientFolder,
       tools.eventSamplesFolder,
       ...['registry', 'franz', 'franzread', 'franztxn', 'sarama'].map((name) => () => tools.builtGo(name))
     ]

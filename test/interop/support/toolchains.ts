@@ -294,6 +294,38 @@ export function eventSamplesFolder(): string {
   })
 }
 
+/** The npm package must be made for this minor version of librdkafka, which conda-forge must have. */
+export const CONFLUENT_VERSIONS = { client: '1.9.1', librdkafka: '2.14.1' }
+
+/** The folder of @confluentinc/kafka-javascript, with its binding compiled for the running Node. */
+export function confluentClientFolder(): string {
+  if (process.platform !== 'linux') throw new ToolchainMissing('only known for Linux')
+  const { client, librdkafka } = CONFLUENT_VERSIONS
+  const name = '@confluentinc/kafka-javascript'
+  const library = cached(`librdkafka-${librdkafka}`, (target) => {
+    const spec = `librdkafka=${librdkafka}`
+    run('micromamba', ['create', '-q', '-y', '-p', join(target, 'env'), '-c', 'conda-forge', spec])
+  })
+
+  const dir = cached(`confluent-client-${client}-${librdkafka}-abi${process.versions.modules}`, (target) => {
+    run('npm', ['install', '--prefix', target, '--ignore-scripts', '--no-audit', '--no-fund', `${name}@${client}`])
+    const cwd = join(target, 'node_modules', name)
+    mkdirSync(join(cwd, 'build'), { recursive: true })
+
+    // One translation unit parses V8's headers once, whereas node-gyp parses them for each source file.
+    // common.cc comes first, because it specializes templates that the other files use.
+    const sources = [...new Set(['src/common.cc', ...globSync('src/*.cc', { cwd }).toSorted()])]
+    const input = [...sources.flatMap((file) => ['-include', file]), '-xc++', '/dev/null']
+    const nodeHeaders = join(dirname(process.execPath), '../include/node')
+    const headers = ['.', '../../nan', nodeHeaders, join(library, 'env/include/librdkafka')].map((path) => `-I${path}`)
+    const libs = join(library, 'env/lib')
+    const link = ['-shared', `-L${libs}`, `-Wl,-rpath,${libs}`, '-lrdkafka', '-lrdkafka++']
+    const flags = ['-std=c++20', '-O3', '-w', '-fPIC', '-fno-exceptions', '-fno-strict-aliasing']
+    run('g++', [...flags, ...headers, ...input, ...link, '-o', 'build/confluent-kafka-javascript.node'], { cwd })
+  })
+  return join(dir, 'node_modules', name)
+}
+
 export const BULLMQ_VERSION = '6.9.0'
 
 /** A folder whose node_modules has BullMQ, for the benchmark of queues. */
