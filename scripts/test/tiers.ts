@@ -47,7 +47,6 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/cli/test/server-heap.slow.test.ts',
   'packages/client/test/admin/backlog.sim.ts',
   'packages/client/test/consumer/run/former-retry-topics.sim.ts',
-  'packages/client/test/contract/consumer.sim.ts',
   'packages/client/test/faults/every-failure.sim.ts',
   'packages/client/test/hostile/leaks.sim.ts',
   'packages/client/test/hostile/lying-broker.sim.ts',
