@@ -83,6 +83,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   #callback: AcknowledgementCommitCallback | undefined
   #isPolling = false
   #pollCount = 0
+  #unwatchPolled: (() => void) | undefined
   #work: Work | undefined
   readonly #groupId: string
   readonly #deadLetters: (() => DeadLetterSender) | undefined
@@ -178,6 +179,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   async #unsubscribe({ signal, leftMs: timeoutMs }: ShutdownDeadline): Promise<void> {
     const isSubscribed = this.#subscriber.isAutomatic
     this.#pollTimer.cancel()
+    this.#unwatchPolled?.()
+    this.#unwatchPolled = undefined
     this.#subscriber.unsubscribe()
     this.#releaseAll()
     await this.#flush('Committing acknowledgements', { timeoutMs, signal }).finally(
@@ -197,7 +200,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
     this.#requireReadable()
     this.#isPolling = true
-    if (this.#pollCount++ === 0) this.#cluster.work.watch(() => this.#listPolled())
+    this.#pollCount++
+    this.#unwatchPolled ??= this.#cluster.work.watch(() => this.#listPolled())
     try {
       this.#settleLast()
       this.#fetcher.workerSinceMs = undefined
