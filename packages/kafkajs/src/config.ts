@@ -4,6 +4,7 @@ import { isIP } from 'node:net'
 import { type ConnectionOptions, connect } from 'node:tls'
 import { errorText } from '@odradek/base'
 import type { KafkaOptions, TlsClientOptions, TopicPartitionOffset } from '@odradek/client'
+import { findSupervision } from '@odradek/client/health'
 import { KafkaJSConnectionError, KafkaJSNonRetriableError, KafkaJSNotImplemented } from './errors.ts'
 import { nativeLogger } from './logger.ts'
 import { nativeSasl } from './sasl.ts'
@@ -11,6 +12,8 @@ import type { KafkaConfig, Logger, RetryOptions } from './types.ts'
 
 const defaults = { initialRetryTime: 300, maxRetryTime: 30_000, factor: 0.2, multiplier: 2, retries: 5 }
 const CONNECTION_TIMEOUT_MS = 1000
+/** Even a healthy cluster needs retries, for example while it creates a topic. */
+const BUDGET_MIN_MS = 1000
 const KEEP_ALIVE_MS = 60_000
 /**
  * Matches a no-op `checkServerIdentity`, the usual way to accept any host name. Calling it would need a socket factory,
@@ -80,6 +83,27 @@ export function totalBackoffMs(retries: Retries): number {
   return sum
 }
 
+/** The option `exactFailures`, or else its environment variable. Throws for a value that is neither true nor false. */
+export function hasExactFailures({ exactFailures }: KafkaConfig): boolean {
+  const given = String(exactFailures ?? process.env.ODRADEK_KAFKAJS_EXACT_FAILURES ?? '').trim()
+  if (/^(1|true)$/i.test(given)) return true
+  if (/^(0|false|)$/i.test(given)) return false
+  const name = exactFailures === undefined ? 'ODRADEK_KAFKAJS_EXACT_FAILURES' : 'exactFailures'
+  throw new KafkaJSNonRetriableError(`${name} must be true, false, 1 or 0, not "${given}"`)
+}
+
+/** How long a failing call is retried with `exactFailures`. */
+export function retryBudgetMs(retries: Retries): number {
+  return Math.min(TIMER_MAX_MS, Math.max(BUDGET_MIN_MS, Math.ceil(totalBackoffMs(retries))))
+}
+
+/** With `exactFailures`, applies `retry` to all calls of a native client. */
+export function withRetryBudget<C extends object>(client: C, { config, retries }: ClientBase): C {
+  const supervision = findSupervision(client)
+  if (supervision !== undefined && config.exactFailures) supervision.retryBudgetMs = retryBudgetMs(retries)
+  return client
+}
+
 function connectTimeoutMs(config: KafkaConfig, retries: Retries): number {
   const tries = Math.min(retries.retries, 500) + 1
   return (
@@ -138,6 +162,7 @@ function kafkaOptions({ config, logger, retries }: Omit<ClientBase, 'runners'>):
     defaultApiTimeoutMs: Math.min(TIMER_MAX_MS, totalBackoffMs(retries) + requestTimeoutMs),
     socketConnectionSetupTimeoutMs: connectionMs,
     socketConnectionSetupTimeoutMaxMs: connectionMs,
+    ...(config.exactFailures && { reconnectBackoffMaxMs: BUDGET_MIN_MS / 4 }),
     retryBackoffMs: retries.initialRetryTime,
     retryBackoffMaxMs: Math.max(retries.maxRetryTime, retries.initialRetryTime)
   }

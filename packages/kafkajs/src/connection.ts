@@ -2,7 +2,7 @@
 // concurrently, and call `disconnect` while it is pending. There is therefore only one attempt at a time, and closing
 // aborts it.
 import { type Admin, Kafka } from '@odradek/client'
-import { type ClientBase, nativeOptions, TIMER_MAX_MS } from './config.ts'
+import { type ClientBase, nativeOptions, TIMER_MAX_MS, withRetryBudget } from './config.ts'
 import { KafkaJSNonRetriableError } from './errors.ts'
 import type { Events, NetworkEvents } from './events.ts'
 
@@ -54,7 +54,7 @@ export class Connection {
       signal.throwIfAborted()
       kafka = new Kafka(options)
       this.#events.follow(kafka)
-      const admin = kafka.admin()
+      const admin = withRetryBudget(kafka.admin(), this.#base)
       await admin.describeCluster({ timeoutMs, signal })
       signal.throwIfAborted()
       this.#current = { kafka, admin }

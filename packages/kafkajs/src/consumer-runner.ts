@@ -1,6 +1,7 @@
 // Runs a kafkajs consumer from `run` until it stops. One native consumer is polled continuously, so that it stays in
 // the group however long handlers take. A partition is paused in the native consumer from the delivery of a batch until
 // its handler has finished. Resolved messages are committed, and the others are fetched again.
+// With `exactFailures`, it leaves the group while a handler hangs, and crashes in an outage (liveness.ts).
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { errorText, isError } from '@odradek/base'
@@ -11,9 +12,10 @@ import {
   type SkippedOffsets,
   type TopicPartition
 } from '@odradek/client'
+import { findSupervision, type Work } from '@odradek/client/health'
 import { ErrorCode } from '@odradek/protocol'
 import type { GroupRole } from './assigners.ts'
-import { backoffMs, type Retries, TIMER_MAX_MS } from './config.ts'
+import { backoffMs, type Retries, retryBudgetMs, TIMER_MAX_MS } from './config.ts'
 import { endsWithin, WORK_MS } from './connection.ts'
 import {
   KafkaJSError,
@@ -23,6 +25,7 @@ import {
   toKafkaJSError
 } from './errors.ts'
 import { consumerEvents, type EventPayloads, type Events } from './events.ts'
+import { Liveness } from './liveness.ts'
 import { parseOffset, parsePartition } from './numbers.ts'
 import { PartitionWork, toBatch } from './partition-work.ts'
 import type { Offsets } from './topic-offsets.ts'
@@ -38,6 +41,7 @@ export interface RunnerInit {
   readonly retries: Retries
   readonly rebalanceTimeoutMs: number
   readonly heartbeatIntervalMs: number
+  readonly exactFailures?: { readonly sessionTimeoutMs: number }
   readonly events: Events<typeof consumerEvents>
   readonly logger: Logger
   readonly isPaused: (topic: string, partition: number) => boolean
@@ -70,7 +74,15 @@ export class ConsumerRunner {
   readonly #waiting = new Set<PartitionWork>()
   readonly #stopping = new AbortController()
   readonly #joined = Promise.withResolvers<void>()
-  #active = 0
+  /** The partitions whose batch is being processed, including those that this member has lost. */
+  readonly #active = new Set<PartitionWork>()
+  readonly #liveness = new Liveness()
+  /** True from the time at which a handler exceeds the session timeout until all handlers have returned. */
+  #isExpired = false
+  /** Ends the wait of a rebalance for handlers. */
+  #onExpired: (() => void) | undefined
+  /** True while `stop` waits for handlers without a time limit. */
+  #isDraining = false
   #lastCommitMs = Date.now()
   #joinStartMs = Date.now()
   #loop: Promise<void> | undefined
@@ -93,16 +105,14 @@ export class ConsumerRunner {
       logger.info('The consumer has no topics: it reads nothing', { groupId })
       return Promise.resolve()
     }
-    native.subscribe([...topics.keys()], {
-      onAssigned: (partitions) => this.#assigned(partitions),
-      onRevoked: (partitions) => this.#revoked(partitions),
-      onLost: (partitions) => this.#lost(partitions)
-    })
+    this.#subscribe()
+    findSupervision(native)?.work.watch(() => this.#runningHandlers())
     let beats = this.#heartbeatTotal()
     this.#heartbeats = setInterval(
       () => {
         const total = this.#heartbeatTotal()
-        if (total > beats)
+        const isAlive = this.#checkLiveness(total > beats)
+        if (total > beats && isAlive)
           this.#init.events.emit(consumerEvents.HEARTBEAT, { ...this.#member(), groupGenerationId: this.#generation() })
         beats = total
       },
@@ -112,23 +122,84 @@ export class ConsumerRunner {
     return this.#joined.promise
   }
 
+  #subscribe(): void {
+    this.#init.native.subscribe([...this.#init.topics.keys()], {
+      onAssigned: (partitions) => this.#assigned(partitions),
+      onRevoked: (partitions) => this.#revoked(partitions),
+      onLost: (partitions) => this.#lost(partitions)
+    })
+  }
+
+  *#runningHandlers(): Iterable<Work> {
+    for (const { topic, partition, handling, progress } of this.#active) {
+      if (handling !== undefined)
+        yield { kind: 'handler', topic, partition, offset: Number(handling), attempt: progress }
+    }
+  }
+
+  /** Applies `exactFailures`. Returns false if kafkajs would not have sent a heartbeat since the last check. */
+  #checkLiveness(hasResponse: boolean): boolean {
+    const { native, exactFailures, retries, logger, groupId } = this.#init
+    if (exactFailures === undefined) return true
+    if (this.#isExpired) return false
+
+    const nowMs = performance.now()
+    const obstacle = findSupervision(native)?.obstacle
+    if (this.#liveness.measureOutageMs(obstacle !== undefined && !hasResponse, nowMs) >= retryBudgetMs(retries))
+      this.#crash(this.#retriesExceededError(toKafkaJSError(obstacle), retries.retries))
+
+    const silent = this.#liveness.findSilent(this.#active, nowMs)
+    if (silent !== undefined && silent.silentMs >= exactFailures.sessionTimeoutMs) {
+      const { topic, partition, handling: offset } = silent.work
+      const message = `A handler has neither returned nor called heartbeat() within sessionTimeout (${exactFailures.sessionTimeoutMs} ms). The consumer leaves its group until the handler returns`
+      logger.error(message, { groupId, topic, partition, offset })
+      this.#isExpired = true
+      this.#onExpired?.()
+    }
+    return silent === undefined
+  }
+
+  /** Releases the partitions to other members, and joins again when no handler is running. */
+  async #leaveUntilIdle(): Promise<void> {
+    await this.#init.native.unsubscribe()
+    while (this.isRunning && this.#active.size > 0) await this.#sleep(POLL_MS)
+    if (!this.isRunning) return
+    this.#isExpired = false
+    this.#subscribe()
+  }
+
+  /** Waits for handlers without a time limit. It keeps polling, because only a member can commit their messages. */
+  async #drain(handlers: Promise<unknown>): Promise<void> {
+    const { native, rebalanceTimeoutMs } = this.#init
+    this.#isDraining = true
+    while (!(await endsWithin(handlers, rebalanceTimeoutMs / 3))) {
+      if (this.#isExpired) continue
+      native.pause(native.assignment())
+      // The final commit reports a failure that persists.
+      await native.poll({ timeoutMs: 0 }).catch(() => {})
+    }
+    this.#isDraining = false
+  }
+
   /** Waits for handlers, commits resolved messages and leaves the group. */
   async stop(): Promise<void> {
+    const { exactFailures } = this.#init
     const deadlineMs = Date.now() + STOP_MS
     this.#stopping.abort()
     this.#joined.resolve()
     const own = currentPartition.getStore()
-    const works = [...this.#works.values()]
+    const works = [...(exactFailures ? this.#active : this.#works.values())]
     const others = works.filter((work) => work !== own)
     // The first handler of a batch may call this before `busy` is set.
     const ownEnd = Promise.resolve().then(() => own?.busy)
+    const handlers = Promise.all(others.map(({ busy }) => busy))
     await Promise.all([
-      endsWithin(Promise.all(others.map(({ busy }) => busy)), WORK_MS),
+      exactFailures ? this.#drain(handlers) : endsWithin(handlers, WORK_MS),
       own !== undefined && works.includes(own) && endsWithin(ownEnd, OWN_HANDLER_MS)
     ])
     clearInterval(this.#heartbeats)
     // Closing revokes the partitions, which commits resolved messages.
-    await this.#init.native.close({ timeoutMs: Math.max(0, deadlineMs - Date.now()) })
+    await this.#init.native.close({ timeoutMs: exactFailures ? STOP_MS : Math.max(0, deadlineMs - Date.now()) })
     await this.#loop
   }
 
@@ -212,7 +283,8 @@ export class ConsumerRunner {
     const { signal } = this.#stopping
     for (let failures = 0; this.isRunning; ) {
       try {
-        await this.#poll(native, signal)
+        if (this.#isExpired) await this.#leaveUntilIdle()
+        else await this.#poll(native, signal)
         failures = 0
       } catch (error) {
         if (!this.isRunning) return
@@ -301,7 +373,7 @@ export class ConsumerRunner {
 
   #pump(): void {
     const concurrency = Math.max(1, this.#init.config.partitionsConsumedConcurrently ?? 1)
-    while (this.isRunning && this.#active < concurrency) {
+    while (this.isRunning && this.#active.size < concurrency) {
       const [work] = this.#waiting
       if (work === undefined) return
       this.#waiting.delete(work)
@@ -312,10 +384,10 @@ export class ConsumerRunner {
         continue
       }
       work.batch = undefined
-      this.#active += 1
+      this.#active.add(work)
       work.busy = this.#process(work, batch).finally(() => {
         work.busy = undefined
-        this.#active -= 1
+        this.#active.delete(work)
         this.#updatePause(work)
         this.#pump()
       })
@@ -354,6 +426,7 @@ export class ConsumerRunner {
       if (this.#autoCommits) await this.#commitUnlessRebalancing()
       work.failures = 0
     } catch (error) {
+      work.handling = undefined
       await this.#failed(work, error)
     }
     // Unresolved messages are read again.
@@ -371,7 +444,10 @@ export class ConsumerRunner {
     const pause = () => this.#init.pause(topic, partition)
     for (const message of batch.messages) {
       if (!this.isRunning || work.isLeaving || work.version !== version) return
+      work.handling = message.offset
+      work.progress++
       await config.eachMessage?.({ topic, partition, message, heartbeat, pause })
+      work.handling = undefined
       work.resolve(message.offset, version)
       // The commit and its event listeners are not part of the handler.
       if (this.#autoCommits && this.#isCommitDue())
@@ -393,15 +469,19 @@ export class ConsumerRunner {
       isRunning: () => this.isRunning,
       isStale: () => work.version !== version
     }
+    work.handling = batch.messages[0].offset
+    work.progress++
     await currentPartition.run(work, async () => config.eachBatch?.(payload))
+    work.handling = undefined
     if (config.eachBatchAutoResolve ?? true) work.resolve(batch.lastOffset(), version)
   }
 
   /**
-   * Implements the handler's `heartbeat()`. The session does not depend on it, but it throws to tell the handler that
-   * its partition is being revoked.
+   * Implements the handler's `heartbeat()`. It shows that the handler is alive, and throws to tell the handler that its
+   * partition is being revoked.
    */
   async #heartbeat(work: PartitionWork): Promise<void> {
+    work.progress++
     if (!work.isLeaving) return
     if (this.#autoCommits) await this.#commitUnlessRebalancing()
     throw new KafkaJSProtocolError(
@@ -548,7 +628,12 @@ export class ConsumerRunner {
     if (this.isRunning) {
       this.#recordStartOffsets(this.#init.native.consumedOffsets())
       this.#init.events.emit(consumerEvents.REBALANCING, this.#member())
-      await endsWithin(Promise.all(works.map(({ busy }) => busy)), this.#init.rebalanceTimeoutMs)
+    }
+    if ((this.isRunning || this.#isDraining) && !this.#isExpired) {
+      const expired = Promise.withResolvers<void>()
+      this.#onExpired = expired.resolve
+      const handlers = Promise.all(works.map(({ busy }) => busy))
+      await endsWithin(Promise.race([handlers, expired.promise]), this.#init.rebalanceTimeoutMs)
     }
     this.#resolveStartOffsets(works)
     if (this.#autoCommits)

@@ -7,7 +7,7 @@ import type { Consumer as NativeConsumer } from '@odradek/client'
 import { exactBackoffMs } from '@odradek/world'
 import { describeGroups } from './admin-groups.ts'
 import { type GroupRole, nativeAssignors } from './assigners.ts'
-import { type ClientBase, warnUnused } from './config.ts'
+import { type ClientBase, warnUnused, withRetryBudget } from './config.ts'
 import { type Connected, Connection } from './connection.ts'
 import { ConsumerRunner } from './consumer-runner.ts'
 import { KafkaJSNonRetriableError, toKafkaJSError, translated } from './errors.ts'
@@ -204,7 +204,7 @@ class ShimConsumer {
     const role: GroupRole = { isLeader: false, protocol: '' }
     const native = this.#native(connected, beginnings.size === 1 && beginnings.has(true), role)
     const runner: ConsumerRunner = new ConsumerRunner({
-      native,
+      native: withRetryBudget(native, this.#base),
       groupId,
       topics: this.#topics,
       isMixed: beginnings.size > 1,
@@ -212,6 +212,7 @@ class ShimConsumer {
       retries: this.#base.retries,
       rebalanceTimeoutMs: rebalanceTimeout,
       heartbeatIntervalMs: heartbeatInterval,
+      exactFailures: this.#base.config.exactFailures ? { sessionTimeoutMs: this.#config.sessionTimeout } : undefined,
       events: this.#events,
       logger: this.#base.logger.namespace('Consumer'),
       isPaused: (topic, partition) => this.#isPaused(topic, partition),

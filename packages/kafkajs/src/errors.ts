@@ -317,6 +317,14 @@ export function toKafkaJSError(error: unknown): Error {
   if (!(error instanceof KafkaError)) return isError(error) ? error : new KafkaJSError(String(error))
   const { code, message, cause } = error
   if (authenticationErrors.has(code)) return new KafkaJSSASLAuthenticationError(message, { cause: error })
+  // A call that timed out because one of its steps did has the cause of that step.
+  if (
+    code === 'REQUEST_TIMED_OUT' &&
+    cause instanceof KafkaError &&
+    cause.code === code &&
+    cause.cause instanceof KafkaError
+  )
+    return toKafkaJSError(cause)
   if (code === 'REQUEST_TIMED_OUT' && cause instanceof KafkaError)
     return new KafkaJSNumberOfRetriesExceeded(toKafkaJSError(cause), { retryCount: 0, retryTime: 0 })
   if (code === 'REQUEST_TIMED_OUT') return new KafkaJSRequestTimeoutError(message)

@@ -1,6 +1,6 @@
 // The `Kafka` class of the kafkajs API.
 import { createAdmin } from './admin.ts'
-import { type ClientBase, checkConfig, mergeRetries, withoutNull } from './config.ts'
+import { type ClientBase, checkConfig, hasExactFailures, mergeRetries, withoutNull } from './config.ts'
 import { createConsumer } from './consumer.ts'
 import { createLogger } from './logger.ts'
 import { createProducer } from './producer.ts'
@@ -24,7 +24,7 @@ export class Kafka {
   /** Throws KafkaJSNotImplemented for options that are not supported. */
   constructor(given: KafkaConfig) {
     const config = withoutNull(given)
-    this.#config = config
+    this.#config = { ...config, exactFailures: hasExactFailures(config) }
     this.#logger = createLogger(config.logLevel, config.logCreator)
     checkConfig(config, this.#logger)
   }

@@ -28,6 +28,10 @@ export class PartitionWork {
   /** Increases with each seek: messages fetched before it are outdated. */
   version = 0
   failures = 0
+  /** The offset of the first message that the running handler was called with. */
+  handling: string | undefined
+  /** Increases with each call of the handler, and each of its heartbeats. */
+  progress = 0
   /** True while the partition is being revoked. */
   isLeaving = false
 

@@ -7,14 +7,24 @@ import type {
   ProducerOptions,
   TopicPartitionOffset
 } from '@odradek/client'
-import { ErrorCode } from '@odradek/protocol'
-import { type ClientBase, REQUEST_TIMEOUT_MS, warnUnused, withoutNull } from './config.ts'
+import { PLAN_CALL, type RawRecord } from '@odradek/client/world'
+import { type CompressionType, ErrorCode } from '@odradek/protocol'
+import {
+  type ClientBase,
+  REQUEST_TIMEOUT_MS,
+  retryBudgetMs,
+  TIMER_MAX_MS,
+  warnUnused,
+  withoutNull,
+  withRetryBudget
+} from './config.ts'
 import { type Connected, Connection, endsWithin, WORK_MS } from './connection.ts'
 import { CompressionTypes, nameOf } from './enums.ts'
 import {
   KafkaJSError,
   KafkaJSNonRetriableError,
   KafkaJSNumberOfRetriesExceeded,
+  KafkaJSProtocolError,
   toKafkaJSError,
   translated
 } from './errors.ts'
@@ -22,6 +32,7 @@ import { Events, producerEvents } from './events.ts'
 import { parseOffset, parsePartition, parseTimestamp } from './numbers.ts'
 import { partitionMetadata } from './partition-metadata.ts'
 import { Partitioners } from './partitioners.ts'
+import { REQUEST_BYTES_MAX, SendCall, SizeLimits, type TopicRecords } from './send-call.ts'
 import type {
   IHeaders,
   Logger,
@@ -37,8 +48,7 @@ import type {
 
 const METADATA_MAX_AGE_MS = 300_000
 const TRANSACTION_TIMEOUT_MS = 60_000
-/** kafkajs does not limit the size of a message; only the broker's limit applies. */
-const REQUEST_BYTES_MAX = 64 * 1024 * 1024
+const DELIVERY_TIMEOUT_MS = 120_000
 /** Large enough to keep the messages of one call in one batch. */
 const BATCH_BYTES = 1024 * 1024
 
@@ -46,6 +56,10 @@ interface Sent {
   readonly metadata: NativeMetadata
   /** The timestamp as given. */
   readonly timestamp: number
+}
+
+interface Submitted {
+  readonly settled: Promise<PromiseSettledResult<Sent>[]>
 }
 
 interface KnownTopic {
@@ -58,6 +72,8 @@ interface KnownTopic {
  */
 class TransactionSends {
   isEnded = false
+  /** The error of an invalid message, which prevents the commit. */
+  failure: unknown
   readonly #waiting = new Set<Promise<unknown>>()
 
   add(waiting: Promise<unknown>): void {
@@ -76,6 +92,7 @@ class TransactionSends {
       if (this.isEnded) throw new KafkaJSNonRetriableError('Cannot continue to use transaction once ended')
     }
     this.isEnded = true
+    if (this.failure !== undefined) throw this.failure
   }
 }
 
@@ -91,6 +108,9 @@ class ShimProducer {
   readonly #producers = new Map<string, NativeProducer>()
   readonly #topics = new Map<string, KnownTopic>()
   readonly #loadingMetadata = new Map<string, Promise<void>>()
+  readonly #limits: SizeLimits
+  /** The last call for each topic that waits for a check, or for a call that does. */
+  readonly #lastDelayed = new Map<string, Promise<unknown>>()
   readonly #idempotent: boolean
   readonly #logger: Logger
   readonly #warned = new Set<string>()
@@ -104,6 +124,7 @@ class ShimProducer {
   constructor(base: ClientBase, config: ProducerConfig) {
     this.#base = base
     this.#config = config
+    this.#limits = new SizeLimits(config.metadataMaxAge ?? METADATA_MAX_AGE_MS)
     this.#idempotent = Boolean(config.idempotent)
     if (this.#idempotent && base.retries.retries < 1)
       throw new KafkaJSNonRetriableError(
@@ -154,6 +175,7 @@ class ShimProducer {
     this.#transaction = undefined
     this.#producers.clear()
     this.#topics.clear()
+    this.#limits.clear()
     await this.#connection.close(hasTime ? undefined : { timeoutMs: 0 })
   }
 
@@ -182,7 +204,7 @@ class ShimProducer {
       acks: acks as -1 | 0 | 1,
       compressionType: compressionName(compression)
     })
-    this.#producers.set(key, made)
+    this.#producers.set(key, withRetryBudget(made, this.#base))
     return made
   }
 
@@ -193,7 +215,7 @@ class ShimProducer {
     const { transactionalId, transactionTimeout = TRANSACTION_TIMEOUT_MS } = this.#config
     const { kafka } = this.#requireConnected()
     const made = kafka.producer({ ...this.#settings(true), transactionalId, transactionTimeoutMs: transactionTimeout })
-    this.#producers.set('transactional', made)
+    this.#producers.set('transactional', withRetryBudget(made, this.#base))
     return made
   }
 
@@ -208,7 +230,12 @@ class ShimProducer {
 
   #settings(isIdempotent: boolean): ProducerOptions {
     const { metadataMaxAge = METADATA_MAX_AGE_MS, maxInFlightRequests } = this.#config
+    // The timeouts must not cut a long retry budget short.
+    const { exactFailures, requestTimeout, enforceRequestTimeout } = this.#base.config
+    const requestMs = enforceRequestTimeout === false ? TIMER_MAX_MS : Number(requestTimeout || REQUEST_TIMEOUT_MS)
+    const limitMs = Math.min(TIMER_MAX_MS, Math.max(DELIVERY_TIMEOUT_MS, retryBudgetMs(this.#base.retries) + requestMs))
     return {
+      ...(exactFailures && { deliveryTimeoutMs: limitMs, maxBlockMs: limitMs }),
       enableIdempotence: isIdempotent,
       lingerMs: 0,
       batchSize: BATCH_BYTES,
@@ -225,13 +252,13 @@ class ShimProducer {
       const { compression, timeout, topicMessages = [] } = withoutNull(batch)
       const acks = Number(batch.acks ?? -1)
       checkBatch(topicMessages, acks, this.#idempotent || transaction !== undefined)
-      if (transaction !== undefined && compression) this.#warnOnce('compression', 'transactions are not compressed')
+      const codec = compressionName(compression || CompressionTypes.None)
       if (timeout !== undefined && timeout !== (this.#base.config.requestTimeout ?? REQUEST_TIMEOUT_MS))
         this.#warnOnce('timeout', 'brokers wait for their replicas until requestTimeout')
       this.#requireConnected()
       const native =
         transaction === undefined ? this.#native(acks, compression ?? CompressionTypes.None) : this.#transactional()
-      const submitted = this.#submit(native, topicMessages, transaction)
+      const submitted = this.#submit(native, topicMessages, codec, transaction)
       this.#waiting.add(submitted)
       transaction?.add(submitted)
       const { settled } = await submitted.finally(() => this.#waiting.delete(submitted))
@@ -247,58 +274,92 @@ class ShimProducer {
   /** A send fails with a retriable error only after its retries are exhausted. */
   #sendError(reason: unknown): Error {
     const error = toKafkaJSError(reason)
+    // The topic's limit may have been lowered.
+    if (error instanceof KafkaJSProtocolError && error.code === ErrorCode.MESSAGE_TOO_LARGE) this.#limits.clear()
     if (!(error instanceof KafkaJSError && error.retriable)) return error
     const { retries, initialRetryTime } = this.#base.retries
     return new KafkaJSNumberOfRetriesExceeded(error, { retryCount: retries, retryTime: initialRetryTime })
   }
 
-  /** Resolves when the native producer has all messages. */
+  /** Resolves when the native producer has all messages. If it rejects, the native producer has none of them. */
   async #submit(
     native: NativeProducer,
     topicMessages: readonly TopicMessages[],
+    compression: CompressionType,
     transaction: TransactionSends | undefined
-  ): Promise<{ settled: Promise<PromiseSettledResult<Sent>[]> }> {
+  ): Promise<Submitted> {
+    const { admin } = this.#requireConnected()
     const unknown = topicMessages.filter(({ topic }) => !this.#isKnown(topic))
     if (unknown.length > 0) await Promise.all(unknown.map(({ topic }) => this.#loadMetadata(native, topic)))
-    const sends = topicMessages.flatMap(({ topic, messages }) =>
-      messages.map((message) => this.#send(native, topic, message, transaction))
+
+    const nowMs = Date.now()
+    const lists = topicMessages.map(({ topic, messages }) => ({
+      topic,
+      records: messages.map((message) => this.#toRecord(topic, message, nowMs))
+    }))
+    const onInvalid = (error: unknown): never => {
+      if (transaction !== undefined) transaction.failure ??= error
+      throw error
+    }
+    let call: SendCall
+    try {
+      call = new SendCall(lists, compression)
+    } catch (error) {
+      return onInvalid(error)
+    }
+
+    const checks = [
+      ...lists.flatMap((list) => this.#checkPartitions(native, list) ?? []),
+      ...this.#limits.check(call, admin).map((check) => check.catch(onInvalid))
+    ]
+    return this.#inOrder(call, checks, () => this.#send(native, call, transaction))
+  }
+
+  /** Calls `send` when the checks have passed, and after the earlier calls for the same topics. */
+  #inOrder({ lists }: SendCall, checks: Promise<void>[], send: () => Submitted): Submitted | Promise<Submitted> {
+    const earlier = lists.flatMap(({ topic }) => this.#lastDelayed.get(topic) ?? [])
+    if (checks.length === 0 && earlier.length === 0) return send()
+
+    const submitted = Promise.all([...checks, ...earlier]).then(send)
+    const turn: Promise<void> = Promise.allSettled([submitted, ...earlier]).then(() => {
+      for (const { topic } of lists) {
+        if (this.#lastDelayed.get(topic) === turn) this.#lastDelayed.delete(topic)
+      }
+    })
+    for (const { topic } of lists) this.#lastDelayed.set(topic, turn)
+    return submitted
+  }
+
+  #send(native: NativeProducer, call: SendCall, transaction: TransactionSends | undefined): Submitted {
+    // The native producer would put the messages into its next transaction.
+    if (transaction?.isEnded) throw new KafkaJSNonRetriableError('The transaction ended before this message was sent')
+    if (this.#base.config.exactFailures) this.#limits.markIndivisible(call)
+    native[PLAN_CALL](call.compression, call.parts)
+    const sends = call.lists.flatMap(({ topic, records }) =>
+      records.map((record) =>
+        native.send(topic, record).then((metadata) => ({ metadata, timestamp: record.timestamp }))
+      )
     )
     return { settled: Promise.allSettled(sends) }
   }
 
-  async #send(
-    native: NativeProducer,
-    topic: string,
-    message: Message,
-    transaction: TransactionSends | undefined
-  ): Promise<Sent> {
-    const found = this.#choosePartition(native, topic, message)
-    if (typeof found !== 'number') transaction?.add(found)
-    const partition = typeof found === 'number' ? found : await found
-    // The native producer would put the message into its next transaction.
-    if (transaction?.isEnded) throw new KafkaJSNonRetriableError('The transaction ended before this message was sent')
+  #toRecord(topic: string, message: Message, nowMs: number): RawRecord {
+    const partitionMetadata = this.#topics.get(topic)?.partitions ?? []
+    const partition = parsePartition(this.#partition({ topic, partitionMetadata, message }))
     const { key, value, headers } = message
-    const timestamp = parseTimestamp(message.timestamp ?? Date.now())
-    const metadata = await native.send(topic, {
-      partition,
-      key,
-      value,
-      timestamp,
-      ...(headers && { headers: nativeHeaders(headers) })
-    })
-    return { metadata, timestamp }
+    const timestamp = parseTimestamp(message.timestamp ?? nowMs)
+    return { partition, key, value, timestamp, ...(headers && { headers: nativeHeaders(headers) }) }
   }
 
   /** Waits only for an unknown partition, which may be new. */
-  #choosePartition(native: NativeProducer, topic: string, message: Message): number | Promise<number> {
-    const known = (): PartitionMetadata[] => this.#topics.get(topic)?.partitions ?? []
-    const partition = parsePartition(this.#partition({ topic, partitionMetadata: known(), message }))
-    if (partition < known().length) return partition
+  #checkPartitions(native: NativeProducer, { topic, records }: TopicRecords): Promise<void> | undefined {
+    const count = (): number => this.#topics.get(topic)?.partitions.length ?? 0
+    const highest = records.reduce((max, { partition }) => Math.max(max, partition), -1)
+    if (highest < count()) return undefined
     return this.#loadMetadata(native, topic).then(() => {
-      const count = known().length
-      if (partition < count) return partition
+      if (highest < count()) return
       throw new KafkaJSNonRetriableError(
-        `The topic ${topic} has ${count} partition(s): there is no partition ${partition}`
+        `The topic ${topic} has ${count()} partition(s): there is no partition ${highest}`
       )
     })
   }
@@ -415,14 +476,12 @@ function checkBatch(topicMessages: readonly TopicMessages[], acks: number, idemp
   }
 }
 
-type NativeCompression = NonNullable<ProducerOptions['compressionType']>
-
-function compressionName(compression: CompressionTypes): NativeCompression {
+function compressionName(compression: CompressionTypes): CompressionType {
   if (!Object.values(CompressionTypes).includes(compression))
     throw new KafkaJSNonRetriableError(
       `compression must be one of CompressionTypes, not ${JSON.stringify(compression)}`
     )
-  return nameOf(CompressionTypes, compression).toLowerCase() as NativeCompression
+  return nameOf(CompressionTypes, compression).toLowerCase() as CompressionType
 }
 
 function nativeHeaders(headers: IHeaders): Record<string, Buffer | string | (Buffer | string)[]> {

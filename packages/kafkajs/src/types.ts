@@ -99,6 +99,11 @@ export interface KafkaConfig {
   socketFactory?: ISocketFactory
   logLevel?: logLevel
   logCreator?: logCreator
+  /**
+   * Handles failures as kafkajs does: a hung handler loses its partitions, `retry` limits every call, an outage crashes
+   * a consumer, and `disconnect()` waits for handlers. Default: the variable ODRADEK_KAFKAJS_EXACT_FAILURES, or false.
+   */
+  exactFailures?: boolean
 }
 
 export interface LoggerEntryContent {

@@ -6,11 +6,16 @@ import { clientInstanceId } from '../telemetry/instance-id.ts'
 import type { CallOptions } from '../types.ts'
 import type { ApplicationMetric, MetricsSnapshot } from './client-metrics.ts'
 
-const trackers = new WeakMap<object, WorkTracker>()
+const clusters = new WeakMap<object, Cluster>()
+
+/** Returns what a wrapper needs to apply its own failure rules to a client, or undefined for any other object. */
+export function findSupervision(client: object): Pick<Cluster, 'work' | 'obstacle' | 'retryBudgetMs'> | undefined {
+  return clusters.get(client)
+}
 
 /** Returns the tracker of a client's unfinished application work. */
 export function workTracker(client: Pick<MeasuredClient, 'metrics'>): WorkTracker {
-  const tracker = trackers.get(client)
+  const tracker = clusters.get(client)?.work
   assert(tracker !== undefined, 'every client has a work tracker')
   return tracker
 }
@@ -20,7 +25,7 @@ export abstract class MeasuredClient {
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster
-    trackers.set(this, cluster.work)
+    clusters.set(this, cluster)
   }
 
   /**

@@ -146,6 +146,8 @@ export class Cluster {
   readonly metrics: ClientMetrics
   readonly networkMetrics: NetworkMetrics
   readonly work: WorkTracker
+  /** How long calls and batches are retried, if that is less than their timeouts. The kafkajs API sets it. */
+  retryBudgetMs = Infinity
   /** The id for KIP-714, after a broker has assigned it. */
   clientInstanceId: Uuid | undefined
   /** Requests the id, once for all callers. Set while metrics are pushed. */
@@ -242,6 +244,7 @@ export class Cluster {
       resolveUntilMs: now() + (options.resolveTimeoutMs ?? 0),
       backoff: this.backoff,
       timeoutMs: this.apiTimeoutMs,
+      budgetMs: () => this.retryBudgetMs,
       closing: this.#closing.signal,
       known: () => this.#metadata,
       onLoaded: (metadata) => this.#onLoaded(metadata),
@@ -571,12 +574,15 @@ export class Cluster {
     const { world, backoff } = this
     const closing = this.#closing.signal
     const obstacle = (): KafkaError | undefined => this.obstacle
+    // A call without a timeout runs in the background, or is a step of a call that has its own budget.
+    const budgetMs = timeoutMs === Infinity ? Infinity : this.retryBudgetMs
+    const limits = { timeoutMs: timeoutMs ?? this.apiTimeoutMs, retries, budgetMs }
+    const onObstacle = (listener: () => void) => this.onSilence(listener)
     const call = { startMs: world.clock.monotonicMs() }
     this.#calls.add(call)
-    return retrying(
-      { world, what, timeoutMs: timeoutMs ?? this.apiTimeoutMs, signal, closing, backoff, retries, obstacle },
-      attempt
-    ).finally(() => this.#calls.delete(call))
+    return retrying({ world, what, ...limits, signal, closing, backoff, obstacle, onObstacle }, attempt).finally(() =>
+      this.#calls.delete(call)
+    )
   }
 
   async #connect(target: Target, signal?: AbortSignal): Promise<ClientConnection> {

@@ -57,6 +57,7 @@ export interface LoaderOptions {
   readonly resolveUntilMs: number
   readonly backoff: Backoff
   readonly timeoutMs: number
+  readonly budgetMs?: () => number
   /** Aborts all running requests. */
   readonly closing: AbortSignal
   readonly known: () => ClusterMetadata
@@ -140,8 +141,10 @@ export class MetadataLoader {
   #start(wants: MetadataQuery): Promise<void> {
     this.#failedRounds = 0
     const { world, backoff, timeoutMs, closing } = this.#options
-    const promise = retrying({ world, what: 'Fetching metadata', timeoutMs, signal: closing, backoff }, (signal) =>
-      this.#round(wants, signal)
+    const budgetMs = this.#options.budgetMs?.()
+    const promise = retrying(
+      { world, what: 'Fetching metadata', timeoutMs, budgetMs, signal: closing, backoff },
+      (signal) => this.#round(wants, signal)
     )
     const load: Load = { wants, promise }
     const settled = (): void => {

@@ -49,6 +49,10 @@ export interface RetryOptions {
   readonly backoff: Backoff
   /** Default: until the deadline. */
   readonly retries?: number
+  /** A failure after this long ends the call. Unlike `timeoutMs`, it never interrupts an attempt that is only slow. */
+  readonly budgetMs?: number
+  /** Subscribes to failures that a running attempt retries internally, which also count for `budgetMs`. */
+  readonly onObstacle?: (listener: () => void) => () => void
   /**
    * Returns the cause to report if the deadline passes before any attempt has failed: the reason why the first attempt
    * is still waiting.
@@ -64,7 +68,7 @@ export async function retrying<T>(
   options: RetryOptions,
   attempt: (signal: AbortSignal, failures: number) => Promise<T>
 ): Promise<T> {
-  const { world, signal, closing, timeoutMs, backoff, retries = Infinity } = options
+  const { world, signal, closing, timeoutMs, backoff, retries = Infinity, budgetMs = Infinity } = options
   signal?.throwIfAborted()
   closing?.throwIfAborted()
 
@@ -72,6 +76,11 @@ export async function retrying<T>(
   let last: KafkaError | undefined
   const onDeadline = (): void => controller.abort(timedOut(options.what, timeoutMs, last ?? options.obstacle?.()))
   const timer = world.timers.schedule(timeoutMs, onDeadline)
+  const budgetEndMs = world.clock.monotonicMs() + budgetMs
+  const checkBudget = (cause = options.obstacle?.()): void => {
+    if (world.clock.monotonicMs() >= budgetEndMs) controller.abort(timedOut(options.what, budgetMs, cause))
+  }
+  const unlisten = budgetMs === Infinity ? undefined : options.onObstacle?.(checkBudget)
 
   try {
     for (let failures = 0; ; failures++) {
@@ -83,10 +92,14 @@ export async function retrying<T>(
         last = toKafkaError(error)
         if (!last.retriable || failures >= retries) throw last
       }
-      await sleep(world, backoffMs(backoff, failures, world), controller.signal)
+      checkBudget(last)
+      controller.signal.throwIfAborted()
+      const leftMs = Math.max(0, budgetEndMs - world.clock.monotonicMs()) + 1
+      await sleep(world, Math.min(leftMs, backoffMs(backoff, failures, world)), controller.signal)
     }
   } finally {
     timer.cancel()
     unlink()
+    unlisten?.()
   }
 }

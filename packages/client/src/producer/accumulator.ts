@@ -6,7 +6,8 @@
 // later batches. Memory is released when a batch completes, not when it is sent, because the socket uses the bytes
 // until then.
 // In Apache Kafka: RecordAccumulator.
-import { MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD } from '@odradek/protocol'
+import { type CompressionType, MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD } from '@odradek/protocol'
+import type { CallPart } from './call-plan.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { type BatchSettings, ProducerBatch } from './producer-batch.ts'
 import type { Sharing } from './sharing.ts'
@@ -38,12 +39,14 @@ const RATIO_STEP = 0.005
 
 export class Accumulator {
   readonly sharing: Sharing = { createsTopics: true }
-  readonly #options: AccumulatorOptions
+  #options: AccumulatorOptions
   /** Queues with waiting batches. */
   readonly active = new Set<PartitionQueue>()
   /** All unfinished batches, sent or not, in the order of their deadlines. */
   readonly incomplete = new Set<ProducerBatch>()
   #usedBytes = 0
+  /** The records that the next batch of a queue must take. */
+  readonly #indivisible = new Map<PartitionQueue, CallPart>()
   /** The number of running flushes; during a flush every batch is ready. */
   flushes = 0
   /** True while sends are waiting for memory. Batches are then sent without lingering. */
@@ -63,6 +66,17 @@ export class Accumulator {
 
   get isEmpty(): boolean {
     return this.incomplete.size === 0
+  }
+
+  /** Sets the codec for the records that are appended from now on. */
+  useCompression(compression: CompressionType): void {
+    if (compression !== this.#options.compression) this.#options = { ...this.#options, compression }
+  }
+
+  /** Makes the next records of the queue share a batch, if they fit into one. */
+  keepTogether(queue: PartitionQueue, part: CallPart): void {
+    if (part.isIndivisible) this.#indivisible.set(queue, part)
+    if (part.isIndivisible || this.findRoom(queue, part.sizeMax) === undefined) queue.batches.at(-1)?.seal()
   }
 
   /** The last batch of the queue, if it has room for a record of at most `sizeMax` bytes. */
@@ -142,7 +156,7 @@ export class Accumulator {
       const sizeMax = MAX_RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0) + headersSize(headers)
       let part = parts.at(-1)
       if (part === undefined || part.sizeInBytes + sizeMax > bytesMax) {
-        part = new ProducerBatch(queue, batch.createdMs, this.#options, RECORD_BATCH_OVERHEAD + sizeMax)
+        part = new ProducerBatch(queue, batch.createdMs, batch.settings, RECORD_BATCH_OVERHEAD + sizeMax)
         parts.push(part)
       }
       part.append(timestamp, key, value, headers)
@@ -167,6 +181,8 @@ export class Accumulator {
 
   #hasRoom(batch: ProducerBatch, sizeMax: number): boolean {
     if (batch.isSealed || batch.attempts > 0) return false
+    if (batch.settings.compression !== this.#options.compression) return false
+    if (batch.indivisibleCount !== undefined) return batch.count < batch.indivisibleCount
     const size = batch.sizeInBytes + sizeMax
     if (size > this.#roomBytes(batch.queue)) return false
     return size <= batch.reservedBytes || this.#reserve(batch, size)
@@ -207,7 +223,8 @@ export class Accumulator {
 
   /** Opens a batch for a record of up to `sizeMax` bytes. Returns undefined if there is not enough memory. */
   open(queue: PartitionQueue, now: number, sizeMax: number): ProducerBatch | undefined {
-    const reservedBytes = Math.max(this.#options.batchBytes, RECORD_BATCH_OVERHEAD + sizeMax)
+    const planned = this.#indivisible.get(queue)
+    const reservedBytes = Math.max(this.#options.batchBytes, RECORD_BATCH_OVERHEAD + (planned?.sizeMax ?? sizeMax))
     // A record as large as the entire buffer can still be sent when the buffer is empty.
     if (reservedBytes > this.availableBytes && this.#usedBytes > 0) return undefined
 
@@ -217,6 +234,8 @@ export class Accumulator {
       Math.min(queue.sizeHint + (queue.sizeHint >> 3) + 64, this.#roomBytes(queue))
     )
     const batch = new ProducerBatch(queue, now, this.#options, initialBytes)
+    batch.indivisibleCount = planned?.count
+    this.#indivisible.delete(queue)
     batch.reservedBytes = reservedBytes
     this.#usedBytes += reservedBytes
 

@@ -81,7 +81,7 @@ export function classifyProduceError({ error, batch, identity, logStartOffset }:
       return 'duplicate'
     case ErrorCode.MESSAGE_TOO_LARGE:
     case ErrorCode.RECORD_LIST_TOO_LARGE:
-      return batch.count > 1 ? 'split' : 'fail'
+      return batch.count > 1 && batch.indivisibleCount === undefined ? 'split' : 'fail'
     case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
       return identity === undefined ? 'fail' : outOfOrder(batch, identity)
     case ErrorCode.UNKNOWN_PRODUCER_ID:

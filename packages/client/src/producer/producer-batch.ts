@@ -63,6 +63,10 @@ export class ProducerBatch {
   lastWait: BatchWait | undefined
   /** The earliest time of the next attempt. */
   retryAtMs = 0
+  /** The time at which a failure first delayed the batch. Only set if there is a retry budget. */
+  delayedSinceMs: number | undefined
+  /** If set, the batch takes exactly this many records, and is never split. */
+  indivisibleCount: number | undefined
   /** Can still be true after the batch is done, because a batch may expire while its request awaits a response. */
   isInFlight = false
   error: KafkaError | undefined

@@ -7,7 +7,7 @@
 // identity.ts (idempotence) and transaction-runner.ts.
 
 import type { ProducerSettings } from '@odradek/config'
-import { ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
+import { type CompressionType, ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
 import { type World, warnOfNames } from '@odradek/world'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
 import { hasSubscribers, publish } from '../diagnostics.ts'
@@ -23,6 +23,7 @@ import { requireOffsets } from '../partition-checks.ts'
 import type { Serializer } from '../serdes/serde.ts'
 import { type CallOptions, type TopicName, toTopicName } from '../types.ts'
 import { Accumulator } from './accumulator.ts'
+import { type CallPart, PLAN_CALL } from './call-plan.ts'
 import { DelayChecks } from './delay-checks.ts'
 import { Delivery, report, waitFor } from './delivery.ts'
 import { SequenceManager } from './identity.ts'
@@ -448,6 +449,17 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     return this.#runner?.refuseWrite() ?? this.#control?.join(start) ?? start()
   }
 
+  /** @internal Prepares the batches for valid records that the caller sends next (call-plan.ts). */
+  [PLAN_CALL](compression: CompressionType, parts: readonly CallPart[]): void {
+    this.#accumulator.useCompression(compression)
+    // A transaction is atomic anyway. In the other cases, the records are not appended immediately.
+    if (this.#transactions !== undefined || this.#closing !== undefined || this.#waiting.size > 0) return
+    for (const part of parts) {
+      const queue = this.#topics.get(part.topic)?.queues[part.partition]
+      if (queue !== undefined) this.#accumulator.keepTogether(queue, part)
+    }
+  }
+
   // ---- internals
 
   #createTx(scope: TransactionScope): Transaction & Joinable {
@@ -623,6 +635,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       timeoutMs: timeoutMs ?? this.#settings['max.block.ms'],
       signal,
       backoff: this.#cluster.backoff,
+      budgetMs: this.#cluster.retryBudgetMs,
       obstacle: () => this.#cluster.obstacle
     }
 

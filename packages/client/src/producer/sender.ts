@@ -158,6 +158,7 @@ export class Sender {
     const now = this.#now()
     this.#expire(now)
     if (this.#ensureProducerId()) this.#sendReady(now)
+    else if (this.#cluster.obstacle !== undefined) this.#spendBudget(this.#accumulator.active, now)
 
     const [oldest] = this.#accumulator.incomplete
     // A timer that comes too early only causes another run, which costs less than a new timer for each request.
@@ -194,6 +195,7 @@ export class Sender {
       const leader = this.#cluster.findLeader(queue.topic, queue.partition)
       if (leader === undefined) {
         leaderless.add(queue.topic)
+        this.#spendBudget([queue], now)
         continue
       }
 
@@ -213,6 +215,7 @@ export class Sender {
       node.blockedSinceMs ??= now
       if (now < node.connectAtMs) this.#armAt(node.connectAtMs)
       else this.#connect(nodeId, node, queues)
+      if (node.connectFailures > 0) this.#spendBudget(queues, now)
       return
     }
 
@@ -441,11 +444,13 @@ export class Sender {
     if (verdict !== 'fail' && batch.attempts < this.#options.retries) {
       const needsBackoff = !isNewLeader || batch.attempts >= IMMEDIATE_ATTEMPTS_MAX
       const delayMs = needsBackoff ? backoffMs(this.#cluster.backoff, batch.attempts, this.#world) : 0
-      batch.retryAtMs = this.#now() + delayMs
+      const budgetEndMs = (batch.delayedSinceMs ?? this.#now()) + this.#cluster.retryBudgetMs
+      batch.retryAtMs = Math.min(this.#now() + delayMs, budgetEndMs)
       batch.attempts++
       this.#metrics.retried(batch)
       this.#lastError = error
       accumulator.requeue(batch)
+      this.#spendBudget([queue], this.#now())
       return
     }
 
@@ -547,11 +552,32 @@ export class Sender {
   #expire(now: number): void {
     for (const batch of this.#accumulator.incomplete) {
       if (this.#accumulator.deadlineMs(batch) > now) return
-      const { topic, partition } = batch.queue
-      const last = this.#lastError === undefined ? '' : `; the last failure was: ${this.#lastError.message}`
-      const message = `${batch.count} record(s) for ${topic}-${partition} were not delivered within ${this.#options.deliveryTimeoutMs} ms${last}`
-      this.#fail(batch, new KafkaError(ErrorCode.REQUEST_TIMED_OUT, { message, cause: this.#lastError }), false)
+      this.#timeOut(batch, this.#options.deliveryTimeoutMs, this.#lastError)
     }
+  }
+
+  /** Called when a failure delays these queues. Fails the batches that have used up the retry budget, if there is one. */
+  #spendBudget(queues: Iterable<PartitionQueue>, now: number): void {
+    const { retryBudgetMs } = this.#cluster
+    if (retryBudgetMs === Infinity) return
+    for (const batch of [...queues].flatMap(({ batches }) => batches)) {
+      batch.delayedSinceMs ??= now
+      const endMs = batch.delayedSinceMs + retryBudgetMs
+      if (now >= endMs) this.#timeOut(batch, retryBudgetMs, this.#cluster.obstacle ?? this.#lastError)
+      else this.#armAt(endMs)
+    }
+  }
+
+  #timeOut(batch: ProducerBatch, limitMs: number, cause: KafkaError | undefined): void {
+    const { topic, partition } = batch.queue
+    const last = cause === undefined ? '' : `; the last failure was: ${cause.message}`
+    const message = `${batch.count} record(s) for ${topic}-${partition} were not delivered within ${limitMs} ms${last}`
+    this.#fail(batch, new KafkaError(ErrorCode.REQUEST_TIMED_OUT, { message, cause }), false)
+  }
+
+  /** A backoff that outlives batches must leave each new batch several attempts within its retry budget. */
+  #sharedBackoffMs(failures: number): number {
+    return Math.min(backoffMs(this.#cluster.backoff, failures, this.#world), this.#cluster.retryBudgetMs / 4)
   }
 
   // ---- the cluster
@@ -567,7 +593,7 @@ export class Sender {
       },
       (error) => {
         node.isConnecting = false
-        node.connectAtMs = this.#now() + backoffMs(this.#cluster.backoff, node.connectFailures++, this.#world)
+        node.connectAtMs = this.#now() + this.#sharedBackoffMs(node.connectFailures++)
         this.#lastError = toKafkaError(error)
         if (isSecurityFailure(this.#lastError)) this.#refuse(queues, this.#lastError)
         if (!this.#isClosed) this.#refreshMetadata(new Set(queues.map(({ topic }) => topic)), this.#now())
@@ -609,7 +635,7 @@ export class Sender {
       )
       .finally(() => {
         this.#isRefreshing = false
-        this.#refreshAtMs = this.#now() + backoffMs(this.#cluster.backoff, this.#refreshFailures, this.#world)
+        this.#refreshAtMs = this.#now() + this.#sharedBackoffMs(this.#refreshFailures)
         this.wake()
       })
   }
