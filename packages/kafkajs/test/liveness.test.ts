@@ -31,7 +31,10 @@ for (const isExact of [true, false]) {
       await advance(3000)
       await deliver({})
     }
-    assert.deepEqual([heartbeats, calls('unsubscribe').length, calls('subscribe').length], isExact ? [1, 1, 1] : [11, 0, 1])
+    assert.deepEqual(
+      [heartbeats, calls('unsubscribe').length, calls('subscribe').length],
+      isExact ? [1, 1, 1] : [11, 0, 1]
+    )
     await finish()
     await advance(1000)
     assert.equal(calls('subscribe').length, isExact ? 2 : 1)

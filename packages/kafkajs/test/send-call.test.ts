@@ -4,7 +4,8 @@ import { keyed, overNative, partitionsLedBy } from './native-clients.ts'
 
 const LARGE = 'x'.repeat(2000)
 const TOO_LARGE = { type: 'MESSAGE_TOO_LARGE' }
-const limitOf = (bytes: number) => () => keyed({ a: { entries: new Map([['max.message.bytes', { value: `${bytes}` }]]) } })
+const limitOf = (bytes: number) => () =>
+  keyed({ a: { entries: new Map([['max.message.bytes', { value: `${bytes}` }]]) } })
 const call = (second: object) => ({ topic: 'a', messages: [{ value: 'first' }, { value: 'second', ...second }] })
 
 async function start(t: TestContext) {
@@ -21,7 +22,14 @@ async function start(t: TestContext) {
 
 test('no message of a call is sent if one is invalid', async (t) => {
   const { producer, sent } = await start(t)
-  const invalid = [{ key: 1 }, { value: {} }, { headers: { a: 1 } }, { timestamp: 'x' }, { timestamp: -5 }, { partition: 2 }]
+  const invalid = [
+    { key: 1 },
+    { value: {} },
+    { headers: { a: 1 } },
+    { timestamp: 'x' },
+    { timestamp: -5 },
+    { partition: 2 }
+  ]
   for (const fields of invalid) await assert.rejects(producer.send(call(fields)), { name: 'KafkaJSNonRetriableError' })
   await assert.rejects(producer.send(call({ value: LARGE })), TOO_LARGE)
   assert.deepEqual(sent, [])

@@ -95,7 +95,12 @@ export class Scene {
       events.push('restartOnFailure')
       return restarts
     }
-    const timeouts = { sessionTimeout: SESSION_MS, rebalanceTimeout: 8000, heartbeatInterval: 300, maxWaitTimeInMs: 300 }
+    const timeouts = {
+      sessionTimeout: SESSION_MS,
+      rebalanceTimeout: 8000,
+      heartbeatInterval: 300,
+      maxWaitTimeInMs: 300
+    }
     const consumer = this.kafka().consumer({ groupId: this.topic, ...timeouts, retry: { restartOnFailure } })
     const member = { consumer, started, finished, events, heartbeatMs: 0 }
     consumer.on('consumer.heartbeat', () => (member.heartbeatMs = Date.now()))

@@ -46,7 +46,8 @@ const sendInOutage = (idempotent: boolean): Row => ({
     let count = 0
     return () => scene.send(producer, `m${count++}`)
   }),
- ours: { during: 'KafkaJSNumberOfRetriesExceeded' } })
+  ours: { during: 'KafkaJSNumberOfRetriesExceeded' }
+})
 
 const throwing = (error: Error): Row => ({
   async run(scene) {
@@ -104,6 +105,7 @@ export const failures: Record<string, Row> = {
       await until(async () => (await scene.committed()) === '3')
       return { finished: [...first.finished, ...second.finished].sort(), events: [first.events, second.events] }
     },
+    // This must hold even if the timing makes kafkajs repeat a message.
     ours: { finished: ['a', 'b', 'c'] }
   },
   'a handler that keeps throwing': throwing(new Error('the database is down')),
@@ -118,7 +120,8 @@ export const failures: Record<string, Row> = {
       await scene.send(await scene.producer(), 'a')
       await until(async () => (await scene.committed()) === '1')
       return { events, finished: member.finished }
-    }
+    },
+    ours: { events: ['STOP', 'DISCONNECT', 'restartOnFailure', 'CRASH KafkaJSNumberOfRetriesExceeded true'] }
   },
   'a send in an outage': sendInOutage(false),
   'an idempotent send in an outage': sendInOutage(true),
@@ -131,8 +134,9 @@ export const failures: Record<string, Row> = {
       await scene.cut()
       const error = await settle(transaction.commit())
       scene.restore()
-      return { error }
-    }
+      return { error, again: await settle(transaction.commit()) }
+    },
+    ours: { again: 'none' }
   },
   'a send to a missing topic': {
     run: async (scene) => ({

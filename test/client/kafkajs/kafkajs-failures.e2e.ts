@@ -3,8 +3,9 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Kafka } from 'odradek'
+import ours from 'odradek/kafkajs'
 import { type BrokerProcess, freePort, startBroker } from '../../interop/support/brokers.ts'
-import { Scene, type Stage } from './failure-scene.ts'
+import { Scene, type Stage, until } from './failure-scene.ts'
 import { failures } from './failure-table.ts'
 import { implementations, type KafkaJS } from './kafkajs-support.ts'
 
@@ -43,6 +44,24 @@ async function observe(kafkajs: KafkaJS, { run }: (typeof failures)[string]) {
   await stage.admin.createTopics([{ name: scene.topic, numPartitions: 1 }])
   return structuredClone(await run(scene))
 }
+
+test('without exactFailures, a handler that stalls or is abandoned causes a warning', async () => {
+  const logged: string[] = []
+  const kafka = new ours.Kafka({
+    brokers: [broker.bootstrapServers],
+    exactFailures: false,
+    logLevel: ours.logLevel.WARN,
+    logCreator: () => (entry) => void logged.push(entry.log.message)
+  })
+  await stage.admin.createTopics([{ name: 'stalls', numPartitions: 1 }])
+  await stage.kafka.producer().send('stalls', { value: 'a' })
+  const consumer = kafka.consumer({ groupId: 'stalls', rebalanceTimeout: 2000 })
+  await consumer.subscribe({ topic: 'stalls', fromBeginning: true })
+  await consumer.run({ eachMessage: () => new Promise(() => {}) })
+  await until(() => logged.length > 0).finally(consumer.disconnect)
+  assert.match(logged[0], /still waiting.*handler of stalls-0 at offset 0/)
+  assert.match(logged.join('\n'), /abandoned.*handler of stalls-0 at offset 0/)
+})
 
 describe('a failure has the same outcome as with kafkajs', { concurrency: 8 }, () => {
   for (const [name, row] of Object.entries(failures))

@@ -132,14 +132,14 @@ export class PendingSends {
   }
 
   /** Each record has its own deadline. Returns true when some have time left, so that the topic is requested again. */
-  topicFailed(topic: string, cause: unknown): boolean {
+  topicFailed(topic: string, cause: unknown, budgetMs = Infinity): boolean {
     const error = writeError(cause, 'not-done')
     const now = this.#world.clock.monotonicMs()
     const isTimeout = error instanceof KafkaError && error.errorCode === ErrorCode.REQUEST_TIMED_OUT
     const left: WaitingSend[] = []
     for (const each of this.#byTopic.get(topic)?.sends ?? []) {
       if (each.isGone) continue
-      if (isTimeout && each.deadlineMs > now) left.push(each)
+      if (isTimeout && Math.min(each.deadlineMs, each.sinceMs + budgetMs) > now) left.push(each)
       else this.#reject(each, error)
     }
     return this.#keep(topic, left)

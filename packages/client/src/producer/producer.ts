@@ -612,7 +612,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
         if (this.#waiting.topicKnown(topic, state.partitionCount)) this.#lookUp(topic)
       },
       (error) => {
-        if (this.#waiting.topicFailed(topic, error)) this.#lookUp(topic)
+        if (this.#waiting.topicFailed(topic, error, this.#cluster.retryBudgetMs)) this.#lookUp(topic)
       }
     )
   }
@@ -636,6 +636,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       signal,
       backoff: this.#cluster.backoff,
       budgetMs: this.#cluster.retryBudgetMs,
+      onObstacle: (listener: () => void) => this.#cluster.onSilence(listener),
       obstacle: () => this.#cluster.obstacle
     }
 
