@@ -6,6 +6,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { errorText, isError } from '@odradek/base'
 import {
+  type ConsumerRecord,
   KafkaError,
   type Consumer as NativeConsumer,
   partitionKey,
@@ -27,7 +28,7 @@ import {
 import { consumerEvents, type EventPayloads, type Events } from './events.ts'
 import { Liveness } from './liveness.ts'
 import { parseOffset, parsePartition } from './numbers.ts'
-import { PartitionWork, toBatch } from './partition-work.ts'
+import { PartitionWork, toBatch, toKafkaMessage } from './partition-work.ts'
 import type { Offsets } from './topic-offsets.ts'
 import type { Batch, ConsumerRunConfig, EachBatchPayload, Logger, TopicPartitionOffsetAndMetadata } from './types.ts'
 
@@ -316,8 +317,9 @@ export class ConsumerRunner {
       native.pause([work])
       const list = records.records(work)
       const to = ends.get(partitionKey(topic, partition)) ?? list[list.length - 1].offset + 1
-      const batch = toBatch({ topic, partition, from: list[0].offset, to }, list, native.currentLag(work) ?? 0)
-      work.take(batch, to, list[0].topicId)
+      const [eager, lazy] = this.#init.config.eachMessage === undefined ? [list, []] : [[], list]
+      const batch = toBatch({ topic, partition, from: list[0].offset, to }, eager, native.currentLag(work) ?? 0)
+      work.take(batch, to, list[0].topicId, lazy)
       this.#waiting.add(work)
     }
     this.#recordStartOffsets(positions)
@@ -409,14 +411,15 @@ export class ConsumerRunner {
 
   async #process(work: PartitionWork, batch: Batch): Promise<void> {
     const { events, config } = this.#init
-    const { version } = work
+    const { version, records } = work
+    work.records = []
     const startMs = Date.now()
-    const payload = eventPayload(batch)
+    const payload = { ...eventPayload(batch), batchSize: batch.messages.length + records.length }
     const from = Number(payload.firstOffset)
     try {
       events.emit(consumerEvents.START_BATCH_PROCESS, payload)
       if (config.eachMessage !== undefined) {
-        await currentPartition.run(work, () => this.#eachMessage(work, batch))
+        await currentPartition.run(work, () => this.#eachMessage(work, records))
       } else if (config.eachBatch !== undefined) {
         await this.#eachBatch(work, batch)
       } else {
@@ -437,13 +440,14 @@ export class ConsumerRunner {
     }
   }
 
-  async #eachMessage(work: PartitionWork, batch: Batch): Promise<void> {
+  async #eachMessage(work: PartitionWork, records: readonly ConsumerRecord[]): Promise<void> {
     const { topic, partition, version } = work
     const { config, isPaused } = this.#init
     const heartbeat = () => this.#heartbeat(work)
     const pause = () => this.#init.pause(topic, partition)
-    for (const message of batch.messages) {
+    for (const record of records) {
       if (!this.isRunning || work.isLeaving || work.version !== version) return
+      const message = toKafkaMessage(record)
       work.handling = message.offset
       work.progress++
       await config.eachMessage?.({ topic, partition, message, heartbeat, pause })

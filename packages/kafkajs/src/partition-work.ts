@@ -10,6 +10,11 @@ export class PartitionWork {
   readonly partition: number
   /** The messages of the last fetch until they are processed. */
   batch: Batch | undefined
+  /**
+   * For `eachMessage`, these replace the messages of `batch`. A message that is created just before its handler runs
+   * is short-lived, so the garbage collector does not have to copy it.
+   */
+  records: readonly ConsumerRecord[] = []
   /** The id of the topic that the last batch was read from. A recreated topic has a different id. */
   topicId: string | undefined
   /** Settles when the batch that is being processed is finished. */
@@ -41,7 +46,7 @@ export class PartitionWork {
   }
 
   /** Sets the messages to process; `end` is the offset where reading continues after them. */
-  take(batch: Batch, end: number, topicId: string | undefined): void {
+  take(batch: Batch, end: number, topicId: string | undefined, records: readonly ConsumerRecord[] = []): void {
     const isOfNewTopic = this.topicId !== undefined && topicId !== undefined && topicId !== this.topicId
     if (isOfNewTopic) this.next = this.committed = undefined
     this.topicId = topicId
@@ -51,7 +56,8 @@ export class PartitionWork {
     // After an offset reset, a retry from the old position would be reset again, and would skip this batch.
     else if (this.next < first) this.next = first
     this.batch = batch
-    this.#last = Number(batch.messages.at(-1)?.offset)
+    this.records = records
+    this.#last = Number((records.at(-1) ?? batch.messages.at(-1))?.offset)
     this.end = end
   }
 
@@ -74,6 +80,7 @@ export class PartitionWork {
   seekTo(offset: number | undefined): void {
     this.version += 1
     this.batch = undefined
+    this.records = []
     this.next = this.end = offset
     this.start = this.committed = undefined
     this.failures = 0
@@ -108,7 +115,7 @@ export function toBatch(
   }
 }
 
-function toKafkaMessage(record: ConsumerRecord): KafkaMessage {
+export function toKafkaMessage(record: ConsumerRecord): KafkaMessage {
   const headers: IHeaders = {}
   for (const { key, value } of record.headers) {
     // A header may have the name of an Object.prototype member, such as `constructor`.

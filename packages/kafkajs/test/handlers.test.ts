@@ -324,3 +324,13 @@ for (const when of ['at once', 'later'])
     await advance(500)
     assert.deepEqual(calls('close'), [[{ timeoutMs: 8500 }]])
   })
+
+for (const handler of ['eachMessage', 'eachBatch'])
+  test(`a batch event reports the number of messages with ${handler}`, async (t) => {
+    const { consumer, deliver } = await running(t, { eachMessage: undefined, [handler]: async () => {} })
+    const sizes: number[] = []
+    consumer.on(consumer.events.END_BATCH_PROCESS, ({ payload }) => void sizes.push(payload.batchSize))
+    await deliver({ 0: [0, 1, 5] })
+    await deliver({ 0: [6] })
+    assert.deepEqual(sizes, [3, 1])
+  })
