@@ -15,6 +15,7 @@ import {
   createNodeWorld,
   type MemoryDisk,
   makeFolder,
+  realNextTick,
   type TestClock
 } from '@odradek/world/node'
 import { type ActiveFault, type ApiName, injectInto, type RequestFault, RequestFaults } from './request-faults.ts'
@@ -256,7 +257,7 @@ function makeDataDir(path: string): void {
 }
 
 function throwLater(error: Error): void {
-  queueMicrotask(() => {
+  realNextTick(() => {
     throw error
   })
 }

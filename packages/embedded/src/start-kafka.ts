@@ -235,7 +235,7 @@ class Embedded implements EmbeddedKafka {
   #reading: Promise<Declared | undefined> | undefined
 
   constructor(options: StartKafkaOptions, port: number) {
-    const { brokers = 1, host = DEFAULT_HOST, clock = new TestClock() } = options
+    const { brokers = 1, host = DEFAULT_HOST, clock = new TestClock({ ignoresFakeTimers: true }) } = options
     this.clock = clock
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir)
     const alone = {

@@ -18,7 +18,11 @@ interface NodeClientsOptions {
 }
 
 export async function openNodeClients({ client, advertised, needsRegistry }: NodeClientsOptions): Promise<NodeClients> {
-  const world = withLocalRoute(createNodeWorld({ logLevel: 'OFF', onHalt: () => {} }), client, advertised)
+  const world = withLocalRoute(
+    createNodeWorld({ logLevel: 'OFF', onHalt: () => {}, ignoresFakeTimers: true }),
+    client,
+    advertised
+  )
   const { brokers, settings } = client
   const kafka = new Kafka({ 'client.id': 'odradek-apply', ...settings, brokers, world } as KafkaOptions)
   const opened = needsRegistry ? await openRegistry(kafka, world) : undefined

@@ -13,8 +13,13 @@ export function openRegistry(options: OpenOptions): Pick<Registry, 'handle' | 'l
   // No client logging: being fenced by another instance is normal, and other failures appear in the responses.
   const logger = { isEnabled: () => false, log: () => {} }
   const { brokers, settings } = options
-  const kafka = new Kafka({ 'client.id': 'schema-registry', ...settings, brokers, logger } as KafkaOptions)
-  const registry = new Registry({ ...options, kafka, world: createNodeWorld({ logLevel: 'WARN' }) })
+  const world = createNodeWorld({ logger, onHalt: () => {}, ignoresFakeTimers: true })
+  const kafka = new Kafka({ 'client.id': 'schema-registry', ...settings, brokers, world } as KafkaOptions)
+  const registry = new Registry({
+    ...options,
+    kafka,
+    world: createNodeWorld({ logLevel: 'WARN', ignoresFakeTimers: true })
+  })
   return {
     kafka,
     handle: (request, rights) => registry.handle(request, rights),

@@ -1,8 +1,7 @@
 import { randomFillSync, randomInt } from 'node:crypto'
-// A test's fake timers replace the global function, and a send would then wait forever.
-import { setImmediate } from 'node:timers'
 import type { Clock, Random, TimerHandle, Timers } from '../ports.ts'
 import { LaneScheduler } from '../scheduler.ts'
+import { realImmediate, realMonotonicMs, realTimeout, type Timeout } from './real-time.ts'
 
 /** The longest delay of setTimeout; with a longer one Node fires immediately. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
@@ -14,26 +13,44 @@ export const nodeClock: Clock = {
   monotonicMs: () => performance.now()
 }
 
+/**
+ * Durations ignore a test's fake timers. The date follows a fake `Date`, because the test's clients take their
+ * timestamps from it, and a broker with a different date would reject or expire their records.
+ */
+export const realClock: Clock = { now: nodeClock.now, monotonicMs: realMonotonicMs }
+
+interface TimeSource {
+  readonly clock: Clock
+  startTimeout(callback: () => void, delayMs: number): Timeout
+}
+
+function globalTimeout(callback: () => void, delayMs: number): Timeout {
+  const timeout = setTimeout(callback, delayMs)
+  return { cancel: () => clearTimeout(timeout), unref: () => timeout.unref() }
+}
+
 // Node's timers count whole milliseconds of the event loop's clock. They can fire slightly early, and fire immediately
 // for a delay above 2^31-1; checking the clock corrects both. After the process resumes from a suspension, Node fires
 // timers before it reads sockets. This timer lets pending data be read first, so that a response or heartbeat that has
 // already arrived does not time out.
 class NodeTimer implements TimerHandle {
+  readonly #source: TimeSource
   readonly #deadline: number
   #callback: (() => void) | undefined
-  #timeout: NodeJS.Timeout | undefined
+  #timeout: Timeout | undefined
   #hasWaited = false
   #isUnreferenced = false
 
-  constructor(delayMs: number, callback: () => void) {
-    this.#deadline = performance.now() + delayMs
+  constructor(source: TimeSource, delayMs: number, callback: () => void) {
+    this.#source = source
+    this.#deadline = source.clock.monotonicMs() + delayMs
     this.#callback = callback
     this.#arm(delayMs)
   }
 
   cancel(): void {
     this.#callback = undefined
-    clearTimeout(this.#timeout)
+    this.#timeout?.cancel()
     this.#timeout = undefined
   }
 
@@ -44,19 +61,19 @@ class NodeTimer implements TimerHandle {
 
   #arm(delayMs: number): void {
     if (delayMs === Infinity) return
-    this.#timeout = setTimeout(fireTimer, Math.min(Math.ceil(delayMs), MAX_TIMEOUT_MS), this)
+    this.#timeout = this.#source.startTimeout(() => this.#fire(), Math.min(Math.ceil(delayMs), MAX_TIMEOUT_MS))
     if (this.#isUnreferenced) this.#timeout.unref()
   }
 
-  fire(): void {
-    const remaining = this.#deadline - performance.now()
+  #fire(): void {
+    const remaining = this.#deadline - this.#source.clock.monotonicMs()
     if (remaining > 0) {
       this.#arm(remaining)
       return
     }
     if (remaining < -LATE_MS && !this.#hasWaited) {
       this.#hasWaited = true
-      setImmediate(fireTimer, this)
+      realImmediate(() => this.#fire())
       return
     }
     const callback = this.#callback
@@ -66,23 +83,26 @@ class NodeTimer implements TimerHandle {
   }
 }
 
-function fireTimer(timer: NodeTimer): void {
-  timer.fire()
-}
-
 /** Timers keep the process alive until they fire or are cancelled, so their owner must cancel them at shutdown. */
-export const nodeTimers: Timers = {
-  schedule(delayMs, callback) {
-    if (!(delayMs >= 0)) throw new RangeError(`a timer's delay must be ≥ 0: ${delayMs}`)
-    return new NodeTimer(delayMs, callback)
-  },
-  defer(callback) {
-    setImmediate(callback)
+function createTimers(source: TimeSource): Timers {
+  return {
+    schedule(delayMs, callback) {
+      if (!(delayMs >= 0)) throw new RangeError(`a timer's delay must be ≥ 0: ${delayMs}`)
+      return new NodeTimer(source, delayMs, callback)
+    },
+    // With a fake setImmediate, a send would wait forever.
+    defer(callback) {
+      realImmediate(callback)
+    }
   }
 }
 
+/** These follow a test's fake timers, as the rest of the application does. */
+export const nodeTimers: Timers = createTimers({ clock: nodeClock, startTimeout: globalTimeout })
+export const realTimers: Timers = createTimers({ clock: realClock, startTimeout: realTimeout })
+
 /** Shared by all nodes of the process, because it has one event loop. */
-export const nodeScheduler = new LaneScheduler(nodeClock, nodeTimers)
+export const nodeScheduler = new LaneScheduler(nodeClock, realTimers)
 
 export const nodeRandom: Random = {
   bytes: (size) => randomFillSync(Buffer.allocUnsafe(size)),

@@ -9,6 +9,7 @@ import { nodeScheduler } from './clock.ts'
 import type { LinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
 import { NodePageCache } from './page-cache.ts'
+import { realImmediate } from './real-time.ts'
 import { type DiskUse, handlesFilesInLoop, LOOP_BYTES_MAX, readsInLoop, writesInLoop } from './write-placement.ts'
 
 type Callback<T> = (error: NodeJS.ErrnoException | null, value?: T) => void
@@ -51,7 +52,7 @@ export class NodeFile implements DiskFile {
     this.#usedBytes = Math.max(this.#usedBytes, position + length)
     return this.#run((done) => {
       // Still complete in a later event loop iteration, so that a loop of reads cannot starve other work.
-      if (this.#readCached(position, target.subarray(offset, offset + length))) setImmediate(done, null, length)
+      if (this.#readCached(position, target.subarray(offset, offset + length))) realImmediate(() => done(null, length))
       else readFully(this.#fd, { position, target, offset, length }, 0, done)
     })
   }

@@ -4,7 +4,7 @@ import { systemMessage } from '../disk-error.ts'
 import type { Kerberos } from '../kerberos.ts'
 import { MemoryDisk, type MemoryDiskOptions } from '../memory/memory-disk.ts'
 import type { Clock, Disk, Logger, LogLevel, Timers, World } from '../ports.ts'
-import { nodeClock, nodeRandom, nodeScheduler, nodeTimers } from './clock.ts'
+import { nodeClock, nodeRandom, nodeScheduler, nodeTimers, realClock, realTimers } from './clock.ts'
 import { NodeCodecThreads } from './codec-threads.ts'
 import { createNodeDisk } from './disk.ts'
 import { NodeHeartbeatThread } from './heartbeat-thread.ts'
@@ -20,6 +20,7 @@ export { type ConnectionTaker, listenLazily } from './lazy-listener.ts'
 export { createNodeLogger, type LoggerLevels, type NodeLoggerOptions } from './logger.ts'
 export { LoopWatch } from './loop-watch.ts'
 export { createNodeProviderSources } from './provider-sources.ts'
+export { realNextTick } from './real-time.ts'
 export { createRuntimeMetrics } from './runtime-metrics.ts'
 export { atNextSignal, nextSignal, signalStop } from './signals.ts'
 export { TestClock } from './test-clock.ts'
@@ -58,6 +59,8 @@ export interface NodeWorldOptions {
   createDiskWatch?(logger: Logger): LoopWatch
   /** Default: the machine's time. */
   clock?: Clock & Timers
+  /** Keeps the default clock running under a test's fake timers, for the services of an embedded broker. */
+  ignoresFakeTimers?: boolean
   /**
    * Called after the halt was logged. Default: the process exits with code 1. An embedding program passes its own
    * function.
@@ -70,8 +73,8 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
   const onHalt = options.onHalt ?? (() => process.exit(1))
   const watch = options.createDiskWatch?.(logger)
   return {
-    clock: options.clock ?? nodeClock,
-    timers: options.clock ?? nodeTimers,
+    clock: options.clock ?? (options.ignoresFakeTimers ? realClock : nodeClock),
+    timers: options.clock ?? (options.ignoresFakeTimers ? realTimers : nodeTimers),
     scheduler: nodeScheduler,
     random: nodeRandom,
     disk: options.disk ?? createNodeDisk(logger, { zeroCopy: options.zeroCopy, watch }),

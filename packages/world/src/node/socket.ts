@@ -6,6 +6,7 @@ import * as net from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { FileRegion, Socket, SocketHandlers } from '../ports.ts'
 import { nodeScheduler } from './clock.ts'
+import { realImmediate, realNextTick } from './real-time.ts'
 import { isRegion, RegionSender } from './region-sender.ts'
 import { knownTlsError } from './tls/known-tls-error.ts'
 import { readInto, writeInSlices } from './tls/tls-streams.ts'
@@ -134,7 +135,7 @@ export class NodeSocket implements Socket {
     this.#reads.handlers = handlers
     if (!isFirst) return
     if (this.#isClosed) {
-      setImmediate(() => handlers.onClose(this.#error))
+      realImmediate(() => handlers.onClose(this.#error))
       return
     }
     this.#socket.on('drain', () => this.#onDrain())
@@ -144,7 +145,7 @@ export class NodeSocket implements Socket {
       else this.#onEnd()
     })
     // Reading starts in the next tick, because a server may still pause the connection in this one.
-    process.nextTick(() => {
+    realNextTick(() => {
       if (!this.#reads.isPaused) this.#socket.resume()
     })
   }

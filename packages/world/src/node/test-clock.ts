@@ -4,7 +4,7 @@
 // repeating timer fires only once per stride. Timers that were set before the advance always fire on time.
 import { SerialQueue } from '@odradek/base'
 import type { Clock, TimerHandle, Timers } from '../ports.ts'
-import { nodeClock, nodeTimers } from './clock.ts'
+import { nodeClock, nodeTimers, realClock, realTimers } from './clock.ts'
 
 /** More timers than this in one step mean an endless loop. */
 const FIRED_MAX = 1_000_000
@@ -27,11 +27,19 @@ const GRACE_MS = 25
 const DELAY_MS_MIN = 0.001
 
 export class TestClock implements Clock, Timers {
+  readonly #clock: Clock
+  readonly #timers: Timers
   #leapMs = 0
   readonly #pending = new Set<TestTimer>()
   readonly #advances = new SerialQueue()
   #speedMax = Infinity
   #racing: PromiseWithResolvers<void> | undefined
+
+  /** By default, a test runner's fake timers stop and advance this clock. */
+  constructor({ ignoresFakeTimers = false }: { readonly ignoresFakeTimers?: boolean } = {}) {
+    this.#clock = ignoresFakeTimers ? realClock : nodeClock
+    this.#timers = ignoresFakeTimers ? realTimers : nodeTimers
+  }
 
   /** Set while the time passes too fast for any client to keep a lock. Resolves at the end of that advance. */
   get racing(): Promise<void> | undefined {
@@ -39,18 +47,18 @@ export class TestClock implements Clock, Timers {
   }
 
   now(): number {
-    return nodeClock.now() + Math.ceil(this.#leapMs)
+    return this.#clock.now() + Math.ceil(this.#leapMs)
   }
 
   monotonicMs(): number {
-    return nodeClock.monotonicMs() + this.#leapMs
+    return this.#clock.monotonicMs() + this.#leapMs
   }
 
   schedule(delayMs: number, callback: () => void): TimerHandle {
     if (!(delayMs >= 0)) throw new RangeError(`a timer's delay must be ≥ 0: ${delayMs}`)
     const dueMs = this.monotonicMs() + (delayMs > 0 ? Math.max(delayMs, DELAY_MS_MIN) : 0)
     const timer = new TestTimer({ dueMs, delayMs }, callback, this.#pending)
-    timer.arm(delayMs)
+    timer.arm(this.#timers, delayMs)
     return timer
   }
 
@@ -84,7 +92,7 @@ export class TestClock implements Clock, Timers {
     try {
       if (ms > EDGE_MS && this.#speedMax === Infinity) {
         await this.#fireUpTo(startMs + EDGE_MS)
-        await sleepOnMachine(GRACE_MS)
+        await sleepOnMachine(this.#timers, GRACE_MS)
         this.#racing = Promise.withResolvers()
         if (ms > EXACT_MS_MAX) await this.#strideTo(targetMs - EDGE_MS, earlier)
       }
@@ -94,7 +102,7 @@ export class TestClock implements Clock, Timers {
       this.#racing?.resolve()
       this.#racing = undefined
       const now = this.monotonicMs()
-      for (const timer of this.#pending) timer.arm(Math.max(0, timer.dueMs - now))
+      for (const timer of this.#pending) timer.arm(this.#timers, Math.max(0, timer.dueMs - now))
     }
   }
 
@@ -114,19 +122,19 @@ export class TestClock implements Clock, Timers {
       for (const timer of due) await fireAndYield(timer)
 
       await this.#fireUpTo(this.monotonicMs() + SETTLE_MS)
-      await sleepOnMachine(1)
+      await sleepOnMachine(this.#timers, 1)
     }
   }
 
   async #fireUpTo(targetMs: number): Promise<void> {
     let fired = 0
-    const began = { leapMs: this.#leapMs, machineMs: nodeClock.monotonicMs() }
+    const began = { leapMs: this.#leapMs, machineMs: this.#clock.monotonicMs() }
     for (let next = this.#nextDue(targetMs); next !== undefined; next = this.#nextDue(targetMs)) {
       if (++fired > FIRED_MAX)
         throw new RangeError(`more than ${FIRED_MAX} timers became due in one step: advance in smaller steps`)
       this.#leapTo(next.dueMs)
-      const aheadMs = (this.#leapMs - began.leapMs) / this.#speedMax - (nodeClock.monotonicMs() - began.machineMs)
-      if (aheadMs >= 1) await sleepOnMachine(aheadMs)
+      const aheadMs = (this.#leapMs - began.leapMs) / this.#speedMax - (this.#clock.monotonicMs() - began.machineMs)
+      if (aheadMs >= 1) await sleepOnMachine(this.#timers, aheadMs)
       await fireAndYield(next)
     }
   }
@@ -144,8 +152,8 @@ export class TestClock implements Clock, Timers {
   }
 }
 
-function sleepOnMachine(ms: number): Promise<void> {
-  return new Promise((resolve) => nodeTimers.schedule(ms, resolve))
+function sleepOnMachine(timers: Timers, ms: number): Promise<void> {
+  return new Promise((resolve) => timers.schedule(ms, resolve))
 }
 
 async function fireAndYield(timer: TestTimer): Promise<void> {
@@ -169,9 +177,9 @@ class TestTimer implements TimerHandle {
     pending.add(this)
   }
 
-  arm(delayMs: number): void {
+  arm(timers: Timers, delayMs: number): void {
     this.#handle?.cancel()
-    this.#handle = nodeTimers.schedule(delayMs, () => this.fire())
+    this.#handle = timers.schedule(delayMs, () => this.fire())
     if (this.#isUnreferenced) this.unref()
   }
 
