@@ -12,6 +12,7 @@ import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { installMissing, root } from '../setup.mjs'
 import { bundle, bundledPackages, bundleServers, serverLoader } from './bundle.mjs'
+import { kafkajsEntry, writeKafkajsPaths } from './kafkajs-paths.mjs'
 import {
   conditionsOf,
   declarationsOf,
@@ -141,6 +142,7 @@ async function writeLib(emitted, to, modules, folders) {
   // Clients start this program too.
   if (parts.has('transport')) writeModules(emitted, lib, ['world/node/kerberos/program.js'])
   writeFileSync(join(lib, 'package.json'), '{ "type": "module" }\n')
+  if (modules.includes(kafkajsEntry)) writeKafkajsPaths(to)
   linkDeclarations(lib, modules)
   await writeCommonJs(lib, modules)
   if (hasServer) await bundleServers(lib)
@@ -163,7 +165,7 @@ async function buildOther(emitted, to, folder, changes = {}) {
   const source = { ...readJson(root, 'packages', folder, 'package.json'), ...changes }
   const { name, version, description, license, type, exports, bin = {} } = source
   const fileOf = (path) => (path.startsWith('./bin/') ? `./lib${path.slice(1)}` : `./lib/${moduleOf(folder, path)}`)
-  const modules = Object.values(exports).filter((path) => path.endsWith('.ts'))
+  const modules = [...new Set(Object.values(exports))].filter((path) => path.endsWith('.ts'))
   const parts = await writeLib(
     emitted,
     to,
@@ -193,7 +195,7 @@ async function buildOther(emitted, to, folder, changes = {}) {
     types: main.require.types,
     exports: { ...mapValues(exports, entry), './package.json': './package.json' },
     bin: mapValues(bin, fileOf),
-    files: ['lib'],
+    files: changes.files ?? ['lib'],
     dependencies: needs('dependencies'),
     optionalDependencies: needs('optionalDependencies'),
     peerDependencies: changes.name === undefined ? source.peerDependencies : undefined,
@@ -266,7 +268,11 @@ async function buildAll(out, isPacked) {
   const asKafkajs = {
     name: '@odradek/kafkajs',
     version: '2.2.4',
-    description: "The interface of kafkajs on Odradek's client"
+    description: "The interface of kafkajs on Odradek's client",
+    // The type of the modules in src; lib has its own package.json.
+    type: 'commonjs',
+    exports: { '.': './src/index.ts', './types': './src/index.ts', './types/index': './src/index.ts' },
+    files: ['lib', 'src', 'types']
   }
   await buildOther(emitted, join(out, 'kafkajs'), 'kafkajs', asKafkajs)
   rmSync(emitted, { recursive: true })

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join, sep } from 'node:path'
 import { bundledPackages, scriptOptions } from './bundle.mjs'
+import { traceableModule } from './kafkajs-paths.mjs'
 
 export const declarationsOf = (module) => module.replace(/\.js$/, '.d.ts')
 const scriptName = (module) => module.replace(/\.js$/, '').replaceAll('/', '-')
@@ -55,8 +56,11 @@ const restoreGlobals = `for (const name of ['AbortController', 'AbortSignal', 'p
  */
 export async function writeCommonJs(lib, modules) {
   const { build } = await import('rolldown')
+  const options = scriptOptions(lib)
   await build({
-    ...scriptOptions(lib),
+    ...options,
+    external: (name) => name === traceableModule || options.external(name),
+    makeAbsoluteExternalsRelative: false,
     input: Object.fromEntries(modules.map((module) => [scriptName(module), join(lib, module)])),
     preserveEntrySignatures: 'strict',
     // Jest's environment for browser pages lacks these, and tests of pages import modules that import the client.
