@@ -122,9 +122,16 @@ export class WorkTracker {
 
   /** Logs the work that a shutdown no longer waits for. `what` is, for example, "Closing the consumer". */
   abandon(what: string): void {
+    const message = this.takeAbandoned(what)
+    if (message !== undefined) this.#warn(message)
+  }
+
+  /** Like `abandon`, for a caller that includes the message in its own warning. */
+  takeAbandoned(what: string): string | undefined {
     const items = this.#sample().filter(({ isReported }) => !isReported)
     for (const item of items) item.isReported = true
-    if (items.length > 0) this.#warn(`${what} abandoned unfinished work of ${this.#clientId}: ${this.#describe(items)}`)
+    if (items.length === 0) return undefined
+    return `${what} abandoned unfinished work of ${this.#clientId}: ${this.#describe(items)}`
   }
 
   close(): void {

@@ -526,7 +526,12 @@ export class Cluster {
 
   /** Runs `work`, which may make several calls, under one deadline and without retries. */
   within<T>(what: string, options: CallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return this.#retry(what, options, work, 0)
+    return this.#retry(what, options, work, { retries: 0 })
+  }
+
+  /** Like `within`, but the health check does not attribute the wait to the cluster. */
+  awaitApplication<T>(what: string, options: CallOptions, done: Promise<T>): Promise<T> {
+    return this.#retry(what, options, (signal) => unlessAborted(done, signal), { retries: 0, needsCluster: false })
   }
 
   /** The last failure of the metadata loader while no broker is reachable, and otherwise undefined. */
@@ -568,7 +573,7 @@ export class Cluster {
     what: string,
     { signal, timeoutMs }: CallOptions,
     attempt: (signal: AbortSignal) => Promise<T>,
-    retries = this.retries
+    { retries = this.retries, needsCluster = true } = {}
   ): Promise<T> {
     if (this.isClosed) return Promise.reject(closedError())
     const { world, backoff } = this
@@ -579,7 +584,7 @@ export class Cluster {
     const limits = { timeoutMs: timeoutMs ?? this.apiTimeoutMs, retries, budgetMs }
     const onObstacle = (listener: () => void) => this.onSilence(listener)
     const call = { startMs: world.clock.monotonicMs() }
-    this.#calls.add(call)
+    if (needsCluster) this.#calls.add(call)
     return retrying({ world, what, ...limits, signal, closing, backoff, obstacle, onObstacle }, attempt).finally(() =>
       this.#calls.delete(call)
     )

@@ -9,7 +9,7 @@ import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
 import { closedError, KafkaError, withOutcome, writeError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { endsWithin, unlessAborted } from '../network/retry.ts'
+import { endsWithin } from '../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS, workBudgetMs } from '../network/shutdown-deadline.ts'
 import type { CallOptions } from '../types.ts'
 import { acceptsWrites, type CallEvent, type CallState, nextCallState } from './call-state.ts'
@@ -141,7 +141,7 @@ export class TransactionRunner {
       else {
         const turn = new Promise<void>((resolve) => this.#waiting.set(call, resolve))
         this.#current.giveUp?.()
-        await this.#cluster.within('Waiting for earlier transactions', options, (own) => unlessAborted(turn, own))
+        await this.#cluster.awaitApplication('Waiting for earlier transactions', options, turn)
       }
       return await this.#caller.run(call, work)
     } finally {

@@ -77,3 +77,50 @@ test('tracked work does not keep the process alive', async () => {
   assert.deepEqual(process.getActiveResourcesInfo(), before)
   assert.equal(tracker.unfinished().length, 1)
 })
+
+scenario('transactions that queue behind a hung one do not hide it', async (scene) => {
+  const { kafka, cluster } = scene
+  const producer = kafka.producer({ transactionalId: 'shop' })
+  scene.follow(producer.transaction(never))
+  for (let second = 0; second < 20; second++) {
+    scene.follow(producer.transaction((tx) => tx.send('out', { value: 'queued' })))
+    await cluster.sleep(1000)
+  }
+  assert.partialDeepStrictEqual(kafka.health(LIMIT), { isStalled: true, oldest: { kind: 'transaction function' } })
+})
+
+for (const groupProtocol of ['classic', 'consumer'] as const) {
+  scenario(
+    `${groupProtocol}: neither a long poll nor a delayed join hides a hung handler`,
+    async (scene) => {
+      const { kafka, cluster } = scene
+      scene.follow(scene.consumer().run('t', never))
+      await cluster.until(() => kafka.health().oldest?.kind === 'handler')
+      scene.follow(scene.consumer().run('t', never))
+      scene.follow(
+        scene.consumer({ groupId: 'idle', fetchMaxWaitMs: 10_000, requestTimeoutMs: 30_000 }).run('out', never)
+      )
+      await cluster.until(() => kafka.health(LIMIT).isStalled, 20_000)
+    },
+    { groupProtocol, maxPollIntervalMs: 60_000 }
+  )
+}
+
+scenario('an application whose topic has become quiet has no unfinished work', async (scene) => {
+  const { kafka, cluster, seen } = scene
+  const loop = async (): Promise<void> => {
+    for await (const { offset } of scene.consumer({ groupId: 'loop' }).stream('t')) seen.push(offset)
+  }
+  const transact = async (): Promise<void> => {
+    const consumer = scene.consumer({ enableAutoCommit: false, isolationLevel: 'read_committed' })
+    consumer.subscribe(['t'])
+    for (;;)
+      await kafka.transaction(consumer, async ({ records }) => seen.push(...[...records].map(({ offset }) => offset)))
+  }
+  const run = scene.consumer({ groupId: 'run' }).run('t', ({ offset }) => void seen.push(offset))
+  const calls = [loop(), transact(), run].map((call) => scene.follow(call))
+  await cluster.until(() => seen.length === 15)
+  await cluster.sleep(15_000)
+  assert.deepEqual(kafka.health(), { isStalled: false, isReachable: true, oldest: undefined })
+  assert.deepEqual([scene.warnings, calls.filter(({ state }) => state !== 'pending')], [[], []])
+})

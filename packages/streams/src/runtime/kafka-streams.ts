@@ -43,6 +43,7 @@ import { requireExplicitNames } from '../topology/explicit-names.ts'
 import type { Topology } from '../topology/topology.ts'
 import { UpgradeCheck } from '../upgrade/startup.ts'
 import { InternalTopics } from './internal-topics.ts'
+import { guardListeners } from './listeners.ts'
 import { type ReadOptions, readOptions, type StreamsOptions } from './options.ts'
 
 /** How long startup waits for source topics that may just have been created. */
@@ -126,7 +127,9 @@ export class KafkaStreams implements AsyncDisposable {
   /** Throws INVALID_CONFIG. Nothing connects before `start()`. */
   constructor(topology: Topology, options: StreamsOptions) {
     this.#topology = topology
-    this.#options = readOptions(options)
+    this.#options = guardListeners(readOptions(options), (error) =>
+      this.#world.logger.log('WARN', 'odradek.streams', 'A restore or standby listener has failed', error)
+    )
     if (this.#options.settings['ensure.explicit.internal.resource.naming']) requireExplicitNames(topology.builder)
 
     const { logger, world, ...client } = this.#options.client
@@ -474,12 +477,9 @@ export class KafkaStreams implements AsyncDisposable {
     if (!isFailed) this.#setState('PENDING_SHUTDOWN')
     const threads = [...this.#threads]
     const abandon = (): void => {
-      this.#world.logger.log(
-        'WARN',
-        'odradek.streams',
-        `Closing takes more than ${timeoutMs} ms: uncommitted work is abandoned`
-      )
-      for (const thread of [...threads, ...this.#leaving.keys()]) thread.abandon()
+      const unfinished = [...threads, ...this.#leaving.keys()].flatMap((thread) => thread.abandon() ?? [])
+      const message = `Closing takes more than ${timeoutMs} ms: uncommitted work is abandoned`
+      this.#world.logger.log('WARN', 'odradek.streams', [message, ...unfinished].join('. '))
     }
     const timer = timeoutMs < Number.POSITIVE_INFINITY ? this.#world.timers.schedule(timeoutMs, abandon) : undefined
     const stops = threads.map((thread) => thread.stop({ leaveGroup }))

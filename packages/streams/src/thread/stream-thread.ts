@@ -230,13 +230,14 @@ export class StreamThread {
     await this.#collector.close()
   }
 
-  /** Aborts everything that `stop` is waiting for. Nothing is committed after this call. */
-  abandon(): void {
-    this.#work.abandon(`Closing ${this.name}`)
+  /** Aborts everything that `stop` is waiting for. Nothing is committed afterwards. Returns a list of unfinished calls. */
+  abandon(): string | undefined {
+    const unfinished = this.#work.takeAbandoned(`Closing ${this.name}`)
     this.#transition('fail')
     this.#abandoning.abort()
     this.#committing?.abort()
     this.#collector.abandon()
+    return unfinished
   }
 
   async #waitFor(kind: string, call: Promise<unknown> | undefined): Promise<void> {
@@ -417,6 +418,7 @@ export class StreamThread {
    */
   async #finishRecords(canPoll: boolean): Promise<TaskSlot[]> {
     const flushed = new Set<StreamTask>()
+    let isEvicted = false
     for (let pollMs = this.#now() + COMMIT_POLL_MS; canCommit(this.#state); ) {
       const running = this.#tasks.running()
       this.#slices.begin()
@@ -431,7 +433,10 @@ export class StreamThread {
       if (this.#mustLetOthersCommit()) await this.#letOthersCommit()
       const hasProgress = await this.#executor.process({ takesRecords: false })
 
-      if (this.#hasLostTasks(running) && this.#calls.isWaiting) this.#onEvicted()
+      if (!isEvicted && this.#hasLostTasks(running) && this.#calls.isWaiting) {
+        isEvicted = true
+        this.#onEvicted()
+      }
       if (!canCommit(this.#state) || !canPoll || !hasProgress || this.#now() < pollMs) continue
       pollMs = this.#now() + COMMIT_POLL_MS
       await this.#poll(0)
@@ -447,9 +452,15 @@ export class StreamThread {
 
   /** The consumer would only report the lost tasks in the next poll, which waits for their calls. */
   #onEvicted(): void {
-    this.#calls.onMembershipLost()
-    // Calls may wait for a dependency without a limit, so that time does not count towards `task.timeout.ms`.
-    this.#failingSinceMs = undefined
+    const lossCount = this.#calls.onMembershipLost()
+    // Only a call that runs to its end shows whether it was waiting for an outage or is always too slow. Repetitions are
+    // therefore not aborted, and `task.timeout.ms` counts from the end of the first one.
+    if (lossCount <= 2) this.#failingSinceMs = undefined
+    if (lossCount > 1) {
+      this.#transition('unassigned')
+      this.#host.onChange()
+      return
+    }
     const error = memberLost('The thread lost its tasks while it was waiting for async calls')
     this.#log('Unfinished calls are aborted, and uncommitted records are processed again', error)
     this.#transition('workLost', error)

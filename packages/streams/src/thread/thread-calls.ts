@@ -8,6 +8,7 @@ import type { TaskSlot } from './thread-tasks.ts'
 export class ThreadCalls {
   readonly #tasks: Iterable<TaskSlot>
   #interrupted: readonly Work[] = []
+  #lossCount = 0
   /** Resolves when the interrupted calls have settled. */
   settled: Promise<unknown> | undefined
 
@@ -23,15 +24,17 @@ export class ThreadCalls {
     return [...this.#interrupted, ...this.#inFlight().map(toWork)]
   }
 
-  /** Call this before the tasks are cancelled. */
-  onMembershipLost(): void {
+  /** Call this before the tasks are cancelled. Returns the number of losses since the last progress. */
+  onMembershipLost(): number {
     const calls = this.#inFlight()
     this.#interrupted = calls.map(toWork)
     this.settled = Promise.all(calls.map(({ step }) => step.call?.settled))
+    return ++this.#lossCount
   }
 
   onProgress(): void {
     this.#interrupted = []
+    this.#lossCount = 0
   }
 
   #inFlight(): { taskId: string; step: Step }[] {

@@ -49,6 +49,7 @@ for (const kind of ['function', 'init', 'process', 'punctuator']) {
 
       await streams.close({ timeoutMs: 1000 })
       assert.equal(warnings(app, /abandoned unfinished.*async call/).length, 1)
+      assert.equal(warnings(app, /abandoned/).length, 1)
     }
   )
 
@@ -87,6 +88,23 @@ for (const [name, options] of Object.entries({ streams: {}, classic: CLASSIC, 'e
     await app.untilCommitted(1)
     await cluster.until(() => streams.state === 'RUNNING' && !streams.health().isStalled)
   })
+
+  for (const heeds of [true, false]) {
+    scenario(
+      `${name}: a call that is always too slow, and ${heeds ? 'heeds' : 'ignores'} its signal, ends in ERROR`,
+      async (app, cluster) => {
+        const act = (signal: AbortSignal) =>
+          new Promise<void>((resolve, reject) => {
+            if (heeds) signal.addEventListener('abort', () => reject(signal.reason))
+            void cluster.sleep(2 * LIMIT_MS).then(resolve)
+          })
+        const streams = await app.start({ ...OPTIONS, ...options, taskTimeoutMs: LIMIT_MS }, calling('function', act))
+        await app.send('a')
+        await cluster.until(() => streams.state === 'ERROR', 45_000)
+        assert.match(String(streams.error), /task\.timeout\.ms/)
+      }
+    )
+  }
 
   scenario(`${name}: a call is aborted when its session has expired`, async (app, cluster) => {
     let signal: AbortSignal | undefined
@@ -145,6 +163,20 @@ scenario('close names a processor whose own close hangs', async (app) => {
   const streams = await app.start(OPTIONS, calling('close', hang))
   await streams.close({ timeoutMs: 1000 })
   assert.equal(warnings(app, /abandoned unfinished.*close\(\) of task 0_0/).length, 1)
+})
+
+scenario('an async restore listener that rejects is logged', async (app, cluster) => {
+  {
+    await using _ = await app.start()
+    await app.process('a')
+  }
+  const next = new App(cluster, 'b')
+  const reject = () => Promise.reject(new Error('broken'))
+  await using _ = await next.start({
+    stateRestoreListener: { onRestoreStart: reject, onBatchRestored: reject, onRestoreEnd: reject }
+  })
+  await next.process('b')
+  assert.equal(warnings(next, /listener has failed/).length, 3)
 })
 
 scenario('an unreachable cluster is not a stall', async (app, cluster) => {
