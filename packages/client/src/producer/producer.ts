@@ -235,6 +235,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   #watch(metrics: ProducerMetrics): void {
+    // A connection that waits for metadata does not report these failures, which start the retry budget.
+    this.#cluster.onSilence(() => {
+      if (this.#cluster.retryBudgetMs < Infinity) this.#sender.wake()
+    })
     this.#cluster.work.oldestSendMs = () => {
       const [oldest] = this.#accumulator.incomplete
       return Math.min(oldest?.createdMs ?? Infinity, this.#waiting.oldestMs)

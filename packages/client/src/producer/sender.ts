@@ -215,7 +215,7 @@ export class Sender {
       node.blockedSinceMs ??= now
       if (now < node.connectAtMs) this.#armAt(node.connectAtMs)
       else this.#connect(nodeId, node, queues)
-      if (node.connectFailures > 0) this.#spendBudget(queues, now)
+      if (node.connectFailures > 0 || this.#cluster.obstacle !== undefined) this.#spendBudget(queues, now)
       return
     }
 
@@ -596,6 +596,7 @@ export class Sender {
         node.connectAtMs = this.#now() + this.#sharedBackoffMs(node.connectFailures++)
         this.#lastError = toKafkaError(error)
         if (isSecurityFailure(this.#lastError)) this.#refuse(queues, this.#lastError)
+        this.#spendBudget(queues, this.#now())
         if (!this.#isClosed) this.#refreshMetadata(new Set(queues.map(({ topic }) => topic)), this.#now())
       }
     )

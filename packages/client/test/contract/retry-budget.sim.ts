@@ -15,18 +15,20 @@ const OUTAGES: Record<string, (scene: Scene) => Promise<void>> = {
 
 for (const [name, begin] of Object.entries(OUTAGES)) {
   scenario(`while ${name}, each send fails after the retry budget and is not stored later`, async (scene) => {
-    const producer = scene.kafka.producer()
+    // The kafkajs API sets this backoff too, because only a failed attempt ends a call.
+    const producer = scene.kafka.producer({ reconnectBackoffMaxMs: 250 })
     const supervision = findSupervision(producer)
     assert.ok(supervision)
     await producer.send('out', { value: 'before' })
     supervision.retryBudgetMs = BUDGET_MS
 
     const outage = begin(scene)
+    await scene.cluster.sleep(1000)
     for (const topic of ['out', 'out', 'missing']) {
       const sent = scene.follow(producer.send(topic, { value: 'during' }))
       await scene.cluster.sleep(BUDGET_MS - 100)
       assert.equal(sent.state, 'pending')
-      await scene.cluster.sleep(BUDGET_MS)
+      await scene.cluster.sleep(BUDGET_MS / 2)
       assert.equal(sent.state, 'REQUEST_TIMED_OUT')
     }
     await outage
