@@ -26,6 +26,7 @@ describe('applications, with the default settings of their tools', { concurrency
   testApplications(packs, () => {
     cpSync(join(import.meta.dirname, 'fixtures/applications'), join(project, 'applications'), { recursive: true })
     const wanted = [join(packs, `odradek-${VERSION}.tgz`), `kafkajs@file:${join(packs, 'odradek-kafkajs-2.2.4.tgz')}`]
+    wanted.push(join(packs, `odradek-schema-registry-${VERSION}.tgz`))
     return installed('applications', wanted, ['--prefer-offline', '--ignore-scripts'])
   })
 })

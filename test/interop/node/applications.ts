@@ -120,6 +120,14 @@ const applications: Record<string, (project: Project) => Promise<unknown>> = {
     }
   },
 
+  async "esbuild's bundles contain working schema registry serdes"(project) {
+    for (const [format, name] of Object.entries({ cjs: 'serdes.cjs', esm: 'serdes.mjs' })) {
+      const file = join(temporaryDir('esbuild'), name)
+      await esbuild(project, 'serdes.mjs', '--minify', `--format=${format}`, `--outfile=${file}`)
+      assert.equal(await run(project, 'node', file), '7 7 7 false')
+    }
+  },
+
   async 'a bundle of the client has neither the broker nor its settings'(project) {
     const code = await esbuild(project, 'client.mjs', '--minify')
     console.log(`The minified client bundle has ${Buffer.byteLength(code)} bytes`)

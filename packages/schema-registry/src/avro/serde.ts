@@ -1,7 +1,7 @@
-import avsc from 'avsc'
 import { configInvalid, messageOf, parsing, schemaInvalid } from '../errors.ts'
 import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from '../schema-serde.ts'
 import type { ResolvedSchema } from '../types.ts'
+import { avsc } from './avsc.ts'
 import { createCountsChecker } from './counts.ts'
 import { LibrarySchema, type SchemaRole } from './library-schema.ts'
 import { AvroModel } from './model.ts'

@@ -1,8 +1,9 @@
 // Patches avsc types that would silently corrupt a value. avsc's floating-point arithmetic turns a long below -2^52
 // into a positive number, and it writes any object without own properties, such as a Map, as an empty map or a record
 // of defaults.
-import avsc from 'avsc'
+
 import { isFields } from '../fields.ts'
+import { avsc } from './avsc.ts'
 
 /** avsc's position in a buffer. */
 interface Tap {
