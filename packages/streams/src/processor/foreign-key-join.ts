@@ -1,6 +1,9 @@
 // Foreign-key joins of tables. The primary side sends a subscription to the task that owns the foreign key. That task
 // stores the subscription, and responds immediately and after each change of the foreign value. A response is ignored
 // if the primary value has changed in the meantime.
+//
+// Invariant: a response for an existing row is dropped only if this task has sent a newer subscription for that row.
+// A different hash does not prove that, because another version of the program may have serialized the row differently.
 import type { Serde } from '@odradek/client'
 import { requireSynchronous } from '../errors.ts'
 import {
@@ -12,6 +15,7 @@ import {
   type SubscriptionResponse
 } from '../serdes/foreign-key.ts'
 import { murmur3 } from '../serdes/murmur3.ts'
+import { SentSubscriptions } from '../serdes/sent-subscriptions.ts'
 import { resolveSerde, type SerdeSource, toBytes } from '../serdes/serde-source.ts'
 import type { TimestampedKeyValueStore, ValueAndTimestamp } from '../state/key-value-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
@@ -30,6 +34,8 @@ export interface ForeignKeyJoin {
   /** The prefix of the topic names for serializers. */
   readonly topic: string
   readonly subscriptionSink: string
+  /** Shared by the join's processors in each task, which is identified by its `metadata` object. */
+  readonly sentByTask: WeakMap<object, SentSubscriptions>
 }
 
 export type SubscriptionStore = TimestampedKeyValueStore<Buffer, Subscription<unknown>>
@@ -46,10 +52,19 @@ function operator(get: (self: Operator) => Processor, stores: readonly StoreBuil
   return self
 }
 
+function openSent({ sentByTask, key, topic }: ForeignKeyJoin, { metadata, serdes }: TaskContext): SentSubscriptions {
+  const keys = resolveSerde(key, serdes, 'key')
+  const sent = sentByTask.get(metadata) ?? new SentSubscriptions((row) => toBytes(keys, row, `${topic}-pk`))
+  sentByTask.set(metadata, sent)
+  return sent
+}
+
 /** On the side of the primary table: subscribes to the new foreign key, and unsubscribes from the old one. */
-export function subscribe({ foreignKeyOf, isLeft, value: valueSource, foreignKey, topic }: ForeignKeyJoin): Operator {
+export function subscribe(join: ForeignKeyJoin): Operator {
+  const { foreignKeyOf, isLeft, value: valueSource, foreignKey, topic } = join
   return operator((self) => {
     let context: TaskContext
+    let sent: SentSubscriptions
     let values: Serde<unknown>
     let keys: Serde<unknown>
     const isSame = (a: unknown, b: unknown): boolean =>
@@ -57,6 +72,7 @@ export function subscribe({ foreignKeyOf, isLeft, value: valueSource, foreignKey
     return {
       init(given) {
         context = taskContext(given)
+        sent = openSent(join, context)
         values = resolveSerde(valueSource, context.serdes, 'value')
         keys = resolveSerde(foreignKey, context.serdes, 'key')
       },
@@ -78,6 +94,7 @@ export function subscribe({ foreignKeyOf, isLeft, value: valueSource, foreignKey
         }
         for (const [to, instruction] of instructions({ old, fresh, isLeft, isSame: isSame(old, fresh) }))
           emit(to, instruction)
+        sent.record(key, hash)
         if (!isLeft && newValue !== null && fresh === null) context.dropped('its value has no foreign key')
       }
     }
@@ -206,28 +223,18 @@ const isSameHash = (a: Buffer | null, b: Buffer | null): boolean => (a === null 
 /**
  * Handles a response on the side of the primary table: joins if the primary value has not changed since the request.
  */
-export function responseJoin(
-  { foreignKeyOf, joiner, isLeft, value: valueSource, foreignKey, topic, subscriptionSink }: ForeignKeyJoin,
-  primary: TableView<unknown, unknown>
-): Operator {
+export function responseJoin(join: ForeignKeyJoin, primary: TableView<unknown, unknown>): Operator {
+  const { foreignKeyOf, joiner, isLeft, value: valueSource, foreignKey, topic, subscriptionSink } = join
   return operator(() => {
     let context: TaskContext
     let reader: TableReader<unknown, unknown>
     let values: Serde<unknown>
     let keys: Serde<unknown>
-    let sample: { readonly found: ValueAndTimestamp<unknown>; readonly hash: Buffer | null } | undefined
-    const hashValue = (found: ValueAndTimestamp<unknown> | undefined): Buffer | null =>
-      found === undefined ? null : murmur3(toBytes(values, found.value, `${topic}-vh`))
+    let sent: SentSubscriptions
     // A value that is serialized non-deterministically, as with encryption, never matches a response. Its foreign key
     // is hashed instead.
     const hashKey = (to: unknown): Buffer =>
       murmur3(Buffer.concat([FOREIGN_KEY_HASH_PREFIX, toBytes(keys, to, `${topic}-fk`)]))
-    const isUnstable = (key: unknown, found: ValueAndTimestamp<unknown>): boolean => {
-      sample ??= { found, hash: hashValue(found) }
-      return (
-        !isSameHash(hashValue(found), hashValue(reader.get(key))) || !isSameHash(sample.hash, hashValue(sample.found))
-      )
-    }
     const resubscribe = (
       record: StreamRecord,
       found: ValueAndTimestamp<unknown> | undefined,
@@ -248,6 +255,7 @@ export function responseJoin(
     return {
       init(given) {
         context = taskContext(given)
+        sent = openSent(join, context)
         reader = primary.open(context, 'flushed')
         keys = resolveSerde(foreignKey, context.serdes, 'key')
         values = resolveSerde(valueSource, context.serdes, 'value')
@@ -255,12 +263,17 @@ export function responseJoin(
       process(record) {
         const { key, value } = record as StreamRecord<unknown, SubscriptionResponse<unknown>>
         const found = reader.get(key)
-        const hash = hashValue(found)
+        const hash = found === undefined ? null : murmur3(toBytes(values, found.value, `${topic}-vh`))
+        sent.onResponse(key)
         if (!isSameHash(hash, value.hash)) {
           const to = found === undefined ? null : (requireSynchronous(foreignKeyOf(key, found.value)) ?? null)
           const keyHash = to === null ? null : hashKey(to)
           if (to === null || !isSameHash(keyHash, value.hash)) {
-            if (found !== undefined && isUnstable(key, found)) return resubscribe(record, found, to, keyHash)
+            const needsResponse = hash !== null && (isLeft || to !== null)
+            if (needsResponse && !sent.isLatest(key, hash)) {
+              if (to !== null) sent.recordRenewal(key, hash)
+              return resubscribe(record, found, to, sent.hasUnstableHashes ? keyHash : hash)
+            }
             // An outdated response may be the only response that deletes the row, because an inner join sends no
             // response to later subscriptions without a match. The outdated response cannot simply be applied, because
             // a newer response from another partition may have overtaken it, so the row is resubscribed instead.

@@ -3,6 +3,7 @@
 import { DecodeError, readVarint, sizeOfVarint, writeVarint } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import type { Change } from '../processor/record.ts'
+import { loadParts } from './load-schemas.ts'
 import { derived, resolveSerde, type SerdeSource, toNullableBytes } from './serde-source.ts'
 
 const OLD = 0
@@ -22,21 +23,26 @@ export function changeSerde<V>(value: Serde<V>): Serde<Change<V>> {
       writeVarint(size, 0, fresh.length)
       return Buffer.concat([size, fresh, old, Buffer.from([BOTH])])
     },
-    deserialize(bytes, topic) {
-      const flag = bytes[bytes.length - 1]
-      if (flag === undefined || flag >= 2 * WITH_LATEST)
-        throw new DecodeError(`a change of a table cannot end with ${flag}`)
-      const hasLatest = flag >= WITH_LATEST
-      const isLatest = !hasLatest || bytes[bytes.length - 2] === 1
-      const data = bytes.subarray(0, hasLatest ? -2 : -1)
-      const read = (part: Buffer): V => value.deserialize(part, topic)
-      const kind = flag % WITH_LATEST
-      if (kind === OLD) return { newValue: null, oldValue: read(data), isLatest }
-      if (kind === NEW) return { newValue: read(data), oldValue: null, isLatest }
-      const { value: length, end } = readVarint(data, 0)
-      return { newValue: read(data.subarray(end, end + length)), oldValue: read(data.subarray(end + length)), isLatest }
-    }
+    deserialize: (bytes, topic) => decodeChange(bytes, (part) => value.deserialize(part, topic)),
+    load: loadParts(value, (bytes) => {
+      const { newValue, oldValue } = decodeChange(bytes, (part) => part)
+      return [newValue, oldValue]
+    })
   }
+}
+
+function decodeChange<V>(bytes: Buffer, read: (part: Buffer) => V): Change<V> {
+  const flag = bytes[bytes.length - 1]
+  if (flag === undefined || flag >= 2 * WITH_LATEST)
+    throw new DecodeError(`a change of a table cannot end with ${flag}`)
+  const hasLatest = flag >= WITH_LATEST
+  const isLatest = !hasLatest || bytes[bytes.length - 2] === 1
+  const data = bytes.subarray(0, hasLatest ? -2 : -1)
+  const kind = flag % WITH_LATEST
+  if (kind === OLD) return { newValue: null, oldValue: read(data), isLatest }
+  if (kind === NEW) return { newValue: read(data), oldValue: null, isLatest }
+  const { value: length, end } = readVarint(data, 0)
+  return { newValue: read(data.subarray(end, end + length)), oldValue: read(data.subarray(end + length)), isLatest }
 }
 
 export function changeSerdeSource<V>(value: SerdeSource<V>): SerdeSource<Change<V>> {

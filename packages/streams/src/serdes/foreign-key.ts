@@ -1,6 +1,7 @@
 // The messages between the two subtopologies of a foreign-key join, in the format of Kafka Streams.
 import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
+import { loadParts } from './load-schemas.ts'
 import { derived, resolveSerde, type SerdeSource, toBytes } from './serde-source.ts'
 
 /** Determines how the foreign table's side handles a subscription, and when it responds. */
@@ -58,7 +59,9 @@ export function subscriptionSerde<K>(primaryKey: Serde<K>, pseudoTopic: () => st
 }
 
 export function responseSerde<V>(value: Serde<V>): Serde<SubscriptionResponse<V>> {
+  const valueStart = (bytes: Buffer): number => ((bytes[0] & NO_HASH) === 0 ? 1 + HASH_BYTES : 1)
   return {
+    load: loadParts(value, (bytes) => [bytes.subarray(valueStart(bytes))]),
     serialize({ hash, foreignValue }, topic) {
       const head = Buffer.from([hash === null ? NO_HASH : 0])
       return Buffer.concat([
@@ -68,7 +71,7 @@ export function responseSerde<V>(value: Serde<V>): Serde<SubscriptionResponse<V>
       ])
     },
     deserialize(bytes, topic) {
-      const start = (bytes[0] & NO_HASH) === 0 ? 1 + HASH_BYTES : 1
+      const start = valueStart(bytes)
       const foreignValue = bytes.length > start ? value.deserialize(bytes.subarray(start), topic) : null
       return { hash: start === 1 ? null : bytes.subarray(1, start), foreignValue, primaryPartition: null }
     }

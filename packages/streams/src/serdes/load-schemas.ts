@@ -22,6 +22,21 @@ export function loadSchemas(readers: Readers, topic: string, records: readonly B
     : loadAll(readers, topic, records)
 }
 
+/**
+ * The `load` of a format that embeds values. During a rolling deployment, another instance can write them with a schema
+ * that this instance has not seen.
+ */
+export function loadParts(
+  inner: Deserializer<unknown>,
+  split: (bytes: Buffer) => readonly (Buffer | null)[]
+): Deserializer<unknown>['load'] {
+  if (inner.load === undefined) return undefined
+  return (bytes, topic) => {
+    const pending = split(bytes).flatMap((part) => (part?.length ? (inner.load?.(part, topic, 'value') ?? []) : []))
+    return pending.length === 0 ? undefined : Promise.all(pending).then(() => undefined)
+  }
+}
+
 async function loadAll(readers: Readers, topic: string, records: readonly Bytes[]): Promise<void> {
   for (const record of records) {
     for (const part of ['key', 'value'] as const) {

@@ -3,17 +3,18 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { StreamsBuilder } from '../../src/index.ts'
 import type { OutgoingRecord } from '../../src/processor/record.ts'
+import { SentSubscriptions } from '../../src/serdes/sent-subscriptions.ts'
 import { text } from '../simulated.ts'
 import { TaskRun } from '../task-run.ts'
 
 /** A value of L begins with its foreign key, or with `-` for none. The joiner fails when both values have a `!`. */
-function start(kind: 'join' | 'leftJoin', { isVersioned = false } = {}) {
+function start(kind: 'join' | 'leftJoin', { isVersioned = false, map = (value: string) => value } = {}) {
   const builder = new StreamsBuilder()
   const table = (store: string) => builder.table(store, isVersioned ? { ...text, store, historyMs: 100 } : text)
   const foreignKeyOf = (_: unknown, value: unknown) => (String(value)[0] === '-' ? null : String(value)[0])
   const joiner = (left: unknown, right: unknown): string =>
     /!.*!/.test(`${left}${right}`) ? assert.fail() : `${left}+${right}`
-  const [left, right] = [table('L'), table('R')]
+  const [left, right] = [table('L').mapValues((_, value) => map(value)), table('R')]
   const joined = kind === 'join' ? left.join(right, foreignKeyOf, joiner) : left.leftJoin(right, foreignKeyOf, joiner)
   joined.toStream().to('out', text)
   const results: string[] = []
@@ -74,6 +75,21 @@ for (const kind of ['join', 'leftJoin'] as const) {
     assert.equal(await pipe('Rx=X2'), 'a=x!+X2 b=x+X2 c=x!+X2')
   })
 
+  test(`${kind}: a row that changes again before its response has one result`, async () => {
+    const { pipe } = start(kind)
+    assert.equal(await pipe('Rx=X La=x1 La=x2 La=x3'), 'a=x3+X')
+  })
+
+  test(`${kind}: a row whose bytes change without an update still follows its partner`, async () => {
+    let suffix = ''
+    const { pipe } = start(kind, { map: (value) => value + suffix })
+    await pipe('Rx=X La=x')
+    suffix = '2'
+    assert.equal(await pipe('Rx=X2'), 'a=x2+X2')
+    suffix = '3'
+    assert.equal(await pipe('Rx='), kind === 'join' ? 'a=null' : 'a=x3+null')
+  })
+
   test(`${kind}: late versions of either table change neither results nor subscriptions`, async () => {
     const { pipe } = start(kind, { isVersioned: true })
     await pipe('Rx=X Ry=Y La=x Lb=y')
@@ -88,4 +104,16 @@ test('a row that loses its partner is deleted, even when it changes again before
   assert.equal(await pipe('La=z1 La=z2'), 'a=null')
   assert.equal(await pipe('Lb=-1 Lb=-2'), 'b=null')
   assert.equal(await pipe('Rx=X2 Rz=Z'), 'a=z2+Z')
+})
+
+test('unstable hashes are detected even if a task resubscribes more rows than it can remember', () => {
+  const sent = new SentSubscriptions((row) => Buffer.from(String(row).padEnd(10_000)))
+  for (const round of [1, 2]) {
+    for (let row = 0; row < 500; row++) {
+      sent.onResponse(row)
+      sent.recordRenewal(row, Buffer.of(round))
+    }
+    assert.equal(sent.isLatest(1, Buffer.of(round)), false)
+    assert.equal(sent.hasUnstableHashes, round === 2)
+  }
 })
