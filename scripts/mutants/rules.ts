@@ -46,7 +46,7 @@ export const ruleMutants: readonly Mutant[] = [
     name: 'rules: a version whose state was deleted counts as a rollback',
     breaks: 'the upgrade check',
     file: 'packages/streams/src/upgrade/compare.ts',
-    edits: [['each !== current && deleted.length === 0', 'each !== current']],
+    edits: [['each !== current && lost.length === 0', 'each !== current']],
     killedBy: {
       file: 'packages/streams/test/upgrade/compare.test.ts',
       title: 'a version whose state was deleted does not count as a rollback'

@@ -83,6 +83,7 @@ export function joinByForeignKey(
     value: subscriptions
   }).ofDsl()
   setStoreTraits(store, { kind: 'foreign-key subscriptions' })
+  graph.topology.foreignKeyJoins.set(names.result, { subscriptions: names.store, foreign: foreign.name })
   const views = { primary: primary.operator.view(), foreign: foreign.operator.view() }
 
   const send = add(graph, primary.node, names.send, subscribe(join))

@@ -77,6 +77,7 @@ export function joinStreams<K, V, VOther, VOut>(
   setStoreTraits(unmatched, { kind: 'outer-join' })
   if (unmatched !== undefined) graph.topology.needingTransactions.add('a left or outer join of streams')
   const settings = { windows, joiner, outer, stores, unmatched }
+  if (unmatched !== undefined) graph.topology.outerJoins.set(unmatched.name, settings)
   graph.add(left.node, processorNode(names.leftWindow, storeForJoin(stores.left)))
   graph.add(right.node, processorNode(names.rightWindow, storeForJoin(stores.right)))
   const node = new GraphNode(

@@ -89,6 +89,7 @@ export class StreamsBuilder {
         const source = { name: sourceName, topics: names, key, value, offsetReset, timestampExtractor }
         topology.addSource(source as Parameters<typeof topology.addSource>[0])
         topology.addProcessor(name, operator, [sourceName])
+        topology.tableSources.add(name)
         for (const store of operator.stores()) {
           topology.addStore(store, [name])
           if (traits.usesSourceAsChangelog) topology.sourceChangelogs.set(store.withLoggingDisabled().name, topic)

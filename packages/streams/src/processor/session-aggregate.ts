@@ -28,6 +28,10 @@ export class SessionAggregate<K, V, VOut> implements TableOperator<Windowed<K>, 
     this.#options = options
   }
 
+  get emitsFinal(): boolean {
+    return this.#options.emitsFinal
+  }
+
   stores(): readonly StoreBuilder[] {
     return [this.#options.store]
   }

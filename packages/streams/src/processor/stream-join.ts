@@ -1,5 +1,6 @@
 // Stream-stream joins: each side stores its records as long as matches may arrive, and looks for matches in the other
 // side's store.
+import { assert } from '@odradek/base'
 import type { JoinWindows } from '../dsl/windows.ts'
 import { requireSynchronous } from '../errors.ts'
 import type { JoinSide, OuterJoinStore } from '../state/outer-join-store.ts'
@@ -87,6 +88,37 @@ export class StreamJoin {
       this.#times.set(task, time)
     }
     return time
+  }
+}
+
+/** Derives the records that still wait for a match from the window stores. Yields after each record. */
+export function* fillUnmatched(join: StreamJoinOptions, context: TaskContext): Generator<void> {
+  const { windows, outer, stores } = join
+  assert(join.unmatched !== undefined, 'only a join with a store of unmatched records is filled')
+  const unmatched = context.getStateStore<OuterJoinStore<unknown, unknown, unknown>>(join.unmatched.name)
+  const open = (side: JoinSide) => context.getStateStore<WindowStore<unknown, unknown>>(stores[side].name)
+  const sides = {
+    left: { own: open('left'), other: open('right'), beforeMs: windows.beforeMs, afterMs: windows.afterMs },
+    right: { own: open('right'), other: open('left'), beforeMs: windows.afterMs, afterMs: windows.beforeMs }
+  }
+  const isOpen = (side: JoinSide, time: number): boolean =>
+    time + sides[side].afterMs + windows.graceMs >= context.currentStreamTimeMs()
+  const isUnmatched = (side: JoinSide, key: unknown, time: number): boolean => {
+    const { own, other, beforeMs, afterMs } = sides[side]
+    const [match] = other.fetch(key, Math.max(0, time - beforeMs), Math.max(0, time + afterMs))
+    return match === undefined && !own.isExpired(time)
+  }
+
+  for (const { key, timestamp, side } of unmatched.all()) {
+    if (isOpen(side, timestamp) || !isUnmatched(side, key, timestamp)) unmatched.delete(key, timestamp, side)
+    yield
+  }
+  for (const side of ['left', 'right'] as const) {
+    for (const [{ key, window }, value] of outer[side] ? sides[side].own.all() : []) {
+      const timestamp = window.start
+      if (isOpen(side, timestamp) && isUnmatched(side, key, timestamp)) unmatched.add({ key, timestamp, side, value })
+      yield
+    }
   }
 }
 

@@ -94,7 +94,10 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
   }
 
   view(): TableView<K, VOut> {
-    if (this.#materialized !== undefined) return storeView(this.#materialized.name)
+    return this.#materialized === undefined ? this.computedView() : storeView(this.#materialized.name)
+  }
+
+  computedView(): TableView<K, VOut> {
     const { storeNames, open } = this.#parent.view()
     const mapped = (key: K, found: { value: V; timestamp: number } | undefined) => {
       const value = found === undefined ? null : this.#mapper(key, found.value)
@@ -195,7 +198,10 @@ export class TableTransform<K, V, VOut> implements TableOperator<K, VOut> {
   }
 
   view(): TableView<K, VOut> {
-    if (this.#materialized !== undefined) return storeView(this.#materialized.name)
+    return this.#materialized === undefined ? this.computedView() : storeView(this.#materialized.name)
+  }
+
+  computedView(): TableView<K, VOut> {
     const { storeNames, open } = this.#parent.view()
     return {
       storeNames,

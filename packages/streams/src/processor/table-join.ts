@@ -128,7 +128,11 @@ export class TableJoinMerge implements TableOperator {
   }
 
   view(): TableView<unknown, unknown> {
-    return this.#materialized === undefined ? this.#left.view() : storeView(this.#materialized.name)
+    return this.#materialized === undefined ? this.computedView() : storeView(this.#materialized.name)
+  }
+
+  computedView(): TableView<unknown, unknown> {
+    return this.#left.view()
   }
 
   sendOldValues(): boolean {

@@ -32,6 +32,8 @@ export interface TableOperator<K = unknown, V = unknown> {
   get(): Processor
   stores(): readonly StoreBuilder[]
   view(): TableView<K, V>
+  /** Computes the values from the parent tables, even if this table has a store. */
+  computedView?(): TableView<K, V>
   /**
    * Requests old values with each change. Returns false if the table would need a store for them and `force` is not
    * set.

@@ -22,6 +22,7 @@ import { noHeaders, Origin, type OutgoingRecord, type RawRecord, StreamRecord } 
 import { type QueueSource, RecordQueues } from './record-queues.ts'
 import type { NodeHost } from './running-nodes.ts'
 import { type RunningNodes, type RunningProcessor, runNodes } from './running-nodes.ts'
+import { StoreFills } from './store-fills.ts'
 import type { TaskId } from './task-id.ts'
 import type { TaskOptions } from './task-options.ts'
 import { TaskStores } from './task-stores.ts'
@@ -46,6 +47,7 @@ export class StreamTask implements NodeHost {
   readonly gates: Gates
   readonly queues: RecordQueues
   readonly written: WrittenSerdes
+  readonly fills: StoreFills = new StoreFills(this)
   /** True when a processor has requested a commit. */
   wantsCommit = false
   /** The stream time of the committed offsets, when the changelogs may be ahead of them (store-time.ts). */
@@ -130,6 +132,7 @@ export class StreamTask implements NodeHost {
   }
 
   get canProcess(): boolean {
+    if (this.fills.isActive) return !this.isBusy && !this.#isCancelled
     return this.queues.hasRecords && this.agenda.hasRoom && !this.#isCancelled
   }
 
@@ -140,6 +143,10 @@ export class StreamTask implements NodeHost {
   process(): boolean {
     const { agenda, origin, queues } = this
     if (!this.canProcess) return false
+    if (this.fills.isActive) {
+      this.#run(() => this.fills.step())
+      return false
+    }
 
     agenda.isRunning = true
     try {
@@ -172,7 +179,7 @@ export class StreamTask implements NodeHost {
 
   punctuateWallClock(): void {
     const nowMs = this.options.now()
-    if (this.nextWallClockMs > nowMs || this.#isCancelled) return
+    if (this.nextWallClockMs > nowMs || this.#isCancelled || this.fills.isActive) return
     this.#run(() => this.#punctuate(() => this.#punctuations.WALL_CLOCK_TIME.call(nowMs)))
   }
 
@@ -187,7 +194,7 @@ export class StreamTask implements NodeHost {
    */
   followWallClock(caughtUpAgoMs: () => number): void {
     const idleTime = this.#idleTime
-    if (idleTime === undefined || this.#isCancelled) return
+    if (idleTime === undefined || this.#isCancelled || this.fills.isActive) return
 
     const nowMs = this.options.now()
     const agoMs = caughtUpAgoMs()
@@ -277,6 +284,7 @@ export class StreamTask implements NodeHost {
     // An async processor may finish after its task was closed, and its records must not become part of the next
     // transaction.
     if (this.#isCancelled) return
+    if (sink !== undefined && this.fills.isMuted(record.topic)) return
     if (sink !== undefined) this.options.observer?.produced(sink, record)
     this.options.send(record)
   }

@@ -25,6 +25,10 @@ abstract class WindowAggregate<K, V, VOut> implements TableOperator<Windowed<K>,
 
   abstract get(): Processor
 
+  get emitsFinal(): boolean {
+    return this.options.emitsFinal
+  }
+
   stores(): readonly StoreBuilder[] {
     return [this.options.store]
   }

@@ -203,8 +203,8 @@ export class LocalState {
           .filter(([each]) => each === name)
           .map(([, store]) => ({
             partition: task.partition,
-            isActive: state === 'running',
-            isRestoring: state === 'restoring',
+            isActive: state === 'running' && !task.fills.isActive,
+            isRestoring: state === 'restoring' || task.fills.isActive,
             store,
             position: taskPosition(task)
           }))

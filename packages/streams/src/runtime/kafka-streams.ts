@@ -22,6 +22,7 @@ import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import { isThenable, requireSynchronous } from '../errors.ts'
 import { createThreadMetrics, ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { CustomMetrics } from '../processor/custom-metrics.ts'
+import type { StoreFill } from '../processor/store-fills.ts'
 import { qualifiedTopicName } from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import type { Processor } from '../processor/types.ts'
@@ -41,6 +42,7 @@ import { StreamThread, type ThreadHost } from '../thread/stream-thread.ts'
 import { reconcileUnloggedData, rejectEnabledLogging } from '../thread/unlogged-stores.ts'
 import { requireExplicitNames } from '../topology/explicit-names.ts'
 import type { Topology } from '../topology/topology.ts'
+import { isRefusal } from '../upgrade/problems.ts'
 import { UpgradeCheck } from '../upgrade/startup.ts'
 import { InternalTopics } from './internal-topics.ts'
 import { guardListeners } from './listeners.ts'
@@ -107,6 +109,7 @@ export class KafkaStreams implements AsyncDisposable {
   readonly #local: LocalState
   readonly #threads = new Set<StreamThread>()
   readonly #folder: StateFolder
+  readonly #fills: StoreFill[] = []
   readonly #started = new WeakSet<Processor>()
   /** Committed offsets of repartition topics since the last purge. */
   readonly #purgeable = new Map<string, OffsetToCommit>()
@@ -516,7 +519,9 @@ export class KafkaStreams implements AsyncDisposable {
       admin: this.#admin,
       plan: (current) => this.#internalTopics.plan(current)
     })
-    await this.#prepare(await upgrade.run(counts))
+    const checked = await upgrade.run(counts)
+    this.#fills.push(...checked.fills)
+    await this.#prepare(checked.counts)
 
     if (this.#closing !== undefined) return
     this.#opening = reconcileUnloggedData(host)
@@ -555,6 +560,7 @@ export class KafkaStreams implements AsyncDisposable {
       options: this.#options,
       processId: this.#processId,
       global: this.#global.task,
+      fills: this.#fills,
       started: this.#started,
       sources: new TaskSources(this.#topology.builder, this.#options.settings['application.id']),
       plannedTasks: () => this.#metadata.plan?.tasks ?? new Map(),
@@ -648,12 +654,9 @@ export class KafkaStreams implements AsyncDisposable {
   #fail(error: unknown): void {
     if (this.#error !== undefined || this.#closing !== undefined) return
     this.#error = error
-    this.#world.logger.log(
-      'ERROR',
-      'odradek.streams',
-      `The application ${this.#options.settings['application.id']} stops`,
-      error
-    )
+    const message = `The application ${this.#options.settings['application.id']} stops`
+    // `start()` rejects with a refusal, so a log entry would only repeat it.
+    if (!isRefusal(error) || this.#threads.size > 0) this.#world.logger.log('ERROR', 'odradek.streams', message, error)
     this.#setState('PENDING_ERROR')
     void this.close()
   }

@@ -100,6 +100,17 @@ export abstract class KeyValueBase<K, Raw, V> extends CachedStore<K, Raw, K, V> 
     this.changed({ key: text, before, after, headers })
   }
 
+  /** Internal: stores and logs a row without the cache, which would forward it. */
+  fill(key: K, value: V | undefined): void {
+    const text = this.keyText(key)
+    const before = this.#map.get(text)
+    const after = value === undefined ? null : this.encode(value)
+    if (after === null ? before === undefined : before?.equals(after)) return
+    const evicted = this.write(text, after)
+    if (evicted !== undefined) this.logChange(fromLatin1(evicted), null)
+    this.logChange(fromLatin1(text), after)
+  }
+
   /** Returns the existing value, which is kept; undefined when `value` was stored. */
   putIfAbsent(key: K, value: V): V | undefined {
     const known = this.get(key)

@@ -143,6 +143,14 @@ export class SuppressBuffer<K, V> implements StateStore {
     return { found: value === null ? undefined : { value, timestamp: -1 } }
   }
 
+  /** The keys that have a delayed change. */
+  *keys(): Generator<K> {
+    for (const [entry] of this.#map.entries({ from: INDEX })) {
+      const text = entry.slice(INDEX.length)
+      if (this.#find(text) !== undefined) yield this.#key.deserialize(fromLatin1(text), this.#context.changelogTopic)
+    }
+  }
+
   get hasUnloggedChanges(): boolean {
     return this.#dirty.size > 0 || this.#firstUnlogged !== undefined
   }

@@ -78,6 +78,14 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
     return this.#find(text, Number.MAX_SAFE_INTEGER)?.timestamp === timestamp ? 'latest' : 'older'
   }
 
+  /** Internal: makes a row the latest version, even if it is older than the history. */
+  fill(key: K, row: { readonly value: V; readonly timestamp: number } | undefined): void {
+    const latest = this.#find(toLatin1(this.keyBytes(key)), Number.MAX_SAFE_INTEGER)
+    if (row === undefined ? !latest?.value : latest?.value?.equals(this.valueBytes(row.value))) return
+    const { timestamp } = row ?? this.context.record()
+    this.put(key, row?.value ?? null, Math.max(timestamp, latest?.timestamp ?? 0, this.#begin))
+  }
+
   /** Deletes the key from `timestamp` on, and returns the version that was valid then. */
   delete(key: K, timestamp: number): VersionedRecord<V> | undefined {
     const known = this.get(key, timestamp)

@@ -481,10 +481,11 @@ export class StreamThread {
         if (skipsMarkers) task.queues.skipTo(topicPartition, await this.#consumer.position(topicPartition))
       }
 
+      task.fills.updateMarkers()
       // The metadata can change while the offset does not, when idle time has closed windows.
       for (const { partitionTime, ...position } of task.progress()) {
         const isCommitted = this.#committed.get(partitionKey(position.topic, position.partition)) === position.offset
-        if (isCommitted && !hasRecords) continue
+        if (isCommitted && !hasRecords && !task.fills.hasUncommittedWork) continue
         offsets.push({ ...position, metadata: encodeOffsetMetadata({ partitionTime, processors: task.metadata }) })
       }
     }

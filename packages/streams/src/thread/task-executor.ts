@@ -136,6 +136,8 @@ export class TaskExecutor {
   #canProcess(slot: TaskSlot): boolean {
     const { settings, consumer, metrics } = this.#parts
     const { task } = slot
+    // Like restoration, a fill needs no input and continues while the application is paused.
+    if (task.fills.isActive) return task.canProcess
     if (this.isPaused || !task.canProcess) return false
     const idleMs = settings['max.task.idle.ms']
     if (idleMs < 0) return true

@@ -8,6 +8,7 @@ import { TaskMetrics } from '../metrics/task-metrics.ts'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { GlobalTask } from '../processor/global-task.ts'
 import type { OutgoingRecord } from '../processor/record.ts'
+import type { StoreFill } from '../processor/store-fills.ts'
 import { connectedStores, qualifiedTopicName, StreamTask, sourceFor } from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import { hasChangelog, storeChangelogTopic } from '../processor/task-stores.ts'
@@ -45,6 +46,7 @@ export interface TasksHost extends ChangelogHost {
   readonly folder: StateFolder
   readonly global: GlobalTask
   readonly started: WeakSet<Processor>
+  readonly fills?: readonly StoreFill[]
 }
 
 export interface TasksEvents extends StandbyEvents {
@@ -111,7 +113,7 @@ export class ThreadTasks {
   }
 
   get isRestoring(): boolean {
-    return [...this.#slots.values()].some(({ state }) => state === 'restoring')
+    return [...this.#slots.values()].some(({ state, task }) => state === 'restoring' || task.fills.isActive)
   }
 
   at(topic: string, partition: number): TaskSlot | undefined {
@@ -266,6 +268,7 @@ export class ThreadTasks {
       assert(!slot.writer.isBusy && slot.stagedPositions.size === 0, 'a task starts after its bulk loads')
       slot.storage.commit(slot.positions)
       slot.task.start()
+      this.#planFills(slot, committed)
       slot.state = 'running'
       this.#events.onRestored(slot)
     }
@@ -286,6 +289,19 @@ export class ThreadTasks {
       }
     })
     this.#restoreNext()
+  }
+
+  #planFills(slot: TaskSlot, committed: CommittedOffsets): void {
+    const { fills = [], world } = this.#host
+    slot.task.fills.plan({
+      stores: fills,
+      hasLostMarkers: committedTime(slot.partitions, committed) === Number.POSITIVE_INFINITY,
+      onFilled: () => this.#events.onRestored(slot),
+      onGap(store) {
+        const message = `The offsets of task ${slot.task.id} changed while the store ${store} was not in use. If a version without that store processed records, rebuild it with kafka-streams-application-reset.`
+        world.logger.log('WARN', 'odradek.streams', message)
+      }
+    })
   }
 
   #restoreNext(): void {
@@ -345,6 +361,7 @@ export class ThreadTasks {
     const isDue = !isRoutine || world.clock.monotonicMs() >= this.#nextWriteMs
     if (isDue) this.#nextWriteMs = world.clock.monotonicMs() + WRITE_MS
     for (const { task, storage, positions } of slots) {
+      task.fills.hasUncommittedWork = false
       const offsets = new Map([...task.progress()].map(({ topic, offset }) => [topic, offset]))
       for (const [name, before] of positions) {
         const topic = storeChangelogTopic(topology, options.settings['application.id'], name)

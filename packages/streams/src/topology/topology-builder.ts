@@ -3,6 +3,7 @@
 // subtopology has tasks.
 import type { Deserializer, Serializer } from '@odradek/client'
 import { topologyInvalid } from '../errors.ts'
+import type { StreamJoinOptions } from '../processor/stream-join.ts'
 import type {
   ProcessorSupplier,
   StreamPartitioner,
@@ -69,6 +70,12 @@ export class TopologyBuilder {
   readonly sourceChangelogs = new Map<string, string>()
   /** Stores whose changelog is named after an earlier name of the store. */
   readonly previousStoreNames = new Map<string, string>()
+  /** The nodes that read a topic as a table. */
+  readonly tableSources = new Set<string>()
+  /** By the node of its result: the subscription store of a join, and the node of its foreign table. */
+  readonly foreignKeyJoins = new Map<string, { readonly subscriptions: string; readonly foreign: string }>()
+  /** Left and outer joins of streams, by their store of unmatched records. */
+  readonly outerJoins = new Map<string, StreamJoinOptions>()
   readonly globalTopics = new Set<string>()
   /**
    * The kinds of operators that can lose a result without transactions, if a crash leaves their changelog ahead of

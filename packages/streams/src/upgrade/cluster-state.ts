@@ -3,6 +3,7 @@ import { type Admin, type Kafka, KafkaError, partitionKey, type TopicPartition }
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { ReadOptions } from '../runtime/options.ts'
+import { decodeOffsetMetadata } from '../thread/offset-metadata.ts'
 import { type Activity, type ClusterFacts, RETENTION_CONFIGS } from './compare.ts'
 
 /** One compacted partition with one key. The reset tool (cli/src/groups/internal-topics.ts) also reads it. */
@@ -108,10 +109,20 @@ export class ClusterState {
       if (await isEmpty(topic, partitions).catch(() => false)) empty.add(topic)
     }
 
-    const consumed = [...(offsets?.values() ?? [])].flatMap((each) =>
-      each !== null && each.offset > 0 ? [each.topic] : []
-    )
-    return { isRunning, empty, consumed: new Set(consumed) }
+    const consumed = [...(offsets?.values() ?? [])].flatMap((each) => (each !== null && each.offset > 0 ? [each] : []))
+    const markers = new Map<string, Map<string, boolean>>()
+    for (const { topic, offset, metadata } of consumed) {
+      const matches = markers.get(topic) ?? new Map<string, boolean>()
+      for (const [name, value] of decodeOffsetMetadata(metadata).processors)
+        matches.set(name, value === offset && matches.get(name) !== false)
+      markers.set(topic, matches)
+    }
+    return {
+      isRunning,
+      empty,
+      consumed: new Set(markers.keys()),
+      markers: new Map([...this.withinApplication(markers), ...markers])
+    }
   }
 
   /** The previous version may use either group protocol. */

@@ -5,19 +5,16 @@
 // format in which it was written, or recorded as dormant.
 import type { InternalTopicPlan } from '../assignment/topics-plan.ts'
 import { findConflicts, findRenumbered } from './conflicts.ts'
-import { fingerprint, type StateDescription, type StoredDescription } from './description.ts'
+import { type Progress, planDerivedStores } from './derived-stores.ts'
+import { type StateDescription, type StoredDescription, topologyFingerprint } from './description.ts'
 import { type Conflict, conflictId, toProblem, type UpgradeProblem } from './problems.ts'
 
 export const RETENTION_CONFIGS = ['retention.ms', 'min.compaction.lag.ms'] as const
 const HISTORY_MAX = 10
 
-export interface Activity {
+export interface Activity extends Progress {
   /** True if the group has members, which can write to any internal topic at any time. */
   readonly isRunning: boolean
-  /** Changelogs without records, and repartition topics without unprocessed records. */
-  readonly empty: ReadonlySet<string>
-  /** The topics, by their full names, in which the group has committed progress. */
-  readonly consumed: ReadonlySet<string>
 }
 
 export interface ClusterFacts {
@@ -37,6 +34,8 @@ export type Adjustment =
 
 export interface Comparison {
   readonly problems: readonly UpgradeProblem[]
+  /** The topics of new and returning tables. The result for them depends on `activity`. */
+  readonly added: readonly string[]
   /** The other fields apply only if there are no problems. */
   readonly adjustments: readonly Adjustment[]
   /** Topics that may hold state, and that this version is the first to leave unused. */
@@ -64,23 +63,40 @@ export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
     keep = []
   } = Object.groupBy(conflicts, (conflict) => classifyConflict(conflict, upgrade, facts))
 
-  const dropped = new Set(
-    [...recreate, ...loses.filter((each) => accepted.includes(conflictId(each)))].map(({ topic }) => topic)
+  const { partitions, planned, activity } = facts
+  const acceptedLosses = loses.filter((each) => accepted.includes(conflictId(each)))
+  const givenUp = new Set([...recreate, ...acceptedLosses].map(({ topic }) => topic))
+  const derived = planDerivedStores({ ...upgrade, partitions, progress: activity, losses: loses, dropped: givenUp })
+
+  // Running instances still use the topics of a removed store, so those are deleted by a later startup.
+  const removals = acceptedLosses.filter(({ kind }) => kind === 'store-removed' || kind === 'repartition-removed')
+  const removed = [...(previous?.discarded ?? []), ...removals.map(({ topic }) => topic)].filter(
+    (topic) => partitions.has(topic) && !planned.has(topic)
   )
-  const deleted = [...dropped].filter((topic) => facts.partitions.has(topic))
-  const open = loses.filter(({ topic }) => !dropped.has(topic))
+  const discarded = activity?.isRunning ? [...new Set(removed)] : []
+
+  const dropped = new Set([...givenUp, ...derived.dropped, ...removed])
+  const deleted = [...dropped].filter((topic) => partitions.has(topic) && !discarded.includes(topic))
+  const open = [...loses.filter(({ topic }) => !givenUp.has(topic)), ...derived.conflicts]
   if (facts.activity?.isRunning) open.push(...deleted.map((topic): Conflict => ({ kind: 'instances-running', topic })))
 
-  const kept = keep.map(({ topic }) => topic)
+  const kept = [...keep.map(({ topic }) => topic), ...discarded].filter((topic) => !deleted.includes(topic))
   const unused = previous ? kept.filter((topic) => !isDormant(previous, topic)) : unexplainedChangelogs(facts)
   return {
     problems: open.map((conflict) => toProblem(conflict, open)),
+    added: derived.added,
     adjustments: [
       ...deleted.map((topic): Adjustment => ({ kind: 'delete-topic', topic })),
       ...retentionAdjustments(upgrade, facts).filter(({ topic }) => !dropped.has(topic))
     ],
     unused: unused.filter((topic) => !dropped.has(topic)),
-    description: nextDescription(upgrade, facts, { kept, deleted })
+    description: nextDescription(upgrade, facts, {
+      kept,
+      deleted,
+      discarded,
+      lost: deleted.filter((topic) => givenUp.has(topic) || removed.includes(topic)),
+      fillIds: derived.fillIds
+    })
   }
 }
 
@@ -103,7 +119,7 @@ function classifyConflict(
   }
 
   // A rollback, or an old instance that restarts during a rolling deployment, leaves newer state in place.
-  const hasRunBefore = previous?.history?.includes(fingerprint(next)) === true
+  const hasRunBefore = previous?.history?.includes(topologyFingerprint(next)) === true
   if (kind === 'store-removed' && !facts.planned.has(topic) && (hasRunBefore || isDormant(previous, topic)))
     return 'keep'
   if (kind === 'repartition-removed' && hasRunBefore && activity?.isRunning) return 'keep'
@@ -156,19 +172,25 @@ function toDurationMs(config: number): number {
   return config < 0 ? Number.POSITIVE_INFINITY : config
 }
 
+interface Outcome extends Record<'kept' | 'deleted' | 'discarded' | 'lost', readonly string[]> {
+  readonly fillIds: ReadonlyMap<string, string>
+}
+
 function nextDescription(
   { previous, next }: Upgrade,
   { planned, partitions }: ClusterFacts,
-  { kept, deleted }: { kept: readonly string[]; deleted: readonly string[] }
+  { kept, deleted, discarded, lost, fillIds }: Outcome
 ): StoredDescription {
   const { stores = [], dormant = [], history = [], topics = {} } = previous ?? {}
-  const current = fingerprint(next)
+  const current = topologyFingerprint(next)
   const remaining = Object.entries(topics).filter(([topic]) => partitions.has(topic) && !deleted.includes(topic))
   return {
     ...next,
+    stores: next.stores.map((store) => ({ ...store, fillId: fillIds.get(store.changelog) })),
+    discarded,
     dormant: [...stores, ...dormant].filter(({ changelog }) => kept.includes(changelog)),
-    // Earlier versions cannot return to state that was deleted.
-    history: [...history.filter((each) => each !== current && deleted.length === 0), current].slice(-HISTORY_MAX),
+    // Earlier versions cannot return to state that was deleted, unless it is rebuilt.
+    history: [...history.filter((each) => each !== current && lost.length === 0), current].slice(-HISTORY_MAX),
     topics: Object.fromEntries([...remaining, ...[...planned].map(([topic, plan]) => [topic, plan.partitions])])
   }
 }

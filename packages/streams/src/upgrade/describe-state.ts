@@ -1,6 +1,6 @@
 // Describes the state that a topology keeps in Kafka. Global stores and stores without a changelog keep none there.
 
-import { assert, compareText } from '@odradek/base'
+import { compareText } from '@odradek/base'
 import { topologyInvalid } from '../errors.ts'
 import { noHeaders } from '../processor/record.ts'
 import { connectedStores } from '../processor/task.ts'
@@ -11,15 +11,17 @@ import type { StoreBuilder } from '../state/state-store.ts'
 import { MemoryStorage } from '../state/task-storage.ts'
 import { partitioningSerde } from '../topology/key-placement.ts'
 import { storeTraits } from '../topology/store-traits.ts'
+import { TableLineage } from '../topology/table-lineage.ts'
 import type { SourceNode, TopologyBuilder, TopologyNode } from '../topology/topology-builder.ts'
-import { DESCRIPTION_VERSION, type StateDescription, type StoreDescription } from './description.ts'
+import { DESCRIPTION_VERSION, type Feed, type StateDescription, type StoreDescription } from './description.ts'
 
 export function describeTopologyState(topology: TopologyBuilder, serdes: DefaultSerdes): StateDescription {
   const nodes = [...topology.nodes.values()]
   const graph = new FlowGraph(topology)
+  const lineage = new TableLineage(topology)
   const stores = [...connectedStores(topology, nodes)]
     .filter(({ name }) => hasChangelog(topology, name))
-    .map((store) => describeStore(store, { topology, graph, serdes }))
+    .map((store) => describeStore(store, { topology, graph, lineage, serdes }))
   const repartitions = nodes
     .filter((node) => node.kind === 'source')
     .filter((source) => graph.isRepartition(source))
@@ -31,22 +33,26 @@ export function describeTopologyState(topology: TopologyBuilder, serdes: Default
   }
 
   repartitions.sort((a, b) => compareText(a.name, b.name))
+  const describeFeed = (store: string): Feed => {
+    const { method, node, topic } = lineage.derivation(store)
+    const from = lineage.ancestors(store).map((name) => changelogName(topology, name))
+    return { from: from.sort(), method, via: topic, inputs: lineage.inputTopics(node) }
+  }
+  const feeds = Object.fromEntries(stores.map(({ name, changelog }) => [changelog, describeFeed(name)]))
   // The round trip removes undefined properties, so that the result equals a saved copy.
-  return JSON.parse(JSON.stringify({ version: DESCRIPTION_VERSION, stores, repartitions }))
+  return JSON.parse(JSON.stringify({ version: DESCRIPTION_VERSION, stores, repartitions, feeds }))
 }
 
 interface Context {
   readonly topology: TopologyBuilder
   readonly graph: FlowGraph
+  readonly lineage: TableLineage
   readonly serdes: DefaultSerdes
 }
 
-function describeStore(store: StoreBuilder, { topology, graph, serdes }: Context): StoreDescription {
+function describeStore(store: StoreBuilder, { topology, graph, lineage, serdes }: Context): StoreDescription {
   const { name } = store
-  // In the DSL, the first processor of a store writes it. Later ones, such as joins, only read it.
-  const writer = [...topology.nodes.values()].find((node) => node.kind === 'processor' && node.stores.has(name))
-  assert(writer !== undefined, 'a connected store has a processor')
-
+  const writer = lineage.writer(name)
   const nearest = graph.nearestSources(writer)
   const inputs = graph.inputs(writer)
   const traits = storeTraits(store)

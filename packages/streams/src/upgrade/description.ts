@@ -3,6 +3,7 @@
 // that older readers would misunderstand needs a new `version`.
 import { murmur2 } from '@odradek/base'
 import type { SerdeFormats } from '../serdes/serde-format.ts'
+import type { FillMethod } from '../topology/table-lineage.ts'
 
 export const DESCRIPTION_VERSION = 1
 
@@ -25,6 +26,18 @@ export interface StoreDescription extends SerdeFormats {
   /** The input topics upstream of the store, and the output topics downstream. */
   readonly sources: readonly string[]
   readonly sinks: readonly string[]
+  /** Only in a stored description: identifies the latest request to fill the store. */
+  readonly fillId?: string
+}
+
+export interface Feed {
+  /** The changelogs of all stores that the store is derived from. */
+  readonly from: readonly string[]
+  readonly method: FillMethod
+  /** The internal topic through which it is filled. */
+  readonly via?: string
+  /** The topics that reach the node at which it is filled. */
+  readonly inputs: readonly string[]
 }
 
 export interface RepartitionDescription extends SerdeFormats {
@@ -38,12 +51,16 @@ export interface StateDescription {
   /** In the order of their operators, which distinguishes stores that are otherwise alike. */
   readonly stores: readonly StoreDescription[]
   readonly repartitions: readonly RepartitionDescription[]
+  /** What feeds each store, by changelog. Release 0.6 did not record it. */
+  readonly feeds?: Readonly<Record<string, Feed>>
 }
 
 /** The description of the topology that started last, with what is remembered of earlier ones. */
 export interface StoredDescription extends StateDescription {
   /** Stores that a rollback left unused. */
   readonly dormant?: readonly StoreDescription[]
+  /** Topics whose removal was accepted while instances were running. They are deleted once the group is empty. */
+  readonly discarded?: readonly string[]
   /** The fingerprints of recent descriptions, oldest first. */
   readonly history?: readonly string[]
   /** The partition count of every internal topic that the application owns, by name. The reset tool reads this. */
@@ -52,6 +69,19 @@ export interface StoredDescription extends StateDescription {
 
 export function fingerprint(value: unknown): string {
   return (murmur2(Buffer.from(JSON.stringify(value))) >>> 0).toString(16).padStart(8, '0')
+}
+
+/** Covers only the fields that release 0.6 knows, so that both releases recognize each other's history. */
+export function topologyFingerprint({ version, stores, repartitions }: StateDescription): string {
+  return fingerprint({ version, stores, repartitions })
+}
+
+/** No store name starts with it, so markers cannot collide with other offset metadata. */
+export const FILL_MARKER_PREFIX = '#fill'
+
+/** The key in the offset metadata for the offset of `topic` up to which a filled store was maintained. */
+export function fillMarker(fillId: string, topic: string): string {
+  return FILL_MARKER_PREFIX + fingerprint([fillId, topic])
 }
 
 /** Undefined for another version, and for anything that is not a description. */

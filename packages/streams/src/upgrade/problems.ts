@@ -14,6 +14,12 @@ export type Conflict = { readonly topic: string } & (
   | { readonly kind: 'store-removed'; readonly store: string }
   | { readonly kind: 'store-changed'; readonly store: string; readonly changes: readonly FormatChange[] }
   | { readonly kind: 'changelog-replaced'; readonly store: string; readonly restoredFrom: string }
+  | {
+      readonly kind: 'store-incomplete'
+      readonly store: string
+      readonly sources: readonly string[]
+      readonly cause: 'input-consumed' | 'shared-topic' | 'stateful-transformer'
+    }
   | { readonly kind: 'partitions-changed'; readonly from: number; readonly to: number }
   | { readonly kind: 'repartition-removed' }
   | { readonly kind: 'repartition-changed'; readonly changes: readonly FormatChange[] }
@@ -36,14 +42,32 @@ export function toProblem(conflict: Conflict, all: readonly Conflict[] = [confli
   const message = explainConflict(conflict, all)
   if (conflict.kind === 'instances-running') return { ...conflict, message }
   const id = conflictId(conflict)
-  return { ...conflict, id, message: `${message} To delete this data instead, add '${id}' to acceptStateLoss.` }
+  return {
+    ...conflict,
+    id,
+    message: `${message} To ${describeLoss(conflict)} instead, add '${id}' to acceptStateLoss.`
+  }
 }
 
-export function topologyIncompatible(applicationId: string, problems: readonly UpgradeProblem[]): OdradekError {
+function describeLoss(conflict: Conflict): string {
+  if (conflict.kind !== 'store-incomplete') return 'delete this data'
+  return conflict.cause === 'shared-topic' ? 'rebuild all aggregations of that groupBy' : 'start without those rows'
+}
+
+export function isRefusal(error: unknown): boolean {
+  return error instanceof OdradekError && error.reason === 'TOPOLOGY_INCOMPATIBLE'
+}
+
+export function topologyIncompatible(
+  applicationId: string,
+  problems: readonly UpgradeProblem[],
+  inputs: readonly string[] = []
+): OdradekError {
+  const reset = `\nTo delete all state and reprocess the input, for example in development, stop all instances and run this with your --bootstrap-server: kafka-streams-application-reset --application-id ${applicationId} --input-topics ${inputs.join(',')}`
   const list = problems.map(({ message }) => `\n- ${message}`).join('')
   return new OdradekError(
     'TOPOLOGY_INVALID',
-    `The topology is incompatible with the state of ${applicationId}:${list}`,
+    `The topology is incompatible with the state of ${applicationId}:${list}${inputs.length === 0 ? '' : reset}`,
     {
       reason: 'TOPOLOGY_INCOMPATIBLE',
       details: { problems }
@@ -52,6 +76,14 @@ export function topologyIncompatible(applicationId: string, problems: readonly U
 }
 
 const DRAIN = 'let the previous version process all its input, and stop all its instances before you start this one'
+const FILL_FIXES = {
+  'input-consumed':
+    "To restore them from that topic, give its table() a store option, and call build({ topologyOptimization: 'reuse.ktable.source.topics' }).",
+  'shared-topic':
+    'It shares a repartition topic with an existing aggregation. To fill it, give it its own groupBy with a different name.',
+  'stateful-transformer':
+    'Filling it would repeat the calls of a transformValues that uses other stores. Remove the new store, or reset the application.'
+}
 const LABELS = {
   kind: 'type',
   key: 'key serde',
@@ -72,6 +104,8 @@ function explainConflict(conflict: Conflict, all: readonly Conflict[]): string {
       return `The store ${conflict.store} would misread its state: ${listChanges(conflict.changes)}. To keep the state, ${listFixes(conflict.changes)}.`
     case 'changelog-replaced':
       return `The store ${conflict.store} was restored from ${conflict.restoredFrom}, and a changelog of its own would lack those records. Build the topology with the optimization reuse.ktable.source.topics, as before.`
+    case 'store-incomplete':
+      return `The new store ${conflict.store} would lack the rows that were already read from ${conflict.sources.join(', ')}. ${FILL_FIXES[conflict.cause]}`
     case 'partitions-changed':
       return `The internal topic ${topic} has ${conflict.from} partitions and needs ${conflict.to}. To keep the state, pass each input of the stateful operator through repartition({ name, partitions: ${conflict.from} }). For a table, use stream(…).repartition(…).toTable({ store }).`
     case 'repartition-removed':

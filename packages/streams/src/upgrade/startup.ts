@@ -7,6 +7,8 @@
 import { assert, errorText, type Uuid, ZERO_UUID } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
+import type { StoreFill } from '../processor/store-fills.ts'
+import { sourceFor } from '../processor/task.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { type ClusterHost, ClusterState, DESCRIPTION_TOPIC } from './cluster-state.ts'
 import { type Activity, type Adjustment, type Comparison, compare } from './compare.ts'
@@ -34,6 +36,13 @@ interface Assessment extends Comparison, Previous {
 
 const ALREADY_DELETED = ['UNKNOWN_TOPIC_ID', 'UNKNOWN_TOPIC_OR_PARTITION']
 
+function listFills({ previous, description }: Assessment): StoreFill[] {
+  const known = [...(previous?.stores ?? []), ...(previous?.dormant ?? [])].map(({ fillId }) => fillId)
+  return description.stores.flatMap(({ name, fillId }) =>
+    fillId === undefined ? [] : { store: name, id: fillId, isNew: !known.includes(fillId) }
+  )
+}
+
 export class UpgradeCheck {
   readonly #host: UpgradeHost
   readonly #cluster: ClusterState
@@ -46,20 +55,21 @@ export class UpgradeCheck {
   }
 
   /** Takes and returns the partition counts of all topics. Rejects with the reason TOPOLOGY_INCOMPATIBLE. */
-  async run(counts: ReadonlyMap<string, number>): Promise<ReadonlyMap<string, number>> {
+  async run(counts: ReadonlyMap<string, number>): Promise<{ counts: ReadonlyMap<string, number>; fills: StoreFill[] }> {
     const cluster = this.#cluster
     const isStateless = this.#next.stores.length + this.#next.repartitions.length === 0
-    if (isStateless && !counts.has(cluster.fullName(DESCRIPTION_TOPIC))) return counts
+    if (isStateless && !counts.has(cluster.fullName(DESCRIPTION_TOPIC))) return { counts, fills: [] }
 
     // The group and the contents of topics are inspected only if the outcome depends on them.
     let result = await this.#assess(counts, undefined)
     const deletions = result.adjustments.filter(({ kind }) => kind === 'delete-topic')
-    const atRisk = [...[...result.problems, ...deletions].map(({ topic }) => topic), ...result.unused]
+    const atRisk = [...[...result.problems, ...deletions].map(({ topic }) => topic), ...result.unused, ...result.added]
     if (atRisk.length > 0) {
       const topics = [...cluster.withinApplication(result.counts)].filter(([topic]) => atRisk.includes(topic))
       result = await this.#assess(result.counts, await cluster.readActivity(new Map(topics)))
     }
-    if (result.problems.length > 0) throw topologyIncompatible(cluster.applicationId, result.problems)
+    if (result.problems.length > 0)
+      throw topologyIncompatible(cluster.applicationId, result.problems, this.#inputs(counts))
 
     for (const adjustment of result.adjustments) {
       if (adjustment.kind === 'delete-topic') await this.#deleteTopic(adjustment.topic, result)
@@ -67,7 +77,12 @@ export class UpgradeCheck {
     }
     await this.#store(result)
     this.#warnOfUnused(result)
-    return result.counts
+    return { counts: result.counts, fills: listFills(result) }
+  }
+
+  #inputs(counts: ReadonlyMap<string, number>): string[] {
+    const { nodes, globalTopics } = this.#host.topology
+    return [...counts.keys()].filter((topic) => !globalTopics.has(topic) && sourceFor(nodes.values(), topic, String))
   }
 
   async #assess(known: ReadonlyMap<string, number>, activity: Activity | undefined): Promise<Assessment> {
