@@ -449,13 +449,27 @@ class ShimProducer {
           for (const runner of this.#base.runners) runner.onCommitted(...sent)
         }
       }),
-      abort: ending(() => {
+      abort: ending(async () => {
         sends.isEnded = true
-        return native.abortTransaction()
+        try {
+          await native.abortTransaction()
+        } catch (error) {
+          // Repeating a denied abort cannot succeed. Initializing again ends the transaction instead.
+          if (isActive() && isDenial(toKafkaJSError(error))) {
+            this.#transaction = undefined
+            this.#initialized = undefined
+          }
+          throw error
+        }
       }),
       isActive
     }
   }
+}
+
+function isDenial(error: Error): boolean {
+  const code = error instanceof KafkaJSProtocolError ? error.code : undefined
+  return code === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED || code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
 }
 
 function checkBatch(topicMessages: readonly TopicMessages[], acks: number, idempotent: boolean): void {

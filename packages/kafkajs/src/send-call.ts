@@ -13,6 +13,8 @@ export const REQUEST_BYTES_MAX = 64 * 1024 * 1024
 const DEFAULT_LIMIT_BYTES = 1024 * 1024 + 12
 /** Batches of this size are assumed to fit every topic. */
 const SMALL_BYTES = 256
+/** Smaller messages share batches with other calls, even if the limit is unknown. */
+const LARGE_BYTES = 16 * 1024
 const LOOKUP_TIMEOUT_MS = 2000
 
 export interface TopicRecords {
@@ -87,10 +89,12 @@ export class SizeLimits {
     return [...topics].map(async (topic) => call.checkSizes(topic, await this.#load(topic, admin)))
   }
 
-  /** Where the limit is unknown and a message is probably too large, lets the broker judge the partition's messages together. */
+  /** Where the limit is unknown and a message may be too large, lets the broker judge the partition's messages together. */
   markIndivisible(call: SendCall): void {
     for (const part of call.parts) {
-      const isSuspect = part.largestBytes + RECORD_BATCH_OVERHEAD > DEFAULT_LIMIT_BYTES
+      const roomBytes = DEFAULT_LIMIT_BYTES - RECORD_BATCH_OVERHEAD
+      const needsSplit = part.largestBytes <= roomBytes && part.sizeMax > roomBytes
+      const isSuspect = part.count > 1 && part.largestBytes > LARGE_BYTES && !needsSplit
       part.isIndivisible =
         isSuspect && part.sizeMax < REQUEST_BYTES_MAX && this.#known.get(part.topic)?.bytes === Infinity
     }
