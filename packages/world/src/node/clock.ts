@@ -13,11 +13,42 @@ export const nodeClock: Clock = {
   monotonicMs: () => performance.now()
 }
 
+/** The fake clock of Jest or Vitest, if it advances automatically. */
+function advancingFake(): object | undefined {
+  const clock: { attachedInterval?: unknown; tickMode?: { mode: string } } | undefined = Reflect.get(
+    setTimeout,
+    'clock'
+  )
+  const advances = clock?.tickMode ? clock.tickMode.mode === 'interval' : clock?.attachedInterval
+  return advances ? clock : undefined
+}
+
+/** Reads an advancing fake clock if there is one, and otherwise the real one. Stays continuous when that changes. */
+function createRunningTime(): () => number {
+  let source: object | undefined
+  let offsetMs = 0
+  let aheadMs = 0
+  return () => {
+    const fake = advancingFake()
+    const realMs = realMonotonicMs()
+    if (fake !== undefined) {
+      const fakeMs = performance.now()
+      if (fake !== source) offsetMs = realMs + aheadMs - fakeMs
+      source = fake
+      aheadMs = fakeMs + offsetMs - realMs
+      return fakeMs + offsetMs
+    }
+    source = undefined
+    return realMs + aheadMs
+  }
+}
+
 /**
- * Durations ignore a test's fake timers. The date follows a fake `Date`, because the test's clients take their
+ * Durations ignore a test's fake timers, unless they advance automatically.
+ * The date follows a fake `Date`, because the test's clients take their
  * timestamps from it, and a broker with a different date would reject or expire their records.
  */
-export const realClock: Clock = { now: nodeClock.now, monotonicMs: realMonotonicMs }
+export const realClock: Clock = { now: nodeClock.now, monotonicMs: createRunningTime() }
 
 interface TimeSource {
   readonly clock: Clock
@@ -27,6 +58,23 @@ interface TimeSource {
 function globalTimeout(callback: () => void, delayMs: number): Timeout {
   const timeout = setTimeout(callback, delayMs)
   return { cancel: () => clearTimeout(timeout), unref: () => timeout.unref() }
+}
+
+/** An advancing fake timer can fire first. The real one remains for when the test removes the fakes. */
+function runningTimeout(callback: () => void, delayMs: number): Timeout {
+  if (advancingFake() === undefined) return realTimeout(callback, delayMs)
+  const clearFake = clearTimeout
+  const cancel = (): void => {
+    clearFake(fake)
+    real.cancel()
+  }
+  const fire = (): void => {
+    cancel()
+    callback()
+  }
+  const fake = setTimeout(fire, delayMs)
+  const real = realTimeout(fire, delayMs)
+  return { cancel, unref: real.unref }
 }
 
 // Node's timers count whole milliseconds of the event loop's clock. They can fire slightly early, and fire immediately
@@ -99,7 +147,7 @@ function createTimers(source: TimeSource): Timers {
 
 /** These follow a test's fake timers, as the rest of the application does. */
 export const nodeTimers: Timers = createTimers({ clock: nodeClock, startTimeout: globalTimeout })
-export const realTimers: Timers = createTimers({ clock: realClock, startTimeout: realTimeout })
+export const realTimers: Timers = createTimers({ clock: realClock, startTimeout: runningTimeout })
 
 /** Shared by all nodes of the process, because it has one event loop. */
 export const nodeScheduler = new LaneScheduler(nodeClock, realTimers)
