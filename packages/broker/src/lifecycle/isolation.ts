@@ -184,7 +184,9 @@ export class Isolation {
       hearsFollower: this.#silenceMs.keys().some((id) => !this.#isSilent(id)),
       leadsBlockedPartition: () => blocked().length > 0
     })
-    if (isRedirecting) for (const partition of blocked()) partition.redirectWaitingWrites()
+    if (isRedirecting) {
+      for (const partition of blocked()) partition.redirectWaitingWrites()
+    }
     if (isRedirecting === this.#isRedirecting) return
     this.#isRedirecting = isRedirecting
     this.#consumers.clear()

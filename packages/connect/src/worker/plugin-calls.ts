@@ -2,7 +2,7 @@
 // which provides the warning, the metric and the health check. No call has a time limit.
 
 import type { Consumer, Producer } from '@odradek/client'
-import { type Work, type WorkTracker, workTracker } from '@odradek/client/health'
+import { findSupervision, type Work, type WorkTracker } from '@odradek/client/health'
 import type { World } from '@odradek/world'
 import { type TaskId, taskName } from './task.ts'
 
@@ -14,14 +14,15 @@ export function toFailure(thrown: unknown): unknown {
 }
 
 export class PluginCalls {
-  readonly tracker: WorkTracker
+  /** Undefined if a test has replaced the client with a mock. */
+  readonly tracker: WorkTracker | undefined
   readonly #running = new Map<Work, unknown>()
   readonly #onListenerError: (error: unknown, kind: string) => void
   #count = 0
 
   constructor(client: Consumer | Producer, { logger }: World, id: TaskId) {
-    this.tracker = workTracker(client)
-    this.tracker.watch(() => this.#running.keys())
+    this.tracker = findSupervision(client)?.work
+    this.tracker?.watch(() => this.#running.keys())
     this.#onListenerError = (error, kind) => logger.log('ERROR', LOGGER, `${taskName(id)}: ${kind} has failed`, error)
   }
 
@@ -53,6 +54,6 @@ export class PluginCalls {
   }
 
   abandon(): void {
-    this.tracker.abandon('Stopping the task')
+    this.tracker?.abandon('Stopping the task')
   }
 }

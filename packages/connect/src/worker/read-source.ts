@@ -17,7 +17,7 @@ export interface Reading {
   readonly gate: Gate
   readonly backoff: Backoff
   readonly signal: AbortSignal
-  readonly tracker: WorkTracker
+  readonly tracker: WorkTracker | undefined
   read(): AsyncIterable<SourceRecord | readonly SourceRecord[]>
   take(records: readonly SourceRecord[]): Promise<void>
   /** Commits or aborts the records taken so far, so that reading can resume from the stored offsets. */
@@ -44,7 +44,7 @@ export async function readSource({
 
     // A source may wait for data indefinitely, so its wait only counts as unfinished work after the stop.
     let isInSource = true
-    const unwatch = tracker.watch(() => (isInSource && signal.aborted ? [{ kind: 'read()' }] : []))
+    const unwatch = tracker?.watch(() => (isInSource && signal.aborted ? [{ kind: 'read()' }] : []))
     try {
       for await (const some of read()) {
         // The task may have been paused while the source waited for these records.
@@ -73,7 +73,7 @@ export async function readSource({
       warn(`${error.message}; the source is read again in ${delayMs} ms`)
       await sleep(world, delayMs, signal)
     } finally {
-      unwatch()
+      unwatch?.()
     }
   }
 }

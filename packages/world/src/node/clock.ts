@@ -51,7 +51,7 @@ function createRunningTime(): () => number {
 export const realClock: Clock = { now: nodeClock.now, monotonicMs: createRunningTime() }
 
 interface TimeSource {
-  readonly clock: Clock
+  monotonicMs(): number
   startTimeout(callback: () => void, delayMs: number): Timeout
 }
 
@@ -91,7 +91,7 @@ class NodeTimer implements TimerHandle {
 
   constructor(source: TimeSource, delayMs: number, callback: () => void) {
     this.#source = source
-    this.#deadline = source.clock.monotonicMs() + delayMs
+    this.#deadline = source.monotonicMs() + delayMs
     this.#callback = callback
     this.#arm(delayMs)
   }
@@ -114,7 +114,7 @@ class NodeTimer implements TimerHandle {
   }
 
   #fire(): void {
-    const remaining = this.#deadline - this.#source.clock.monotonicMs()
+    const remaining = this.#deadline - this.#source.monotonicMs()
     if (remaining > 0) {
       this.#arm(remaining)
       return
@@ -146,8 +146,8 @@ function createTimers(source: TimeSource): Timers {
 }
 
 /** These follow a test's fake timers, as the rest of the application does. */
-export const nodeTimers: Timers = createTimers({ clock: nodeClock, startTimeout: globalTimeout })
-export const realTimers: Timers = createTimers({ clock: realClock, startTimeout: runningTimeout })
+export const nodeTimers: Timers = createTimers({ monotonicMs: nodeClock.monotonicMs, startTimeout: globalTimeout })
+export const realTimers: Timers = createTimers({ monotonicMs: realClock.monotonicMs, startTimeout: runningTimeout })
 
 /** Shared by all nodes of the process, because it has one event loop. */
 export const nodeScheduler = new LaneScheduler(nodeClock, realTimers)

@@ -1,13 +1,13 @@
 // A web service with a shared transactional producer, a slow `for await` loop and the guide's probes runs against
 // Apache Kafka through cancelled requests and a three-minute outage. It takes about five minutes:
-//   node test/interop/web-service.long.ts [CHECKOUT]
+//   node test/client/faults/web-service.long.ts [CHECKOUT]
 // The client of another CHECKOUT runs the same service for comparison. Its results are printed, not checked.
 import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as current from '@odradek/client'
-import { freePort, startBroker } from './support/brokers.ts'
+import { freePort, startBroker } from '../../interop/support/brokers.ts'
 
 type Phase = 'before' | 'outage' | 'after'
 let phase: Phase = 'before'
