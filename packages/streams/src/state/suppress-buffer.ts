@@ -119,12 +119,13 @@ export class SuppressBuffer<K, V> implements StateStore {
     ]) {
       for (const [entry, stored] of this.#map.entries(range)) {
         const waiting = decode(stored)
-        const { time, fresh, old, context } = waiting
+        const { time, fresh, prior, context } = waiting
         this.#earliestTime = time
         if (!isDue(time)) return
         const change = {
           newValue: fromNullableBytes(this.#value, fresh, topic),
-          oldValue: fromNullableBytes(this.#value, old, topic),
+          // Downstream operators retract this value, and never saw the suppressed ones.
+          oldValue: fromNullableBytes(this.#value, prior, topic),
           isLatest: true
         }
         const text = entry.slice(HEAD)
