@@ -53,7 +53,7 @@ class Application {
   readonly #accepted: string[] = []
   readonly #steps: string[] = []
   /** The tables that have emitted all their rows, because they existed before any input. */
-  readonly #original: ReadonlySet<string>
+  readonly #original: Set<string>
   #program: Program
   #rollbackTarget: Program | undefined
   #sequence = 0
@@ -159,6 +159,7 @@ class Application {
     // Records that are waiting at startup must already find a new store filled.
     const probe = edit === 'store' && !isRolling && !isBusy ? await this.#sendProbes() : undefined
     this.#rollbackTarget = ['add', 'store', 'schema', 'rollback'].includes(edit) ? this.#program : undefined
+    if (edit === 'format' && isBusy) this.#excuseLostOutput(next)
     this.#program = next
     await this.#startWithAdvice(edit)
     if (edit === 'resize') this.#events.discardWindows()
@@ -169,6 +170,15 @@ class Application {
       await this.#cluster.sleep(this.#random.below(1500))
       await this.#stop(1)
     }
+  }
+
+  /** A discarded store is refilled, but what it and its dependants were about to emit is an accepted loss. */
+  #excuseLostOutput(next: Program): void {
+    const discarded = new Set<string>()
+    for (const [at, { name, format, parents }] of next.tables.entries()) {
+      if (format !== this.#program.tables[at].format || parents.some((each) => discarded.has(each))) discarded.add(name)
+    }
+    for (const name of discarded) this.#original.delete(name)
   }
 
   async #startWithAdvice(edit: Edit): Promise<void> {
