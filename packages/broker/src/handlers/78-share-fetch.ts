@@ -102,7 +102,7 @@ async function handleShareFetch(
     await broker.sharing.partitions.end(session, { isUnseen: hasExtension(request, ExtensionTag.SHARE_UNSEEN) })
   }
 
-  if (isRedirected(broker, session, { acknowledged, reads }, context)) return CLOSE_CONNECTION
+  if (maxWaitMs > 0 && !isFinal && isRedirected(broker, session, { acknowledged, reads })) return CLOSE_CONNECTION
   const response = respond(broker, session, { acknowledged, reads }, context)
   if (worker === undefined) return response
 
@@ -199,17 +199,16 @@ interface Outcome {
 function isRedirected(
   { isolation, replicas }: BrokerContext,
   session: ShareSession,
-  { acknowledged, reads }: Outcome,
-  { connectionId }: RequestContext
+  { acknowledged, reads }: Outcome
 ): boolean {
   if (!isolation?.isRedirecting) return false
-  const isStuck =
+  return (
     reads.every(({ acquiredRecords }) => acquiredRecords.length === 0) &&
     acknowledged.every(({ errorCode }) => errorCode !== ErrorCode.NONE) &&
     session.partitions
       .values()
       .some(({ topicId, partition }) => isolation.isBlocked(replicas.topicById(topicId)?.partitions[partition]))
-  return isolation.redirectFetch(connectionId, isStuck) !== undefined
+  )
 }
 
 function respond(

@@ -89,7 +89,7 @@ export class Isolation {
   refuses({ apiKey, connectionId, clientId, software }: RequestContext, request: unknown): boolean {
     if (!this.#isRedirecting || isNodeClientId(clientId)) return false
     if (apiKey === ApiKey.PRODUCE) return this.#refusesProduce(request as ProduceRequest)
-    if ((apiKey === ApiKey.FETCH || apiKey === ApiKey.SHARE_FETCH) && !this.#consumers.has(connectionId))
+    if (apiKey === ApiKey.FETCH && !this.#consumers.has(connectionId))
       this.#consumers.set(connectionId, { needsDisconnect: needsDisconnect(software?.name) })
 
     const topic = findWrittenTopic(apiKey)

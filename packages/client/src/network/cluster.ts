@@ -255,6 +255,7 @@ export class Cluster {
       world,
       pool: this.#pool,
       usesControllers: this.usesControllers,
+      bootstrap: this.#bootstrap,
       known: () => this.#metadata,
       probe: (witness, topics) => this.#loader.probe(witness, { ...nothing, names: new Set(topics) }),
       onReplaced: (brokers, metadata, witness) => this.#onReplaced(brokers, metadata, witness)
@@ -691,7 +692,7 @@ export class Cluster {
   }
 
   /** Disconnects first, so that the failed batches are queued again before a producer sends to the new leaders. */
-  #onReplaced(brokers: readonly Broker[], metadata: ClusterMetadata, witness: Node): void {
+  #onReplaced(brokers: readonly Broker[], metadata: ClusterMetadata, witness: Endpoint): void {
     for (const broker of brokers) {
       this.#coordinators.replace(broker.id, this.#pool.peek(witness, 'probe'))
       this.#pool.disconnect(broker, `node ${broker.id} does not respond, and the cluster no longer uses it`)

@@ -4,21 +4,22 @@
 // asks another broker, the witness, for the list of brokers. Only a silent broker that the cluster has replaced is
 // disconnected, after which every client recovers as it does from a killed process. There is one timer, at most one
 // probe per witness in flight, and no traffic while responses arrive on time.
-import { OdradekError } from '@odradek/base'
+import { formatAddress, OdradekError } from '@odradek/base'
 import type { TimerHandle, World } from '@odradek/world'
-import { isSameAddress } from './bootstrap.ts'
+import { type Endpoint, isSameAddress } from './bootstrap.ts'
 import type { Broker, ConnectionPool } from './connection-pool.ts'
-import type { ClusterMetadata, Node } from './metadata.ts'
+import type { ClusterMetadata } from './metadata.ts'
 import { shuffled } from './metadata-loader.ts'
 
 export interface MonitorOptions {
   readonly world: World
   readonly pool: ConnectionPool
   readonly usesControllers: boolean
+  readonly bootstrap: readonly Endpoint[]
   readonly known: () => ClusterMetadata
   /** Resolves to the known metadata merged with the witness's response, without applying it. */
-  readonly probe: (witness: Node, topics: readonly string[]) => Promise<ClusterMetadata>
-  readonly onReplaced: (brokers: readonly Broker[], metadata: ClusterMetadata, witness: Node) => void
+  readonly probe: (witness: Endpoint, topics: readonly string[]) => Promise<ClusterMetadata>
+  readonly onReplaced: (brokers: readonly Broker[], metadata: ClusterMetadata, witness: Endpoint) => void
 }
 
 const PROBE_INTERVAL_MS = 400
@@ -30,8 +31,8 @@ const WITNESS_COUNT = 2
 
 export class SilenceMonitor {
   readonly #options: MonitorOptions
-  /** The ids of the witnesses with a probe in flight. */
-  readonly #probing = new Set<number>()
+  /** The addresses of the witnesses with a probe in flight. */
+  readonly #probing = new Set<string>()
   #timer: TimerHandle | undefined
   #timerAtMs = Infinity
   #probedAtMs = -Infinity
@@ -81,18 +82,23 @@ export class SilenceMonitor {
   }
 
   /** A silent broker can be the witness for another: with acks=all, healthy leaders wait for a lost follower. */
-  #chooseWitness(): Node | undefined {
-    const { world, pool, known } = this.#options
+  #chooseWitness(): Endpoint | undefined {
+    const { world, pool, known, bootstrap } = this.#options
     const silent = this.#silentBrokers()
-    const candidates = shuffled([...known().nodes.values()], world)
-      .filter((node) => !this.#probing.has(node.id) && silent.some((broker) => !isSameAddress(broker, node)))
+    // Metadata from a time when the other brokers were fenced lists no witness.
+    const { nodes } = known()
+    const addresses = nodes.size === 1 && bootstrap.length > 1 ? bootstrap : nodes.values()
+    const candidates = shuffled([...addresses], world)
+      .filter(
+        (node) => !this.#probing.has(formatAddress(node)) && silent.some((broker) => !isSameAddress(broker, node))
+      )
       .sort((a, b) => pool.rank(a, 'probe') - pool.rank(b, 'probe'))
     return candidates[this.#turn++ % WITNESS_COUNT] ?? candidates[0]
   }
 
-  async #consult(witness: Node): Promise<void> {
+  async #consult(witness: Endpoint): Promise<void> {
     const { known, probe, onReplaced, usesControllers } = this.#options
-    this.#probing.add(witness.id)
+    this.#probing.add(formatAddress(witness))
     try {
       let reported = await probe(witness, [])
       const unlisted = this.#silentBrokers().filter((broker) => !isListed(broker, reported))
@@ -106,7 +112,7 @@ export class SilenceMonitor {
       // A failed probe is no evidence. The next check asks again.
       if (!(error instanceof OdradekError)) throw error
     } finally {
-      this.#probing.delete(witness.id)
+      this.#probing.delete(formatAddress(witness))
     }
   }
 }
