@@ -50,7 +50,7 @@ export interface NodeHost {
   readonly written: WrittenSerdes
   readonly isCancelled: boolean
   /** A fill reads the stores of a node's parents through that node's context. */
-  readonly fills: { readonly isActive: boolean }
+  readonly isFilling: boolean
   wantsCommit: boolean
   topicName(name: string): string
   store(name: string): StateStore | undefined
@@ -293,7 +293,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
 
   getStateStore<S = StateStore>(name: string): S {
     const isKnown = this.#node.stores.has(name) || this.#task.options.topology.globalStores.has(name)
-    const store = isKnown || this.#task.fills.isActive ? this.#task.store(name) : undefined
+    const store = isKnown || this.#task.isFilling ? this.#task.store(name) : undefined
     if (store === undefined)
       throw storeUnavailable(
         `${this.name} is not connected to a store named ${name}: pass the store name when you add the processor`

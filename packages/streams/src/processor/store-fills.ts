@@ -16,7 +16,7 @@ import { noHeaders, StreamRecord } from './record.ts'
 import type { RecordQueues } from './record-queues.ts'
 import { type NodeHost, RunningProcessor } from './running-nodes.ts'
 import { fillUnmatched } from './stream-join.ts'
-import type { TableOperator, TableView } from './table.ts'
+import type { TableOperator, TableReader, TableView } from './table.ts'
 
 export interface StoreFill {
   readonly store: string
@@ -155,8 +155,8 @@ export class StoreFills {
       this.#setOrigin(fill)
 
       if (join !== undefined) yield* fillUnmatched(join, context)
-      else if (fill.method === 'compute') yield* this.#compute(fill, context)
-      else if (fill.topic !== undefined) {
+      else if (fill.topic === undefined) yield* this.#compute(fill, context)
+      else {
         const [{ supplier }] = lineage.parents(fill.node)
         assert(isTable(supplier), 'only the rows of a table are replayed')
         yield* this.#replay(fill, supplier.view(), context)
@@ -171,11 +171,15 @@ export class StoreFills {
     const view = isTable(supplier) ? supplier.computedView?.() : undefined
     const store = this.#task.store(fill.store)
     assert(view !== undefined, 'a computed table can be read without its store')
-    assert(store instanceof KeyValueBase || store instanceof VersionedKeyValueStore, 'a table has a key-value store')
+    const isBuffer = store instanceof SuppressBuffer
+    assert(
+      isBuffer || store instanceof KeyValueBase || store instanceof VersionedKeyValueStore,
+      'a table has a key-value store'
+    )
 
     const reader = view.open(context)
-    for (const key of this.#keys([fill.store, ...view.storeNames])) {
-      yield this.#attempt(fill, () => store.fill(key, reader.get(key)))
+    for (const key of this.#keys(isBuffer ? [fill.store] : [fill.store, ...view.storeNames])) {
+      yield this.#attempt(fill, () => store.fill(key, this.#read(reader, key)))
     }
   }
 
@@ -186,10 +190,10 @@ export class StoreFills {
     const cursor = cursorMarker(fill)
     const committedCount = task.metadata.get(cursor) ?? 0
     const send = (key: unknown): void => {
-      const row = reader.get(key)
+      const row = this.#read(reader, key)
       if (row === undefined) return
       const change = { newValue: row.value, oldValue: null, isLatest: true }
-      context.process(new StreamRecord(key, change, Math.max(0, row.timestamp), noHeaders))
+      context.process(new StreamRecord(key, change, row.timestamp, noHeaders))
     }
 
     let count = 0
@@ -202,6 +206,12 @@ export class StoreFills {
       yield
     }
     this.#replaying = undefined
+  }
+
+  /** A row that is read through a suppress buffer has no timestamp. */
+  #read(reader: TableReader<unknown, unknown>, key: unknown) {
+    const row = reader.get(key)
+    return row === undefined || row.timestamp >= 0 ? row : { ...row, timestamp: this.#task.origin.record.timestamp }
   }
 
   /** Every key of these stores, once. */

@@ -39,6 +39,10 @@ export class TableSuppress<K, V> implements TableOperator<K, V> {
     return this.#parent.sendOldValues(force)
   }
 
+  computedView(): TableView<K, V> {
+    return this.#parent.view()
+  }
+
   view(): TableView<K, V> {
     const parent = this.#parent.view()
     return {

@@ -131,8 +131,13 @@ export class StreamTask implements NodeHost {
     return !this.agenda.isEmpty
   }
 
+  /** True while `process` fills stores instead of taking records. */
+  get isFilling(): boolean {
+    return this.fills.isActive
+  }
+
   get canProcess(): boolean {
-    if (this.fills.isActive) return !this.isBusy && !this.#isCancelled
+    if (this.isFilling) return !this.isBusy && !this.#isCancelled
     return this.queues.hasRecords && this.agenda.hasRoom && !this.#isCancelled
   }
 
@@ -143,7 +148,7 @@ export class StreamTask implements NodeHost {
   process(): boolean {
     const { agenda, origin, queues } = this
     if (!this.canProcess) return false
-    if (this.fills.isActive) {
+    if (this.isFilling) {
       this.#run(() => this.fills.step())
       return false
     }
@@ -179,7 +184,7 @@ export class StreamTask implements NodeHost {
 
   punctuateWallClock(): void {
     const nowMs = this.options.now()
-    if (this.nextWallClockMs > nowMs || this.#isCancelled || this.fills.isActive) return
+    if (this.nextWallClockMs > nowMs || this.#isCancelled || this.isFilling) return
     this.#run(() => this.#punctuate(() => this.#punctuations.WALL_CLOCK_TIME.call(nowMs)))
   }
 
@@ -194,7 +199,7 @@ export class StreamTask implements NodeHost {
    */
   followWallClock(caughtUpAgoMs: () => number): void {
     const idleTime = this.#idleTime
-    if (idleTime === undefined || this.#isCancelled || this.fills.isActive) return
+    if (idleTime === undefined || this.#isCancelled || this.isFilling) return
 
     const nowMs = this.options.now()
     const agoMs = caughtUpAgoMs()

@@ -203,8 +203,8 @@ export class LocalState {
           .filter(([each]) => each === name)
           .map(([, store]) => ({
             partition: task.partition,
-            isActive: state === 'running' && !task.fills.isActive,
-            isRestoring: state === 'restoring' || task.fills.isActive,
+            isActive: state === 'running' && !task.isFilling,
+            isRestoring: state === 'restoring' || task.isFilling,
             store,
             position: taskPosition(task)
           }))

@@ -4,6 +4,7 @@
 // One record may release the whole buffer, and deletions on disk stay in memory until their commit. A release therefore
 // only moves a cursor through the queue. The entries behind the cursor are removed later, a few at a time, once their
 // tombstones are in the changelog.
+import { isDeepStrictEqual } from 'node:util'
 import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { hashTableSize, inHashOrder } from '@odradek/java'
@@ -142,6 +143,20 @@ export class SuppressBuffer<K, V> implements StateStore {
     if (indexed === undefined) return undefined
     const value = fromNullableBytes(this.#value, this.#read(indexed).prior, this.#context.changelogTopic)
     return { found: value === null ? undefined : { value, timestamp: -1 } }
+  }
+
+  /** Replaces a delayed change if a version without this buffer has since forwarded another value. */
+  fill(key: K, row: { readonly value: V } | undefined): void {
+    const topic = this.#context.changelogTopic
+    const text = toLatin1(toBytes(this.#key, key, topic))
+    const indexed = this.#find(text)
+    if (indexed === undefined) return
+    const known = this.#read(indexed)
+    const value = row?.value ?? null
+    if (isDeepStrictEqual(value, fromNullableBytes(this.#value, known.fresh, topic))) return
+    const fresh = toNullableBytes(this.#value, value, topic)
+    this.#set(text, { ...known, prior: fresh, old: fresh, fresh }, indexed)
+    this.#dirty.add(text)
   }
 
   /** The keys that have a delayed change. */

@@ -137,7 +137,7 @@ export class TaskExecutor {
     const { settings, consumer, metrics } = this.#parts
     const { task } = slot
     // Like restoration, a fill needs no input and continues while the application is paused.
-    if (task.fills.isActive) return task.canProcess
+    if (task.isFilling) return task.canProcess
     if (this.isPaused || !task.canProcess) return false
     const idleMs = settings['max.task.idle.ms']
     if (idleMs < 0) return true

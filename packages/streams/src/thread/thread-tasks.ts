@@ -113,7 +113,7 @@ export class ThreadTasks {
   }
 
   get isRestoring(): boolean {
-    return [...this.#slots.values()].some(({ state, task }) => state === 'restoring' || task.fills.isActive)
+    return [...this.#slots.values()].some(({ state, task }) => state === 'restoring' || task.isFilling)
   }
 
   at(topic: string, partition: number): TaskSlot | undefined {

@@ -94,7 +94,7 @@ export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
       kept,
       deleted,
       discarded,
-      lost: deleted.filter((topic) => givenUp.has(topic) || removed.includes(topic)),
+      lost: [...givenUp].filter((topic) => partitions.has(topic)),
       fillIds: derived.fillIds
     })
   }
@@ -189,7 +189,7 @@ function nextDescription(
     stores: next.stores.map((store) => ({ ...store, fillId: fillIds.get(store.changelog) })),
     discarded,
     dormant: [...stores, ...dormant].filter(({ changelog }) => kept.includes(changelog)),
-    // Earlier versions cannot return to state that was deleted, unless it is rebuilt.
+    // Earlier versions cannot return to state that was given up.
     history: [...history.filter((each) => each !== current && lost.length === 0), current].slice(-HISTORY_MAX),
     topics: Object.fromEntries([...remaining, ...[...planned].map(([topic, plan]) => [topic, plan.partitions])])
   }

@@ -45,7 +45,7 @@ type Store = StoreDescription & Feed
 
 const FILLABLE: readonly Feed['method'][] = ['compute', 'regroup', 'subscribe', 'unmatched', 'buffer']
 /** These stores cannot be corrected in place. */
-const REBUILT: readonly Feed['method'][] = ['regroup', 'subscribe', 'buffer']
+const REBUILT: readonly Feed['method'][] = ['regroup', 'subscribe']
 
 export function planDerivedStores(situation: Situation): DerivedPlan {
   return new Planner(situation).plan()
@@ -79,8 +79,6 @@ class Planner {
       const dependants = this.#stores.filter(
         ({ from, method }) => from.includes(store.changelog) && method !== 'unmatched'
       )
-      // Tables behind an outdated buffer were kept up to date without it.
-      if (store.method === 'buffer' && this.#dormant(store)) continue
       for (const each of [...dependants, ...this.#siblings(store)]) discarded.add(each)
     }
 

@@ -67,7 +67,7 @@ export function topologyIncompatible(
   const list = problems.map(({ message }) => `\n- ${message}`).join('')
   return new OdradekError(
     'TOPOLOGY_INVALID',
-    `The topology is incompatible with the state of ${applicationId}:${list}${inputs.length === 0 ? '' : reset}`,
+    `The topology is incompatible with the state of ${applicationId}:${list}${inputs.length === 0 || problems.every(({ id }) => id === undefined) ? '' : reset}`,
     {
       reason: 'TOPOLOGY_INCOMPATIBLE',
       details: { problems }
@@ -78,7 +78,7 @@ export function topologyIncompatible(
 const DRAIN = 'let the previous version process all its input, and stop all its instances before you start this one'
 const FILL_FIXES = {
   'input-consumed':
-    "To restore them from that topic, give its table() a store option, and call build({ topologyOptimization: 'reuse.ktable.source.topics' }).",
+    "To restore them from that topic, give its table() a store option, and call build({ topologyOptimization: 'reuse.ktable.source.topics' }). This applies to all tables, and a rollback must keep it.",
   'shared-topic':
     'It shares a repartition topic with an existing aggregation. To fill it, give it its own groupBy with a different name.',
   'stateful-transformer':
@@ -113,7 +113,7 @@ function explainConflict(conflict: Conflict, all: readonly Conflict[]): string {
     case 'repartition-changed':
       return `Unprocessed records in the internal topic ${topic} would be misread: ${listChanges(conflict.changes)}. Either ${listFixes(conflict.changes)}, or ${DRAIN}.`
     case 'instances-running':
-      return `The internal topic ${topic} cannot be deleted while the application is running. Stop all instances, wait until they have left the group, and start again.`
+      return `The internal topic ${topic} cannot be deleted while the application is running. Stop all instances, wait until they have left the group, and start again. The topic belongs to a store that is discarded, or that has missed updates and is rebuilt automatically.`
   }
 }
 

@@ -1,6 +1,6 @@
 // Stores that are added to, return to, or are discarded from an application with state.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { simulate } from '@odradek/testkit'
 import {
   checkUpgrade,
@@ -10,6 +10,8 @@ import {
   type StreamsOptions,
   TimeWindows
 } from '../../src/index.ts'
+import { RecordCollector } from '../../src/thread/record-collector.ts'
+import { TimeSlices } from '../../src/thread/time-slices.ts'
 import { exactlyOnce, type Program, SimulatedCluster, text } from '../simulated.ts'
 import { tryStart } from './deployments.ts'
 
@@ -102,6 +104,45 @@ scenario('a new count includes each existing row once, also after a rollback', a
   await cluster.send('users', [['a', 'Rome']])
   assert.deepEqual(latest(await deploy(counting(['m']))), { Oslo: '7', Rome: '1' })
   assert.deepEqual(latest(await deploy(counting(['m', 'n']))), { Oslo: '7', Rome: '1' })
+})
+
+scenario('a replay that fails after a commit resumes on other instances', async (cluster, deploy) => {
+  let callCount = 0
+  const version: Program = (builder) => {
+    const grouped = users(builder).groupBy(
+      (key, city) => (++callCount === 4 ? assert.fail('crash') : [city, key]),
+      text
+    )
+    write(grouped.count({ store: 'n' }))
+  }
+  await deploy(users)
+  // Each row ends its time slice, and is committed.
+  let callsBeforeSlice = 0
+  mock.method(TimeSlices.prototype, 'begin', () => {
+    callsBeforeSlice = callCount
+  })
+  mock.getter(RecordCollector.prototype, 'wantsCommit', () => callCount > 0)
+  mock.method(TimeSlices.prototype, 'isSliceOver', () => callCount > callsBeforeSlice)
+  const failing = cluster.instance('c', version, exactlyOnce)
+  await assert.rejects(failing.start(), /crash/).finally(() => mock.restoreAll())
+  assert.deepEqual(latest(await deploy(version)), { Oslo: '8' })
+  assert.equal(callCount, KEYS.length + 1, 'only the failed row is repeated')
+})
+
+scenario('a suppress buffer that returns after a rollback releases current values', async (cluster, deploy) => {
+  const direct: Program = (builder) => write(users(builder))
+  const delayed =
+    (untilTimeLimitMs: number): Program =>
+    (builder) =>
+      write(users(builder).suppress({ untilTimeLimitMs, name: 's' }))
+  await deploy(direct)
+  await cluster.send('users', rows('Rome', ['a', 'b']))
+  await deploy(delayed(60_000))
+  await cluster.send('users', [['a', 'Bern']])
+  await deploy(direct)
+  await cluster.send('users', rows('Oslo', KEYS.slice(2)))
+  const { a, b } = latest(await deploy(delayed(0)))
+  assert.deepEqual([a, b], ['Bern', 'Rome'])
 })
 
 scenario('an old instance that restarts does not block the deployment of a new count', async (cluster, deploy) => {
