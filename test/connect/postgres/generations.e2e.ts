@@ -226,6 +226,25 @@ postgresTest('the advice for a table with only a unique index gives its records 
   await pipeline.assertEqual()
 })
 
+for (const [name, change, token, expected] of [
+  ['several rows', 'DELETE FROM t WHERE id > 3', '1', 'r r r!'],
+  ['one row', 'DELETE FROM t WHERE id > 1', '1', 'r r!'],
+  ['no rows', 'DELETE FROM t', '1', 't t!'],
+  ['a requested truncate', 'DELETE FROM t WHERE id > 2', '1.truncate', 't r r!']
+])
+  postgresTest(`a requested snapshot has a truncate only if sinks need it: ${name}`, async (database) => {
+    await using pipeline = await Pipeline.start(database, ROWS)
+    await database.sql(change)
+    await pipeline.settle()
+    pipeline.records.length = 0
+    await pipeline.restart({ 'resnapshot.tables': `public.t=${token}` })
+    await pipeline.assertEqual()
+    const events = pipeline.records
+      .filter(({ topic }) => topic === 'shop.public.t')
+      .map((record) => eventOf(record).op + (readGeneration(record)?.isComplete ? '!' : ''))
+    assert.equal(events.join(' '), expected)
+  })
+
 const KEYLESS = `${ROWS}; ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL`
 
 postgresTest('streaming continues while a keyless snapshot waits for overlapping transactions', async (database) => {

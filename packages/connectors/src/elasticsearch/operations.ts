@@ -1,7 +1,7 @@
 // Turns a record into an operation of a bulk request: its index, id, version and document.
 
 import { parseExactJson } from '@odradek/base'
-import { DataError, formatValue, isObject, JsonConverter, type SinkRecord } from '@odradek/connect'
+import { DataError, formatValue, GENERATION_HEADER, isObject, JsonConverter, type SinkRecord } from '@odradek/connect'
 import { checkTextKey } from '../text-keys.ts'
 import { hasEntryLists, withEntryLists } from './mapping.ts'
 import type { DataStream, Options } from './settings.ts'
@@ -40,6 +40,12 @@ export function toOperation(record: SinkRecord, index: string, options: Options)
   if (record.value === null) return { record, action: 'delete', index, id, version, document: '' }
   const action = isUpsert ? 'update' : dataStream === undefined ? 'index' : 'create'
   return { record, action, index, id, version, document: toDocument(record, options) }
+}
+
+/** A truncate that PostgresSource sends with a snapshot. That of a TRUNCATE statement has a transaction id. */
+export function isSnapshotTruncate({ value, headers }: SinkRecord): boolean {
+  if (!isObject(value) || value.op !== 't' || !isObject(value.source)) return false
+  return value.source.txId === null && headers.some(({ name }) => name === GENERATION_HEADER)
 }
 
 export function formatOperation({ action, index, id, document, version, isForced }: Operation): string {

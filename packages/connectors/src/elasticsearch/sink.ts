@@ -10,7 +10,7 @@ import { loadHttpsOptions } from '../http-client.ts'
 import { Retries } from '../retries.ts'
 import { defineSink } from '../sink-class.ts'
 import { Conflicts } from './conflicts.ts'
-import { type Operation, TIMESTAMP_FIELD, toOperation } from './operations.ts'
+import { isSnapshotTruncate, type Operation, TIMESTAMP_FIELD, toOperation } from './operations.ts'
 import { type BulkItem, classify, describeError, parseCurrentVersion } from './outcomes.ts'
 import { Servers } from './servers.ts'
 import { type Options, readOptions, sinkClasses } from './settings.ts'
@@ -81,6 +81,11 @@ class ElasticsearchSink implements Sink {
       for (const record of records) {
         if (this.#finished.has(record)) continue
         const index = this.#indices.get(record.topic) ?? (await this.#chooseIndex(record.topic))
+        if (isSnapshotTruncate(record) && this.#options.idStrategy(record.topic) === 'record.key') {
+          this.#skipTruncate(record, index)
+          continue
+        }
+
         let operation: Operation | undefined
         try {
           operation = toOperation(record, index, this.#options)
@@ -98,6 +103,14 @@ class ElasticsearchSink implements Sink {
       if (this.#conflicts.size > 0) await this.#writeDueConflicts(records)
       this.#trackRedeliveryOffsets(records)
     })
+  }
+
+  #skipTruncate(record: SinkRecord, index: string): void {
+    this.#finished.add(record)
+    this.#context.log(
+      `a snapshot replaces all rows of ${record.topic}, but the index ${index} keeps the documents of rows that were removed without a delete event. If there are any, empty the index and take a new snapshot`,
+      'WARN'
+    )
   }
 
   heldFrom(partition: SinkPartition): number | undefined {

@@ -6,7 +6,7 @@ import { type ConnectObject, list, type Settings, sleep, wholePattern } from '@o
 import type { World } from '@odradek/world'
 import { fromOffset, type Position } from './position.ts'
 import { readRouters } from './source-settings.ts'
-import { listTables } from './tables/state.ts'
+import { listTables, TRUNCATE_SUFFIX } from './tables/state.ts'
 import { findReload } from './tables/transitions.ts'
 
 const SETTING = 'resnapshot.tables'
@@ -22,6 +22,8 @@ export interface ResnapshotOptions {
   /** A topic, or SCHEMA.TABLE. */
   readonly target: string
   readonly connector: string | undefined
+  /** Sends a truncate before the rows, for readers that do not follow generations. */
+  readonly truncates?: boolean
 }
 
 export interface ResnapshotResult {
@@ -36,7 +38,7 @@ export interface ResnapshotResult {
 export async function requestResnapshot(options: ResnapshotOptions): Promise<ResnapshotResult> {
   const { world, signal } = options
   const { connector, table, config } = await findTable(options)
-  const token = world.random.bytes(6).toString('hex')
+  const token = world.random.bytes(6).toString('hex') + (options.truncates ? TRUNCATE_SUFFIX : '')
   const tokens = new URLSearchParams(config[SETTING] ?? '')
   tokens.set(table, token)
   await call(options, `/${encodeURIComponent(connector)}/config`, 'PATCH', { [SETTING]: String(tokens) })

@@ -17,7 +17,8 @@ export const spec: CommandSpec = {
       value: 'URL',
       help: `a Connect worker, as http[s]://[USER:PASSWORD@]HOST:PORT (default: ${DEFAULT_URL})`
     },
-    connector: { value: 'NAME', help: 'the source connector, if several capture the table' }
+    connector: { value: 'NAME', help: 'the source connector, if several capture the table' },
+    truncate: { help: 'send a truncate record before the rows, for readers that ignore generation headers' }
   },
   exitCodes: {
     0: 'the source has started the snapshot',
@@ -33,7 +34,7 @@ export async function resnapshot(argv: readonly string[], io: CommandIo): Promis
   if (url === null || !/^https?:$/.test(url.protocol))
     throw usageError(`--connect must be a URL such as ${DEFAULT_URL}`)
 
-  const options = { url, target: args.rest[0], connector: args.text('connector') }
+  const options = { url, target: args.rest[0], connector: args.text('connector'), truncates: args.has('truncate') }
   const { connector, table, isConfirmed, restarted } = await requestResnapshot({
     ...options,
     world: createNodeWorld(),

@@ -1,9 +1,9 @@
 // Compares the catalog with the stored table states, and schedules snapshots. The catalog is ahead of the stream, so a
 // poll is applied only when the stream has reached the position at which it was read.
 
-import { formatResnapshot } from '@odradek/connect'
-import { capturedTables, type PublishedTable } from '../catalog.ts'
-import { quoteName } from '../database.ts'
+import { formatResnapshot, RetriableError } from '@odradek/connect'
+import { capturedTables, type PublishedTable, sqlName } from '../catalog.ts'
+import { quoteName, SqlError } from '../database.ts'
 import { copiedMarks, type Position, type SnapshotRequest } from '../position.ts'
 import { captureScope } from '../publication.ts'
 import type { Session } from '../session.ts'
@@ -14,7 +14,7 @@ import { readFacts, type TableFacts } from './facts.ts'
 import { checkLegacyRestrictions, readLegacyTable } from './legacy.ts'
 import { isRestricted, restrictedNames, withRestrictions } from './restrictions.ts'
 import { Drift, rowIdentity } from './shape.ts'
-import { listTables, qualifiedName, type TableState } from './state.ts'
+import { listTables, qualifiedName, type TableState, TRUNCATE_SUFFIX } from './state.ts'
 import {
   advanceShape,
   findReload,
@@ -51,13 +51,43 @@ export async function readCatalog(session: Session, position: Position, lsn?: bi
     captured.map(({ id }) => id),
     newestIds
   )
+  const tooSmall = await findTooSmall(session, position, { captured, tables: facts })
   const scope = await captureScope(session)
   const readLsn = lsn ?? (await readWatermark(session))
   const topicIds = await context.topicIds?.(facts.map((table) => findTopic(settings, table)))
   const tables = facts
     .filter(settings.isCaptured)
-    .map((table) => ({ ...table, topicId: topicIds?.get(findTopic(settings, table)) }))
+    .map((table) => ({
+      ...table,
+      topicId: topicIds?.get(findTopic(settings, table)),
+      lacksLoadingRow: tooSmall.has(table.id)
+    }))
   return { lsn: readLsn, captured, tables, scope }
+}
+
+/** The ids of the tables with a new snapshot request and too few rows for a loading record. */
+async function findTooSmall(
+  { database, settings }: Session,
+  position: Position,
+  { captured, tables }: Pick<CatalogPoll, 'captured' | 'tables'>
+): Promise<Set<number>> {
+  const ids = new Set<number>()
+  for (const table of tables) {
+    const token = settings.resnapshotTokens.get(qualifiedName(table))
+    if (token === undefined || token === findState(position, table)?.token) continue
+
+    // An incremental snapshot publishes a single row twice. A blocking one does not.
+    const rowsMin = table.key.length > 0 ? 1 : 2
+    const filter = captured.find(({ id }) => id === table.id)?.rowFilter ?? 'true'
+    const rows = await database
+      .query(`SELECT FROM ${sqlName(table)} WHERE ${filter} LIMIT ${rowsMin}`)
+      .catch((error) => {
+        // The table was dropped or renamed after the catalog was read.
+        throw error instanceof SqlError && error.state === '42P01' ? new RetriableError(error.message) : error
+      })
+    if (rows.length < rowsMin) ids.add(table.id)
+  }
+  return ids
 }
 
 /** Creates the first states, for an offset without any. The stream needs them before it reaches the poll. */
@@ -263,6 +293,7 @@ function schedule(
   if (!isDue) return withState(start, name, state)
 
   context.log(isRequested ? `a new snapshot of ${name} was requested` : `${event}, so a new snapshot follows`)
+  const truncates = drift === Drift.ROWS || (isRequested && needsOpeningTruncate(state, table))
   state = { ...state, owed: Drift.NONE, cause: undefined, describesColumns: isManaged }
   const hasGeneration = isManaged || (isManual && !isShared)
   state = hasGeneration ? startGeneration(state, world.clock.now()) : { ...state, generation: undefined }
@@ -271,9 +302,19 @@ function schedule(
     isIncremental: false,
     isChunked: true,
     reload: isManual ? 'manual' : 'automatic',
-    truncates: (drift === Drift.ROWS || isManual) && !isShared && !settings.skipped.has('t')
+    truncates: truncates && !isShared && !settings.skipped.has('t')
   }
   return withState({ ...cleared, requests: [...others, request] }, name, state)
+}
+
+/**
+ * A truncate is in one partition, so a consumer may read it after the rows that follow it. A requested snapshot has one
+ * only if headers cannot open it: sinks swap and recover on a keyed loading record that follows an earlier generation.
+ */
+function needsOpeningTruncate({ generation, shape, token }: TableState, { lacksLoadingRow }: TableFacts): boolean {
+  return Boolean(
+    generation === undefined || shape.key.length === 0 || lacksLoadingRow || token?.endsWith(TRUNCATE_SUFFIX)
+  )
 }
 
 /** What the user must do before the table can get a new snapshot. */

@@ -6,6 +6,9 @@ import type { Drift, TableShape } from './shape.ts'
 
 const STATE_BYTES_MAX = 256 << 20
 
+/** Ends a token of `resnapshot.tables` that requests a truncate before the rows. */
+export const TRUNCATE_SUFFIX = '.truncate'
+
 export interface TableState {
   readonly topic: string
   readonly topicId?: string | undefined
