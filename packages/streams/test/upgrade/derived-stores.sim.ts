@@ -82,12 +82,12 @@ scenario('a store is filled again after an old instance has run its task', async
   await using old = cluster.instance('c', filtering({}), exactlyOnce)
   await old.start()
   await deploy(stored)
-  await cluster.send('users', rows('Rome'))
+  await cluster.send('users', rows('Rome', KEYS.slice(1)))
   await cluster.sleep(3000)
   await old.close()
   await deploy(stored)
   await cluster.send('in', rows('tea'))
-  assert.deepEqual(await deploy(stored), [])
+  assert.deepEqual(await deploy(stored), ['a=tea'])
 })
 
 const counting =
