@@ -1,4 +1,6 @@
 export { type CutoverOptions, type CutoverReport, checkCutover } from './cutover/check.ts'
+export { type FailoverOptions, type FailoverReport, failOver } from './failover/take-over.ts'
+export { listUncopied, type UncopiedReport } from './failover/uncopied.ts'
 export {
   type Checkpoint,
   type Heartbeat,

@@ -28,7 +28,7 @@ export class LogReader {
   /** The isolation level defaults to the flow's. Closing the pair closes the reader. */
   constructor(
     { clock }: World,
-    pair: ClusterPair,
+    pair: Pick<ClusterPair, 'consumer'>,
     kafka: Kafka,
     isolationLevel?: 'read_committed' | 'read_uncommitted'
   ) {

@@ -19,11 +19,13 @@ import {
   sleep,
   withPrefix
 } from '@odradek/connect'
-import type { World } from '@odradek/world'
+import type { Network, World } from '@odradek/world'
 import { mirrorCheckpoints } from './checkpoints.ts'
+import { Lease } from './failover/lease.ts'
+import { describeTakeover, type Takeover } from './failover/marker.ts'
 import { mirrorHeartbeats } from './heartbeats.ts'
 import { LogReader } from './log-reader.ts'
-import { ClusterPair, checkPair, clientSettings } from './pair.ts'
+import { ClusterPair, checkPair, clientSettings, type FlowWorld } from './pair.ts'
 import { findNewlyReversedTopics, reversalAdvice } from './reversal.ts'
 import { isScheduled } from './schedule.ts'
 import { topicSettings } from './settings.ts'
@@ -47,7 +49,7 @@ export interface Route {
   readonly isEnabled: boolean
 }
 
-export function mirrorConnectors(world: World, version: string): Connector[] {
+export function mirrorConnectors(world: FlowWorld, version: string): Connector[] {
   return [mirrorSource(world, version), mirrorCheckpoints(world, version), mirrorHeartbeats(world, version)]
 }
 
@@ -131,8 +133,11 @@ export class MirrorMaker {
   readonly #resolve: (settings: Settings) => Settings
   readonly #workers: { route: Route; herder: DistributedHerder }[] = []
   readonly #clients: Kafka[] = []
+  readonly #leases: Lease[] = []
+  /** The flows that a failover has stopped, each with the shutdown of its worker. */
+  readonly #takenOver = new Map<Route, Promise<void> | undefined>()
   readonly #stopping = new AbortController()
-  readonly #failed = Promise.withResolvers<Error>()
+  readonly #failed = Promise.withResolvers<Error | undefined>()
 
   /** `resolve` replaces references to secrets. */
   constructor(
@@ -154,15 +159,15 @@ export class MirrorMaker {
 
   /**
    * Resolves with the reason when a worker can no longer be a member of its group, or when a task of this process has
-   * failed permanently.
+   * failed permanently, or when every enabled flow has been taken over.
    */
   failure(): Promise<Error | undefined> {
-    return Promise.race([this.#failed.promise, ...this.#workers.map(({ herder }) => herder.ended)])
+    return this.#failed.promise
   }
 
   /** The state of each connector, by flow. */
   status(): { route: string; connector: string; state: string; error?: string }[] {
-    return this.#workers.flatMap(({ route: { source, target }, herder }) =>
+    return this.#activeWorkers().flatMap(({ route: { source, target }, herder }) =>
       herder.names.map((name) => {
         const route = `${source}->${target}`
         const { connector, tasks } = herder.statusReport(name) ?? {
@@ -176,8 +181,12 @@ export class MirrorMaker {
     )
   }
 
+  #activeWorkers(): { route: Route; herder: DistributedHerder }[] {
+    return this.#workers.filter(({ route }) => !this.#takenOver.has(route))
+  }
+
   async #startRoute(route: Route): Promise<void> {
-    const { source, target } = route
+    const { source } = route
     const settings = this.#resolve(route.settings)
     const clients = clientSettings(settings, 'target.cluster.', adminConfigDefinitions)
     const kafka = new Kafka({ ...clients, world: this.#world })
@@ -206,16 +215,62 @@ export class MirrorMaker {
       await pair.close()
     }
     if (this.#stopping.signal.aborted) return
+    if (!route.isEnabled) return await this.#startWorker(route, settings, this.#world.network)
+
+    const lease = new Lease(this.#world, pair, worker)
+    this.#leases.push(lease)
+    const takeover = await lease.renew().catch((error) => {
+      if (!this.#stopping.signal.aborted) throw error
+    })
+    if (this.#stopping.signal.aborted) return
+    if (takeover !== undefined) {
+      const failure = this.#onTakeover(route, takeover)
+      if (failure !== undefined) throw failure
+      return
+    }
+
+    void lease.keep().then((later) => later && this.#onTakeover(route, later))
+    await this.#startWorker(route, settings, lease.network)
+  }
+
+  /**
+   * Stops one flow. Its worker uses the rest of the lease to store its positions. Returns the failure of the process if
+   * no enabled flow remains.
+   */
+  #onTakeover(route: Route, takeover: Takeover): Error | undefined {
+    if (this.#stopping.signal.aborted) return undefined
+    const message = `${route.source}->${route.target}: ${describeTakeover(takeover).join(' ')}`
+    this.#world.logger.log('WARN', LOGGER, message)
+    const herder = this.#workers.find((worker) => worker.route === route)?.herder
+    // The shutdown cannot finish its requests if the lease has expired.
+    this.#takenOver.set(
+      route,
+      herder?.stop().catch(() => undefined)
+    )
+    if (this.#routes.some((each) => each.isEnabled && !this.#takenOver.has(each))) return undefined
+
+    const failure = new ConfigError(message)
+    this.#failed.resolve(failure)
+    return failure
+  }
+
+  async #startWorker(route: Route, settings: Settings, targetNetwork: Network): Promise<void> {
+    const { source, target } = route
+    const world = { ...this.#world, network: targetNetwork }
+    const clients = clientSettings(settings, 'target.cluster.', adminConfigDefinitions)
+    const kafka = new Kafka({ ...clients, world })
+    this.#clients.push(kafka)
+
     const plugins = new Plugins()
-    for (const connector of mirrorConnectors(this.#world, this.#version)) plugins.add(connector)
+    for (const connector of mirrorConnectors({ ...this.#world, targetNetwork }, this.#version)) plugins.add(connector)
     // Each process uses its local settings. The connector configs hold only a hash, so that changes are detected.
     const resolve = (given: Settings): Settings => ({ ...settings, enabled: String(route.isEnabled), ...given })
     const workerId = `${source}->${target}/${this.#world.random.bytes(4).toString('hex')}`
     const herder = new DistributedHerder({
-      world: this.#world,
+      world,
       kafka,
       clients,
-      worker,
+      worker: workerSettings(source, settings),
       plugins,
       workerId,
       url: undefined,
@@ -224,18 +279,20 @@ export class MirrorMaker {
     })
     this.#workers.push({ route, herder })
     await herder.start()
-    void this.#watch(herder, { workerId, flow: `${source}->${target}` })
+    void herder.ended.then((error) => this.#takenOver.has(route) || this.#failed.resolve(error))
+    void this.#watch(herder, route, workerId)
   }
 
   /**
    * Restarts failed tasks, and fails the process if they keep failing. There is no REST API to restart a task, and a
    * process that stays up without its task would go unnoticed.
    */
-  async #watch(herder: DistributedHerder, { workerId, flow }: { workerId: string; flow: string }): Promise<void> {
+  async #watch(herder: DistributedHerder, route: Route, workerId: string): Promise<void> {
+    const flow = `${route.source}->${route.target}`
     const { clock, logger } = this.#world
     const { signal } = this.#stopping
     const restarts = new TaskRestarts()
-    for (; !signal.aborted; await sleep(this.#world, WATCH_MS, signal)) {
+    for (; !signal.aborted && !this.#takenOver.has(route); await sleep(this.#world, WATCH_MS, signal)) {
       for (const name of herder.names) {
         for (const { id, state, worker_id: owner, trace } of herder.statusReport(name)?.tasks ?? []) {
           if (state !== 'FAILED' || owner !== workerId || signal.aborted) continue
@@ -284,8 +341,9 @@ export class MirrorMaker {
 
   async stop(): Promise<void> {
     this.#stopping.abort()
-    await Promise.all(this.#workers.map(({ herder }) => herder.stop()))
+    await Promise.all([...this.#activeWorkers().map(({ herder }) => herder.stop()), ...this.#takenOver.values()])
     await Promise.all(this.#clients.map((kafka) => kafka.close()))
+    await Promise.all(this.#leases.map((lease) => lease.close()))
   }
 }
 

@@ -12,7 +12,7 @@ import {
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { ConfigError, flag, list, oneOf, required, type Settings, wholePattern } from '@odradek/connect'
 import { countMachines } from '@odradek/placement'
-import type { World } from '@odradek/world'
+import type { Network, World } from '@odradek/world'
 import { DefaultPolicy, IdentityPolicy, type ReplicationPolicy } from './policy.ts'
 import { mirrorSettings, type ReplicasSetting, SELECTIONS, taskSettings, topicSettings } from './settings.ts'
 
@@ -29,6 +29,8 @@ const CLASSES = {
   'config.property.filter.class': 'org.apache.kafka.connect.mirror.DefaultConfigPropertyFilter',
   'forwarding.admin.class': 'org.apache.kafka.clients.admin.ForwardingAdmin'
 }
+/** MirrorMaker gives its connectors a separate network for the target cluster, which enforces the flow's lease. */
+export type FlowWorld = World & { readonly targetNetwork?: Network }
 type Side = 'source' | 'target'
 
 /** Throws for invalid settings, before any task starts. */
@@ -57,14 +59,17 @@ export class ClusterPair {
   /** The cluster and the topic of the offset syncs. */
   readonly syncs: { readonly kafka: Kafka; readonly topic: string }
 
-  constructor(world: World, settings: Settings) {
+  constructor(world: FlowWorld, settings: Settings) {
     const alias = required(settings, 'source.cluster.alias')
     this.settings = settings
     this.source = alias
     this.target = mirrorSettings.get(settings, 'target.cluster.alias')
     this.policy = createPolicy(settings, alias)
     this.sourceKafka = new Kafka({ ...clientSettings(settings, 'source.cluster.', adminConfigDefinitions), world })
-    this.targetKafka = new Kafka({ ...clientSettings(settings, 'target.cluster.', adminConfigDefinitions), world })
+    this.targetKafka = new Kafka({
+      ...clientSettings(settings, 'target.cluster.', adminConfigDefinitions),
+      world: world.targetNetwork ? { ...world, network: world.targetNetwork } : world
+    })
     this.syncs =
       mirrorSettings.get(settings, 'offset-syncs.topic.location') === 'target'
         ? { kafka: this.targetKafka, topic: this.policy.offsetSyncsTopic(this.source) }

@@ -4,6 +4,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { Settings } from '@odradek/connect'
 import type { World } from '@odradek/world'
+import { describeTakeover } from './failover/marker.ts'
 import { describeIncident } from './incidents.ts'
 import { LogReader, listPartitions } from './log-reader.ts'
 import { workerSettings } from './maker.ts'
@@ -52,11 +53,12 @@ async function collectStatus(
 ): Promise<void> {
   const existing = await pair.admin(pair.targetKafka).listTopics()
   const targetReader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
-  const { isRunning, failures, offsets } = await readWorkerState(
+  const { isRunning, failures, offsets, takeover } = await readWorkerState(
     pair,
     workerSettings(source, pair.settings),
     targetReader
   )
+  if (takeover !== undefined) return void problems.push(describeTakeover(takeover).join(' '))
   if (!isRunning) problems.push("no process of Odradek's MirrorMaker is running")
   for (const { task, reason } of failures) problems.push(`${task} has failed: ${reason}`)
 

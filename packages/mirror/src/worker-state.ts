@@ -4,6 +4,7 @@
 import { topicPartitionKey, tryParseJson } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
 import type { Settings } from '@odradek/connect'
+import { markerKey, type Takeover, toTakeover } from './failover/marker.ts'
 import type { Incident } from './incidents.ts'
 import type { LogReader } from './log-reader.ts'
 import type { ClusterPair } from './pair.ts'
@@ -22,6 +23,7 @@ export interface WorkerState {
   readonly isRunning: boolean
   readonly failures: readonly { readonly task: string; readonly reason: string }[]
   readonly offsets: readonly SourceOffset[]
+  readonly takeover?: Takeover | undefined
 }
 
 /** `worker` is the result of workerSettings. `reader` reads committed records of the target. */
@@ -34,12 +36,17 @@ export async function readWorkerState(pair: ClusterPair, worker: Settings, reade
   const states = existing.has(statusTopic)
     ? await readTable<{ state?: string; trace?: string }>(reader, statusTopic)
     : []
+  const stored = existing.has(offsetsTopic)
+    ? await readTable<StoredOffset>(reader, offsetsTopic)
+    : new Map<string, StoredOffset>()
+  const marker = stored.get(markerKey(pair))
   return {
     isRunning: groups.some(({ groupId, groupState }) => groupId === worker['group.id'] && groupState !== 'Empty'),
     failures: [...states]
       .filter(([, { state }]) => state === 'FAILED')
       .map(([key, { trace }]) => ({ task: key.replace(/^status-\w+-/, ''), reason: summarizeTrace(trace) })),
-    offsets: existing.has(offsetsTopic) ? await readSourceOffsets(reader, offsetsTopic) : []
+    offsets: toSourceOffsets(stored),
+    takeover: marker && toTakeover(marker)
   }
 }
 
@@ -55,7 +62,11 @@ async function readTable<T>(reader: LogReader, topic: string): Promise<Map<strin
 }
 
 export async function readSourceOffsets(reader: LogReader, offsetsTopic: string): Promise<SourceOffset[]> {
-  return [...(await readTable<StoredOffset>(reader, offsetsTopic))].flatMap(([key, stored]) => {
+  return toSourceOffsets(await readTable(reader, offsetsTopic))
+}
+
+function toSourceOffsets(table: ReadonlyMap<string, StoredOffset>): SourceOffset[] {
+  return [...table].flatMap(([key, stored]) => {
     const parsed = tryParseJson(key)
     if (!Array.isArray(parsed) || parsed[0] !== 'MirrorSourceConnector') return []
 

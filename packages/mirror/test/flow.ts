@@ -72,12 +72,17 @@ export class Flow {
     return maker
   }
 
+  /** The settings of the first flow, as the commands get them. */
+  resolve(settings: Settings): Settings {
+    return parseRoutes({ ...PROPERTIES, ...settings })[0].settings
+  }
+
   status(settings: Settings = {}): Promise<FlowStatus> {
-    return statusOfFlow(this.machine.world, parseRoutes({ ...PROPERTIES, ...settings })[0].settings)
+    return statusOfFlow(this.machine.world, this.resolve(settings))
   }
 
   check(settings: Settings = MIGRATION, options?: CutoverOptions): Promise<CutoverReport> {
-    return checkCutover(this.machine.world, parseRoutes({ ...PROPERTIES, ...settings })[0].settings, options)
+    return checkCutover(this.machine.world, this.resolve(settings), options)
   }
 
   /** Waits until the cut-over check has exactly these findings. */

@@ -83,7 +83,7 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
     run: async (args, io) => (await import('./commands/schema.ts')).schema(args, io)
   },
   mirror: {
-    about: 'monitor MirrorMaker, and check a cut-over',
+    about: 'monitor MirrorMaker, check a cut-over, or fail over',
     run: async (args, io) => (await import('./commands/mirror.ts')).mirror(args, io)
   },
   acl: {

@@ -15,6 +15,7 @@ import type {
 } from './evidence.ts'
 import { createFinding, type Finding, type FindingCode, type Reset } from './findings.ts'
 
+const TIMESTAMP_TYPE = 'message.timestamp.type'
 /** These findings are resolved only while MirrorMaker runs. */
 const UNFINISHED_WORK: readonly FindingCode[] = ['COPY_MISSING', 'RECORDS_PENDING', 'GROUP_NOT_SYNCED']
 
@@ -22,21 +23,42 @@ const UNFINISHED_WORK: readonly FindingCode[] = ['COPY_MISSING', 'RECORDS_PENDIN
 export function decideCutover(evidence: Evidence, accepted: readonly string[] = []): Finding[] {
   const { workers, sourceName: source } = evidence
   const findings = [
+    ...(workers.takeover ? [createFinding('FLOW_TAKEN_OVER', { time: workers.takeover.time })] : []),
     ...evidence.listGaps.map((reason) => createFinding('LIST_INCOMPLETE', { reason })),
     ...evidence.unmatchedPatterns.map((pattern) => createFinding('PATTERN_UNMATCHED', { pattern })),
     ...evidence.reversedTopics.map((topic) => createFinding('FLOW_REVERSED', { topic, source })),
     ...evidence.topics.flatMap((topic) => [...checkCopy(topic, evidence), ...checkRecords(topic, evidence)]),
     ...evidence.groups.flatMap((group) => [...checkGroup(group, evidence)]),
+    ...checkOmissions(evidence),
     ...checkSchemas(evidence),
     ...workers.failures.map((failure) => createFinding('TASK_FAILED', failure, 'warning'))
   ]
 
   const shouldRun = evidence.reversedTopics.length === 0 && findings.some(({ code }) => UNFINISHED_WORK.includes(code))
-  if (shouldRun && !workers.isRunning) findings.push(createFinding('MIRROR_STOPPED', {}, 'warning'))
+  if (shouldRun && !workers.isRunning && !workers.takeover)
+    findings.push(createFinding('MIRROR_STOPPED', {}, 'warning'))
 
   const isAccepted = ({ code, fields: { topic, group, subject } }: Finding): boolean =>
     accepted.includes(code) || [topic, group, subject].some((name) => name && accepted.includes(`${code}:${name}`))
   return findings.map((finding) => (isAccepted(finding) ? { ...finding, severity: 'warning' } : finding))
+}
+
+/** These are only warnings, because a correct migration can leave each of them behind on purpose. */
+function* checkOmissions(evidence: Evidence): Generator<Finding> {
+  const { groups, schemas, excludedGroups = [], unselectedTopics = [] } = evidence
+  for (const group of excludedGroups) yield createFinding('GROUP_EXCLUDED', { group }, 'warning')
+
+  for (const { topic, copyName, source, copy } of evidence.topics) {
+    if (source.configs[TIMESTAMP_TYPE] === 'LogAppendTime' && copy?.configs[TIMESTAMP_TYPE] === 'CreateTime')
+      yield createFinding('TIMESTAMP_TYPE_DIFFERS', { topic, copy: copyName }, 'warning')
+  }
+
+  // An application commits no offsets for its global tables and outputs, so only the user can tell which they are.
+  const applications = groups.filter(({ stateTopics }) => stateTopics.length > 0).map(({ group }) => group)
+  const checkedElsewhere = new Set([schemas.topic, ...groups.flatMap(({ uncopiedInputs }) => uncopiedInputs)])
+  const topics = unselectedTopics.filter((topic) => !checkedElsewhere.has(topic))
+  if (applications.length > 0 && topics.length > 0)
+    yield createFinding('TOPICS_NOT_SELECTED', { applications, topics }, 'warning')
 }
 
 function* checkCopy({ topic, copyName, source, copy }: TopicEvidence, { settings }: Evidence): Generator<Finding> {

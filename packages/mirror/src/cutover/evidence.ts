@@ -77,5 +77,9 @@ export interface Evidence {
   readonly reversedTopics: readonly string[]
   readonly topics: readonly TopicEvidence[]
   readonly groups: readonly GroupEvidence[]
+  /** The groups of sink connectors that the default of groups.exclude omits. */
+  readonly excludedGroups?: readonly string[]
+  /** The source topics that the file neither selects nor excludes, and that the target lacks. */
+  readonly unselectedTopics?: readonly string[]
   readonly schemas: SchemaEvidence
 }

@@ -1,5 +1,6 @@
 // Every finding of the cut-over check: its code, its fields, and the message and fix that the user sees.
 
+import { describeTakeover } from '../failover/marker.ts'
 import { reversalAdvice } from '../reversal.ts'
 
 type InPartitions = { topic: string; partitions: readonly number[] }
@@ -13,6 +14,10 @@ interface Fields {
   LIST_INCOMPLETE: { reason: string }
   PATTERN_UNMATCHED: { pattern: string }
   FLOW_REVERSED: { topic: string; source: string }
+  FLOW_TAKEN_OVER: { time: string }
+  GROUP_EXCLUDED: { group: string }
+  TOPICS_NOT_SELECTED: { applications: readonly string[]; topics: readonly string[] }
+  TIMESTAMP_TYPE_DIFFERS: { topic: string; copy: string }
   MIRROR_STOPPED: Record<never, never>
   TASK_FAILED: { task: string; reason: string }
   COPY_MISSING: { topic: string; copy: string }
@@ -79,6 +84,19 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
   FLOW_REVERSED: ({ topic, source }) => [
     `${topic} was copied from the target cluster, so this flow appends its records to their originals.`,
     reversalAdvice(source)
+  ],
+  FLOW_TAKEN_OVER: describeTakeover,
+  GROUP_EXCLUDED: ({ group }) => [
+    `Group ${group} reads a copied topic, but groups.exclude omits connect-.* by default, so its sink connector would start over in the target.`,
+    'If the connector moves, set groups.exclude=console-consumer-.*,__.* and restart MirrorMaker. If it stays, list its group there too.'
+  ],
+  TOPICS_NOT_SELECTED: ({ applications, topics }) => [
+    `This flow does not copy ${topics.join(', ')}. The check cannot see whether a Streams application (${applications.join(', ')}) uses one as a global table or an output.`,
+    'Add the topics that the applications use to topics, and the others to topics.exclude. Then restart MirrorMaker.'
+  ],
+  TIMESTAMP_TYPE_DIFFERS: ({ topic, copy }) => [
+    `${topic} uses LogAppendTime, but its copy uses CreateTime to preserve the original timestamps.`,
+    `After you stop MirrorMaker and before you start producers, set message.timestamp.type=LogAppendTime on ${copy} in the target cluster.`
   ],
   MIRROR_STOPPED: () => ["Odradek's MirrorMaker is not running.", 'Start connect-mirror-maker with this file.'],
   TASK_FAILED: ({ task, reason }) => [`${task} has failed: ${reason}`, 'Fix the cause, and restart MirrorMaker.'],

@@ -20,6 +20,7 @@ import { findProgress, readWorkerState } from '../worker-state.ts'
 import { type Clusters, viewClusters } from './clusters.ts'
 import type { Evidence, TopicEvidence } from './evidence.ts'
 import { readGroups, readSourceGroups } from './read-groups.ts'
+import { findUnselectedTopics, readExcludedGroups } from './read-omissions.ts'
 import { readTopics } from './read-records.ts'
 import { readSchemas } from './read-schemas.ts'
 import { SyncHistory } from './sync-history.ts'
@@ -66,6 +67,8 @@ export async function readEvidence(
     listGaps: await findListGaps(clusters, schemasTopic),
     reversedTopics: await findReversedTopics(world, pair, offsets),
     groups: await readGroups(clusters, groups, history, synced),
+    excludedGroups: await readExcludedGroups(clusters, listings),
+    unselectedTopics: findUnselectedTopics(clusters),
     schemas: await readSchemas(clusters, schemasTopic),
     topics: await addLateWrites(
       clusters,

@@ -4,15 +4,10 @@ import { topicPartitionKey } from '@odradek/base'
 import type { GroupListing, Outcomes } from '@odradek/client'
 import { type GroupOffset, type GroupRef, isActive, readGroupProgress, toGroupRef } from '../group-offsets.ts'
 import { translateWith } from '../offset-syncs.ts'
+import { groupStateTopics } from '../streams-topics.ts'
 import { type Clusters, requireAll } from './clusters.ts'
 import type { GroupEvidence, OffsetEvidence } from './evidence.ts'
 import type { SyncHistory } from './sync-history.ts'
-
-/**
- * Streams names its internal topics APPLICATION_ID-NAME-SUFFIX. Nothing else identifies a classic group as a Streams
- * application.
- */
-const STREAMS_TOPIC = /-(changelog|repartition|subscription-(registration|response)(-\d+)?-topic)$/i
 
 interface SourceGroup extends GroupRef, Omit<GroupEvidence, 'offsets'> {
   readonly offsets: readonly GroupOffset[]
@@ -27,10 +22,10 @@ export async function readSourceGroups(
   const isCopied = pair.topicFilter()
   const committed = requireAll(await readGroupProgress(source.admin, selected.map(toGroupRef), isCopied))
 
-  // The topics of billing-v2 also begin with "billing-", so the longest id is the owner.
-  const ids = listings.map(({ groupId }) => groupId).sort((a, b) => b.length - a.length)
-  const internal = [...source.topicIds.keys()].filter((topic) => STREAMS_TOPIC.test(topic))
-  const stateTopics = Map.groupBy(internal, (topic) => ids.find((id) => topic.startsWith(`${id}-`)))
+  const stateTopics = groupStateTopics(
+    source.topicIds.keys(),
+    listings.map(({ groupId }) => groupId)
+  )
 
   const findUncopied = (group: string): string[] => {
     const inputs = new Set([...(committed.get(group)?.values() ?? [])].flatMap((at) => at?.topic ?? []))

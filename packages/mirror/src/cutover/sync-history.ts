@@ -68,8 +68,8 @@ export class SyncHistory {
 }
 
 /** Skips records that are not in MirrorMaker's format, as the checkpoint task does. */
-async function* readParsed<T>(
-  cluster: ClusterView,
+export async function* readParsed<T>(
+  cluster: Pick<ClusterView, 'committed'> & { readonly topicIds: ReadonlyMap<string, unknown> },
   topic: string,
   parse: (bytes: KeyAndValue) => T
 ): AsyncGenerator<T & WithTopicId> {

@@ -135,3 +135,34 @@ scenario(
   },
   SHARE_GROUPS
 )
+
+scenario('what the defaults leave behind is a warning, until the file selects or excludes it', async (flow) => {
+  for (const topic of ['a', 'g-counts-changelog', 'rates', 'other']) await flow.createTopic(topic, 'x')
+  const ops = [{ name: 'message.timestamp.type', value: 'LogAppendTime' }]
+  await flow.west.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: 'a', ops }])
+  const inputs = { g: 'a', 'connect-a': 'a', 'connect-other': 'other', 'console-consumer-1': 'a' }
+  for (const [group, topic] of Object.entries(inputs))
+    await flow.west.admin.alterConsumerGroupOffsets(group, [{ topic, partition: 0, offset: 1 }])
+
+  const settings = { ...MIGRATION, topics: 'a,g-.*' }
+  const maker = await flow.start(settings)
+  const report = await flow.expectFindings(
+    ['GROUP_EXCLUDED', 'TIMESTAMP_TYPE_DIFFERS', 'TOPICS_NOT_SELECTED'],
+    settings
+  )
+  assert.equal(report.isReady, true)
+  assert.deepEqual(
+    report.findings.map(({ fields }) => fields),
+    [{ group: 'connect-a' }, { topic: 'a', copy: 'a' }, { applications: ['g'], topics: ['other', 'rates'] }]
+  )
+  await maker.stop()
+
+  const advised = {
+    ...MIGRATION,
+    topics: 'a,g-.*,rates',
+    'topics.exclude': 'other',
+    'groups.exclude': 'console-consumer-.*,__.*'
+  }
+  await flow.start(advised)
+  await flow.expectFindings(['TIMESTAMP_TYPE_DIFFERS'], advised)
+})

@@ -1,4 +1,4 @@
-// odradek mirror: reports the health of MirrorMaker's flows, and whether applications can switch to the target cluster.
+// odradek mirror: monitors MirrorMaker's flows, checks a planned cut-over, and fails over to the target cluster.
 import { resolve } from 'node:path'
 import { outputOption, runVerb, type Verb } from './support/arguments.ts'
 import type { CommandIo } from './support/io.ts'
@@ -81,4 +81,74 @@ const check: Verb = {
   }
 }
 
-export const verbs: Readonly<Record<string, Verb>> = { status, check }
+const failover: Verb = {
+  spec: {
+    usage: 'mirror failover FILE --to CLUSTER',
+    about: 'Stops a flow permanently, so that applications can move to its target. Needs only the target cluster.',
+    exitCodes: {
+      0: 'the target has taken over, or the dry run has finished',
+      1: 'the failover did not finish and can be repeated, or the input is invalid'
+    },
+    options: {
+      to: { value: 'CLUSTER', help: 'the surviving cluster' },
+      from: { value: 'CLUSTER', help: 'the lost cluster, if several flows lead to the surviving one' },
+      'dry-run': { help: 'print the report without changing anything' },
+      output: outputOption.output
+    },
+    least: 1,
+    most: 1
+  },
+  async run(args, io) {
+    const { failOverFlow } = await import('@odradek/cli/mirror-status')
+    const form = outputForm(args, io)
+    const isDryRun = args.has('dry-run')
+    const options = { from: args.text('from'), to: args.text('to'), isDryRun, signal: io.signal }
+    const report = await failOverFlow(resolve(io.cwd, args.rest[0]), options)
+    const { flow, takenOverAt, isRepeated, topics, groups, resets, workerHosts } = report
+
+    if (form === 'json' || form === 'yaml') print({ rows: [{ ...report }], columns: [] }, form, io)
+    else {
+      print({ rows: topics.map((row) => ({ ...row })), columns: ['topic', 'lastRecordAt'] }, form, io)
+      io.out('\n')
+      const columns = ['group', 'topic', 'lag', 'resumesAt', 'partitionsWithoutOffset']
+      if (groups.length > 0) print({ rows: groups.map((row) => ({ ...row })), columns }, form, io)
+      else io.out('No group has offsets in these topics, so consumers follow auto.offset.reset.\n')
+      for (const { applicationId, stateTopics, command } of resets) {
+        const name = applicationId ?? `that owns ${stateTopics.join(', ')}`
+        const when = isRepeated ? 'unless you have done so since the failover' : 'before you start it'
+        io.out(`\nReset the Streams application ${name} ${when}:\n  ${command}\n`)
+      }
+      io.out(`\n${flow}: ${takenOverAt === null ? 'dry run, nothing changed' : `taken over at ${takenOverAt}`}\n`)
+    }
+
+    io.err(
+      "Java's MirrorMaker, Odradek 0.6 or earlier, and connectors in a Connect cluster ignore a failover. If one runs this flow, disable its service, or deny its user access to the target.\n"
+    )
+    if (!isDryRun && workerHosts.length > 0)
+      io.err(`Warning: workers of ${flow} are still registered from ${workerHosts.join(', ')}.\n`)
+    return 0
+  }
+}
+
+const uncopied: Verb = {
+  spec: {
+    usage: 'mirror uncopied FILE',
+    about: 'Lists the source offsets that were not copied. Run it when a lost cluster returns, before you fail back.',
+    options: { output: outputOption.output },
+    least: 1,
+    most: 1
+  },
+  async run(args, io) {
+    const { listUncopiedOfFlows } = await import('@odradek/cli/mirror-status')
+    const form = outputForm(args, io)
+    const reports = await listUncopiedOfFlows(resolve(io.cwd, args.rest[0]))
+    for (const { flow, warnings } of reports) {
+      for (const warning of warnings) io.err(`Warning: ${flow}: ${warning}\n`)
+    }
+    const rows = reports.flatMap(({ flow, ranges }) => ranges.map((range) => ({ flow, ...range })))
+    print({ rows, columns: ['flow', 'topic', 'partition', 'from', 'to', 'isDeleted'] }, form, io)
+    return 0
+  }
+}
+
+export const verbs: Readonly<Record<string, Verb>> = { status, check, failover, uncopied }
