@@ -21,7 +21,7 @@ import {
 } from '@odradek/connect'
 import type { Network, World } from '@odradek/world'
 import { mirrorCheckpoints } from './checkpoints.ts'
-import { Lease } from './failover/lease.ts'
+import { LEASE_MS, Lease } from './failover/lease.ts'
 import { describeTakeover, type Takeover } from './failover/marker.ts'
 import { mirrorHeartbeats } from './heartbeats.ts'
 import { LogReader } from './log-reader.ts'
@@ -47,6 +47,12 @@ export interface Route {
   readonly settings: Settings
   /** A disabled flow only transfers heartbeats. */
   readonly isEnabled: boolean
+}
+
+interface FlowWorker {
+  readonly route: Route
+  readonly herder: DistributedHerder
+  readonly kafka: Kafka
 }
 
 export function mirrorConnectors(world: FlowWorld, version: string): Connector[] {
@@ -131,7 +137,7 @@ export class MirrorMaker {
   readonly #version: string
   readonly #routes: readonly Route[]
   readonly #resolve: (settings: Settings) => Settings
-  readonly #workers: { route: Route; herder: DistributedHerder }[] = []
+  readonly #workers: FlowWorker[] = []
   readonly #clients: Kafka[] = []
   readonly #leases: Lease[] = []
   /** The flows that a failover has stopped, each with the shutdown of its worker. */
@@ -181,7 +187,7 @@ export class MirrorMaker {
     )
   }
 
-  #activeWorkers(): { route: Route; herder: DistributedHerder }[] {
+  #activeWorkers(): FlowWorker[] {
     return this.#workers.filter(({ route }) => !this.#takenOver.has(route))
   }
 
@@ -241,12 +247,8 @@ export class MirrorMaker {
     if (this.#stopping.signal.aborted) return undefined
     const message = `${route.source}->${route.target}: ${describeTakeover(takeover).join(' ')}`
     this.#world.logger.log('WARN', LOGGER, message)
-    const herder = this.#workers.find((worker) => worker.route === route)?.herder
-    // The shutdown cannot finish its requests if the lease has expired.
-    this.#takenOver.set(
-      route,
-      herder?.stop().catch(() => undefined)
-    )
+    const worker = this.#workers.find((each) => each.route === route)
+    this.#takenOver.set(route, worker && stopWithinLease(this.#world, worker))
     if (this.#routes.some((each) => each.isEnabled && !this.#takenOver.has(each))) return undefined
 
     const failure = new ConfigError(message)
@@ -256,13 +258,19 @@ export class MirrorMaker {
 
   async #startWorker(route: Route, settings: Settings, targetNetwork: Network): Promise<void> {
     const { source, target } = route
-    const world = { ...this.#world, network: targetNetwork }
+    // After a takeover, the flow's requests time out on purpose. Logging that would suggest an outage of the target.
+    const logger: World['logger'] = {
+      log: (...args) => (this.#takenOver.has(route) ? undefined : this.#world.logger.log(...args)),
+      isEnabled: (...args) => this.#world.logger.isEnabled(...args)
+    }
+    const world = { ...this.#world, logger, network: targetNetwork }
     const clients = clientSettings(settings, 'target.cluster.', adminConfigDefinitions)
     const kafka = new Kafka({ ...clients, world })
     this.#clients.push(kafka)
 
     const plugins = new Plugins()
-    for (const connector of mirrorConnectors({ ...this.#world, targetNetwork }, this.#version)) plugins.add(connector)
+    for (const connector of mirrorConnectors({ ...this.#world, logger, targetNetwork }, this.#version))
+      plugins.add(connector)
     // Each process uses its local settings. The connector configs hold only a hash, so that changes are detected.
     const resolve = (given: Settings): Settings => ({ ...settings, enabled: String(route.isEnabled), ...given })
     const workerId = `${source}->${target}/${this.#world.random.bytes(4).toString('hex')}`
@@ -277,7 +285,7 @@ export class MirrorMaker {
       resolve,
       onLead: () => void this.#configure(herder, route)
     })
-    this.#workers.push({ route, herder })
+    this.#workers.push({ route, herder, kafka })
     await herder.start()
     void herder.ended.then((error) => this.#takenOver.has(route) || this.#failed.resolve(error))
     void this.#watch(herder, route, workerId)
@@ -345,6 +353,14 @@ export class MirrorMaker {
     await Promise.all(this.#clients.map((kafka) => kafka.close()))
     await Promise.all(this.#leases.map((lease) => lease.close()))
   }
+}
+
+/** A graceful shutdown would wait minutes for requests that an expired lease holds back. */
+async function stopWithinLease(world: World, { herder, kafka }: FlowWorker): Promise<void> {
+  const stopped = new AbortController()
+  void Promise.allSettled([herder.stop()]).then(() => stopped.abort())
+  await sleep(world, LEASE_MS, stopped.signal)
+  await kafka.close({ timeoutMs: 0 }).catch(() => undefined)
 }
 
 /** Rejects a new flow whose settings cannot be ignored safely. A flow that has already run continues, with warnings. */

@@ -71,17 +71,21 @@ async function loseSite(flow: Flow, seed: number): Promise<void> {
   assert.deepEqual(await east.admin.listTransactions({ states: ['Ongoing'] }), [])
 
   await changeSource(flow, acknowledged)
-  // Only an exactly-once flow is protected from requests that the network delivers late, so the others time out first.
-  if (cut && !isExactlyOnce) await west.sleep(35_000)
+  // The network still holds requests from before the cut, and brokers can fence only the transactional ones. A broker
+  // restart discards them, and leaves the batches that MirrorMaker retries.
+  if (cut && !isExactlyOnce) await east.killBroker(1, 100)
   cut?.[Symbol.dispose]()
   if (state === 'frozen') west.sim.node('mirror').resume()
   assert.match(String(await maker.failure()), /took over in a failover/)
-  const t0 = west.sim.nowMs
+  const stoppingMs = west.sim.nowMs
   await maker.stop()
-  console.log('STOP', state, west.sim.nowMs - t0, flow.machine.warnings.length, flow.machine.errors.length)
+  assert.ok(west.sim.nowMs - stoppingMs < 20_000, 'the shutdown does not wait for requests that are held back')
   await assert.rejects(flow.start(settings), /took over in a failover/)
   await west.sleep(3000)
-  assert.deepEqual(await readTarget(flow), taken)
+  const { committed, writtenCount, ...metadata } = await readTarget(flow)
+  assert.deepEqual([committed, writtenCount], [taken.committed, taken.writtenCount])
+  const hasLateAdminRequests = cut !== undefined && isExactlyOnce
+  if (!hasLateAdminRequests) assert.deepEqual({ committed, writtenCount, ...metadata }, taken)
 
   const { ranges } = await listUncopied(world, flow.resolve(settings))
   const reported = ranges.flatMap(({ partition, from, to }) =>

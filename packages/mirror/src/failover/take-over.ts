@@ -27,6 +27,8 @@ export interface FailoverReport extends Standby {
   readonly takenOverAt: string | null
   /** An earlier run wrote the marker. */
   readonly isRepeated: boolean
+  /** Brokers reject the flow's late batches, which is possible only with exactly-once. False after a dry run. */
+  readonly isFenced: boolean
   /** The hosts that are still in the flow's worker groups. Java's MirrorMaker and 0.6 do not stop by themselves. */
   readonly workerHosts: readonly string[]
 }
@@ -40,7 +42,9 @@ export async function failOver(
   checkPair(settings)
   const pair = new ClusterPair(world, { 'admin.timeout.ms': '15000', ...settings })
   const { source = pair.source, isDryRun = false, signal } = options
-  const { 'offset.storage.topic': offsetsTopic, 'group.id': groupId } = workerSettings(source, settings)
+  const worker = workerSettings(source, settings)
+  const { 'offset.storage.topic': offsetsTopic, 'group.id': groupId } = worker
+  const isExactlyOnce = worker['exactly.once.source.support']?.trim().toLowerCase() === 'enabled'
   const flow = `${pair.source}->${pair.target}`
   const workerGroups = [groupId, `${source}-mm2`]
   try {
@@ -53,18 +57,20 @@ export async function failOver(
     const reader = new LogReader(world, pair, pair.targetKafka, 'read_uncommitted')
     const earlier = await findMarker(pair, reader.readTopic(offsetsTopic))
     let takeover = earlier
+    let isFenced = false
     if (!isDryRun) {
       takeover ??= { time: new Date(world.clock.now()).toISOString() }
       await pair.targetKafka.producer({ acks: 'all' }).send(offsetsTopic, formatMarker(pair, takeover))
       // A repeated run waits too, because the earlier one may have been interrupted a moment ago.
       await sleep(world, LEASE_MS + MARGIN_MS, signal)
       if (signal?.aborted) throw new ConfigError(`The failover of ${flow} was interrupted. Run the command again.`)
-      await fenceTasks(pair, workerGroups)
+      isFenced = (await fenceTasks(pair, workerGroups)) > 0 && isExactlyOnce
     }
 
     return {
       flow,
       takenOverAt: takeover?.time ?? null,
+      isFenced,
       isRepeated: earlier !== undefined,
       ...(await readStandby(world, pair, offsetsTopic)),
       workerHosts: await findWorkerHosts(pair, workerGroups)
@@ -74,8 +80,8 @@ export async function failOver(
   }
 }
 
-/** Aborts the tasks' open transactions, which would also block read_committed consumers until they time out. */
-async function fenceTasks(pair: ClusterPair, workerGroups: readonly string[]): Promise<void> {
+/** Returns the number of fenced tasks. Their open transactions, which would block consumers, are aborted. */
+async function fenceTasks(pair: ClusterPair, workerGroups: readonly string[]): Promise<number> {
   const admin = pair.admin(pair.targetKafka)
   const listed = await admin.listTransactions().catch((error) => {
     // Brokers before Kafka 3.0 cannot list transactions. The lease alone stops the flow there.
@@ -86,6 +92,7 @@ async function fenceTasks(pair: ClusterPair, workerGroups: readonly string[]): P
     .map(({ transactionalId }) => transactionalId)
     .filter((id) => workerGroups.some((group) => id.startsWith(`${group}-Mirror`)))
   if (ids.length > 0) await admin.fenceProducers(ids)
+  return ids.length
 }
 
 async function findWorkerHosts(pair: ClusterPair, workerGroups: readonly string[]): Promise<string[]> {

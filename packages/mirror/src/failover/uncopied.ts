@@ -3,14 +3,13 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
-import type { Settings } from '@odradek/connect'
+import { ConfigError, type Settings } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { viewClusters } from '../cutover/clusters.ts'
-import { LogReader } from '../log-reader.ts'
 import { workerSettings } from '../maker.ts'
 import { ClusterPair, checkPair } from '../pair.ts'
 import { findUncopiedJobs } from '../uncopied-jobs.ts'
-import { findProgress, readWorkerState } from '../worker-state.ts'
+import { findProgress, readSourceOffsets } from '../worker-state.ts'
 
 interface UncopiedRange extends TopicPartition {
   readonly from: number
@@ -31,9 +30,13 @@ export async function listUncopied(world: World, settings: Settings, sourceName?
   checkPair(settings)
   const pair = new ClusterPair(world, { 'admin.timeout.ms': '15000', ...settings })
   try {
-    const reader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
-    const { offsets } = await readWorkerState(pair, workerSettings(sourceName ?? pair.source, settings), reader)
-    const { source } = await viewClusters(world, pair)
+    const offsetsTopic = workerSettings(sourceName ?? pair.source, settings)['offset.storage.topic']
+    const { source, target } = await viewClusters(world, pair)
+    if (!target.topicIds.has(offsetsTopic))
+      throw new ConfigError(
+        `Cannot tell what was copied: ${offsetsTopic} is missing in ${pair.target}, or hidden by ACLs.`
+      )
+    const offsets = await readSourceOffsets(target.committed, offsetsTopic)
     const { positions, incidents } = findProgress(pair, offsets, source.topicIds)
     const warnings = (await findUncopiedJobs(source, [...source.topics.keys()])).map(({ message }) => message)
 

@@ -124,6 +124,10 @@ const failover: Verb = {
     io.err(
       "Java's MirrorMaker, Odradek 0.6 or earlier, and connectors in a Connect cluster ignore a failover. If one runs this flow, disable its service, or deny its user access to the target.\n"
     )
+    if (!isDryRun && !report.isFenced)
+      io.err(
+        `Warning: ${flow} has no exactly-once producer to fence. If MirrorMaker was cut off while it was sending, the network can still deliver those batches. To reject them, deny its user Write on the topics.\n`
+      )
     if (!isDryRun && workerHosts.length > 0)
       io.err(`Warning: workers of ${flow} are still registered from ${workerHosts.join(', ')}.\n`)
     return 0
