@@ -31,6 +31,10 @@ export class TableSuppress<K, V> implements TableOperator<K, V> {
     parent.sendOldValues(true)
   }
 
+  get joinedRows(): TableOperator['joinedRows'] {
+    return this.#parent.joinedRows
+  }
+
   stores(): readonly StoreBuilder[] {
     return [this.#store]
   }

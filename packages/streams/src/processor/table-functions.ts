@@ -89,6 +89,10 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
     if (isFilter) this.#sendsOld = parent.sendOldValues(false)
   }
 
+  get joinedRows(): TableOperator['joinedRows'] {
+    return this.#materialized === undefined ? this.#parent.joinedRows : this.#parent.joinedRows && 'stored'
+  }
+
   stores(): readonly StoreBuilder[] {
     return this.#materialized === undefined ? [] : [this.#materialized.store]
   }
@@ -191,6 +195,10 @@ export class TableTransform<K, V, VOut> implements TableOperator<K, VOut> {
     this.#parent = parent
     this.#make = () => synchronous(make())
     this.#materialized = materialized
+  }
+
+  get joinedRows(): TableOperator['joinedRows'] {
+    return this.#materialized === undefined ? this.#parent.joinedRows : this.#parent.joinedRows && 'stored'
   }
 
   stores(): readonly StoreBuilder[] {

@@ -35,6 +35,10 @@ export class TableJoin implements TableOperator {
     this.#otherView = side.other.view()
   }
 
+  get joinedRows(): TableOperator['joinedRows'] {
+    return [this.#side.own, this.#side.other].some(({ joinedRows }) => joinedRows === 'stored') ? 'stored' : 'computed'
+  }
+
   stores(): readonly StoreBuilder[] {
     return []
   }
@@ -75,8 +79,12 @@ export class TableJoin implements TableOperator {
       init: (given) => {
         context = taskContext(given)
         // Caches are flushed together, so two cached sides may see each other's changes early, as in Java. That is not
-        // allowed if old values are sent, because they would be rows that never existed.
-        const isEarly = !this.#sendsOld && this.#ownView.storeNames.every((name) => context.isCached(name))
+        // allowed if old values are sent, because they would be rows that never existed, or if the other side may
+        // hold an intermediate row, which nothing would retract.
+        const isEarly =
+          !this.#sendsOld &&
+          this.#side.other.joinedRows !== 'stored' &&
+          this.#ownView.storeNames.every((name) => context.isCached(name))
         reader = this.#otherView.open(context, isEarly ? 'current' : 'flushed')
         if (isEarly && !this.#side.isOptional && !this.#side.isOtherOptional)
           flushed = this.#otherView.open(context, 'flushed')
@@ -121,6 +129,10 @@ export class TableJoinMerge implements TableOperator {
     this.#left = left
     this.#right = right
     this.#materialized = materialized
+  }
+
+  get joinedRows(): TableOperator['joinedRows'] {
+    return this.#materialized === undefined ? this.#left.joinedRows : 'stored'
   }
 
   stores(): readonly StoreBuilder[] {

@@ -29,6 +29,11 @@ export interface TableView<K, V> {
 
 /** An operator that produces the changes of a table. */
 export interface TableOperator<K = unknown, V = unknown> {
+  /**
+   * Set for a join by key and the tables behind it. `stored` if their rows pass through a store, whose cache can hold
+   * an intermediate row while only one side of the join has been flushed.
+   */
+  readonly joinedRows?: 'computed' | 'stored'
   get(): Processor
   stores(): readonly StoreBuilder[]
   view(): TableView<K, V>

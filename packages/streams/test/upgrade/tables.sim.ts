@@ -256,6 +256,8 @@ class Application {
       }
       expectEqual(this.#eventResults.toSorted(), this.#events.expected.toSorted(), 'events')
     })
+    // A new `suppress` has neither a store nor a complete output that would show when it has released its rows.
+    if (this.#program.tables.some(({ kind }) => kind === 'suppress')) await this.#cluster.sleep(2000)
     await this.#checkProbes(await this.#sendProbes())
   }
 
