@@ -58,6 +58,7 @@ export {
   type TopicEnds
 } from './keyed/generations/decision.ts'
 export {
+  abandonedHeader,
   COLUMNS_HEADER,
   columnsHeader,
   decodeInitialValue,
@@ -65,6 +66,7 @@ export {
   GENERATION_HEADER,
   type Generation,
   generationHeader,
+  isAbandoned,
   readGeneration,
   readShape,
   type Shape,

@@ -1,6 +1,6 @@
 // Incremental snapshots, generations and restricted columns, against a model of a sink.
 import assert from 'node:assert/strict'
-import { decodeInitialValue, readGeneration, readShape, type SourceRecord } from '@odradek/connect'
+import { decodeInitialValue, isAbandoned, readGeneration, readShape, type SourceRecord } from '@odradek/connect'
 import { eventOf, Reader } from './reader.ts'
 import { postgresTest, TestDatabase } from './server.ts'
 
@@ -244,6 +244,34 @@ for (const [name, change, token, expected] of [
       .map((record) => eventOf(record).op + (readGeneration(record)?.isComplete ? '!' : ''))
     assert.equal(events.join(' '), expected)
   })
+
+for (const [name, schema, migration] of [
+  ['new', 'SELECT', ROWS],
+  ['renamed', `${ROWS}; ALTER TABLE t RENAME TO u`, 'ALTER TABLE u RENAME TO t; UPDATE t SET b = a']
+])
+  postgresTest(`a ${name} table has its generation before its first record`, async (database) => {
+    await database.sql('CREATE PUBLICATION dbz_publication FOR ALL TABLES')
+    await using pipeline = await Pipeline.start(database, schema)
+    await database.sql(`${migration}; ALTER TABLE t DROP a, ADD c int DEFAULT 7`)
+    await pipeline.assertEqual()
+    const first = pipeline.records.find(({ topic }) => topic === 'shop.public.t') ?? assert.fail()
+    assert.deepEqual(
+      readShape(first)?.columns.map(({ number, name }) => `${number} ${name}`),
+      ['1 id', '2 a', '3 b']
+    )
+  })
+
+postgresTest('a table that is dropped during its snapshot repeats its last record once', async (database) => {
+  await using pipeline = await Pipeline.start(database, ROWS, { 'table.poll.interval.ms': '100' })
+  await pipeline.restart({ 'resnapshot.tables': 'public.t=1' })
+  while ((await pipeline.next()).topic !== 'shop.public.t');
+  await database.sql('DROP TABLE t')
+  while (!pipeline.reader.warnings.join().includes('was dropped')) await pipeline.ping()
+  await pipeline.settle()
+  const [last, repeated] = pipeline.records.filter(({ topic }) => topic === 'shop.public.t').slice(-2)
+  assert.deepEqual(pipeline.records.filter(isAbandoned), [repeated])
+  assert.deepEqual(repeated.value, last.value)
+})
 
 const KEYLESS = `${ROWS}; ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL`
 

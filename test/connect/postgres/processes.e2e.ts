@@ -13,11 +13,9 @@ import { freePort } from '../../interop/support/brokers.ts'
 import { repositoryRoot } from '../../interop/support/toolchains.ts'
 import { Shell } from '../shell.ts'
 import { type Event, replay } from './reader.ts'
-import { PASSWORD, postgresTest, soon } from './server.ts'
+import { PASSWORD, postgresTest, soon, TestDatabase } from './server.ts'
 
-postgresTest('the guide copies a table, follows its changes and cleans up', async (database) => {
-  await using broker = await startKafka()
-  using shell = new Shell()
+async function readGuide(database: TestDatabase, broker: { bootstrapServers: string }): Promise<string> {
   const { port, programs } = database.server
   const places: Record<string, string> = {
     'localhost:9092': broker.bootstrapServers,
@@ -29,7 +27,58 @@ postgresTest('the guide copies a table, follows its changes and cleans up', asyn
     secret: PASSWORD
   }
   const guide = readFileSync(join(repositoryRoot, 'docs/guides/connect-postgres.md'), 'utf8')
-  const local = guide.replace(new RegExp(Object.keys(places).join('|'), 'g'), (found) => places[found])
+  return guide.replace(new RegExp(Object.keys(places).join('|'), 'g'), (found) => places[found])
+}
+
+postgresTest('the guide copies all tables to both sinks without warnings or leftover staging', async (database) => {
+  await using broker = await startKafka()
+  using shell = new Shell()
+  const guide = await readGuide(database, broker)
+  saveFiles(
+    guide.replace('interval-ms=60000', 'interval-ms=200').replace('/tmp/lake', join(shell.folder, 'lake')),
+    shell.folder
+  )
+  const create = (name: string) =>
+    `CREATE TABLE ${name} (id int PRIMARY KEY, n int); INSERT INTO ${name} VALUES (1, 1), (2, 2)`
+  const readLake = (name: string) => {
+    const folder = join(shell.folder, 'lake', name, 'metadata')
+    const version = readFileSync(join(folder, 'version-hint.text'), 'utf8').trim()
+    return JSON.parse(readFileSync(join(folder, `v${version}.metadata.json`), 'utf8'))
+  }
+  const hasBranches = (name: string, count: number) =>
+    soon(async () => assert.equal(Object.keys(readLake(name).refs).length, count, shell.output))
+
+  await database.sql(`CREATE SCHEMA copy; ${create('a')}`)
+  const worker = shell.start(/`(connect-standalone .*?)`/.exec(guide)?.[1] ?? assert.fail())
+  await database.shows('TABLE copy.a ORDER BY 1', ['1|1', '2|2'])
+  await database.sql(`${create('b')}; DELETE FROM a WHERE id = 2`)
+  await database.shows('TABLE copy.b ORDER BY 1', ['1|1', '2|2'])
+  await database.shows('TABLE copy.a', ['1|1'])
+  for (const name of ['a', 'b']) await hasBranches(name, 1)
+
+  // The lock keeps the new generation loading until the table is dropped.
+  await using migration = new TestDatabase(database.server, database.name)
+  await migration.sql(
+    'BEGIN; ALTER TABLE a ALTER n TYPE text; INSERT INTO a VALUES (3, 3); COMMIT; BEGIN; LOCK a IN ROW EXCLUSIVE MODE'
+  )
+  const staging = "SELECT count(*) FROM pg_tables WHERE tablename LIKE 'odradek_staging%'"
+  await database.shows(staging, ['1'])
+  await hasBranches('a', 2)
+  await migration.sql('DROP TABLE a; COMMIT')
+  await database.shows(staging, ['0'])
+  await database.shows('TABLE copy.a', ['1|1'])
+  assert.deepEqual(shell.output.match(/\] (WARN|ERROR) (?!.*public.a was dropped).*/g), null)
+  worker.kill('SIGINT')
+  await once(worker, 'exit')
+  await database.shows('SELECT active FROM pg_replication_slots', ['f'])
+  await database.sql("SELECT pg_drop_replication_slot('debezium')")
+})
+
+postgresTest('the guide copies a table, follows its changes and cleans up', async (database) => {
+  await using broker = await startKafka()
+  using shell = new Shell()
+  const { port } = database.server
+  const local = await readGuide(database, broker)
   const [[, resnapshot], [, cleanUp]] = local.matchAll(/```sh\n(.*?)```/gs)
   saveFiles(local, shell.folder)
   const run = (script: string) =>

@@ -100,6 +100,8 @@ export class Failures {
   readonly #timeoutMs: number
   readonly #delayMaxMs: number
   readonly #deadLetters: DeadLetters | undefined
+  /** A sink task may recover from a bad record, so the record is logged only if the task fails. */
+  #deferredLog: (() => void) | undefined
 
   constructor(world: World, task: string, settings: Settings, deadLetters?: DeadLetters) {
     const timeoutMs = Number(commonSetting(settings, 'errors.retry.timeout'))
@@ -151,12 +153,22 @@ export class Failures {
   /** Resolves once the record is skipped and its dead letter is queued. Rejects if errors are not tolerated. */
   async report(stage: FailedStage, thrown: unknown, record: RawRecord | undefined): Promise<void> {
     const error = thrown instanceof Error ? thrown : new Error(String(thrown))
-    if (this.#isLogged || !this.isTolerant) this.#log(stage, error, record)
+    if (this.#isLogged || (!this.isTolerant && record === undefined)) this.#log(stage, error, record)
+    else if (!this.isTolerant) this.#deferredLog = () => this.#log(stage, error, record)
     if (record !== undefined) await this.#deadLetters?.send(stage, error, record)
     if (this.isTolerant) return
     const message = 'Tolerance exceeded in error handler'
     if (record === undefined) throw new ToleranceError(message, { cause: error })
     throw new BadRecordError(message + formatRecordSuffix(record), record, error)
+  }
+
+  onRecovered(): void {
+    this.#deferredLog = undefined
+  }
+
+  onTaskFailed(): void {
+    this.#deferredLog?.()
+    this.#deferredLog = undefined
   }
 
   #log({ name, type }: FailedStage, error: Error, record: RawRecord | undefined): void {

@@ -135,6 +135,7 @@ export class SinkTask implements RunningTask {
     const recordFailure = (error: unknown): void => {
       const { aborted, reason } = this.#abort.signal
       if (!aborted || error !== reason) failure ??= error as Error
+      this.#failures.onTaskFailed()
     }
 
     try {
@@ -253,6 +254,7 @@ export class SinkTask implements RunningTask {
       this.#rewind()
       this.#delivered.clear()
     })
+    this.#failures.onRecovered()
   }
 
   async #replacesRows(consumed: ConsumerRecord): Promise<boolean> {

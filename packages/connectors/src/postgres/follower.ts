@@ -15,7 +15,6 @@ import type { Snapshot } from './snapshots/blocking.ts'
 import { IncrementalSnapshots } from './snapshots/incremental.ts'
 import { applyPoll, type CatalogPoll, readCatalog, scheduleNewTables } from './tables/poll.ts'
 import { withRestrictions } from './tables/restrictions.ts'
-import { findState } from './tables/transitions.ts'
 
 const RESELECTED_BYTES_MAX = 4 << 20
 const POLL_LOCK_TIMEOUT_MS = 100
@@ -119,12 +118,7 @@ export class Follower {
       const { poll, readAt } = this.#pending
       const start = changes.position
       this.#pending = undefined
-      const applied = applyPoll(
-        this.#session,
-        start,
-        poll,
-        (table) => findState(start, table) !== findState(readAt, table)
-      )
+      const applied = applyPoll(this.#session, start, poll, readAt)
       changes.position = scheduleNewTables(this.#session, applied, poll)
       if (changes.position !== start) yield this.#takeBatch()
     }

@@ -19,6 +19,7 @@ import { SnapshotExport } from './snapshots/export.ts'
 import { LockGuard } from './snapshots/lock-guard.ts'
 import { SOURCE_DEFINITIONS } from './source-definitions.ts'
 import { checkSourceSettings, readSourceSettings } from './source-settings.ts'
+import { AbandonedGenerations } from './tables/abandoned.ts'
 import { adoptTables, readCatalog } from './tables/poll.ts'
 import { listTables } from './tables/state.ts'
 import { claimTopic } from './topics.ts'
@@ -96,6 +97,7 @@ async function* readWithRetries(base: Omit<Source, 'storedLsn'>, hasOffset: bool
   })
   const source = { ...base, storedLsn: () => storedLsn }
   const restarts = { count: 0 }
+  const abandoned = new AbandonedGenerations()
   for (let retries = 0; !signal.aborted; retries++) {
     try {
       for await (const { records, position, isBarrier } of readSession(source, reached, restarts)) {
@@ -104,7 +106,12 @@ async function* readWithRetries(base: Omit<Source, 'storedLsn'>, hasOffset: bool
         if (position.system !== reached?.system || position.lsn < storedLsn) storedLsn = 0n
         const storesOffsets = isBarrier || position.registry !== reached?.registry
         reached = position
-        yield [...records, { isOffsetOnly: true, value: null, partition, offset: toOffset(position), storesOffsets }]
+        const repeated = abandoned.onBatch({ records, position })
+        yield [
+          ...records,
+          ...repeated,
+          { isOffsetOnly: true, value: null, partition, offset: toOffset(position), storesOffsets }
+        ]
       }
       // Yielding a lock is not a failure.
       retries = -1

@@ -12,6 +12,7 @@ import type { ConnectHeader } from '../../record.ts'
 
 export const GENERATION_HEADER = 'odradek.generation'
 export const COLUMNS_HEADER = 'odradek.columns'
+const ABANDONED_HEADER = 'odradek.abandoned'
 const CACHED_SHAPES_MAX = 1000
 
 /** One snapshot of a table, and the changes during and after it. */
@@ -52,6 +53,16 @@ const shapes = new Map<string, Shape>()
 export function generationHeader({ id, isComplete }: Generation): ConnectHeader {
   return { name: GENERATION_HEADER, schema: { type: 'STRING' }, value: `${isComplete ? 'complete' : 'loading'}:${id}` }
 }
+
+/** Marks a repeated record whose generation will never complete, because its table is gone. */
+export const abandonedHeader = (): ConnectHeader => ({
+  name: ABANDONED_HEADER,
+  schema: { type: 'STRING' },
+  value: 'true'
+})
+
+export const isAbandoned = ({ headers = [] }: WithHeaders): boolean =>
+  headers.some((header) => (header.name ?? header.key) === ABANDONED_HEADER)
 
 export function columnsHeader({ version, tableId, columns }: Shape): ConnectHeader {
   const entries = columns.map(({ number, name, initial }) => (initial ? [number, name, initial] : [number, name]))

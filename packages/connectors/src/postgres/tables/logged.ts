@@ -2,14 +2,17 @@
 // right headers and restrictions without waiting for the next catalog poll.
 
 import type { Begin, Relation } from '../pgoutput.ts'
-import type { Position } from '../position.ts'
+import { copiedMarks, type Position } from '../position.ts'
 import type { Source } from '../session.ts'
+import { findTopic } from '../topics.ts'
 import type { TableFacts } from './facts.ts'
 import { identifyColumns } from './identify.ts'
 import { isRestricted, restrictedNames, withRestrictions } from './restrictions.ts'
 import { type ColumnShape, Drift, decideChange, findColumn, type TableShape } from './shape.ts'
-import { listTables, qualifiedName } from './state.ts'
-import { advanceShape, findState, owe, startGeneration, withState } from './transitions.ts'
+import { listTables, qualifiedName, TABLES_MAX, type TableState } from './state.ts'
+import { advanceShape, findState, owe, startGeneration, toShape, usesGenerations, withState } from './transitions.ts'
+
+const UNIDENTIFIED = 'has changes whose columns cannot be identified'
 
 interface Description {
   readonly relation: Relation
@@ -29,11 +32,16 @@ interface LoggedTable {
   readonly aliases: readonly (readonly string[])[]
 }
 
+type LoggedColumns = Pick<LoggedTable, 'numbers'> & { readonly exclusions: readonly boolean[] }
+
 export function applyDescription(source: Source, start: Position, description: Description): LoggedTable {
   const { settings, world } = source
   const { relation, present, transaction, isReplayed } = description
-  const [, stored] =
-    listTables(start.registry).find(([, { shape, isGone }]) => shape.id === relation.id && !isGone) ?? []
+  const state = findState(start, relation)
+  // A renamed table has a state under both names until the next poll.
+  const stored = [state, ...listTables(start.registry).map(([, other]) => other)].find(
+    (one) => one?.shape.id === relation.id && !one.isGone
+  )
   const isOlder = isReplayed || (transaction?.commitLsn ?? 0n) < BigInt(stored?.sinceLsn ?? 0)
   const known = isOlder && present !== undefined ? undefined : stored?.shape
   const identities = identifyColumns(relation.columns, { known, present, transactionId: transaction?.id ?? 0 })
@@ -45,8 +53,7 @@ export function applyDescription(source: Source, start: Position, description: D
   const aliases = identities.map(({ suspects }) =>
     suspects.flatMap((number) => restrictedNames(position, relation.id, number))
   )
-  const state = findState(position, relation)
-  if (state === undefined || isReplayed) return { position, numbers, aliases }
+  if (isReplayed) return { position, numbers, aliases }
 
   const name = qualifiedName(relation)
   const isOverRestricted = aliases.some((names, i) => {
@@ -54,6 +61,13 @@ export function applyDescription(source: Source, start: Position, description: D
     return names.some((alias) => !own.includes(alias) && isRestricted(settings, alias))
   })
   const exclusions = columns.map((column, i) => ![`${name}.${column.name}`, ...aliases[i]].every(settings.hasColumn))
+  if (state === undefined) {
+    let first = isOlder ? undefined : createFirstState(source, position, description, { numbers, exclusions })
+    if (first !== undefined && (isOverRestricted || numbers.includes(undefined)))
+      first = owe(first, Drift.VALUES, UNIDENTIFIED)
+    return { position: withState(position, name, first), numbers, aliases }
+  }
+
   const shape =
     state === stored && !isOverRestricted ? toLoggedShape(state.shape, description, { numbers, exclusions }) : undefined
   const decision = shape && decideChange({ from: state.shape, to: shape })
@@ -63,12 +77,56 @@ export function applyDescription(source: Source, start: Position, description: D
   let next = state
   if (shape !== undefined && !isOlder) next = advanceShape(state, shape, settings)
   else if (state.shape.id !== relation.id) next = owe(state, Drift.ROWS, 'was replaced by another table')
-  else next = owe(state, Drift.VALUES, 'has changes whose columns cannot be identified')
+  else next = owe(state, Drift.VALUES, UNIDENTIFIED)
 
   // These records do not fit the visible table. Their generation never completes: the next poll starts another.
   const isMisfit = isOlder || decision === undefined || decision.kind === 'generation'
   if (isMisfit && next.describesColumns) next = startGeneration(next, world.clock.now())
   return { position: withState(position, name, next), numbers, aliases }
+}
+
+/** Starts the generation of a name that no poll has seen, if the next poll will schedule a snapshot that completes it. */
+function createFirstState(
+  { settings, world }: Source,
+  position: Position,
+  description: Description,
+  columns: LoggedColumns
+): TableState | undefined {
+  const { relation, present, transaction } = description
+  const states = listTables(position.registry).map(([, state]) => state)
+  const topic = findTopic(settings, relation)
+  const isShared = states.some((other) => !other.isGone && settings.routedTopic(other.topic) === topic)
+  const isRenamed = states.some(({ shape }) => shape.id === relation.id)
+  if (!usesGenerations(settings, isShared) || states.length >= TABLES_MAX) return undefined
+  if (!isRenamed && !awaitsFirstSnapshot(settings, position, relation)) return undefined
+
+  const dropped = { id: relation.id, mark: '', file: 0, lastColumn: 0, partitions: [], columns: [], key: [] }
+  const current = present === undefined ? dropped : toShape(settings, position, present)
+  const state: TableState = {
+    topic: settings.tableTopic(relation),
+    shape: toLoggedShape({ ...current, lastColumn: 0 }, description, columns) ?? current,
+    sinceLsn: String(transaction?.commitLsn ?? position.lsn),
+    version: 1,
+    describesColumns: true,
+    owed: Drift.NONE,
+    formerNames: [],
+    token: settings.resnapshotTokens.get(qualifiedName(relation))
+  }
+  return startGeneration(isRenamed ? owe(state, Drift.ROWS, 'has a different name') : state, world.clock.now())
+}
+
+/** False during the initial snapshot, which starts the generations itself. */
+function awaitsFirstSnapshot(settings: Source['settings'], position: Position, relation: Relation): boolean {
+  const { tables, scope } = position
+  if (tables === undefined || scope === undefined || !settings.isSnapshotted(relation)) return false
+
+  const isStreamed = settings.format === 'debezium' && scope.endsWith(`:${settings.filterHash}`)
+  return (
+    !isStreamed &&
+    !copiedMarks(position)
+      .values()
+      .some((mark) => Number.parseInt(mark, 10) === relation.id)
+  )
 }
 
 /** A table can be renamed and renamed back between two polls. Only the log shows that its topic missed changes. */
@@ -87,7 +145,7 @@ export function applyTableName(start: Position, relation: Relation, lsn: bigint)
 function toLoggedShape(
   known: TableShape,
   { relation, keyColumns, present }: Description,
-  { numbers, exclusions }: Pick<LoggedTable, 'numbers'> & { exclusions: readonly boolean[] }
+  { numbers, exclusions }: LoggedColumns
 ): TableShape | undefined {
   const columns: ColumnShape[] = []
   for (const [i, { name, typeId, modifier }] of relation.columns.entries()) {

@@ -14,7 +14,7 @@ import { readFacts, type TableFacts } from './facts.ts'
 import { checkLegacyRestrictions, readLegacyTable } from './legacy.ts'
 import { isRestricted, restrictedNames, withRestrictions } from './restrictions.ts'
 import { Drift, rowIdentity } from './shape.ts'
-import { listTables, qualifiedName, type TableState, TRUNCATE_SUFFIX } from './state.ts'
+import { listTables, qualifiedName, TABLES_MAX, type TableState, TRUNCATE_SUFFIX } from './state.ts'
 import {
   advanceShape,
   findReload,
@@ -22,13 +22,12 @@ import {
   owe,
   startGeneration,
   toShape,
+  usesGenerations,
   withCarrier,
   withoutInitials,
   withState
 } from './transitions.ts'
 
-/** An offset must fit into a record. */
-const TABLES_MAX = 2000
 /** The rows that release 0.5 published. */
 const ADOPTED = { id: 1, isComplete: true }
 
@@ -55,13 +54,11 @@ export async function readCatalog(session: Session, position: Position, lsn?: bi
   const scope = await captureScope(session)
   const readLsn = lsn ?? (await readWatermark(session))
   const topicIds = await context.topicIds?.(facts.map((table) => findTopic(settings, table)))
-  const tables = facts
-    .filter(settings.isCaptured)
-    .map((table) => ({
-      ...table,
-      topicId: topicIds?.get(findTopic(settings, table)),
-      lacksLoadingRow: tooSmall.has(table.id)
-    }))
+  const tables = facts.filter(settings.isCaptured).map((table) => ({
+    ...table,
+    topicId: topicIds?.get(findTopic(settings, table)),
+    lacksLoadingRow: tooSmall.has(table.id)
+  }))
   return { lsn: readLsn, captured, tables, scope }
 }
 
@@ -121,23 +118,18 @@ export function adoptTables(session: Session, start: Position, poll: CatalogPoll
   return position
 }
 
-/** Updates the table states. Tables in `skipped` have a state that is newer than the poll. */
-export function applyPoll(
-  session: Session,
-  start: Position,
-  poll: CatalogPoll,
-  skipped?: (table: TableFacts) => boolean
-): Position {
+/** Updates the table states. A state that has changed since `readAt` is newer than the poll, and is skipped. */
+export function applyPoll(session: Session, start: Position, poll: CatalogPoll, readAt: Position = start): Position {
   const { settings, warn } = session
   if (poll.tables.length > TABLES_MAX)
     warn(`only ${TABLES_MAX} of the ${poll.tables.length} tables are monitored for schema changes`)
 
-  let position = markGoneTables(session, withRestrictions(settings, start, poll.tables), poll)
+  let position = markGoneTables(session, withRestrictions(settings, start, poll.tables), poll, readAt)
   const isShared = findSharing(settings, poll)
   const knownIds = new Set(listTables(start.registry).map(([, { shape }]) => shape.id))
   const unpublished = new Set(listUncopied(settings, start, poll).map(({ id }) => id))
   for (const table of poll.tables.slice(0, TABLES_MAX)) {
-    if (skipped?.(table)) continue
+    if (findState(start, table) !== findState(readAt, table)) continue
     reportHazards(session, position, table)
 
     const earlier = findState(position, table)
@@ -193,10 +185,6 @@ function listUncopied(
   const copied = copiedMarks(position)
   return captured.filter((table) => !copied.has(table.mark) && settings.isSnapshotted(table))
 }
-
-/** A swap removes rows, so it needs the same settings as a truncate. */
-const usesGenerations = (settings: SourceSettings, isShared: boolean): boolean =>
-  settings.resnapshots && !settings.skipped.has('t') && !isShared
 
 function findSharing(settings: SourceSettings, { captured }: CatalogPoll): (table: TableFacts) => boolean {
   const topics = Map.groupBy(captured, (table) => findTopic(settings, table))
@@ -328,9 +316,11 @@ function findObstacle(settings: SourceSettings, drift: Drift, isShared: boolean)
   return `For a new snapshot, restart the source with unlogged.changes=snapshot${lacksTruncates ? ' and skipped.operations=none' : ''}`
 }
 
-function markGoneTables({ context }: Session, start: Position, { tables }: CatalogPoll): Position {
+function markGoneTables({ context }: Session, start: Position, { tables }: CatalogPoll, readAt: Position): Position {
   const names = new Set(tables.map(qualifiedName))
-  const gone = listTables(start.registry).filter(([name]) => !names.has(name))
+  const gone = listTables(start.registry).filter(
+    ([name]) => !names.has(name) && readAt.registry?.tables[name] !== undefined
+  )
   const excessCount = gone.length + names.size - TABLES_MAX
   return gone.reduce((position, [name, state], i) => {
     if (!state.isGone) {

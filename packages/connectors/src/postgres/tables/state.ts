@@ -4,6 +4,8 @@
 import { deflateSync, inflateSync } from 'node:zlib'
 import type { Drift, TableShape } from './shape.ts'
 
+/** An offset must fit into a record. */
+export const TABLES_MAX = 2000
 const STATE_BYTES_MAX = 256 << 20
 
 /** Ends a token of `resnapshot.tables` that requests a truncate before the rows. */

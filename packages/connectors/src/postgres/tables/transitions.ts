@@ -52,6 +52,10 @@ export const withoutInitials = (shape: TableShape): TableShape => ({
   columns: shape.columns.map((column) => ({ ...column, initial: undefined }))
 })
 
+/** A swap removes rows, so it needs the same settings as a truncate. */
+export const usesGenerations = (settings: SourceSettings, isShared: boolean): boolean =>
+  settings.resnapshots && !settings.skipped.has('t') && !isShared
+
 /** The id comes from the clock, so that it also exceeds those of a connector whose offsets were deleted. */
 export function startGeneration(state: TableState, nowMs: number): TableState {
   const id = Math.max((state.generation?.id ?? 0) + 1, Math.floor(nowMs))

@@ -6,6 +6,7 @@ import {
   formatResnapshot,
   GENERATION_HEADER,
   inheritGeneration,
+  isAbandoned,
   list,
   type Settings,
   type Shape,
@@ -20,6 +21,7 @@ import { holdTarget, loadTarget, type Target, updateTarget } from './store.ts'
 import {
   type Change,
   checkStaging,
+  discardStaging,
   enterGeneration,
   enterShape,
   nextGenerations,
@@ -62,7 +64,9 @@ export class GenerationRouter {
     const { generation = inheritGeneration(entry.target.state.generations, given.record.timestamp) } = given
     const change = { ...given, generation }
     entry.target = await enterGeneration(this.#options, entry.target, change)
-    entry.target = await enterShape(this.#options, entry.target, change)
+    entry.target = isAbandoned(change.record)
+      ? await discardStaging(this.#options, entry.target, change)
+      : await enterShape(this.#options, entry.target, change)
     return change
   }
 

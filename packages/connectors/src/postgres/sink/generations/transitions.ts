@@ -129,6 +129,17 @@ export async function enterShape(context: TransitionContext, target: Target, cha
   )
 }
 
+/** The target keeps its rows. The generation stays staged, so that its redelivered records do not reach the target. */
+export async function discardStaging({ database }: TransitionContext, target: Target, change: Change): Promise<Target> {
+  const { staging, state } = target
+  if (state.stagedLayout === undefined || state.generations.staged?.id !== change.generation?.id) return target
+
+  return await updateTarget(database, target, async () => {
+    await database.query(`DROP TABLE IF EXISTS ${staging}`)
+    return { ...state, stagedLayout: undefined }
+  })
+}
+
 /** False if someone has dropped the staging table. The target then keeps its rows until the next generation. */
 export async function checkStaging({ database, warn }: TransitionContext, target: Target): Promise<boolean> {
   const { table, staging, topic, state } = target
