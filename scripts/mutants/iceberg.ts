@@ -13,6 +13,18 @@ export const icebergMutants: MutantsBySimulation = {
       }
     }
   ],
+  'test/iceberg/publication.sim.ts': [
+    {
+      name: 'iceberg: a commit publishes its equality deletes',
+      breaks: 'I3',
+      file: 'packages/connectors/src/iceberg/batch.ts',
+      edits: [[' || isMaintained(this.#environment, this.table)', '']],
+      killedBy: {
+        file: 'test/iceberg/publication.sim.ts',
+        title: 'a commit that loses a race converts its deletes again, together with those of the other writer'
+      }
+    }
+  ],
   'test/iceberg/exactly-once.sim.ts': [
     {
       name: 'iceberg: a late task is not fenced',

@@ -161,6 +161,8 @@ class Scenario {
       if (fault === 1 || fault === 2) this.#lake.handle(request)
       if (fault === 0 || fault === 1) throw new Error('the connection is lost')
       const response = fault === 3 ? reply(503) : this.#lake.handle(request)
+      if (this.#isCommit(request) && /"total-equality-deletes":"[1-9]/.test(String(request.body)))
+        this.#sim.fail(new Error('I3: a commit has equality deletes'))
       this.#strike(node, request)
       await sleep(own, 1)
       return response

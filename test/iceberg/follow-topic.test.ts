@@ -175,7 +175,7 @@ test('a table of upserts is announced without delete files, and takes no plain r
   await assert.rejects(topic.follow({ 'iceberg.tables': 'db.t,db.u' }), /writes one table/)
   await assert.rejects(topic.follow({ 'iceberg.tables.auto-create-enabled': 'false' }), /there is no table/)
   for (const _ of [1, 2]) await topic.follow(UPSERTS)
-  assert.deepEqual([await topic.lake.ids(), (await topic.lake.files()).length, topic.announced], [[1], 1, [3, 3]])
+  assert.deepEqual([await topic.lake.ids(), (await topic.lake.files()).length, topic.announced], [[1], 1, [2, 2]])
   await assert.rejects(topic.follow(), /add --upsert/)
 })
 

@@ -11,7 +11,16 @@ import { openSink } from '../../packages/connectors/src/iceberg/sink.ts'
 import { listFiles } from '../../packages/connectors/src/iceberg/table/manifests.ts'
 import { branchHead, currentSchema, setSchema } from '../../packages/connectors/src/iceberg/table/metadata.ts'
 import { DescribedTopic, PARTITIONS, type SourceRow } from './support/described-topic.ts'
-import { BUCKET, FakeLake, findTable, REST, readTable, reply, withRequests } from './support/fake-lake.ts'
+import {
+  assertNoEqualityDeletes,
+  BUCKET,
+  FakeLake,
+  findTable,
+  REST,
+  readTable,
+  reply,
+  withRequests
+} from './support/fake-lake.ts'
 import { BASE, isCommit, VirtualLake } from './support/virtual-task.ts'
 
 const CDC = {
@@ -109,6 +118,7 @@ class Scenario {
     const roundBefore = this.#visibleRound
     const table = (await findTable(world, this.#settings, 'db.t')) ?? assert.fail()
     const rows = await readTable(table)
+    await assertNoEqualityDeletes(table)
 
     const round = Number(rows[0]?.round)
     assert.ok(round >= roundBefore, 'the table is empty, or has returned to an older generation')
@@ -335,7 +345,7 @@ test('a new task applies the equality deletes that a killed task has left, even 
   const [lake, topic] = [new VirtualLake(), loaded({ id: 1, n: 1 })]
   const countDeletes = () => branchHead(lake.metadata, 'main')?.summary?.['total-equality-deletes']
   await run(lake, topic.records)
-  await run(lake, topic.put({ id: 1, n: 2 }).records)
+  await run(lake, topic.put({ id: 1, n: 2 }).records, { settings: { 'iceberg.upkeep.tables': 'none' } })
   assert.equal(countDeletes(), '1')
 
   const { sink } = await lake.open(CDC, { progress: { ends: assert.fail, positions: assert.fail } })

@@ -21,9 +21,16 @@ const UPDATED = [
   { id: 1, n: 0 }
 ]
 
+/** Commits without maintenance, which leaves the equality deletes for a second task to apply. */
+async function openWithDeletes(settings: Settings = {}) {
+  const task = await new VirtualLake().open({ ...UPSERTS, ...settings })
+  const { commit, write, rejected } = await task.lake.open({ ...UPSERTS, ...settings, 'iceberg.upkeep.tables': 'none' })
+  return { ...task, commit, write, rejected }
+}
+
 /** A table whose first file has a row that a later commit replaces. */
 async function withUpdate(settings = {}) {
-  const task = await new VirtualLake().open({ ...UPSERTS, ...settings })
+  const task = await openWithDeletes(settings)
   await task.commit({ id: 0, n: 0 }, { id: 1, n: 0 })
   await task.commit({ id: 0, n: 1 })
   return task
@@ -154,6 +161,7 @@ test('a merge that is stopped or fails leaves the files as they were, and a lost
   await (await lake.open({}, { signal: AbortSignal.abort() })).maintenance()
   await commit({ id: 0, n: 1 })
   const paths = lake.parquetPaths
+  sink.maintenance.onCommit(await lake.table())
   lake.requests.length = 0
   await sink.tick()
   await sink.close()
@@ -174,7 +182,7 @@ test('five small files of one partition are merged, but not fewer or larger ones
 })
 
 test('maintenance follows every tenth commit and each that leaves equality deletes, runs alone, and pauses even after a failure', async () => {
-  const { lake, sink, commit, warnings } = await new VirtualLake().open({ ...UPSERTS, 'iceberg.upkeep.commits': '3' })
+  const { lake, sink, commit, warnings } = await openWithDeletes({ 'iceberg.upkeep.commits': '3' })
   const loads: PromiseWithResolvers<undefined>[] = []
   const load = () => loads[loads.push(Promise.withResolvers()) - 1].promise
   const maintenance = new Maintenance({
@@ -264,7 +272,7 @@ test('a file is not rewritten when its own commit has deletes of positions, whic
 })
 
 test('small files stay out of a merge while later deletes for them are not applied, or are foreign', async () => {
-  const { lake, commit } = await new VirtualLake().open(UPSERTS)
+  const { lake, commit } = await openWithDeletes()
   await commit(...Array.from({ length: 60 }, (_, id) => ({ id, n: 0 })))
   for (const n of [1, 2, 3, 4, 5]) await commit({ id: 0, n })
   const [rows, files, version] = [await lake.rows(), await lake.files(), lake.tables.get('db.t')]
@@ -312,7 +320,7 @@ test('omitted values, merges and expiry are those of the branch that is written'
   )
   assert.deepEqual(
     lake.metadata.snapshots.map((each) => each['sequence-number']),
-    [1, 2, 4, 5]
+    [1, 2, 4]
   )
   assert.equal(lake.metadata.snapshots.at(-1)?.summary?.['total-delete-files'], '0')
 })
@@ -342,7 +350,7 @@ const parquetReads = (lake: VirtualLake) =>
 
 /** A table with the rows 0 to 9 in one file. */
 async function withTenRows(settings: Settings = {}) {
-  const task = await new VirtualLake().open({ ...UPSERTS, ...settings })
+  const task = await openWithDeletes(settings)
   await task.commit(...range(0, 10).map((id) => ({ id, n: 0 })))
   const [{ file_path: path }] = await task.lake.files()
   const hasFirstFile = async () => (await task.lake.files()).some((file) => file.file_path === path)
@@ -375,7 +383,7 @@ test('for readers without deletes, maintenance also applies the position deletes
 })
 
 test('maintenance fetches only the key column, and only of the files whose bounds have a changed key', async () => {
-  const { lake, commit, maintenance } = await new VirtualLake().open(UPSERTS)
+  const { lake, commit, maintenance } = await openWithDeletes()
   const random = createPrng('texts')
   const text = () =>
     range(0, 2000)

@@ -229,7 +229,6 @@ async function readUpserts({ dir, catalog, ours, producer, settings, until, meta
   assert.ok((await count('ours.deletes', 'equality')) > 0)
   assert.deepEqual(await catalog.wrongFilters('ours.deletes'), [])
 
-  // pyiceberg refuses equality deletes, so it has to wait for the merge.
   await until(ours, async () => {
     assert.equal(await count('ours.merged', 'equality'), 0)
 

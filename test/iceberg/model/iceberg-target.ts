@@ -78,7 +78,7 @@ export function icebergTarget(history: History, { folder, env, dice, reader }: O
     },
 
     async check() {
-      const rows = await reader.read({ table: join(folder, `copy${tableCount}`) })
+      const rows = await reader.read({ table: join(folder, `copy${tableCount}`), checksHistory: true })
       history.checkTable({ rows, warnings, followsRenames: true, secret })
     }
   }

@@ -1,6 +1,7 @@
 """Reads one JSON request a line, and prints its rows in the form of meaning.ts.
 
 {"table": FOLDER} is an Iceberg table, which DuckDB reads, or pyiceberg with "engine": "pyiceberg".
+With "checksHistory", both first read every snapshot that has been current.
 {"files": [PATH]} are Avro and Parquet files, which fastavro and Arrow read.
 """
 import decimal
@@ -101,6 +102,21 @@ def read_with_pyiceberg(folder):
     return arrow_rows(StaticTable.from_metadata(folder).scan().to_arrow())
 
 
+checked_snapshots = set()
+
+
+def check_history(folder):
+    """Guarantee I3."""
+    from pyiceberg.table import StaticTable
+
+    table = StaticTable.from_metadata(folder)
+    for snapshot in {entry.snapshot_id for entry in table.history()} - checked_snapshots:
+        count = table.scan(snapshot_id=snapshot).to_arrow().num_rows
+        other = database.execute(f"SELECT * FROM iceberg_scan('{folder}', snapshot_from_id={snapshot})").to_arrow_table().num_rows
+        assert count == other, f"I3: pyiceberg reads {count} rows of snapshot {snapshot}, and DuckDB {other}"
+        checked_snapshots.add(snapshot)
+
+
 def open_duckdb():
     database = duckdb.connect(config={"autoinstall_known_extensions": False, "autoload_known_extensions": False, "threads": 1})
     for name in ("avro", "iceberg"):
@@ -114,6 +130,8 @@ database = open_duckdb()
 for line in sys.stdin:
     request = json.loads(line)
     try:
+        if request.get("checksHistory"):
+            check_history(request["table"])
         if request.get("engine") == "pyiceberg":
             rows = read_with_pyiceberg(request["table"])
         elif "table" in request:

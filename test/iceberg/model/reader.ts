@@ -13,7 +13,9 @@ export function startReader(python: string) {
   const closed = once(child, 'close')
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
   return {
-    async read(request: { table: string; engine?: 'pyiceberg' } | { files: readonly string[] }): Promise<Row[]> {
+    async read(
+      request: { table: string; engine?: 'pyiceberg'; checksHistory?: boolean } | { files: readonly string[] }
+    ): Promise<Row[]> {
       child.stdin.write(`${JSON.stringify(request)}\n`)
       const { done, value } = await lines.next()
       assert.ok(!done, 'the reader has ended')

@@ -107,6 +107,15 @@ export function findTable(world: World, catalog: Settings, name: string): Promis
   return Table.load(world, openCatalog(world, readSettings({ ...catalog, 'iceberg.tables': name })), name)
 }
 
+/** Guarantee I3. pyiceberg cannot read a snapshot that has equality deletes. */
+export async function assertNoEqualityDeletes(table: Table): Promise<void> {
+  const files = await listFiles(table, branchHead(table.metadata, 'main'))
+  assert.ok(
+    files.every(({ content }) => content !== 2),
+    'I3: the current snapshot has equality deletes'
+  )
+}
+
 const POSITIONS = {
   type: 'struct',
   fields: [

@@ -8,6 +8,8 @@ import type { TableWriter } from './data/table-writer.ts'
 import { GenerationTracker } from './generations/tracker.ts'
 import { createHeuristics, type SelectHeuristics } from './heuristics/heuristics.ts'
 import type { SourceWatch } from './heuristics/source-watch.ts'
+import { isMaintained } from './maintenance/maintenance.ts'
+import { createConverter } from './maintenance/merge.ts'
 import { type EarlierEnd, type Range, type Source, TableOffsets } from './offsets.ts'
 import { createWriter, loadTable, type SinkEnvironment, storeFiles } from './sink-environment.ts'
 import type { TableFile } from './table/manifests.ts'
@@ -76,7 +78,8 @@ export class Batch {
     }
     // A staged generation replaces all rows, so it does not matter what the visible table has missed.
     const isReplaced = change && this.generations.place(source, record, change).state.staged !== undefined
-    if (!isReplaced) await this.#environment.context.copyWatch?.check(source, this.#offsets.copyState(source), reload)
+    const copyState = this.table.isDraft ? await reload() : this.#offsets.copyState(source)
+    if (!isReplaced) await this.#environment.context.copyWatch?.check(source, copyState, reload)
 
     const stored = this.#offsets.next(source)
     this.#ranges.set(source, { stored, next: stored })
@@ -178,7 +181,17 @@ export class Batch {
     // The offsets also pass the rejected records, so their dead letters must be stored first.
     await context.flushRejected?.()
     await this.table.refresh()
-    await commitSnapshot(this.table, { branch, added: this.#files.splice(0), truncates: this.#truncates, check })
+    const converts = this.table.isDraft || isMaintained(this.#environment, this.table)
+    const convert = converts ? createConverter(this.#environment, this.table) : undefined
+    await commitSnapshot(this.table, {
+      branch,
+      added: this.#files.splice(0),
+      truncates: this.#truncates,
+      convert,
+      check
+    })
+    if (this.table.isDraft) return true
+
     for (const source of this.#ranges.keys()) await context.copyWatch?.note(source, this.#offsets.copyState(source))
     return true
   }

@@ -63,6 +63,10 @@ export function findChangeTime({ value }: SinkRecord): number | undefined {
   return typeof time === 'number' || typeof time === 'bigint' ? Number(time) : undefined
 }
 
+export function findTransactionId({ value }: SinkRecord): string | undefined {
+  return isChangeEvent(value) && isObject(value.source) ? value.source.txId?.toString() : undefined
+}
+
 export function createRouter(
   settings: IcebergSettings,
   warnOnce: (message: string) => void
@@ -71,6 +75,8 @@ export function createRouter(
   const all = routes.map(({ name }) => name)
   if (field === undefined) return () => all
   const path = field.split('.')
+  // In a topic of change events, a tombstone only repeats the delete event before it.
+  const isEnvelopeField = /^source\.(name|db|schema|table)$/.test(field)
   const find = (root: ConnectValue): ConnectValue =>
     path.reduce((value: ConnectValue, name) => (isObject(value) ? ownField(value, name) : null), root)
   return (record, change) => {
@@ -78,6 +84,7 @@ export function createRouter(
     if (found === null) {
       if (change.action !== 'write' && record.value !== null)
         throw new DataError(`Field ${field} has no value, so the table of this ${change.action} is unknown`)
+      if (record.value === null && isEnvelopeField) return []
       warnOnce(`${record.value === null ? 'tombstones' : 'records'} without the field ${field} go to no table`)
       return []
     }

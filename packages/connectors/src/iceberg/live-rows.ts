@@ -30,7 +30,7 @@ export async function* readLiveRows(
     for (const each of foreign) {
       if (each.sequence >= file.sequence) await rows.addForeignPositions({ data: file, deletes: each }, deleted)
     }
-    await deletes.addPositions(file, deleted)
+    for (const position of await deletes.findPositions(file)) deleted.add(position)
     for await (const page of rows.readKept(file, columns, deleted)) yield* page
   }
 }

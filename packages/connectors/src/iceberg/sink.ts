@@ -15,7 +15,7 @@ import {
 import type { World } from '@odradek/world'
 import { Retries } from '../retries.ts'
 import { Batch, ShortLogError } from './batch.ts'
-import { createRouter, type RowChange, type TableRecord, toChange } from './changes.ts'
+import { createRouter, findTransactionId, type RowChange, type TableRecord, toChange } from './changes.ts'
 import { adviseSettings } from './columns/rules.ts'
 import { loadParquet } from './data/parquet.ts'
 import { PendingSwaps } from './generations/pending-swaps.ts'
@@ -25,6 +25,7 @@ import { GenerationTracker } from './generations/tracker.ts'
 import { SourceWatch } from './heuristics/source-watch.ts'
 import { Maintenance } from './maintenance/maintenance.ts'
 import type { Source } from './offsets.ts'
+import { Reload } from './reload.ts'
 import { readSettings } from './settings.ts'
 import {
   addUnpartitionedSpec,
@@ -40,7 +41,7 @@ import { adoptAnnouncedFiles } from './takeover.ts'
 
 const OPEN_TABLES_MAX = 1000
 const WARNINGS_MAX = 100
-/** A record needs at most five steps before it is written. More mean that another writer keeps undoing them. */
+/** A record needs at most six steps before it is written. More mean that another writer keeps undoing them. */
 const STEPS_MAX = 10
 
 interface Position extends Source {
@@ -66,6 +67,8 @@ export async function openSink(world: World, given: TableContext): Promise<Icebe
 export class IcebergSink implements Sink {
   readonly maintenance: Maintenance
   readonly swaps: PendingSwaps
+  /** By table. */
+  readonly reloads = new Map<string, Reload>()
   readonly environment: SinkEnvironment
   readonly #retries: Retries
   readonly #route: ReturnType<typeof createRouter>
@@ -99,6 +102,7 @@ export class IcebergSink implements Sink {
         position.heldFrom ??= offset
         position.next = offset + 1
         this.#scheduleCommit()
+        for (const reload of this.reloads.values()) reload.observe(position, record)
         if (!this.#tryAddSync(position, record)) await this.#add(position, records, at)
       }
       await this.#enforceLimits()
@@ -107,6 +111,7 @@ export class IcebergSink implements Sink {
 
   tick(): Promise<void> {
     return this.#guarded(async () => {
+      await this.#publishReloads((reload) => reload.hasEnded())
       if (this.#dueMs !== undefined && this.environment.world.clock.monotonicMs() >= this.#dueMs)
         await this.#commitAll()
       await this.#swapDue()
@@ -116,7 +121,7 @@ export class IcebergSink implements Sink {
 
   async flush({ isFinal = false } = {}): Promise<void> {
     if (isFinal && this.#dueMs !== undefined && this.#deferredReleases === undefined)
-      await this.#guarded(() => this.#commitAll())
+      await this.#guarded(() => this.#commitBeforeStop())
   }
 
   async replacesRows(record: SinkRecord): Promise<boolean> {
@@ -184,9 +189,11 @@ export class IcebergSink implements Sink {
   }
 
   #drop(): void {
-    const discards = [this.#discarding, ...this.#batches.values().map((batch) => batch?.discard())]
+    const uncommitted = [...this.#batches.values(), ...this.reloads.values()]
+    const discards = [this.#discarding, ...uncommitted.map((each) => each?.discard())]
     this.#discarding = Promise.all(discards).then(() => undefined)
     this.#batches.clear()
+    this.reloads.clear()
     this.#watches.clear()
     this.swaps.reset()
     this.#positions.clear()
@@ -198,7 +205,10 @@ export class IcebergSink implements Sink {
     const known = this.#positions.get(key)
     if (known !== undefined && known.topicId === source.topicId && offset >= known.next) return known
     // The topic was created again or truncated, and its earlier records cannot be read a second time.
-    if (known !== undefined) await this.#commitAll()
+    if (known !== undefined) {
+      await this.#publishReloads((reload) => reload.source.topic === source.topic)
+      await this.#commitAll()
+    }
     const position = { ...source, heldFrom: undefined, next: offset }
     this.#positions.set(key, position)
     return position
@@ -262,13 +272,13 @@ export class IcebergSink implements Sink {
     const { context, settings } = this.environment
     await context.reject(record, misfit).catch(async (error) => {
       // The records before one that stops the task are committed.
-      await this.#commitAll()
+      await this.#commitBeforeStop()
       throw error
     })
     if (!context.passesRejected) return
 
     const [{ name }] = settings.routes
-    const table = this.#batches.has(name) ? undefined : await loadTable(this.environment, name)
+    const table = this.#batches.has(name) ? undefined : await this.#load(name)
     const batch = table === undefined ? this.#batches.get(name) : await this.#beginBatch(table)
     await batch?.begin(source, record)
     batch?.pass(source, record)
@@ -284,9 +294,16 @@ export class IcebergSink implements Sink {
       const prerequisite = batch?.add(source, record, change)
       if (batch === undefined || prerequisite === undefined) return
 
-      if (prerequisite === 'truncate') await batch.truncate(source, record)
+      // A draft covers one generation, and ends at the truncate of another transaction.
+      const reload = this.reloads.get(name)
+      const isOwnTruncate = prerequisite === 'truncate' && findTransactionId(record) === reload?.transactionId
+      if (reload !== undefined && prerequisite !== 'evolve' && !isOwnTruncate) {
+        await this.#publishReloads((each) => each === reload)
+        continue
+      }
+
+      if (prerequisite === 'truncate') return await this.#truncate(batch, source, record)
       await this.#commit(name)
-      if (prerequisite === 'truncate') return
 
       const { table, generations } = batch
       if (prerequisite === 'restage' || prerequisite === 'adopt') {
@@ -306,6 +323,31 @@ export class IcebergSink implements Sink {
     throw new RetriableError(`another writer has changed the schema of ${name} back`)
   }
 
+  async #truncate(batch: Batch, source: Source, record: SinkRecord): Promise<void> {
+    const { table } = batch
+    await batch.truncate(source, record)
+    if (!table.isDraft && findTransactionId(record) !== undefined) {
+      await table.refresh()
+      this.reloads.set(table.name, new Reload(this.environment, table, source, record))
+    }
+    await this.#commit(table.name)
+  }
+
+  async #publishReloads(isDue: (reload: Reload) => boolean | Promise<boolean>): Promise<void> {
+    for (const [name, reload] of this.reloads) {
+      if (!(await isDue(reload))) continue
+      await this.#commit(name)
+      this.reloads.delete(name)
+      await reload.publish()
+      // The next commit releases the offsets that were held for the reload.
+      this.#scheduleCommit()
+    }
+  }
+
+  async #load(name: string): Promise<Table | undefined> {
+    return this.reloads.get(name)?.draft ?? (await loadTable(this.environment, name))
+  }
+
   async #evolve(batch: Batch, cause: Cause): Promise<void> {
     const { table } = batch
     const watch = this.#watches.get(table.name) as SourceWatch
@@ -320,6 +362,7 @@ export class IcebergSink implements Sink {
     }
 
     for (const [name, ends] of await this.swaps.findDue()) {
+      if (this.reloads.has(name)) continue
       await this.#commit(name)
       await this.maintenance.settle(name)
       await this.swaps.swap(name, ends)
@@ -335,7 +378,7 @@ export class IcebergSink implements Sink {
 
   async #open(name: string, cause: Cause): Promise<Batch | undefined> {
     const environment = this.environment
-    let table = await loadTable(environment, name)
+    let table = await this.#load(name)
     if (table === undefined && environment.settings['iceberg.tables.auto-create-enabled']) {
       if (cause.change.action !== 'write') return undefined
       await createTable(environment, name, cause)
@@ -352,7 +395,7 @@ export class IcebergSink implements Sink {
     return undefined
   }
 
-  async #beginBatch(visible: Table, { prefersStaging = true } = {}): Promise<Batch> {
+  async #beginBatch(visible: Table, { prefersStaging = !visible.isDraft } = {}): Promise<Batch> {
     const { name } = visible
     const { settings } = this.environment
     if (!this.#watches.has(name)) this.maintenance.onOpen(visible)
@@ -396,12 +439,21 @@ export class IcebergSink implements Sink {
     this.#batches.delete(name)
   }
 
+  /** A reload that may be incomplete is left to the next task. */
+  async #commitBeforeStop(): Promise<void> {
+    await this.#publishReloads(
+      (reload) => reload.hasLaterTransaction || this.environment.context.progress === undefined
+    )
+    await this.#commitAll()
+  }
+
   async #commitAll(): Promise<void> {
     for (const name of this.#batches.keys()) await this.#commit(name)
     // Redelivery tells the next owner of a quiet topic about its pending swap. Tasks that share a topic wait for each
     // other's committed offsets, so they must not hold them.
     const canHold = !this.environment.settings['tasks.share.topics']
     for (const position of this.#positions.values()) {
+      if (this.reloads.values().some((reload) => reload.hasTopic(position.topic))) continue
       if (!canHold || !this.swaps.has(position.topic)) position.heldFrom = undefined
     }
     if (this.#watches.size > OPEN_TABLES_MAX) this.#watches.clear()

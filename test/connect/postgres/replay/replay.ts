@@ -79,7 +79,7 @@ const verified = new Map<string, Row[]>()
 /** The replay does not wait for these target tables again until they match. */
 const diverged = new Set<string>()
 const steps: { file: string; startMs: number }[] = []
-const totals = { kills: 0, comparedValues: 0, failedReads: 0, migrationsOnEmptiedTables: 0 }
+const totals = { kills: 0, comparedValues: 0, migrationsOnEmptiedTables: 0 }
 
 const sinkName = (target: Target, table: Table): string =>
   options.shared ? target.name : `${target.name}-${table.name}`
@@ -112,12 +112,7 @@ async function followTables(): Promise<Table[]> {
 /** Also checks that a row that exists before and after the step is visible in between. */
 async function compare(target: Target, table: Table, source: Row[]): Promise<string | undefined> {
   const label = `${target.name} ${table.name}`
-  const rows = await target.read(table.name).catch(String)
-  if (typeof rows === 'string') {
-    // pyiceberg rejects equality deletes until table maintenance has replaced them.
-    totals.failedReads++
-    return rows
-  }
+  const rows = await target.read(table.name)
 
   // The comparison ignores the names and types of key columns, which the migration may have changed.
   const untyped = (value: unknown): string => String(value).replace(/^\w+ /, '')

@@ -9,6 +9,7 @@ import { icebergSink } from '../connector.ts'
 import { describesSpec } from '../data/partitions.ts'
 import { openStaging } from '../generations/staging.ts'
 import { readGenerations } from '../generations/state.ts'
+import type { Reload } from '../reload.ts'
 import type { IcebergSink } from '../sink.ts'
 import { loadTable, type TableContext } from '../sink-environment.ts'
 import { FolderCatalog } from '../table/folder-catalog.ts'
@@ -165,6 +166,7 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
   const retries = new Retries(world.clock, settings)
   let isReadable = false
   let readAtFailure = 0
+  let awaited: Reload | undefined
   // Rereading up to the failed record always succeeds, so only a later record counts as progress.
   const resetAfterProgress = () => reader.count > readAtFailure && retries.reset()
 
@@ -176,13 +178,17 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
       if (isReadable || !(await reader.isAtEnd()) || (!stopsAtEnd && !reader.hasSeenRecords)) continue
 
       // The barrier of a complete snapshot can lie beyond the end offsets at startup.
-      if (sink.swaps.has(options.topic) && !reader.hasUndecidedLoss) continue
+      // So can the end of a reload. Later reloads are not awaited, since they may never stop.
+      const reload = sink.reloads.get(run.table)
+      awaited ??= reload
+      const isReloading = reload !== undefined && reload.transactionId === awaited?.transactionId
+      if ((isReloading || sink.swaps.has(options.topic)) && !reader.hasUndecidedLoss) continue
 
       await sink.flush({ isFinal: true })
       // A conflict rewinds the consumer.
       if (!(await reader.isAtEnd())) continue
       await rememberRules(run)
-      await reader.storeCheckpoints()
+      if (sink.reloads.size === 0) await reader.storeCheckpoints()
       isReadable = await announce(run, options)
       if (stopsAtEnd) break
     } catch (error) {
@@ -203,7 +209,7 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
 
   await sink.flush({ isFinal: true })
   await badRecords.flush()
-  if (!stopsAtEnd) await reader.storeCheckpoints()
+  if (!stopsAtEnd && sink.reloads.size === 0) await reader.storeCheckpoints()
 }
 
 async function rememberRules({ sink: { environment }, table }: Run): Promise<void> {

@@ -7,7 +7,7 @@ import { fileRange, type KeyRange, overlaps, rowRange } from '../table/key-range
 import { type LiveFile, readFiles } from '../table/manifests.ts'
 import { currentSchema, type Snapshot } from '../table/metadata.ts'
 import type { Table } from '../table/table.ts'
-import type { Positions, TableRows } from '../table/table-rows.ts'
+import type { TableRows } from '../table/table-rows.ts'
 
 /**
  * Up to this many keys are compared individually with each data file's bounds. Beyond that, only bounds are compared.
@@ -30,7 +30,7 @@ export class EqualityDeletes {
   readonly #rows: TableRows
   readonly #kinds: readonly Kind[]
 
-  /** `deletes` are files of `snapshot`, oldest first. */
+  /** `deletes` are files of `snapshot`, or new files with their statistics, oldest first. */
   static async load(table: Table, snapshot: Snapshot | undefined, deletes: readonly LiveFile[], rows: TableRows) {
     const kinds: Kind[] = []
     for (const files of Map.groupBy(deletes, (file) => String(file.equality_ids)).values())
@@ -47,17 +47,19 @@ export class EqualityDeletes {
     return this.#kinds.some(({ targets }) => targets.has(file.file_path))
   }
 
-  async addPositions(file: LiveFile, positions: Positions): Promise<void> {
+  async findPositions(file: LiveFile): Promise<number[]> {
+    const positions: number[] = []
     for (const { schema, keyText, deletedAt, targets } of this.#kinds) {
       if (!targets.has(file.file_path)) continue
       let position = 0
       for await (const rows of this.#rows.read(file, schema)) {
         for (const row of rows) {
-          if ((deletedAt.get(keyText(row)) ?? 0) > file.sequence) positions.add(position)
+          if ((deletedAt.get(keyText(row)) ?? 0) > file.sequence) positions.push(position)
           position++
         }
       }
     }
+    return positions
   }
 }
 
@@ -73,11 +75,11 @@ async function loadKind(
   const [columns, keyText] = [keyIds.map((id) => requireColumn(schema, id)), createKeyText(schema, keyIds)]
   const kind: Kind = { schema, keyText, deletedAt: new Map(), ranges: [], targets: new Set() }
 
-  const large = new Set<string>()
+  const large = new Map<string, LiveFile>()
   for (const file of files) {
     const { sequence } = file
     const isLarge = kind.ranges.length + file.record_count > SINGLE_KEYS_MAX
-    if (isLarge) large.add(file.file_path)
+    if (isLarge) large.set(file.file_path, file)
     for await (const page of rows.read(file, schema)) {
       for (const row of page) {
         kind.deletedAt.set(keyText(row), sequence)
@@ -86,8 +88,10 @@ async function loadKind(
     }
   }
   for await (const file of readFiles(table, snapshot, 'deletes')) {
-    if (large.has(file.file_path)) kind.ranges.push({ sequence: file.sequence, range: fileRange(table, file, keyIds) })
+    if (large.has(file.file_path)) large.set(file.file_path, file)
   }
+  for (const file of large.values())
+    kind.ranges.push({ sequence: file.sequence, range: fileRange(table, file, keyIds) })
 
   const pause = table.slices()
   for await (const file of readFiles(table, snapshot, 'data')) {

@@ -28,6 +28,11 @@ async function isOvertaken(table: Table, error: unknown): Promise<boolean> {
   )
 }
 
+export function isMaintained({ settings }: SinkEnvironment, { metadata }: Table): boolean {
+  const tables = settings['iceberg.upkeep.tables']
+  return tables === 'all' || (tables === 'created' && metadata.properties[CREATED_PROPERTY] === 'true')
+}
+
 export class Maintenance {
   readonly #environment: SinkEnvironment
   readonly #abort = new AbortController()
@@ -45,7 +50,7 @@ export class Maintenance {
 
   onCommit(table: Table): void {
     const { settings } = this.#environment
-    if (!this.#isWanted(table)) return
+    if (!isMaintained(this.#environment, table)) return
     const expires = new TableOffsets(table, settings).read().commits % settings['iceberg.upkeep.commits'] === 0
     // Equality deletes make readers slow, and some readers refuse them.
     const summary = branchHead(table.metadata, settings.forTable(table.name).branch)?.summary
@@ -53,7 +58,7 @@ export class Maintenance {
     if (expires || hasDeletes) this.#setDue(table.name, { expires })
   }
 
-  /** The previous task may have been killed between a commit and its maintenance. */
+  /** An earlier release, or a task without maintenance, may have left equality deletes. */
   onOpen(table: Table): void {
     const { upserts, forTable } = this.#environment.settings
     const summary = branchHead(table.metadata, forTable(table.name).branch)?.summary
@@ -123,7 +128,7 @@ export class Maintenance {
       ...(this.#isFinishing ? [] : [this.#environment.context.signal])
     ])
     const table = await loadTable(this.#environment, name)
-    if (table === undefined || !this.#isWanted(table)) return
+    if (table === undefined || !isMaintained(this.#environment, table)) return
 
     const failures: string[] = []
     const step = async (what: string, again: { expires: boolean }, work: () => Promise<unknown>) => {
@@ -168,10 +173,5 @@ export class Maintenance {
   async stop(): Promise<void> {
     this.#abort.abort()
     await this.#running
-  }
-
-  #isWanted({ metadata }: Table): boolean {
-    const tables = this.#environment.settings['iceberg.upkeep.tables']
-    return tables === 'all' || (tables === 'created' && metadata.properties[CREATED_PROPERTY] === 'true')
   }
 }

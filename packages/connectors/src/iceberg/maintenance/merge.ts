@@ -2,6 +2,9 @@
 // file is rewritten once enough of its rows are deleted. New files get the sequence number up to which deletes were
 // applied, so concurrent deletes still reach their rows. Files of other writers are left alone, as are files that their
 // deletes may refer to.
+//
+// A batch does this inside its own commit (`createConverter`). `mergeFiles` commits separately, for appends and for the
+// equality deletes that a table already has.
 
 import { tupleText } from '../data/primitives.ts'
 import { findColumn } from '../data/schema.ts'
@@ -9,7 +12,7 @@ import { FileContent } from '../data/types.ts'
 import { createWriter, type SinkEnvironment, storeFiles } from '../sink-environment.ts'
 import { countRows, isData, type LiveFile, listFiles, type TableFile } from '../table/manifests.ts'
 import { branchHead, currentSchema } from '../table/metadata.ts'
-import { commitSnapshot, sizeTier } from '../table/snapshots.ts'
+import { type Change, type Conversion, commitSnapshot, sizeTier } from '../table/snapshots.ts'
 import { ConflictError, type Table } from '../table/table.ts'
 import { isOwnPositions, TableRows } from '../table/table-rows.ts'
 import { POSITION_DELETES_PROPERTY } from '../table-columns.ts'
@@ -37,6 +40,8 @@ interface Job {
   readonly plan: Plan
   readonly rows: TableRows
   readonly deletes: EqualityDeletes
+  /** By data file, the positions that these deletes hit. */
+  readonly hits: Map<string, number[]> | undefined
   readonly added: TableFile[]
   readonly removed: TableFile[]
 }
@@ -102,7 +107,9 @@ async function mergePartition(job: Job, files: readonly LiveFile[]): Promise<voi
 
     const deleted = await rows.readPositions(file)
     const countBefore = deleted.count
-    await deletes.addPositions(file, deleted)
+    const positions = job.hits?.get(file.file_path) ?? (await deletes.findPositions(file))
+    job.hits?.set(file.file_path, positions)
+    for (const position of positions) deleted.add(position)
 
     if (isRewritten(deleted.count)) {
       removed.push(file, ...earlier)
@@ -125,25 +132,55 @@ function findDangling(table: Table, files: readonly LiveFile[]): LiveFile[] {
   return files.filter((file) => isOwnPositions(table, file) && !paths.has(file.referenced_data_file))
 }
 
+async function writeMerge(
+  job: Pick<Job, 'environment' | 'table' | 'plan' | 'hits'>,
+  files: readonly LiveFile[],
+  signal?: AbortSignal
+): Promise<Conversion> {
+  const { environment, table, plan } = job
+  const head = branchHead(table.metadata, environment.settings.forTable(table.name).branch)
+  const rows = new TableRows(environment.parquet, table, files, signal)
+  const deletes = await EqualityDeletes.load(table, head, plan.deletes, rows)
+
+  const added: TableFile[] = []
+  const removed = [...findDangling(table, files), ...(plan.dropsDeletes ? plan.deletes : [])]
+  try {
+    for (const group of Map.groupBy(plan.inputs, partitionText).values())
+      await mergePartition({ ...job, rows, deletes, added, removed }, group)
+  } catch (error) {
+    await table.discard(added.map((file) => file.file_path))
+    throw error
+  }
+  return { added, removes: new Set(removed.map((file) => file.file_path)) }
+}
+
+/** For the attempts of one commit. After a lost race, only the keys of new files are read. */
+export function createConverter(environment: SinkEnvironment, table: Table): Change['convert'] {
+  const { branch } = environment.settings.forTable(table.name)
+  const hitsByDeletes = new Map<string, Map<string, number[]>>()
+
+  return async (deletes) => {
+    const sequence = table.metadata['last-sequence-number'] + 1
+    const stored = await listFiles(table, branchHead(table.metadata, branch))
+    const files = [...stored, ...deletes.map((file) => ({ ...file, sequence }))]
+    const plan = planMerge(environment, table, files)
+    if (!plan.dropsDeletes || plan.hasMoreDeletes) return undefined
+
+    const key = plan.deletes.map((file) => file.file_path).join()
+    const hits = hitsByDeletes.get(key) ?? new Map<string, number[]>()
+    hitsByDeletes.set(key, hits)
+    return await writeMerge({ environment, table, plan, hits }, files)
+  }
+}
+
 /** True when it has applied deletes, and there were more than fit into memory. */
 export async function mergeFiles(environment: SinkEnvironment, table: Table, signal: AbortSignal): Promise<boolean> {
   const { branch } = environment.settings.forTable(table.name)
   const head = () => branchHead(table.metadata, branch)
   const files = await listFiles(table, head())
   const plan = planMerge(environment, table, files)
-  const rows = new TableRows(environment.parquet, table, files, signal)
-  const deletes = await EqualityDeletes.load(table, head(), plan.deletes, rows)
-
-  const added: TableFile[] = []
-  const removed = [...findDangling(table, files), ...(plan.dropsDeletes ? plan.deletes : [])]
-  try {
-    for (const group of Map.groupBy(plan.inputs, partitionText).values())
-      await mergePartition({ environment, table, plan, rows, deletes, added, removed }, group)
-  } catch (error) {
-    await table.discard(added.map((file) => file.file_path))
-    throw error
-  }
-  if (removed.length === 0) return false
+  const { added, removes: paths } = await writeMerge({ environment, table, plan, hits: undefined }, files, signal)
+  if (paths.size === 0) return false
 
   // Only new rows and the sink's equality deletes may have come meanwhile. New position deletes would miss a merged
   // file.
@@ -154,7 +191,6 @@ export async function mergeFiles(environment: SinkEnvironment, table: Table, sig
       throw new ConflictError(`another writer has changed the files of ${table.name}`)
     return {}
   }
-  const paths = new Set(removed.map((file) => file.file_path))
   await commitSnapshot(table, { branch, added, replaces: { paths, sequence: plan.sequence }, check })
   return plan.dropsDeletes && plan.hasMoreDeletes
 }

@@ -27,10 +27,20 @@ const MERGED_MANIFESTS = 8
 /** A manifest with this many files is not merged again, which limits the memory of a commit. */
 const FULL_MANIFEST_FILES = 512
 
+/** The files that have the same effect as a commit's equality deletes. */
+export interface Conversion {
+  readonly added: readonly TableFile[]
+  /** The paths of the files that they replace, including those deletes. */
+  readonly removes: ReadonlySet<string>
+}
+
 export interface Change {
   readonly branch: string
   readonly added: readonly TableFile[]
   readonly truncates?: boolean
+  readonly removes?: ReadonlySet<string> | undefined
+  /** Called at each attempt, since positions are valid for one head only. Undefined keeps the equality deletes. */
+  readonly convert?: ((deletes: readonly TableFile[]) => Promise<Conversion | undefined>) | undefined
   /** The added files have the rows of these, with the deletes up to `sequence` applied. */
   readonly replaces?: { readonly paths: ReadonlySet<string>; readonly sequence: number }
   /** The files of this snapshot are added too, and keep their data sequence numbers. */
@@ -45,7 +55,7 @@ export interface Change {
 interface Attempt {
   readonly id: SnapshotId
   readonly sequence: number
-  /** The manifest list, and then the manifests. */
+  /** The manifest list, and then the other files that were written for this attempt. */
   readonly paths: string[]
   /** The added files that the snapshot does not need. */
   readonly needless: readonly TableFile[]
@@ -82,15 +92,23 @@ export async function commitSnapshot(table: Table, change: Change): Promise<void
       if (table.metadata.snapshots.some((snapshot) => snapshot['snapshot-id'] === id)) return []
       const properties = await change.check()
       const needless = await findNeedlessDeletes(table, change)
-      const added = change.added.filter((file) => !needless.includes(file))
+      const deletes = change.added.filter((file) => !isData(file) && !needless.includes(file))
+      const conversion = deletes.length > 0 ? await change.convert?.(deletes) : undefined
+      if (conversion !== undefined) needless.push(...deletes)
+
+      const { added: converted = [], removes } = conversion ?? {}
+      const added = [...change.added.filter((file) => !needless.includes(file)), ...converted]
+      const paths = [table.newPath('metadata'), ...converted.map((file) => file.file_path)]
       const sequence = table.metadata['last-sequence-number'] + 1
-      const attempt = { id, sequence, paths: [table.newPath('metadata')], needless }
-      const updates = await prepareSnapshot(table.preview(change.updates ?? []), { ...change, added }, attempt).catch(
-        async (error) => {
-          await table.discard(attempt.paths)
-          throw error
-        }
-      )
+      const attempt = { id, sequence, paths, needless }
+      const updates = await prepareSnapshot(
+        table.preview(change.updates ?? []),
+        { ...change, added, removes },
+        attempt
+      ).catch(async (error) => {
+        await table.discard(attempt.paths)
+        throw error
+      })
       attempts.push(attempt)
       if (Object.keys(properties).length > 0) updates.push({ action: 'set-properties', updates: properties })
       return [...(change.updates ?? []), ...updates]
@@ -124,7 +142,7 @@ async function findNeedlessDeletes(table: Table, { branch, added, truncates }: C
 
 async function prepareSnapshot(table: Table, change: Change, attempt: Attempt): Promise<Update[]> {
   const { metadata } = table
-  const { branch, added, replaces } = change
+  const { branch, added, replaces, removes = replaces?.paths } = change
   const { id, sequence, paths } = attempt
   if (metadata.refs[branch]?.type === 'tag') throw new Error(`${branch} is a tag of ${table.name}, and not a branch`)
   const write = (entries: readonly Entry[]): Promise<Manifest> => {
@@ -148,9 +166,9 @@ async function prepareSnapshot(table: Table, change: Change, attempt: Attempt): 
     for (const entry of entries) adopted.push(withoutStatistics(entry.data_file))
   }
 
-  const isRemoved = ({ data_file }: Entry) => change.truncates || replaces?.paths.has(data_file.file_path)
+  const isRemoved = ({ data_file }: Entry) => change.truncates || removes?.has(data_file.file_path)
   for (const group of groupManifests(table, inherited)) {
-    const isRead = group.length > 1 || change.truncates || replaces !== undefined
+    const isRead = group.length > 1 || change.truncates || removes !== undefined
     const entries = isRead ? (await Promise.all(group.map((each) => readManifest(table, each)))).flat() : []
     for (const entry of entries.filter(isRemoved)) removed.push(withoutStatistics(entry.data_file))
     if (change.truncates && !hasPartitionColumns(table, group[0])) continue

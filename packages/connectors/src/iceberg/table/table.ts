@@ -47,6 +47,7 @@ export class Table {
   readonly #view: TableView | undefined
   #version: TableVersion
   #metadata: TableMetadata
+  #draftUpdates: Update[] | undefined
 
   static async load(world: World, catalog: Catalog, name: string): Promise<Table | undefined> {
     const version = await catalog.load(name)
@@ -68,6 +69,20 @@ export class Table {
 
   get isView(): boolean {
     return this.#view !== undefined
+  }
+
+  get isDraft(): boolean {
+    return this.#draftUpdates !== undefined
+  }
+
+  get draftUpdates(): readonly Update[] {
+    return this.#draftUpdates ?? []
+  }
+
+  /** From now on, commits change only this handle's metadata. Returns a handle that still commits to the catalog. */
+  beginDraft(): Table {
+    this.#draftUpdates = []
+    return this.withView(this.#view)
   }
 
   /** Another handle on the stored table. Without an argument, it shows the table as readers see it. */
@@ -122,7 +137,9 @@ export class Table {
     const [before, version] = [this.#version, await this.#catalog.load(this.name)]
     if (version?.metadata['table-uuid'] !== this.metadata['table-uuid'])
       throw new ConflictError(`the table ${this.name} was dropped`)
-    this.#setVersion(version)
+    // A draft keeps its metadata, but needs the renewed storage credentials.
+    if (this.isDraft) this.#version = version
+    else this.#setVersion(version)
     return version.metadataLocation !== before.metadataLocation
   }
 
@@ -140,6 +157,12 @@ export class Table {
       try {
         const updates = await prepare()
         if (updates.length === 0) return
+        if (this.#draftUpdates !== undefined) {
+          this.#draftUpdates.push(...updates)
+          this.#metadata = applyUpdates(this.#metadata, updates, 0)
+          return
+        }
+
         isPrepared = true
         const translated = this.#view?.translate(this.#version.metadata, updates) ?? updates
         const version = await this.#catalog.commit(this.name, this.#version, translated)
