@@ -39,7 +39,14 @@ export function postgresTarget(database: TestDatabase): Target {
       ...commonSettings('postgres', table),
       'table.name.format': table ?? `\${source.table}`
     }),
-    read: (table) => readTable(database, quote(table))
+    async read(table) {
+      const found = await database.sql(`SELECT 1 WHERE to_regclass('${quote(table)}') IS NOT NULL`)
+      if (found.length === 0) return []
+
+      // The lock keeps the sink from changing the columns between the two queries of `readTable`.
+      await database.sql(`BEGIN; LOCK TABLE ${quote(table)} IN ACCESS SHARE MODE`)
+      return await readTable(database, quote(table)).finally(() => database.sql('COMMIT'))
+    }
   }
 }
 
