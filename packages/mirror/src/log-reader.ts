@@ -51,6 +51,10 @@ export class LogReader {
     })
   }
 
+  async end(partition: TopicPartition): Promise<number> {
+    return (await this.#consumer.endOffsets([partition], { timeoutMs: STALL_MS })).get(topicPartitionKey(partition))!
+  }
+
   async *read({ topic, partition, start, end }: LogRange): AsyncGenerator<ConsumerRecord> {
     if (start >= end) return
     this.#consumer.assign([{ topic, partition }])

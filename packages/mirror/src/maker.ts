@@ -21,7 +21,7 @@ import {
 } from '@odradek/connect'
 import type { Network, World } from '@odradek/world'
 import { mirrorCheckpoints } from './checkpoints.ts'
-import { LEASE_MS, Lease } from './failover/lease.ts'
+import { Lease } from './failover/lease.ts'
 import { describeTakeover, type Takeover } from './failover/marker.ts'
 import { mirrorHeartbeats } from './heartbeats.ts'
 import { LogReader } from './log-reader.ts'
@@ -39,6 +39,7 @@ const WATCH_MS = 1000
 const CONFIGURE_ATTEMPTS = 5
 const CONFIGURE_RETRY_MS = 3000
 const LOGGER = 'org.apache.kafka.connect.mirror.MirrorMaker'
+const TAKEOVER_STOP_MS = 10_000
 
 export interface Route {
   readonly source: string
@@ -359,7 +360,7 @@ export class MirrorMaker {
 async function stopWithinLease(world: World, { herder, kafka }: FlowWorker): Promise<void> {
   const stopped = new AbortController()
   void Promise.allSettled([herder.stop()]).then(() => stopped.abort())
-  await sleep(world, LEASE_MS, stopped.signal)
+  await sleep(world, TAKEOVER_STOP_MS, stopped.signal)
   await kafka.close({ timeoutMs: 0 }).catch(() => undefined)
 }
 

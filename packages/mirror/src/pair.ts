@@ -141,7 +141,7 @@ export class ClusterPair {
     const { policy } = this
     return (topic) => {
       const isWanted = isConfigured(topic) || (withHeartbeats && policy.isHeartbeats(topic))
-      return isWanted && !policy.isInternal(topic) && !this.#comesFromTarget(topic)
+      return isWanted && !policy.isInternal(topic) && !this.comesFromTarget(topic)
     }
   }
 
@@ -149,7 +149,7 @@ export class ClusterPair {
     return patternFilter(this.settings, 'groups')
   }
 
-  #comesFromTarget(topic: string): boolean {
+  comesFromTarget(topic: string): boolean {
     for (let name: string | undefined = topic; name !== undefined; ) {
       const source = this.policy.topicSource(name)
       if (source === undefined) return false

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'
 import { CALM, SimulatedCluster } from '@odradek/testkit/cluster'
+import { LEASE_MS } from '../src/failover/lease.ts'
 import { failOver, listUncopied } from '../src/index.ts'
 import { EXACTLY_ONCE, Flow, MIGRATION, OFFSETS, scenario, TIMESTAMP } from './flow.ts'
 
@@ -108,7 +109,7 @@ scenario('a dry run only reports, and a failover stops only its own flow', async
     'east->west.enabled': 'true',
     'east->west.topics': 'b'
   }
-  await assert.rejects(failOver(world, flow.resolve(settings)), /never run this flow/)
+  await assert.rejects(failOver(world, flow.resolve(settings)), /never run this flow.*Connect cluster/)
   await flow.createTopic('a', 'abc', 2)
   await flow.createTopic('g-counts-changelog')
   await flow.east.createTopics({ b: 1 })
@@ -152,8 +153,23 @@ scenario('a flow that was frozen for longer than its lease resumes if there was 
   await flow.expectCopy('a', 'a')
   flow.west.sim.node('mirror').suspend()
   await flow.send('a', 'b')
-  await flow.west.sleep(11_000)
+  await flow.west.sleep(LEASE_MS + 1000)
   flow.west.sim.node('mirror').resume()
   await flow.west.sleep(3000)
   assert.ok((await flow.east.values('west.a')).includes('b'))
+})
+
+scenario('a flow keeps its lease on a congested link with a round trip of five seconds', async (flow) => {
+  const { west, east } = flow
+  await flow.createTopic('a', 'a')
+  await flow.start()
+  await flow.expectCopy('a', 'a')
+  await using producer = west.kafka.producer()
+  await producer.send('a', { value: 'b' })
+
+  west.sim.network.conditions.delayMs = [2500, 2500]
+  for (let count = 0; count < 12; count++) await producer.send('a', { value: 'c' })
+  west.sim.network.conditions.delayMs = [1, 1]
+  assert.ok((await east.values('west.a')).length >= 11, 'the copy trails by at most three round trips')
+  assert.deepEqual(flow.machine.warnings, [])
 })

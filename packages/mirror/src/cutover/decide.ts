@@ -49,6 +49,8 @@ function* checkOmissions(evidence: Evidence): Generator<Finding> {
   for (const group of excludedGroups) yield createFinding('GROUP_EXCLUDED', { group }, 'warning')
 
   for (const { topic, copyName, source, copy } of evidence.topics) {
+    // Producers do not write to a prefixed copy.
+    if (copyName !== topic) continue
     if (source.configs[TIMESTAMP_TYPE] === 'LogAppendTime' && copy?.configs[TIMESTAMP_TYPE] === 'CreateTime')
       yield createFinding('TIMESTAMP_TYPE_DIFFERS', { topic, copy: copyName }, 'warning')
   }

@@ -29,7 +29,8 @@ export function findUnselectedTopics({ pair, source, target }: Clusters): string
   const isInternal = (topic: string): boolean =>
     policy.isInternal(topic) || policy.isHeartbeats(topic) || STREAMS_TOPIC.test(topic) || DESCRIPTION_TOPIC.test(topic)
   const isIncluded = patternMatcher(settings, 'topics')
+  const isInTarget = (topic: string): boolean => target.topicIds.has(topic) || pair.comesFromTarget(topic)
   return [...source.topicIds.keys()]
-    .filter((topic) => !isIncluded(topic) && !isExcluded(topic) && !isInternal(topic) && !target.topicIds.has(topic))
+    .filter((topic) => !isIncluded(topic) && !isExcluded(topic) && !isInternal(topic) && !isInTarget(topic))
     .sort()
 }

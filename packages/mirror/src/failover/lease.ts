@@ -8,13 +8,16 @@ import { Kafka, KafkaError } from '@odradek/client'
 import { adminConfigDefinitions } from '@odradek/config'
 import { type Settings, sleep } from '@odradek/connect'
 import type { Network, World } from '@odradek/world'
-import { LogReader } from '../log-reader.ts'
+import { type LogRange, LogReader } from '../log-reader.ts'
 import { clientSettings } from '../pair.ts'
 import { type Gate, GatedSocket } from './gated-socket.ts'
 import { findMarker, MARKER_PARTITION, type Takeover } from './marker.ts'
 
-/** Part of the marker's contract: the command of one release waits for the MirrorMaker of another. */
-export const LEASE_MS = 10_000
+/**
+ * Part of the marker's contract: the command of one release waits for the MirrorMaker of another. A lease must span two
+ * renewals of several round trips each, even on a congested link, because its expiry also holds back group heartbeats.
+ */
+export const LEASE_MS = 30_000
 const RENEW_MS = 2000
 const LOGGER = 'org.apache.kafka.connect.mirror.MirrorMaker'
 
@@ -29,7 +32,7 @@ export class Lease {
   readonly #gate: Gate = { isOpen: () => this.#isValid(), waiting: new Set() }
   readonly #closing = new AbortController()
   #renewed = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: 0 }
-  #position = 0
+  #position: number | undefined
 
   /** `worker` is the result of workerSettings. */
   constructor(world: World, flow: { source: string; target: string }, worker: Settings) {
@@ -63,9 +66,8 @@ export class Lease {
     const { clock } = this.#world
     const started = { monotonicMs: clock.monotonicMs(), wallMs: clock.now() }
     try {
-      const [log] = await this.#reader.ranges([{ topic: this.#topic, partition: MARKER_PARTITION }])
-      const start = this.#position > log.end ? log.start : Math.max(log.start, this.#position)
-      const takeover = await findMarker(this.#flow, this.#reader.read({ ...log, start }))
+      const log = await this.#findUnread()
+      const takeover = await findMarker(this.#flow, this.#reader.read(log))
       if (takeover !== undefined) return takeover
       this.#position = log.end
     } catch (error) {
@@ -76,6 +78,16 @@ export class Lease {
     this.#renewed = started
     for (const socket of [...this.#gate.waiting]) socket.flush()
     return undefined
+  }
+
+  /** Saves the round trip for the log's start, unless this is the first read or the log was truncated. */
+  async #findUnread(): Promise<LogRange> {
+    const partition = { topic: this.#topic, partition: MARKER_PARTITION }
+    if (this.#position !== undefined) {
+      const end = await this.#reader.end(partition)
+      if (end >= this.#position) return { ...partition, start: this.#position, end }
+    }
+    return (await this.#reader.ranges([partition]))[0]
   }
 
   /** Renews the lease until the flow is taken over, or the lease is closed. */

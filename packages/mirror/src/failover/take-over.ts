@@ -50,7 +50,7 @@ export async function failOver(
   try {
     if (!(await pair.admin(pair.targetKafka).listTopics()).has(offsetsTopic)) {
       throw new ConfigError(
-        `Cannot fail over ${flow}: ${pair.target} has no topic ${offsetsTopic}. Either connect-mirror-maker has never run this flow, or the user in the file cannot describe that topic.`
+        `Cannot fail over ${flow}: ${pair.target} has no topic ${offsetsTopic}. Either connect-mirror-maker has never run this flow, or the user in the file cannot describe that topic. If a Connect cluster runs the flow, stop its connectors instead, because they ignore a failover.`
       )
     }
 

@@ -166,3 +166,20 @@ scenario('what the defaults leave behind is a warning, until the file selects or
   await flow.start(advised)
   await flow.expectFindings(['TIMESTAMP_TYPE_DIFFERS'], advised)
 })
+
+scenario('the check does not warn about the prefixed copies of an active-active pair', async (flow) => {
+  for (const topic of ['a', 'g-counts-changelog', 'east.a', 'rates']) await flow.createTopic(topic, 'x')
+  const ops = [{ name: 'message.timestamp.type', value: 'LogAppendTime' }]
+  await flow.west.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: 'a', ops }])
+  await flow.west.admin.alterConsumerGroupOffsets('g', [{ topic: 'a', partition: 0, offset: 1 }])
+  const settings = { ...MIGRATION, 'replication.policy.class': 'DefaultReplicationPolicy', topics: 'a,g-.*' }
+  await flow.start(settings)
+  await flow.expectCopy('a', 'x')
+
+  const { findings } = await flow.check(settings)
+  const omissions = findings.filter(({ code }) => ['TIMESTAMP_TYPE_DIFFERS', 'TOPICS_NOT_SELECTED'].includes(code))
+  assert.deepEqual(
+    omissions.map(({ fields }) => fields),
+    [{ applications: ['g'], topics: ['rates'] }]
+  )
+})
