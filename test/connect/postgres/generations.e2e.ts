@@ -1,8 +1,9 @@
 // Incremental snapshots, generations and restricted columns, against a model of a sink.
 import assert from 'node:assert/strict'
 import { decodeInitialValue, isAbandoned, readGeneration, readShape, type SourceRecord } from '@odradek/connect'
+import { startLink } from './link.ts'
 import { eventOf, Reader } from './reader.ts'
-import { postgresTest, TestDatabase } from './server.ts'
+import { postgresTest, standbyTest, TestDatabase } from './server.ts'
 
 const SETTINGS = {
   'skipped.operations': 'none',
@@ -157,6 +158,67 @@ postgresTest('a snapshot does not overwrite a change that is streamed but not ye
     await commit
   }
   await pipeline.assertEqual()
+})
+
+standbyTest(
+  'a snapshot on a standby keeps a change that commits while its chunk is read',
+  async ({ primary, standby }) => {
+    await using writer = new TestDatabase(primary.server, primary.name)
+    let steps: [trigger: string, run: () => Promise<unknown>][] = []
+    using link = await startLink(
+      standby.server.port,
+      (data) => steps.length > 0 && data.includes(steps[0][0]) && steps.shift()?.[1]()
+    )
+    const schema = `${ROWS}; CREATE PUBLICATION dbz_publication FOR ALL TABLES`
+    await using pipeline = await Pipeline.start(primary, schema, { 'database.port': String(link.port) })
+    // A later commit puts the open transaction below the xmax of the chunk's snapshot.
+    await using later = new TestDatabase(primary.server, primary.name)
+    const write = "BEGIN; UPDATE t SET a = 'new'; DELETE FROM t WHERE id % 2 = 0"
+    steps = [
+      ['DECLARE chunk', async () => undefined],
+      ['pg_current_snapshot', () => writer.sql(write).then(() => later.sql('CREATE SEQUENCE later'))],
+      ['DECLARE chunk', () => writer.sql('COMMIT')]
+    ]
+    await pipeline.restart({ 'resnapshot.tables': 'public.t=1' })
+    await pipeline.assertEqual()
+    assert.deepEqual(steps, [])
+  }
+)
+
+standbyTest('a snapshot on a standby waits for a write that predates the publication', async ({ primary, standby }) => {
+  const schema = `${ROWS}; CREATE SCHEMA live; SET search_path = live, public; CREATE PUBLICATION dbz_publication FOR TABLES IN SCHEMA live`
+  const settings = { ...standby.source, 'publication.autocreate.mode': 'disabled' }
+  await using pipeline = await Pipeline.start(primary, schema, settings)
+  await using writer = new TestDatabase(primary.server, primary.name)
+  await writer.sql("BEGIN; UPDATE t SET a = 'new'")
+  await primary.sql('ALTER PUBLICATION dbz_publication ADD TABLE t')
+  await pipeline.restart()
+  for (let i = 0; i < 30; i++) await pipeline.ping()
+  await writer.sql('COMMIT')
+  await pipeline.assertEqual()
+})
+
+postgresTest('the stream reads the large values of many transactions with a few queries', async (database) => {
+  let queries = 0
+  using link = await startLink(database.server.port, (data) => data.includes('SELECT') && queries++)
+  await database.sql(`CREATE TABLE t (id int, part char(3), n int, body text, PRIMARY KEY (part, id)); ALTER TABLE t ALTER body SET STORAGE EXTERNAL;
+    INSERT INTO t SELECT i, 'ab', 0, repeat(i::text, 10000) FROM generate_series(100, 399) i`)
+  const settings = { ...database.source, 'database.port': String(link.port), 'unavailable.value.reselect': 'true' }
+  // The interrupted snapshot also makes the stream ask whether each row is copied. The values exceed one query's limit.
+  await using first = new Reader({ ...settings, 'max.batch.size': '1' })
+  await first.take(200)
+  const offset = await first.stop()
+  for (let id = 399; id >= 100; id--) await database.sql(`UPDATE t SET n = 1 WHERE id = ${id}`)
+  await database.sql('DELETE FROM t WHERE id = 250')
+
+  queries = 0
+  await using reader = new Reader(settings, offset)
+  for (let id = 299; id >= 100; id--) {
+    const { op, after } = eventOf((await reader.take(1))[0])
+    assert.deepEqual([op, after?.id], ['u', id])
+    assert.ok(after?.body === (id === 250 ? '__debezium_unavailable_value' : String(id).repeat(10_000)), `row ${id}`)
+  }
+  assert.ok(queries < 150, `${queries} queries`)
 })
 
 postgresTest('an open transaction elsewhere stalls neither the stream nor a new table', async (database) => {

@@ -32,10 +32,17 @@ export class Server {
   readonly #options = { ...owner, cwd: this.folder, env: { PATH: process.env.PATH, LC_ALL: 'C' } }
   #child: ChildProcess | undefined
 
-  constructor(programs: string, port: number) {
+  /** With `primary`, the server is its standby. */
+  constructor(programs: string, port: number, primary?: Server) {
     this.programs = programs
     this.port = port
     if (owner !== undefined) chownSync(this.folder, owner.uid, owner.gid)
+    if (primary !== undefined) {
+      const address = `host=127.0.0.1 port=${primary.port} user=postgres password='${PASSWORD}'`
+      execFileSync(join(programs, 'pg_basebackup'), ['-D', 'data', '-RN', '-c', 'fast', '-d', address], this.#options)
+      return
+    }
+
     const password = this.write('password', PASSWORD)
     const args = [
       '-D',
@@ -83,7 +90,7 @@ export class Server {
     child.stderr.on('data', (text) => {
       if (log.length < 10_000) log += text
     })
-    await soon(() => assert.match(log, /ready to accept connections/))
+    await soon(() => assert.match(log, /ready to accept (read-only )?connections/))
   }
 
   /** SIGINT is the usual shutdown; SIGQUIT is a crash. */

@@ -6,9 +6,10 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { TestContext } from 'node:test'
 import { testSeeds } from '@odradek/testkit'
 import { Kafka, startKafka } from 'odradek'
-import { postgresTest, TestDatabase } from '../../connect/postgres/server.ts'
+import { postgresTest, standbyTest, TestDatabase } from '../../connect/postgres/server.ts'
 import { pythonWithClients, toolchain } from '../../interop/support/toolchains.ts'
 import { avro } from './avro.ts'
 import { Dice } from './dice.ts'
@@ -24,6 +25,7 @@ import { SchemaHistory } from './schema-history.ts'
 import { TopicChanges } from './topic-changes.ts'
 
 const SEED_COUNT = 16
+const STANDBY_SEED_COUNT = 4
 const STEPS = 9
 /** The seeds take turns. A seed without a format changes a table of PostgreSQL. */
 const FORMATS = [plainJson, undefined, avro, undefined, protobuf, undefined, jsonSchema, avro]
@@ -35,6 +37,8 @@ interface Servers {
   readonly kafka: Kafka
   readonly producer: ReturnType<Kafka['producer']>
   readonly source: TestDatabase
+  /** If present, each seed changes a table of `source`, and the connector reads this standby. */
+  readonly standby: TestDatabase | undefined
   readonly target: TestDatabase
   readonly reader: FileReader
 }
@@ -122,11 +126,12 @@ class Scenario {
   }
 
   #createHistory(): History {
-    const { broker, producer, source } = this.#servers
+    const { broker, producer, source, standby } = this.#servers
     const format = FORMATS[this.#seed % FORMATS.length]
     const note = (step: string): void => void this.steps.push(step)
     const common = { name: `life${this.#seed}`, dice: new Dice(`history ${this.#seed}`), producer, note }
-    if (format === undefined) return new PostgresHistory({ ...common, database: source })
+    if (format === undefined || standby !== undefined)
+      return new PostgresHistory({ ...common, database: source, standby })
 
     note(format.name)
     return new SchemaHistory({ ...common, format, registryUrl: String(broker.schemaRegistryUrl) })
@@ -144,7 +149,7 @@ class Scenario {
   }
 }
 
-postgresTest('targets match a changing source, or fail with advice that works', async (source, context) => {
+async function runSeeds(context: TestContext, { source, standby }: Pick<Servers, 'source' | 'standby'>): Promise<void> {
   const python = toolchain(context, 'Python with DuckDB, Arrow and fastavro', () => pythonWithClients('iceberg.txt'))
   if (python === undefined) return
   await using reader = startReader(python)
@@ -154,12 +159,12 @@ postgresTest('targets match a changing source, or fail with advice that works', 
   await source.sql('CREATE DATABASE targets')
   await source.sql("SET TimeZone = 'UTC'")
   await target.sql("SET TimeZone = 'UTC'")
-  const servers = { broker, kafka, producer: kafka.producer(), source, target, reader }
+  const servers = { broker, kafka, producer: kafka.producer(), source, standby, target, reader }
 
   const outcomes = new Map<string, number>()
   const count = (outcome: string): void => void outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
   const failed: number[] = []
-  for (const seed of testSeeds(SEED_COUNT)) {
+  for (const seed of testSeeds(standby === undefined ? SEED_COUNT : STANDBY_SEED_COUNT)) {
     const scenario = new Scenario(servers, seed, count)
     await scenario.run().catch((error) => scenario.failures.set('source', error.stack))
     if (process.env.SEEDS !== undefined && scenario.failures.size === 0) console.log(`seed ${seed} passed`)
@@ -183,4 +188,12 @@ postgresTest('targets match a changing source, or fail with advice that works', 
     const refusals = sum(new RegExp(`^${kind}:`)) - equal
     assert.ok(equal < 30 || refusals < equal, `${kind} has refused ${refusals} times in ${equal} runs`)
   }
-})
+}
+
+postgresTest('targets match a changing source, or fail with advice that works', (source, context) =>
+  runSeeds(context, { source, standby: undefined })
+)
+
+standbyTest('targets match a table that is read from a standby', ({ primary, standby }, context) =>
+  runSeeds(context, { source: primary, standby })
+)

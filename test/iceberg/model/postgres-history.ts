@@ -8,10 +8,11 @@ import { type ConnectObject, JsonConverter, type SourceRecord, withPrefix } from
 import type { Kafka } from 'odradek'
 import { eventOf, Reader } from '../../connect/postgres/reader.ts'
 import type { TestDatabase } from '../../connect/postgres/server.ts'
-import type { Dice } from './dice.ts'
+import { Dice } from './dice.ts'
 import { guideSettings } from './guide.ts'
 import { type History, type RawRecord, type TableView, Topic } from './history.ts'
 import { columnsFor, isRow, isSame, newestValue, type Row, show, type Value } from './meaning.ts'
+import { PlainConsumer } from './plain-consumer.ts'
 import { COLUMN_TYPES, readTable } from './postgres-types.ts'
 
 const TYPES = Object.keys(COLUMN_TYPES)
@@ -44,6 +45,8 @@ interface Options {
   readonly name: string
   readonly dice: Dice
   readonly database: TestDatabase
+  /** The source reads this server, if it is given. */
+  readonly standby: TestDatabase | undefined
   readonly producer: ReturnType<Kafka['producer']>
   readonly note: (step: string) => void
 }
@@ -55,6 +58,9 @@ export class PostgresHistory implements History {
   readonly targets = ['iceberg', 'jdbc', 'avro', 'parquet'] as const
   readonly #options: Options
   readonly #dice: Dice
+  /** For the choices of the pipeline's operator. */
+  readonly #operatorDice: Dice
+  readonly #consumer = new PlainConsumer()
   readonly #table: string
   readonly #settings: Record<string, string>
   readonly #converter: JsonConverter
@@ -85,7 +91,9 @@ export class PostgresHistory implements History {
   #offset: ConnectObject | undefined
 
   constructor(options: Options) {
-    const { name, dice, database, producer, note } = options
+    const { name, dice, producer, note } = options
+    const database = options.standby ?? options.database
+    this.#operatorDice = new Dice(`operator ${name}`)
     this.#options = options
     this.#dice = dice
     this.#table = `public.${name}`
@@ -98,6 +106,7 @@ export class PostgresHistory implements History {
       ...guideSettings('connector.class=PostgresSource'),
       ...(isDebezium ? database.debezium : database.source),
       'table.include.list': this.#table,
+      ...(this.#operatorDice.oneIn(2) && { 'unlogged.changes': 'snapshot' }),
       ...(!this.isMirrored && { 'unlogged.changes': 'warn' }),
       'table.poll.interval.ms': '1',
       'heartbeat.interval.ms': '1',
@@ -122,6 +131,7 @@ export class PostgresHistory implements History {
 
     await this.#send(this.#withheld?.records ?? [])
     this.#withheld = undefined
+    if (this.isMirrored && this.#operatorDice.oneIn(5)) await this.#resnapshot()
     if (dice.oneIn(6)) await this.#stopSource()
     const before = { key: this.#key, delivery: this.#lastDelivery }
     if (!dice.oneIn(3)) await (this.isMirrored && dice.oneIn(5) ? this.#changeUnlogged() : this.#alter())
@@ -138,6 +148,13 @@ export class PostgresHistory implements History {
       this.topic.records.slice(before.delivery.offset).map(({ headers }) => JSON.stringify(headers))
     )
     if (dice.oneIn(5) && this.#key === before.key && states.size === 1) await this.#repeat(before.delivery)
+  }
+
+  async #resnapshot(): Promise<void> {
+    await this.#stopSource()
+    this.#options.note('odradek resnapshot')
+    this.#settings['resnapshot.tables'] = `${this.#table}=${++this.#count}`
+    await this.#send(await this.#capture({ keepsRows: true }))
   }
 
   async #interruptSnapshot(): Promise<void> {
@@ -224,10 +241,10 @@ export class PostgresHistory implements History {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const { database, name } = this.#options
+    const { database, name, standby: slotOwner = database } = this.#options
     await this.#source?.stop()
-    await database.shows(`SELECT count(*) FROM pg_replication_slots WHERE slot_name = '${name}' AND active`, ['0'])
-    await database.sql(
+    await slotOwner.shows(`SELECT count(*) FROM pg_replication_slots WHERE slot_name = '${name}' AND active`, ['0'])
+    await slotOwner.sql(
       `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '${name}'`
     )
     await database.sql(`DROP TABLE IF EXISTS ${this.#table}; DROP PUBLICATION IF EXISTS ${name}`)
@@ -242,6 +259,8 @@ export class PostgresHistory implements History {
        ${this.#keyConstraint})`
     )
     if (this.#isDeferrable || dice.oneIn(5)) await this.#sql(`ALTER TABLE ${this.#table} REPLICA IDENTITY FULL`)
+    if (this.#options.standby !== undefined)
+      await this.#sql(`CREATE PUBLICATION ${this.#options.name} FOR TABLES IN SCHEMA public`)
 
     for (let left = 1 + dice.below(4); left > 0; left--) await this.#insert()
     await this.#send(await this.#capture())
@@ -414,10 +433,11 @@ export class PostgresHistory implements History {
   }
 
   /** Reads the source until it has reached the end of the WAL and has no snapshot left. */
-  async #capture(): Promise<Captured[]> {
+  async #capture({ keepsRows = false } = {}): Promise<Captured[]> {
     const { database } = this.#options
     this.#truth = await readTable(database, this.#table)
     this.#source ??= new Reader(this.#settings, this.#offset)
+    const changes: SourceRecord[] = []
     const records: Captured[] = []
     for (let quietRounds = 0; quietRounds < QUIET_ROUNDS; quietRounds++) {
       const [lsn] = await database.sql("SELECT pg_logical_emit_message(true, 'round', '')")
@@ -426,14 +446,26 @@ export class PostgresHistory implements History {
         record = await this.#source.next()
         const isChange = !record.isOffsetOnly && record.topic === this.topic.name
         if (isChange) records.push({ raw: this.#serialize(record), row: this.#expectedRow(record) })
+        if (isChange) changes.push(record)
         if (isChange || record.offset.requests || record.offset.partial) quietRounds = 0
       } while (record.offset.requests || parseLsn(String(record.offset.lsn)) < parseLsn(lsn))
     }
 
+    if (this.isMirrored) this.#consume(changes, keepsRows)
     if (!this.#isReplaced) assert.deepEqual([...this.#writes.keys()], [], 'the topic lacks writes')
     this.#isReplaced = false
     this.#writes.clear()
     return records
+  }
+
+  /** Unless the table has lost rows, the order of partitions must not matter, so records without a key are read last. */
+  #consume(records: SourceRecord[], keepsRows: boolean): void {
+    if (keepsRows) records.sort((a, b) => Number(a.key === null) - Number(b.key === null))
+    for (const record of records) this.#consumer.read(record)
+
+    const resendsRows = this.#settings['unlogged.changes'] === 'snapshot'
+    const textColumns = this.#columns.filter(({ type }) => resendsRows && type === 'text').map(({ name }) => name)
+    this.#consumer.check(this.#truth, ['tenant', ...textColumns])
   }
 
   #serialize({ keySchema = null, key = null, valueSchema = null, value, headers = [] }: SourceRecord): RawRecord {

@@ -2,7 +2,18 @@
 // first use, in `cacheDir`. An absent toolchain skips a test with a message; under CI=true it fails it.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync
+} from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 
@@ -491,6 +502,22 @@ export const postgresPrograms = once((): string => {
   if (folder === undefined) throw new ToolchainMissing('install the package postgresql, or set POSTGRES_BIN')
   return folder
 })
+
+/**
+ * A PostgreSQL that can decode on a standby. It cannot be moved, and its unprivileged user may have no access to the
+ * cache, so the cache only links to a temporary directory.
+ */
+export function recentPostgresPrograms(): string {
+  const dir = cached('postgresql-18', (target) => {
+    const folder = mkdtempSync(join(tmpdir(), 'odradek-postgresql-18-'))
+    chmodSync(folder, 0o755)
+    run('micromamba', ['create', '-q', '-y', '-p', join(folder, 'env'), '-c', 'conda-forge', 'postgresql=18'])
+    symlinkSync(realpathSync(join(folder, 'env/bin/postgres')), join(target, 'postgres'))
+  })
+  if (existsSync(join(dir, 'postgres'))) return dirname(realpathSync(join(dir, 'postgres')))
+  rmSync(dir, { recursive: true, force: true })
+  return recentPostgresPrograms()
+}
 
 /** The jar of Apicurio Registry: the last release for Java 17. */
 export function apicurioJar(): string {

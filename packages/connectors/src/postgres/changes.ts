@@ -4,6 +4,7 @@
 
 import { RetriableError, type SourceRecord, sleep } from '@odradek/connect'
 import { type CatalogTable, capturedTables, describeTable, hasColumnName, sqlName } from './catalog.ts'
+import { RESELECTED_KEYS_MAX, selectLargeValues } from './columns/large-values.ts'
 import { recordKey, renamedKey } from './columns/record-key.ts'
 import { parameters, quoteName, quoteNames, SqlError, type Text } from './database.ts'
 import { DeferredKeys, deferrableKeys, hasYoungKey, type KeyToReread } from './deferred-keys.ts'
@@ -24,7 +25,7 @@ import { findState, withCarrier, withOwed, withStagedDeletes } from './tables/tr
 const VISIBILITY_CHECKS_MAX = 100
 const VISIBILITY_CHECK_MS = 50
 /** A transaction holds the lock on its id until it is visible. */
-const OWN_LOCK = "FROM pg_locks WHERE transactionid = $1::xid AND mode = 'ExclusiveLock'"
+const OWN_LOCK = "FROM pg_locks WHERE transactionid = ANY ($1::xid[]) AND mode = 'ExclusiveLock'"
 
 interface Table {
   readonly envelopes: Envelopes
@@ -50,6 +51,18 @@ interface Table {
   readonly hasSignals: boolean
 }
 
+/** The result of a query for the omitted values of one change. */
+interface Reselected {
+  readonly table: Table
+  readonly columns: readonly number[]
+  /** Undefined if the table no longer has the row. */
+  readonly values: readonly Text[] | undefined
+}
+
+/** The indexes of the columns that identify a row. A key of message.key.columns need not be unique. */
+const uniqueColumns = ({ columns, key }: Relation): number[] =>
+  [...columns.keys()].filter((i) => key.includes(columns[i].name))
+
 /** The current name of each logged column, unless the column was dropped, retyped or not identified. */
 function currentColumnNames({ envelopes, present, numbers }: Table): (string | undefined)[] {
   return envelopes.relation.columns.map((column, i) => {
@@ -74,6 +87,10 @@ export class Changes {
   readonly #deferred = new Map<number, DeferredKeys>()
   /** The ids of the tables that have a new shape from the log, and no change since. */
   readonly #reshaped = new Set<number>()
+  #expected: readonly Message[] = []
+  readonly #reselected = new Map<RowChange, Reselected>()
+  /** Shrinks while results exceed their size limit, because the server also measures the rows that it omits. */
+  #keysMax = RESELECTED_KEYS_MAX
   #transaction: Begin | undefined
   #visible: Begin | undefined
   #bounds: TransactionRecords | undefined
@@ -92,6 +109,12 @@ export class Changes {
 
   get isBetweenTransactions(): boolean {
     return this.#transaction === undefined && this.position.changes === 0
+  }
+
+  /** Announces the next messages for `toRecords`, so that one query can serve many of them. */
+  expect(messages: readonly Message[]): void {
+    this.#expected = messages
+    this.#reselected.clear()
   }
 
   async toRecords(message: Message): Promise<SourceRecord[]> {
@@ -333,13 +356,29 @@ export class Changes {
     return !isFirstSnapshot || this.#copied.has(relation.id) || !this.#session.settings.isSnapshotted(relation)
   }
 
-  #isCopied(relation: Relation, row: Tuple): boolean | Promise<boolean> {
+  /** The expected changes of the same table, until its next description. Those of later transactions have an id. */
+  *#changesAfter(first: RowChange): Generator<{ change: RowChange; laterId: number | undefined }> {
+    let laterId: number | undefined
+    for (const message of this.#expected.slice(this.#expected.indexOf(first) + 1)) {
+      if (message.kind === 'relation' && message.relation.id === first.tableId) return
+      if (message.kind === 'begin') laterId = message.id
+      if (message.kind === 'row' && message.tableId === first.tableId) yield { change: message, laterId }
+    }
+  }
+
+  *#rowsFrom(first: RowChange): Generator<Tuple> {
+    const rows = (change: RowChange): Tuple[] => [newRow(change), change.before].filter((row) => row !== undefined)
+    yield* rows(first)
+    for (const { change } of this.#changesAfter(first)) yield* rows(change)
+  }
+
+  #isCopied(relation: Relation, row: Tuple, change?: RowChange): boolean | Promise<boolean> {
     const { partial } = this.position
     if (this.#isFullyCopied(relation)) return true
     return (
       partial?.tableId === relation.id &&
       this.#snapshot !== undefined &&
-      this.#snapshot.isCopied(partial, relation, row)
+      this.#snapshot.isCopied(partial, relation, row, change && this.#rowsFrom(change))
     )
   }
 
@@ -372,8 +411,8 @@ export class Changes {
     const { relation, keyColumns, valueColumns } = table.envelopes
     const { op, before } = change
     const after = newRow(change)
-    const isCopied = after !== undefined && (await this.#isCopied(relation, after))
-    const wasCopied = before === undefined ? isCopied : await this.#isCopied(relation, before)
+    const isCopied = after !== undefined && (await this.#isCopied(relation, after, change))
+    const wasCopied = before === undefined ? isCopied : await this.#isCopied(relation, before, change)
     const isInOldRow = (i: number): boolean =>
       table.identity.length === 0 || table.identity.includes(relation.columns[i].name)
     const differs = (i: number): boolean => before?.[i] !== after?.[i]
@@ -382,34 +421,41 @@ export class Changes {
       table.identity.length === 0 && before !== undefined && !valueColumns.some(differs)
     if (op === 'u' && !hasLostKey && this.#session.settings.skipsUnchanged && isUnchanged()) return []
     if (op === 'u' && !hasLostKey && wasCopied && isCopied)
-      return [{ op, before, ...(await this.#reselectToast(table, after, false)) }]
+      return [{ op, before, ...(await this.#reselectToast(table, change, false)) }]
     const changes: Change[] = []
     if (before !== undefined && (wasCopied || (hasLostKey && this.#hasStrayRows)))
       changes.push({ op: 'd', before, otherRow: after })
-    if (isCopied) changes.push({ op: 'c', ...(await this.#reselectToast(table, after, true)), otherRow: before })
+    if (isCopied) changes.push({ op: 'c', ...(await this.#reselectToast(table, change, true)), otherRow: before })
     return changes
   }
 
   /**
-   * Queries the table for unchanged TOAST values where a placeholder is insufficient. For example, consumers have no
-   * earlier value under a new key.
+   * The unchanged TOAST values of a row for which a placeholder is insufficient. For example, consumers have no earlier
+   * value under a new key.
    */
-  async #reselectToast(table: Table, row: Tuple, isNewKey: boolean): Promise<Pick<Change, 'after' | 'isSuperseded'>> {
-    const { envelopes, present, isRewritten } = table
+  #findMissing({ envelopes, isRewritten }: Table, row: Tuple, isNewKey: boolean): number[] {
     const { valueColumns, relation } = envelopes
-    // A key of message.key.columns need not be unique.
-    const keyColumns = [...relation.columns.keys()].filter((i) => relation.key.includes(relation.columns[i].name))
-    if (!row.includes(undefined) || present === undefined || keyColumns.length === 0) return { after: row }
-    const { settings } = this.#session
-    const current = currentColumnNames(table)
-    const exists = (i: number): boolean => current[i] !== undefined
     const isCopyOutdated =
       isRewritten ||
       findState(this.position, relation)?.generation?.isComplete === false ||
       this.position.requests.some(({ tableId, carries }) => tableId === relation.id && !carries)
-    const isWanted = (i: number): boolean =>
-      isNewKey || isCopyOutdated || settings.isReselecting || !envelopes.canHoldPlaceholder(i)
-    const missing = valueColumns.filter((i) => row[i] === undefined && isWanted(i) && exists(i))
+    const needsAll = isNewKey || isCopyOutdated || this.#session.settings.isReselecting
+    return valueColumns.filter((i) => row[i] === undefined && (needsAll || !envelopes.canHoldPlaceholder(i)))
+  }
+
+  async #reselectToast(
+    table: Table,
+    change: RowChange,
+    isNewKey: boolean
+  ): Promise<Pick<Change, 'after' | 'isSuperseded'>> {
+    const { envelopes, present } = table
+    const { valueColumns, relation } = envelopes
+    const row = newRow(change) ?? []
+    const keyColumns = uniqueColumns(relation)
+    if (!row.includes(undefined) || present === undefined || keyColumns.length === 0) return { after: row }
+    const current = currentColumnNames(table)
+    const exists = (i: number): boolean => current[i] !== undefined
+    const missing = this.#findMissing(table, row, isNewKey).filter(exists)
     const lost = isNewKey
       ? valueColumns.filter((i) => row[i] === undefined && !(exists(i) && keyColumns.every(exists)))
       : []
@@ -418,15 +464,68 @@ export class Changes {
         `a row of ${relation.schema}.${relation.name} with a new key lacks its large value in ${relation.columns[i].name}, since the table was altered afterwards: run odradek resnapshot for its topic`
       )
     if (missing.length === 0 || !keyColumns.every(exists)) return { after: row }
-    await this.#awaitVisibility()
-    const names = (places: readonly number[]): string => quoteNames(places.map((i) => String(current[i])))
-    const statement = `SELECT ${names(missing)} FROM ${sqlName(present)} WHERE (${names(keyColumns)}) = (${parameters(keyColumns.length)})`
-    const key = keyColumns.map((i) => row[i] ?? null)
-    const [found] = await this.#select(present, statement, key)
-    if (found === undefined) return { after: row, isSuperseded: isNewKey && !settings.skipped.has('d') }
 
-    for (const value of found) this.reselectedBytes += value?.length ?? 0
-    return { after: row.map((value, i) => (missing.includes(i) ? found[missing.indexOf(i)] : value)) }
+    const ready = this.#reselected.get(change)
+    const isReady = ready?.table === table && missing.every((i) => ready.columns.includes(i))
+    const { columns, values } = isReady ? ready : await this.#reselectBatch(table, present, change, missing)
+    this.#reselected.delete(change)
+    if (values === undefined) return { after: row, isSuperseded: isNewKey && !this.#session.settings.skipped.has('d') }
+
+    const after = row.map((value, i) => (missing.includes(i) ? values[columns.indexOf(i)] : value))
+    for (const i of missing) this.reselectedBytes += after[i]?.length ?? 0
+    return { after }
+  }
+
+  /**
+   * Reads the missing values of a change, and of the expected changes of its table. A value only serves changes that
+   * were visible before the query, so it is never older than its record.
+   */
+  async #reselectBatch(
+    table: Table,
+    present: CatalogTable,
+    first: RowChange,
+    missing: readonly number[]
+  ): Promise<Reselected> {
+    const current = currentColumnNames(table)
+    const keyColumns = uniqueColumns(table.envelopes.relation)
+    const changes = [first]
+    const wanted = new Set(missing)
+    const laterIds = new Set<number>()
+    for (const { change, laterId } of this.#changesAfter(first)) {
+      if (changes.length >= this.#keysMax) break
+      const omitted = this.#findMissing(table, newRow(change) ?? [], change.before !== undefined)
+      if (omitted.length === 0) continue
+      changes.push(change)
+      for (const i of omitted) wanted.add(i)
+      if (laterId !== undefined) laterIds.add(laterId)
+    }
+
+    await this.#awaitVisibility([...laterIds])
+    const toKey = (change: RowChange): Text[] => keyColumns.map((i) => newRow(change)?.[i] ?? null)
+    const groups = [...Map.groupBy(changes, (change) => JSON.stringify(toKey(change))).values()]
+    const columns = [...wanted].filter((i) => current[i] !== undefined)
+    const names = (indexes: readonly number[]): string[] => indexes.map((i) => String(current[i]))
+    const statement = selectLargeValues(present, {
+      columns: names(columns),
+      key: names(keyColumns),
+      keyCount: groups.length
+    })
+    const rows = await this.#select(
+      present,
+      statement,
+      groups.flatMap(([change]) => toKey(change))
+    )
+    this.#keysMax = Math.min(RESELECTED_KEYS_MAX, 1 + 2 * (rows.length < groups.length ? rows.length : this.#keysMax))
+
+    const toResult = (i: number): Reselected => ({
+      table,
+      columns,
+      values: rows.at(i)?.[columns.length] === null ? undefined : rows.at(i)
+    })
+    for (const i of rows.keys()) {
+      for (const change of groups[i]) this.#reselected.set(change, toResult(i))
+    }
+    return toResult(0)
   }
 
   async #select(table: CatalogTable, statement: string, values: readonly Text[]): Promise<Text[][]> {
@@ -448,9 +547,13 @@ export class Changes {
     return rows
   }
 
-  /** A commit reaches the stream before other connections see it; with a synchronous standby it does so long before. */
-  async #awaitVisibility(): Promise<void> {
-    if (this.#visible !== this.#transaction) await this.#awaitRelease(`SELECT 1 ${OWN_LOCK}`)
+  /**
+   * On a primary, a commit reaches the stream before other connections see it; with synchronous replication, long before.
+   * A standby streams only the commits that it has made visible.
+   */
+  async #awaitVisibility(laterIds: readonly number[] = []): Promise<void> {
+    if (this.#visible !== this.#transaction || laterIds.length > 0)
+      await this.#awaitRelease(`SELECT transactionid ${OWN_LOCK}`, laterIds)
     this.#visible = this.#transaction
   }
 
@@ -462,17 +565,20 @@ export class Changes {
   async #awaitDefinition({ id }: Relation): Promise<void> {
     if (this.#transaction === undefined || this.#visible === this.#transaction) return
     await this.#awaitRelease(
-      `SELECT 1 FROM pg_locks WHERE relation = ${id} AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'AccessExclusiveLock')
+      `SELECT ${this.#transaction.id} FROM pg_locks WHERE relation = ${id} AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'AccessExclusiveLock')
          AND virtualtransaction IN (SELECT virtualtransaction ${OWN_LOCK})`
     )
   }
 
-  async #awaitRelease(locksQuery: string): Promise<void> {
+  /** The query returns the ids of the transactions that still have their locks. */
+  async #awaitRelease(locksQuery: string, laterIds: readonly number[] = []): Promise<void> {
     const { database, world, signal } = this.#session
-    const id = String(this.#transaction?.id)
-    for (let checks = 0; (await database.query(locksQuery, [id])).length > 0; checks++) {
+    const ids = `{${[this.#transaction?.id, ...laterIds]}}`
+    for (let checks = 0; ; checks++) {
+      const [holder] = await database.query(locksQuery, [ids])
+      if (holder === undefined) return
       if (checks === VISIBILITY_CHECKS_MAX)
-        throw new RetriableError(`the transaction ${id} is committed, but not visible yet`)
+        throw new RetriableError(`the transaction ${holder[0]} is committed, but not visible yet`)
       await sleep(world, VISIBILITY_CHECK_MS, signal)
       signal.throwIfAborted()
     }

@@ -2,6 +2,7 @@
 
 import type { SourceRecord } from '@odradek/connect'
 import { Changes } from './changes.ts'
+import { RESELECTED_BYTES_MAX } from './columns/large-values.ts'
 import { ContentionError, SqlError } from './database.ts'
 import { heartbeatRecord } from './notices.ts'
 import type { Message } from './pgoutput.ts'
@@ -12,11 +13,11 @@ import { connect, type Session } from './session.ts'
 import type { SignalTopic } from './signal-topic.ts'
 import { verifySlot } from './slot.ts'
 import type { Snapshot } from './snapshots/blocking.ts'
+import type { BlockingGate } from './snapshots/blocking-gate.ts'
 import { IncrementalSnapshots } from './snapshots/incremental.ts'
 import { applyPoll, type CatalogPoll, readCatalog, scheduleNewTables } from './tables/poll.ts'
 import { withRestrictions } from './tables/restrictions.ts'
 
-const RESELECTED_BYTES_MAX = 4 << 20
 const POLL_LOCK_TIMEOUT_MS = 100
 const POLL_RETRY_MS = 1000
 
@@ -24,8 +25,8 @@ interface FollowOptions {
   /** Stop at the position of this snapshot. Its transaction occupies the SQL connection. */
   readonly snapshot?: Snapshot
   readonly signals?: SignalTopic | undefined
-  /** Stop when this returns true. */
-  shouldStop?(position: Position): Promise<boolean>
+  /** Stop when its snapshot is due. */
+  readonly gate?: BlockingGate
 }
 
 export class Follower {
@@ -51,15 +52,16 @@ export class Follower {
 
   async *run(): AsyncGenerator<Batch, Position> {
     const changes = this.#changes
-    const { snapshot, shouldStop } = this.#options
+    const { snapshot, gate } = this.#options
     const stream = await this.#open()
     try {
       for (let isDone = false; !isDone; ) {
         if (snapshot === undefined) await this.#pollIfDue()
         const messages = await stream.take({ waits: !this.#hasWork() })
         // These messages may be later than a snapshot that was exported meanwhile. The next stream repeats them.
-        if (await shouldStop?.(changes.position)) break
+        if (await gate?.isDue(changes.position)) break
 
+        changes.expect(messages)
         // A busy stream may always end its messages within a transaction.
         const lastBoundary = messages.findLast(({ kind }) => kind === 'commit')
         for (const message of messages) {
@@ -69,8 +71,9 @@ export class Follower {
           if (message === lastBoundary && this.#hasWork()) yield* this.#work()
         }
         if (this.#hasWork()) yield* this.#work()
+        yield* this.#reportWaits()
         if (await this.#tick()) yield this.#takeBatch()
-        isDone ||= (await shouldStop?.(changes.position)) === true
+        isDone ||= (await gate?.isDue(changes.position)) === true
       }
       yield this.#takeBatch()
       return changes.position
@@ -103,6 +106,12 @@ export class Follower {
 
     this.#pollDueMs = Number.NEGATIVE_INFINITY
     return true
+  }
+
+  async *#reportWaits(): AsyncGenerator<Batch> {
+    const start = this.#changes.position
+    this.#changes.position = (await this.#options.gate?.reportWaits(start)) ?? start
+    if (this.#changes.position !== start) yield { ...this.#takeBatch(), isBarrier: true }
   }
 
   #hasWork(): boolean {

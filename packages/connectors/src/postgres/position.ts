@@ -43,6 +43,8 @@ export interface SnapshotRequest {
   readonly carries?: 'shape' | 'completion'
   /** Whether it is read in chunks while the stream continues. */
   readonly isChunked?: boolean
+  /** Describes the transaction that has been blocking it. Only for messages. */
+  readonly waitsFor?: string | undefined
   /** The key of the last published chunk, and the table's highest key at the first chunk. */
   readonly cursor?: (Omit<PartialCopy, 'tableId'> & { readonly end: PartialCopy['last'] }) | undefined
 }

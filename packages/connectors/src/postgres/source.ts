@@ -181,7 +181,7 @@ async function* readSession(
         position = yield* snapshot.copy(position)
         snapshot = undefined
       }
-      position = yield* new Follower(session, position, { signals, shouldStop: gate.isDue.bind(gate) }).run()
+      position = yield* new Follower(session, position, { signals, gate }).run()
     }
   } catch (error) {
     if (!guard.hasYielded || !(error instanceof RetriableError)) throw error

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { ConnectObject, SourceRecord } from '@odradek/connect'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { formatLsn } from '../../src/postgres/position.ts'
+import { formatLsn, fromOffset } from '../../src/postgres/position.ts'
 import { postgresSource } from '../../src/postgres/source.ts'
 import { refusal } from './fake-driver.ts'
 import { describe, FakePrimary, UNCHANGED } from './fake-primary.ts'
@@ -701,3 +701,24 @@ test('a connection for replication is still one when it falls back from TLS', as
   server.intercept = (text) => text.startsWith('connect') && attempts++ % 2 === 0 && refusal('28000')
   assert.deepEqual(await server.run({ 'database.sslmode': 'prefer' }), read('a1'))
 })
+
+for (const [cause, expected, intercept] of [
+  ['a writer', 'transaction 731 of process 42, which has written to the table', (text: string) => text.includes("'RowExclusiveLock'") && [['3/7', '42', '731']]],
+  ['a lock', 'transaction 731 in pg_prepared_xacts, which is locking the table', (text: string) => text.endsWith('LIMIT 0') ? refusal('55P03') : text.includes("= 'AccessExclusiveLock'") && [['3/7', null, '731']]],
+  ['the primary', 'transaction 731 on the primary, which may have written to the table', (text: string) => text.includes('txid_snapshot_xmin') && [['731', '740']]]
+] as const)
+  test(`a snapshot that waits for ${cause} reports the transaction in its offset, and continues afterwards`, async (t) => {
+    const server = new FakePrimary(t).create('a', [1])
+    await server.run()
+    server.intercept = intercept
+    const task = await server.start({ 'resnapshot.tables': 'public.a=1' })
+    const waitsFor = () => fromOffset(task.batches.at(-1)?.at(-1)?.offset ?? {}).requests.map((one) => one.waitsFor)
+    await task.pass(20_000)
+    assert.deepEqual(waitsFor(), [undefined])
+    await task.pass(15_000)
+    assert.deepEqual(waitsFor(), [expected])
+
+    server.intercept = () => undefined
+    await task.pass(2000)
+    assert.deepEqual([waitsFor(), task.events().at(-1)], [[], 'r a1 old'])
+  })

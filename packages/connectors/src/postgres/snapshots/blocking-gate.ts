@@ -3,6 +3,7 @@
 import { ContentionError } from '../database.ts'
 import type { Position } from '../position.ts'
 import type { Session } from '../session.ts'
+import { describeOldestTransaction, reportWait, WAIT_REPORT_MS } from './blockers.ts'
 import { Snapshot } from './blocking.ts'
 import { SnapshotExport } from './export.ts'
 
@@ -12,7 +13,8 @@ const RETRY_MS = 2000
 export class BlockingGate {
   readonly #session: Session
   #export: SnapshotExport | undefined
-  #hasLogged = false
+  /** Set while the export waits. */
+  #reportDueMs: number | undefined
   #dueMs: number
 
   constructor(session: Session) {
@@ -31,10 +33,22 @@ export class BlockingGate {
 
     this.#export ??= await SnapshotExport.start(this.#session)
     if (!(await this.#export.isWaiting())) return true
-    if (!this.#hasLogged)
+    if (this.#reportDueMs === undefined)
       context.log('a blocking snapshot is waiting for open transactions to end. Streaming continues')
-    this.#hasLogged = true
+    this.#reportDueMs ??= world.clock.monotonicMs() + WAIT_REPORT_MS
     return false
+  }
+
+  async reportWaits(start: Position): Promise<Position> {
+    const session = this.#session
+    const nowMs = session.world.clock.monotonicMs()
+    if (this.#reportDueMs === undefined || nowMs < this.#reportDueMs) return start
+
+    this.#reportDueMs = nowMs + WAIT_REPORT_MS
+    const blocker = await describeOldestTransaction(session.database)
+    return start.requests
+      .filter(({ isChunked }) => !isChunked)
+      .reduce((position, request) => reportWait(session, position, request, blocker), start)
   }
 
   /** Undefined if no snapshot is due, or if it must be retried. */
@@ -44,7 +58,7 @@ export class BlockingGate {
     const { database, guard, world } = this.#session
     const exported = this.#export
     this.#export = undefined
-    this.#hasLogged = false
+    this.#reportDueMs = undefined
     try {
       const lsn = await exported.open()
       if (lsn < position.lsn || (lsn === position.lsn && position.changes > 0))
@@ -64,6 +78,7 @@ export class BlockingGate {
 
   async close(): Promise<void> {
     await this.#export?.close()
+    this.#reportDueMs = undefined
     this.#export = undefined
   }
 }

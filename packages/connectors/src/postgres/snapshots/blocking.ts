@@ -32,6 +32,8 @@ import {
 } from '../tables/transitions.ts'
 import { createEnvelopes, FETCH_BYTES, type OpenTable, openTable, selectColumns } from './table-reading.ts'
 
+const COMPARED_VALUES_MAX = 10_000
+
 /** No offset lies between equal rows of a table without a key, so they share a batch up to this number. */
 const EQUAL_ROWS_MAX = 100_000
 
@@ -47,6 +49,8 @@ interface SortedTable extends OpenTable {
 
 export class Snapshot {
   readonly lsn: bigint
+  /** The results of the last query of `isCopied`, by the JSON of their key. */
+  #compared = new Map<string, boolean>()
   readonly #session: Session
   readonly #timeUs: number
   /** The copied tables that are still captured. */
@@ -104,20 +108,38 @@ export class Snapshot {
   }
 
   /**
-   * The server does the comparison, because only it knows the types and collations. The UNION applies both to the
-   * parameters. A row that cannot be compared counts as copied.
+   * The server does the comparison, because only it knows the types and collations. Row 0 applies both to the
+   * parameters. The same query compares the `later` rows. A row that cannot be compared counts as copied.
    */
-  async isCopied(partial: PartialCopy, relation: Relation, row: Tuple): Promise<boolean> {
+  async isCopied(partial: PartialCopy, relation: Relation, row: Tuple, later: Iterable<Tuple> = []): Promise<boolean> {
     const [table] = this.#tables
     if (!continues(table, partial)) return true
-    const values = table.sortColumns.map((name) => row[relation.columns.findIndex((column) => column.name === name)])
-    if (!values.every((value) => value !== undefined)) return true
-    const [[response]] = await this.#session.database.query(
-      `SELECT (${table.sortedBy.join()}) <= (${parameters(partial.last.length, values.length)})
-       FROM (SELECT ${quoteNames(table.sortColumns)} FROM ${sqlName(table)} WHERE false UNION ALL SELECT ${parameters(values.length)}) changed`,
-      [...values, ...partial.last]
+    const indexes = table.sortColumns.map((name) => relation.columns.findIndex((column) => column.name === name))
+    const toKey = (tuple: Tuple) => indexes.map((i) => tuple[i]).filter((value) => value !== undefined)
+    const key = toKey(row)
+    if (key.length < indexes.length) return true
+    const known = this.#compared.get(JSON.stringify(key))
+    if (known !== undefined) return known
+
+    const others = Iterator.from(later)
+      .map(toKey)
+      .filter((other) => other.length === key.length && other.some((value, i) => value !== key[i]))
+      .take(COMPARED_VALUES_MAX / (key.length + 1))
+      .toArray()
+    const keys = [key, ...others]
+    const types = table.sortColumns.map((name) => `(SELECT ${quoteName(name)} FROM ${sqlName(table)} LIMIT 0)`)
+    const rows = keys.map((_, i) => {
+      const used = i === 0 ? 0 : i * key.length + partial.last.length
+      return `(${[i + 1, ...key.map((_, at) => parameters(1, used + at))]})`
+    })
+    const responses = await this.#session.database.query(
+      `SELECT (${table.sortedBy.join()}) <= (${parameters(partial.last.length, key.length)})
+       FROM (VALUES (${[0, ...types]}), ${rows}) changed (${quoteNames(['odradek.index', ...table.sortColumns])})
+       WHERE "odradek.index" > 0 ORDER BY "odradek.index"`,
+      [...key, ...partial.last, ...others.flat()]
     )
-    return response === 't'
+    this.#compared = new Map(responses.map(([response], i) => [JSON.stringify(keys[i]), response === 't']))
+    return responses[0][0] === 't'
   }
 
   /** Ends the transaction, and returns the position for the stream. */

@@ -101,7 +101,7 @@ async function readRange(
 }
 
 /**
- * Applies a change that the chunk's transaction did not see. A row that arrives under a new key is left to the stream.
+ * Applies a change, even if the chunk has seen it. A row that arrives under a new key is left to the stream.
  * Returns false if the table was altered, so that the chunk must be read again.
  */
 export function patchChunk(

@@ -4,6 +4,7 @@
 import { type Database, SqlError } from '../database.ts'
 import { parseLsn } from '../position.ts'
 import { connect, type Session } from '../session.ts'
+import { describeOldestTransaction, WAIT_REPORT_MS } from './blockers.ts'
 
 const CHECK_MS = 50
 
@@ -47,24 +48,41 @@ export class SnapshotExport {
 
   /** False once the export has ended. If true, its position will be after everything that was logged before this call. */
   async isWaiting(): Promise<boolean> {
-    const { database, world } = this.#session
-    while (!this.#isSettled) {
+    const { database } = this.#session
+    for (let checks = 1; !this.#isSettled; checks++) {
       const blockers = await database.query('SELECT unnest(pg_blocking_pids($1))', [this.#processId])
       if (blockers.length > 0) return true
       if (this.#isSettled) break
 
-      const { promise, resolve } = Promise.withResolvers<void>()
-      const timer = world.timers.schedule(CHECK_MS, resolve)
-      this.#wake = resolve
-      await promise
-      timer.cancel()
+      await this.#wait(CHECK_MS)
+      if (checks % (WAIT_REPORT_MS / CHECK_MS) === 0) await this.#reportPause()
     }
     return false
+  }
+
+  async #wait(durationMs: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const timer = this.#session.world.timers.schedule(durationMs, resolve)
+    this.#wake = resolve
+    await promise
+    timer.cancel()
+  }
+
+  async #reportPause(): Promise<void> {
+    const { database, warn } = this.#session
+    if (!this.#isSettled)
+      warn(
+        `a blocking snapshot is waiting for ${await describeOldestTransaction(database)}. No table is streamed meanwhile`
+      )
   }
 
   /** Opens a transaction with the snapshot on the session's connection, and returns its position. */
   async open(): Promise<bigint> {
     try {
+      while (!this.#isSettled) {
+        await this.#wait(WAIT_REPORT_MS)
+        await this.#reportPause()
+      }
       const [[, place, name]] = await this.#slot
       await this.#session.database.query(
         `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '${name}'`

@@ -2,7 +2,8 @@
 //
 // A published row has its value at the stream's position, because:
 // - a chunk is used only if its transaction saw every change of the table that the stream has delivered;
-// - it is held until the stream passes a watermark that was read afterwards, and patched with the changes it missed.
+// - it is held until the stream passes a watermark that was read afterwards, and patched with every change until then.
+//   Repeating a change that the chunk has seen is harmless, because all later changes follow it.
 //
 // One chunk is in memory at a time. Tables take turns, and a table that is locked is skipped.
 
@@ -16,24 +17,20 @@ import type { Session } from '../session.ts'
 import { Drift, decideChange } from '../tables/shape.ts'
 import { listTables, qualifiedName, type Registry } from '../tables/state.ts'
 import { completeGeneration, completesWithTruncate, findState, toShape, withCarrier } from '../tables/transitions.ts'
+import { describeLock, EarlierWriters, reportWait, WAIT_REPORT_MS } from './blockers.ts'
 import { type Chunk, patchChunk, readChunk } from './chunk.ts'
 import { readWatermark } from './watermark.ts'
 
 const RETRY_MS = 250
 const VISIBILITY_WAITS_MS = [0, 20, 200]
 const TRANSACTIONS_MAX = 100_000
-const WRITERS_REPORT_MS = 30_000
-/** A writer keeps its table lock until its commit is visible. */
-const WRITERS = `WITH RECURSIVE tree (id) AS (SELECT $1::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
-  SELECT DISTINCT virtualtransaction, pid FROM pg_locks JOIN tree ON relation = id
-  WHERE mode = 'RowExclusiveLock' AND granted AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`
 
 interface Progress {
-  /** The transactions that were writing the table when tracking began. Their changes may never reach this stream. */
-  writers: ReadonlySet<string | null> | undefined
+  readonly writers: EarlierWriters
   /** The transactions whose changes were delivered since the last chunk was read. */
   readonly delivered: Set<number>
-  readonly startMs: number
+  /** When the first of the failed attempts to read the next chunk ended. */
+  blockedSinceMs?: number | undefined
   dueMs: number
 }
 
@@ -43,7 +40,9 @@ interface Window {
   readonly lsn: bigint
   /** The restrictions with which the chunk was read. */
   readonly restricted: Registry['restricted'] | undefined
-  hasMissedChanges: boolean
+  /** Whether the chunk was read after a migration that the stream had not reached. Earlier changes do not fit it. */
+  readonly isAhead: boolean
+  hasChanges: boolean
 }
 
 export class IncrementalSnapshots {
@@ -70,9 +69,9 @@ export class IncrementalSnapshots {
       if (delivered?.size === TRANSACTIONS_MAX) this.#progress.delete(id)
 
       const window = this.#window
-      if (window?.request.tableId !== id || window.chunk.isVisible(this.#transactionId)) continue
+      if (window?.request.tableId !== id) continue
       const relation = this.#relations.get(id)
-      window.hasMissedChanges = true
+      window.hasChanges = true
       if (message.kind !== 'row' || relation === undefined || !patchChunk(window.chunk, relation, message))
         this.#window = undefined
     }
@@ -86,12 +85,13 @@ export class IncrementalSnapshots {
   /** Publishes the chunk whose watermark has passed, or reads the next one. Call it between transactions. */
   async *step(position: Position): AsyncGenerator<Batch, Position> {
     const window = this.#window
-    if (window === undefined) return await this.#read(position)
+    if (window === undefined) return yield* this.#read(position)
 
     this.#window = undefined
     if (!position.requests.includes(window.request) || position.registry?.restricted !== window.restricted)
       return position
-    if (this.#fitsState(position, window.chunk)) return yield* this.#publish(position, window)
+    const hasMisfits = window.isAhead && window.hasChanges
+    if (!hasMisfits && this.#fitsState(position, window.chunk)) return yield* this.#publish(position, window)
 
     this.needsPoll = true
     this.#track(window.request.tableId).dueMs = this.#session.world.clock.monotonicMs() + RETRY_MS
@@ -107,39 +107,46 @@ export class IncrementalSnapshots {
   }
 
   #track(tableId: number): Progress {
-    const startMs = this.#session.world.clock.monotonicMs()
     const progress = this.#progress.get(tableId) ?? {
-      writers: undefined,
+      writers: new EarlierWriters(this.#session.database, tableId),
       delivered: new Set(),
-      startMs,
-      dueMs: startMs
+      dueMs: this.#session.world.clock.monotonicMs()
     }
     this.#progress.set(tableId, progress)
     return progress
   }
 
-  async #read(position: Position): Promise<Position> {
+  async *#read(position: Position): AsyncGenerator<Batch, Position> {
     const session = this.#session
     const request = this.#findNext(position)
     if (request === undefined) return position
 
     const progress = this.#track(request.tableId)
+    let blocker: string | undefined
     try {
-      for (const waitMs of (await this.#hasOldWriters(request.tableId, progress)) ? [] : VISIBILITY_WAITS_MS) {
+      blocker = await progress.writers.find()
+      for (const waitMs of blocker === undefined ? VISIBILITY_WAITS_MS : []) {
         if (waitMs > 0) await sleep(session.world, waitMs, session.signal)
         const chunk = await readChunk(session, position, request)
         if (chunk === 'keyless' && !request.carries)
           return this.#replace(position, request, { ...request, isChunked: false })
         if (typeof chunk === 'string') return this.#replace(position, request, undefined)
-        if (!progress.delivered.values().every(chunk.isVisible)) continue
+        const unseen = progress.delivered.values().find((id) => !chunk.isVisible(id))
+        if (unseen !== undefined) {
+          blocker = `transaction ${unseen}, whose commit is not visible yet (check the synchronous standbys)`
+          continue
+        }
 
         progress.delivered.clear()
+        progress.blockedSinceMs = undefined
+        if (request.waitsFor !== undefined) return this.#replace(position, request, { ...request, waitsFor: undefined })
         this.#window = {
           request,
           chunk,
           lsn: await readWatermark(session),
           restricted: position.registry?.restricted,
-          hasMissedChanges: false
+          isAhead: !this.#fitsState(position, chunk),
+          hasChanges: false
         }
         return position
       }
@@ -154,23 +161,16 @@ export class IncrementalSnapshots {
       }
       if (!(error instanceof ContentionError)) throw error
     }
-    progress.dueMs = session.world.clock.monotonicMs() + RETRY_MS
-    return position
-  }
 
-  async #hasOldWriters(tableId: number, progress: Progress): Promise<boolean> {
-    if (progress.writers?.size === 0) return false
+    const nowMs = session.world.clock.monotonicMs()
+    progress.dueMs = nowMs + RETRY_MS
+    progress.blockedSinceMs ??= nowMs
+    if (nowMs - progress.blockedSinceMs < WAIT_REPORT_MS) return position
 
-    const { database, world, warn } = this.#session
-    const writers = (await database.query(WRITERS, [String(tableId)])).filter(
-      ([id]) => progress.writers?.has(id) ?? true
-    )
-    progress.writers = new Set(writers.map(([id]) => id))
-    if (writers.length > 0 && world.clock.monotonicMs() - progress.startMs >= WRITERS_REPORT_MS)
-      warn(
-        `a snapshot is waiting for the transaction of process ${writers[0][1]}, which has written to its table (OID ${tableId}). Streaming continues`
-      )
-    return writers.length > 0
+    blocker ??= await describeLock(session.database, request.tableId)
+    const reported = reportWait(session, position, request, blocker)
+    if (reported !== position) yield { records: [], position: reported, isBarrier: true }
+    return reported
   }
 
   #fitsState(position: Position, { table, facts }: Chunk): boolean {
@@ -189,7 +189,7 @@ export class IncrementalSnapshots {
     return { ...position, requests: next === undefined ? others : [...others, next] }
   }
 
-  *#publish(start: Position, { request, chunk, hasMissedChanges }: Window): Generator<Batch, Position> {
+  *#publish(start: Position, { request, chunk, hasChanges }: Window): Generator<Batch, Position> {
     const { context, settings } = this.#session
     const { table, envelopes, rows, isFirst, next } = chunk
     const state = findState(start, table)
@@ -200,7 +200,7 @@ export class IncrementalSnapshots {
       yield { records: this.#truncate(chunk, position), position, isBarrier: true }
       return position
     }
-    if (request.carries && rows.size === 0 && hasMissedChanges) return start
+    if (request.carries && rows.size === 0 && hasChanges) return start
     if (isFirst && !request.carries) context.log(`the snapshot of ${qualifiedName(table)} begins`)
 
     let position = this.#replace(start, request, next && { ...request, cursor: next })
@@ -217,7 +217,7 @@ export class IncrementalSnapshots {
       position = completeGeneration(position, table)
       envelopes.setState(findState(position, table))
       records = records.slice(-1).map((record) => ({ ...record, headers: envelopes.headers }))
-      const needsCarrier = !isFirst || hasMissedChanges || completesWithTruncate(settings, state, request)
+      const needsCarrier = !isFirst || hasChanges || completesWithTruncate(settings, state, request)
       if (records.length === 0 && needsCarrier) position = withCarrier(position, table.id, 'completion')
     }
 

@@ -15,7 +15,10 @@ export async function readWatermark({ database }: Session): Promise<bigint> {
   return parseLsn(String(lsn))
 }
 
-/** Takes the text of pg_current_snapshot(). The result takes the 32-bit id of a committed transaction. */
+/**
+ * Takes the text of pg_current_snapshot(). The result takes the 32-bit id of a transaction that the stream delivered
+ * before that snapshot. It is wrong for later ones, because the text omits the running transactions on a standby.
+ */
 export function parseVisibility(snapshot: string): (transactionId: number) => boolean {
   const [, xmax, ...running] = (snapshot.match(/\d+/g) ?? []).map((id) => Number(BigInt.asUintN(32, BigInt(id))))
   const hidden = new Set(running)
