@@ -31,6 +31,8 @@ export interface ResnapshotResult {
   readonly table: string
   /** False if the request is saved, but the source has not published the first records. */
   readonly isConfirmed: boolean
+  /** Describes the transaction that blocks an unconfirmed snapshot, if the source has reported one. */
+  readonly waitsFor?: string
   /** The failed sinks of the topic, which recover from the new generation. */
   readonly restarted: readonly string[]
 }
@@ -44,17 +46,20 @@ export async function requestResnapshot(options: ResnapshotOptions): Promise<Res
   await call(options, `/${encodeURIComponent(connector)}/config`, 'PATCH', { [SETTING]: String(tokens) })
 
   const deadlineMs = world.clock.monotonicMs() + TIMEOUT_MS
+  let waitsFor: string | undefined
   while (world.clock.monotonicMs() < deadlineMs && !signal.aborted) {
     await sleep(world, CHECK_MS, signal)
     // The change restarts the task, and workers reject requests during the rebalance.
     const position = await readPosition(options, connector, config).catch(() => undefined)
     const state = position?.registry?.tables[table]
-    if (position === undefined || state?.token !== token || !hasPublished(position, state.shape.id)) continue
+    if (position === undefined || state?.token !== token) continue
+    waitsFor = findReload(position, state.shape.id)?.waitsFor
+    if (!hasPublished(position, state.shape.id)) continue
 
     const restarted = await restartFailedSinks(options, readRouters(config)(state.topic))
     return { connector, table, isConfirmed: true, restarted }
   }
-  return { connector, table, isConfirmed: false, restarted: [] }
+  return { connector, table, isConfirmed: false, restarted: [], ...(waitsFor && { waitsFor }) }
 }
 
 function hasPublished(position: Position, tableId: number): boolean {

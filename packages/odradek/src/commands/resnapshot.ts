@@ -35,16 +35,14 @@ export async function resnapshot(argv: readonly string[], io: CommandIo): Promis
     throw usageError(`--connect must be a URL such as ${DEFAULT_URL}`)
 
   const options = { url, target: args.rest[0], connector: args.text('connector'), truncates: args.has('truncate') }
-  const { connector, table, isConfirmed, restarted } = await requestResnapshot({
+  const { connector, table, isConfirmed, restarted, waitsFor } = await requestResnapshot({
     ...options,
     world: createNodeWorld(),
     signal: io.signal
   })
-  io.out(
-    isConfirmed
-      ? `Connector ${connector} has started a snapshot of ${table}.\n`
-      : `The snapshot of ${table} will start when connector ${connector} is running and has caught up. Check its status, and restart failed sinks afterwards.\n`
-  )
+  if (isConfirmed) io.out(`Connector ${connector} has started a snapshot of ${table}.\n`)
+  else if (waitsFor !== undefined) io.out(`The snapshot of ${table} is waiting for ${waitsFor}. It will start when that transaction ends. Restart failed sinks afterwards.\n`)
+  else io.out(`The snapshot of ${table} will start when connector ${connector} is running and has caught up. Check its status, and restart failed sinks afterwards.\n`)
   for (const sink of restarted) io.out(`Restarted the failed tasks of ${sink}.\n`)
   return isConfirmed ? 0 : 2
 }
