@@ -7,18 +7,27 @@ import type { Row } from './meaning.ts'
 const PLACEHOLDER = '__debezium_unavailable_value'
 
 export class PlainConsumer {
-  readonly #rows = new Map<string, ConnectObject>()
+  #keyColumns: string[] = []
+  #rows = new Map<string, ConnectObject>()
 
   read(record: SourceRecord): void {
     if (record.value === null) return
     const { op, after } = eventOf(record)
-    const key = JSON.stringify(record.key)
+    if (record.key) this.#indexBy(Object.keys(record.key))
+    const key = JSON.stringify(Object.values(record.key ?? {}))
     if (op === 't') this.#rows.clear()
     else if (after === null) this.#rows.delete(key)
     else {
       const given = Object.entries(after).filter(([, value]) => value !== PLACEHOLDER)
       this.#rows.set(key, { ...this.#rows.get(key), ...Object.fromEntries(given) })
     }
+  }
+
+  /** With unlogged.changes=snapshot, a new primary key comes without a truncate, and the application migrates its own. */
+  #indexBy(columns: string[]): void {
+    if (String(columns) === String(this.#keyColumns)) return
+    this.#keyColumns = columns
+    this.#rows = new Map(this.#rows.values().map((row) => [JSON.stringify(columns.map((name) => row[name])), row]))
   }
 
   /** The consumer must have the last write of each row, and its strings in `textColumns`. */

@@ -703,9 +703,22 @@ test('a connection for replication is still one when it falls back from TLS', as
 })
 
 for (const [cause, expected, intercept] of [
-  ['a writer', 'transaction 731 of process 42, which has written to the table', (text: string) => text.includes("'RowExclusiveLock'") && [['3/7', '42', '731']]],
-  ['a lock', 'transaction 731 in pg_prepared_xacts, which is locking the table', (text: string) => text.endsWith('LIMIT 0') ? refusal('55P03') : text.includes("= 'AccessExclusiveLock'") && [['3/7', null, '731']]],
-  ['the primary', 'transaction 731 on the primary, which may have written to the table', (text: string) => text.includes('txid_snapshot_xmin') && [['731', '740']]]
+  [
+    'a writer',
+    'transaction 731 of process 42, which has written to the table',
+    (text: string) => text.includes("'RowExclusiveLock'") && [['3/7', '42', '731']]
+  ],
+  [
+    'a lock',
+    'transaction 731 in pg_prepared_xacts, which is locking the table',
+    (text: string) =>
+      text.endsWith('LIMIT 0') ? refusal('55P03') : text.includes("= 'AccessExclusiveLock'") && [['3/7', null, '731']]
+  ],
+  [
+    'the primary',
+    'transaction 731 on the primary, which may have written to the table',
+    (text: string) => text.includes('txid_snapshot_xmin') && [['731', '740']]
+  ]
 ] as const)
   test(`a snapshot that waits for ${cause} reports the transaction in its offset, and continues afterwards`, async (t) => {
     const server = new FakePrimary(t).create('a', [1])

@@ -41,8 +41,14 @@ export async function resnapshot(argv: readonly string[], io: CommandIo): Promis
     signal: io.signal
   })
   if (isConfirmed) io.out(`Connector ${connector} has started a snapshot of ${table}.\n`)
-  else if (waitsFor !== undefined) io.out(`The snapshot of ${table} is waiting for ${waitsFor}. It will start when that transaction ends. Restart failed sinks afterwards.\n`)
-  else io.out(`The snapshot of ${table} will start when connector ${connector} is running and has caught up. Check its status, and restart failed sinks afterwards.\n`)
+  else if (waitsFor !== undefined)
+    io.out(
+      `The snapshot of ${table} is waiting for ${waitsFor}. It will start when that transaction ends. Restart failed sinks afterwards.\n`
+    )
+  else
+    io.out(
+      `The snapshot of ${table} will start when connector ${connector} is running and has caught up. Check its status, and restart failed sinks afterwards.\n`
+    )
   for (const sink of restarted) io.out(`Restarted the failed tasks of ${sink}.\n`)
   return isConfirmed ? 0 : 2
 }
