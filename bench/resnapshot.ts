@@ -72,7 +72,8 @@ async function repeat(name: string, intervalMs: number, work: (connection: TestD
     const beforeMs = performance.now()
     await work(connection)
     notePeak(name, performance.now() - beforeMs)
-    if (dueMs > performance.now()) await sleep(dueMs - performance.now())
+    const pauseMs = dueMs - performance.now()
+    if (pauseMs > 0) await sleep(pauseMs)
   }
 }
 
