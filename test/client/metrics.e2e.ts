@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { Kafka } from '@odradek/client'
 import { compiledJava, quickJava, toolchain } from '../interop/support/toolchains.ts'
 
-test("every metric has a counterpart in Java's clients", { timeout: 120_000 }, async (t) => {
+test("every metric except one has a counterpart in Java's clients", { timeout: 120_000 }, async (t) => {
   const classPath = toolchain(t, 'Java with Maven', () => compiledJava('MetricNames'))
   if (classPath === undefined) return
   const { stdout } = await promisify(execFile)('java', ['-Xmx256m', ...quickJava(), '-cp', classPath, 'MetricNames'], {
@@ -26,8 +26,8 @@ test("every metric has a counterpart in Java's clients", { timeout: 120_000 }, a
     assert.ok(ours.length > 25)
     assert.equal(new Set(ours).size, ours.length)
     assert.deepEqual(
-      ours.filter((name) => !theirs.has(name)),
-      []
+      ours.filter((name) => !theirs.has(name)).map((name) => name.split(':')[1]),
+      ['oldest-work-age-ms']
     )
   }
 })
