@@ -67,15 +67,8 @@ export function joinByForeignKey(
   const names = generateNames(graph, options.name)
   const materialized = materialize(graph, options, `${FK}OUTPUT-`, { key })
   const { subscriptionTopic: topic, subscriptionSink } = names
-  const join: ForeignKeyJoin = {
-    ...what,
-    key,
-    value,
-    foreignKey: foreign.key,
-    topic,
-    subscriptionSink,
-    sentByTask: new WeakMap()
-  }
+  const serdes = { key, value, foreignKey: foreign.key }
+  const join: ForeignKeyJoin = { ...what, ...serdes, topic, subscriptionSink, sentByTask: new WeakMap() }
   graph.topology.needingTransactions.add('a foreign-key join')
   const subscriptions = subscriptionSerdeSource(key, () => `${names.subscriptionTopic}-pk`)
   const store = timestampedKeyValueStore<Buffer, Subscription<unknown>>(names.store, {
