@@ -2,7 +2,7 @@
 // after any request, and responses are lost. After every commit and file removal, a reader must see one whole generation.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Settings, SinkRecord } from '@odradek/connect'
+import { abandonedHeader, type Settings, type SinkRecord } from '@odradek/connect'
 import { sweepSeeds } from '@odradek/testkit'
 import type { HttpRequest } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
@@ -297,6 +297,22 @@ test('a generation whose staging branch was removed is not swapped in, but the n
   await assert.rejects(run(lake, topic.complete().records), /odradek resnapshot t/)
   assert.deepEqual(await lake.ids(), [1])
   assert.deepEqual(await run(lake, topic.load(topic.rows).complete().records), topic.rows)
+})
+
+test('an abandoned generation loses its branch and files, even if more of its records arrive', async () => {
+  const [lake, topic] = [new VirtualLake(), loaded({ id: 1 })]
+  await run(lake, topic.records)
+  const paths = lake.parquetPaths
+  await run(lake, topic.load([{ id: 2 }, { id: 3 }]).records)
+
+  const last = topic.put({ id: 3 }).records.pop() ?? assert.fail()
+  topic.records.push({ ...last, headers: [...last.headers, abandonedHeader()] })
+  for (const id of [4, 5]) {
+    assert.deepEqual(await run(lake, topic.records), [{ id: 1 }])
+    assert.deepEqual([Object.keys(lake.metadata.refs), lake.parquetPaths], [['main'], paths])
+    topic.put({ id })
+  }
+  assert.deepEqual(await run(lake, topic.load([{ id: 6 }]).complete().records), [{ id: 6 }])
 })
 
 test('rows that a task collected before another task swapped or backfilled are not committed', async () => {

@@ -2,7 +2,7 @@
 // buffers fill, columns are added, responses are lost and tasks stop in the middle of a reload.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ConnectObject, GivenRecord, Settings } from '@odradek/connect'
+import { type ConnectObject, type GivenRecord, generationHeader, type Settings } from '@odradek/connect'
 import { sweepSeeds } from '@odradek/testkit'
 import { assertNoEqualityDeletes, reply } from './support/fake-lake.ts'
 import { isCommit, UPSERTS, VirtualLake } from './support/virtual-task.ts'
@@ -117,6 +117,43 @@ test('a reload keeps the last row of each key without maintenance', async () => 
   await wait(3000)
   assert.deepEqual(await lake.rows(), [{ id: 2, n: 2 }])
 })
+
+test('continuous reloads release the offsets of those that are published', async () => {
+  const { lake, sink, write, wait } = await withTruncate({ 'iceberg.control.commit.interval-ms': '1000' })
+  for (const id of [2, 3, 4]) {
+    await write(event(id, { id }), event(id + 1))
+    await wait(1000)
+    assert.deepEqual([await lake.ids(), sink.heldFrom(PARTITION)], [[id], 2 * id - 1])
+  }
+})
+
+test('continuous reloads do not prevent a swap', async () => {
+  const { lake, write, wait } = await open(new VirtualLake(), [])
+  const send = (id: number, isComplete: boolean, ...records: GivenRecord[]) =>
+    write(...records.map((record) => ({ ...record, headers: [generationHeader({ id, isComplete })] })))
+  await send(1, true, event(1, { id: 1 }))
+  await send(2, false, event(2, { id: 2 }))
+  for (const id of [3, 4, 5]) {
+    await send(2, true, event(id), event(id, { id }))
+    await wait(1000)
+    assert.deepEqual(await lake.ids(), [id === 3 ? 1 : id - 1])
+  }
+})
+
+for (const status of [403, 404])
+  test(`a commit keeps its equality deletes while reading a data file fails with ${status}`, async () => {
+    const { lake, commit, warnings } = await new VirtualLake().open(UPSERTS)
+    await commit({ id: 1, n: 0 }, { id: 2, n: 0 })
+    const name = lake.parquetPaths[0].split('/').at(-1) ?? assert.fail()
+    lake.intercept = ({ url }) => url.endsWith(name) && reply(status)
+    await commit({ id: 1, n: 1 })
+    assert.match(warnings.join(), /equality deletes/)
+
+    lake.intercept = () => undefined
+    await commit({ id: 2, n: 2 })
+    assert.equal((await lake.rows()).map(({ n }) => n).join(''), '12')
+    await assertNoEqualityDeletes(await lake.table())
+  })
 
 test('a stale task cannot publish its reload', async () => {
   const stale = await withTruncate()

@@ -26,7 +26,7 @@ const COLUMN_BYTES = 700
 export class ShortLogError extends Error {}
 
 /** What must happen before a batch can take a record. `reopen` switches between the visible and the staging table. */
-export type Prerequisite = 'begin' | 'truncate' | 'evolve' | 'reopen' | 'restage' | 'reset-schema' | 'adopt'
+export type Prerequisite = 'begin' | 'truncate' | 'evolve' | 'reopen' | 'restage' | 'reset-schema' | 'adopt' | 'abandon'
 
 export class Batch {
   /** The visible table, or the view of its staged generation. */
@@ -102,7 +102,7 @@ export class Batch {
 
     const placement = this.generations.place(source, record, change)
     const { action } = placement
-    if (action === 'restage' || action === 'adopt') return action
+    if (action === 'restage' || action === 'adopt' || action === 'abandon') return action
     if (action !== 'skip' && (action !== 'visible') !== this.table.isView) return 'reopen'
     if (action === 'reset-schema') return action
 

@@ -24,6 +24,8 @@ export class Reload {
   readonly draft: Table
   readonly source: Source
   readonly transactionId: string | undefined
+  /** The barrier of a swap that became due during this reload, and follows its publication. */
+  dueSwap: TopicEnds | undefined
   readonly #environment: SinkEnvironment
   readonly #stored: Table
   readonly #base: TableMetadata
@@ -51,6 +53,11 @@ export class Reload {
   /** Another topic may start writing to the table during the reload. */
   hasTopic(topic: string): boolean {
     return new TableOffsets(this.draft, this.#environment.settings).listTopics().has(topic)
+  }
+
+  /** The published table has the partition's records before this offset. */
+  publishedOffset(source: Source): number {
+    return new TableOffsets(this.#stored, this.#environment.settings).next(source)
   }
 
   /** Call for the records of all topics, since the transaction may load other tables first. */

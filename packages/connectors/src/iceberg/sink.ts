@@ -10,7 +10,8 @@ import {
   type Sink,
   type SinkContext,
   type SinkPartition,
-  type SinkRecord
+  type SinkRecord,
+  type TopicEnds
 } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { Retries } from '../retries.ts'
@@ -20,7 +21,7 @@ import { adviseSettings } from './columns/rules.ts'
 import { loadParquet } from './data/parquet.ts'
 import { PendingSwaps } from './generations/pending-swaps.ts'
 import { openStaging } from './generations/staging.ts'
-import { adoptGeneration, resetSchema, restage } from './generations/start.ts'
+import { adoptGeneration, discardStaging, resetSchema, restage } from './generations/start.ts'
 import { GenerationTracker } from './generations/tracker.ts'
 import { SourceWatch } from './heuristics/source-watch.ts'
 import { Maintenance } from './maintenance/maintenance.ts'
@@ -306,9 +307,10 @@ export class IcebergSink implements Sink {
       await this.#commit(name)
 
       const { table, generations } = batch
-      if (prerequisite === 'restage' || prerequisite === 'adopt') {
+      if (prerequisite === 'restage' || prerequisite === 'adopt' || prerequisite === 'abandon') {
         const states = { before: generations.state, after: generations.place(source, record, change).state }
         if (prerequisite === 'restage') await restage(this.environment, table, states)
+        else if (prerequisite === 'abandon') await discardStaging(this.environment, table.withView(), states)
         else await adoptGeneration(this.environment, table.withView(), states)
       } else if (prerequisite === 'reset-schema') {
         await resetSchema(this.environment, table, cause)
@@ -339,6 +341,7 @@ export class IcebergSink implements Sink {
       await this.#commit(name)
       this.reloads.delete(name)
       await reload.publish()
+      if (reload.dueSwap !== undefined) await this.#swap(name, reload.dueSwap)
       // The next commit releases the offsets that were held for the reload.
       this.#scheduleCommit()
     }
@@ -362,13 +365,18 @@ export class IcebergSink implements Sink {
     }
 
     for (const [name, ends] of await this.swaps.findDue()) {
-      if (this.reloads.has(name)) continue
-      await this.#commit(name)
-      await this.maintenance.settle(name)
-      await this.swaps.swap(name, ends)
-      // The next commit releases the offsets that were held for the swap.
-      this.#scheduleCommit()
+      const reload = this.reloads.get(name)
+      if (reload === undefined) await this.#swap(name, ends)
+      else reload.dueSwap = ends
     }
+  }
+
+  async #swap(name: string, ends: TopicEnds): Promise<void> {
+    await this.#commit(name)
+    await this.maintenance.settle(name)
+    await this.swaps.swap(name, ends)
+    // The next commit releases the offsets that were held for the swap.
+    this.#scheduleCommit()
   }
 
   #scheduleCommit(): void {
@@ -453,8 +461,10 @@ export class IcebergSink implements Sink {
     // other's committed offsets, so they must not hold them.
     const canHold = !this.environment.settings['tasks.share.topics']
     for (const position of this.#positions.values()) {
-      if (this.reloads.values().some((reload) => reload.hasTopic(position.topic))) continue
-      if (!canHold || !this.swaps.has(position.topic)) position.heldFrom = undefined
+      if (position.heldFrom === undefined || (canHold && this.swaps.has(position.topic))) continue
+      const reloads = [...this.reloads.values()].filter((reload) => reload.hasTopic(position.topic))
+      const published = Math.min(...reloads.map((reload) => reload.publishedOffset(position)))
+      position.heldFrom = published < position.next ? Math.max(position.heldFrom, published) : undefined
     }
     if (this.#watches.size > OPEN_TABLES_MAX) this.#watches.clear()
     this.#dueMs = undefined

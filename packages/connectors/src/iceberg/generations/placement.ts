@@ -8,9 +8,10 @@ import type { TableGenerations } from './state.ts'
 export interface Placement {
   /**
    * `skip` only advances the offset. `restage` starts an empty staging table, `reset-schema` derives its schema from
-   * this record, and `adopt` abandons staging for the visible table. After these three, the record is placed again.
+   * this record, `abandon` removes it, and `adopt` also continues in the visible table. After these four, the record is
+   * placed again.
    */
-  readonly action: 'skip' | 'visible' | 'staging' | 'restage' | 'reset-schema' | 'adopt'
+  readonly action: 'skip' | 'visible' | 'staging' | 'restage' | 'reset-schema' | 'adopt' | 'abandon'
   readonly state: TableGenerations
 }
 
@@ -20,6 +21,7 @@ export interface PlacedRecord extends Source, DecidedRecord {
   readonly timestamp: number | null
   readonly generation: Generation | undefined
   readonly action: RowChange['action']
+  readonly isAbandoned?: boolean
 }
 
 /** `latestMs` is the largest timestamp that the table has from the topic, or undefined if it has no record of it. */
@@ -33,6 +35,10 @@ export function placeRecord(current: TableGenerations, record: PlacedRecord, lat
   if (decision.action === 'ignore') return { action: 'skip', state }
   if (decision.action === 'restage') return { action: 'restage', state: { ...state, needsSchema: true } }
   if (generation === undefined) return { action: 'visible', state: withoutPendingSchema(state) }
+
+  if (decision.action === 'stage' && state.abandoned === generation.id) return { action: 'skip', state }
+  if (decision.action === 'stage' && record.isAbandoned)
+    return { action: 'abandon', state: { ...state, abandoned: generation.id } }
 
   const isOpeningTruncate = record.action === 'truncate' && !generation.isComplete
   if (isOpeningTruncate || (state.needsSchema && record.action !== 'write')) return { action: 'skip', state }

@@ -35,12 +35,15 @@ const SNAPSHOT = 'snapshot'
 
 /** Undefined if nothing is staged. The view throws a ConflictError once its generation is swapped in or discarded. */
 export function openStaging(table: Table, branch: string): Table | undefined {
-  const id = readGenerations(table.metadata, branch).staged?.id
+  const readId = (metadata: TableMetadata) => {
+    const { staged, abandoned } = readGenerations(metadata, branch)
+    return staged?.id === abandoned ? undefined : staged?.id
+  }
+  const id = readId(table.metadata)
   if (id === undefined) return undefined
 
   return createStagingView(table, branch, (metadata) => {
-    if (readGenerations(metadata, branch).staged?.id !== id)
-      throw new ConflictError(`generation ${id} of ${table.name} is no longer staged`)
+    if (readId(metadata) !== id) throw new ConflictError(`generation ${id} of ${table.name} is no longer staged`)
   })
 }
 

@@ -27,12 +27,24 @@ export async function restage(
     if (!isSameState(readGenerations(staging.metadata, branch), before))
       throw new ConflictError(`another writer has changed the generation of ${table.name}`)
     const lastColumnId = before.lastColumnId ?? staging.metadata['last-column-id']
-    return formatGenerations({ ...after, lastColumnId, isDamaged: undefined }, branch)
+    return formatGenerations({ ...after, lastColumnId, isDamaged: undefined, abandoned: undefined }, branch)
   }
   await commitSnapshot(staging, { branch, added: [], truncates: true, check })
 }
 
 export async function adoptGeneration(
+  environment: SinkEnvironment,
+  table: Table,
+  { before, after }: { before: TableGenerations; after: TableGenerations }
+): Promise<void> {
+  await discardStaging(environment, table, { before, after })
+  environment.context.log(
+    `${table.name} keeps its rows, because the sink has not received the whole current snapshot of ${after.topic}. Some rows may be outdated. To replace them, run \`${formatResnapshot(after.topic ?? '')}\``,
+    'WARN'
+  )
+}
+
+export async function discardStaging(
   environment: SinkEnvironment,
   table: Table,
   { before, after }: { before: TableGenerations; after: TableGenerations }
@@ -47,10 +59,6 @@ export async function adoptGeneration(
     const removals = before.staged === undefined ? [] : removeStaging(table.metadata, branch)
     return [...removals, { action: 'set-properties', updates: formatGenerations(after, branch) }]
   })
-  environment.context.log(
-    `${table.name} keeps its rows, because the sink has not received the whole current snapshot of ${after.topic}. Some rows may be outdated. To replace them, run \`${formatResnapshot(after.topic ?? '')}\``,
-    'WARN'
-  )
   await removeStagedFiles(environment, table, metadata)
 }
 

@@ -14,6 +14,8 @@ export interface TableGenerations extends GenerationState {
   readonly needsSchema?: boolean | undefined
   /** Another program has removed the staging branch, so the staged generation lacks rows. */
   readonly isDamaged?: boolean | undefined
+  /** The id of a generation whose source table is gone. It stays staged without a branch, so its records are skipped. */
+  readonly abandoned?: number | undefined
   /** The highest field id when staging began. Visible columns above it were added by another writer. */
   readonly lastColumnId?: number | undefined
 }

@@ -6,6 +6,7 @@
 import {
   ConfigError,
   type Generation,
+  isAbandoned,
   isChangeEvent,
   readGeneration,
   type Settings,
@@ -71,7 +72,18 @@ export class GenerationTracker {
     const { offset, timestamp } = record
     const { lostAtMs } = this.#environment.context.progress?.skips?.(topic) ?? {}
     const [generation, isTruncate] = [this.#read(record), action === 'truncate']
-    const placed = { topic, topicId, partition, offset, timestamp, action, generation, isTruncate, lostAtMs }
+    const placed = {
+      topic,
+      topicId,
+      partition,
+      offset,
+      timestamp,
+      action,
+      generation,
+      isTruncate,
+      lostAtMs,
+      isAbandoned: isAbandoned(record)
+    }
     return placeRecord(state, placed, this.#topics.get(topic))
   }
 

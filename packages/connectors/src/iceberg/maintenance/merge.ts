@@ -6,10 +6,13 @@
 // A batch does this inside its own commit (`createConverter`). `mergeFiles` commits separately, for appends and for the
 // equality deletes that a table already has.
 
+import { errorText } from '@odradek/base'
+import { RetriableError } from '@odradek/connect'
 import { tupleText } from '../data/primitives.ts'
 import { findColumn } from '../data/schema.ts'
 import { FileContent } from '../data/types.ts'
 import { createWriter, type SinkEnvironment, storeFiles } from '../sink-environment.ts'
+import { MissingFileError } from '../table/files.ts'
 import { countRows, isData, type LiveFile, listFiles, type TableFile } from '../table/manifests.ts'
 import { branchHead, currentSchema } from '../table/metadata.ts'
 import { type Change, type Conversion, commitSnapshot, sizeTier } from '../table/snapshots.ts'
@@ -169,7 +172,19 @@ export function createConverter(environment: SinkEnvironment, table: Table): Cha
     const key = plan.deletes.map((file) => file.file_path).join()
     const hits = hitsByDeletes.get(key) ?? new Map<string, number[]>()
     hitsByDeletes.set(key, hits)
-    return await writeMerge({ environment, table, plan, hits }, files)
+    try {
+      return await writeMerge({ environment, table, plan, hits }, files)
+    } catch (error) {
+      // A draft cannot be published with equality deletes, and reads only files that it has just written.
+      if (table.isDraft || error instanceof RetriableError) throw error
+      if (error instanceof MissingFileError && (await table.withView().refresh())) throw error
+
+      environment.context.log(
+        `Could not convert the equality deletes of ${table.name}, so some readers cannot open it until table maintenance succeeds: ${errorText(error)}`,
+        'WARN'
+      )
+      return undefined
+    }
   }
 }
 
