@@ -66,6 +66,7 @@ postgresTest('the guide copies all tables to both sinks without warnings or left
   await hasBranches('a', 2)
   await migration.sql('DROP TABLE a; COMMIT')
   await database.shows(staging, ['0'])
+  await hasBranches('a', 1)
   await database.shows('TABLE copy.a', ['1|1'])
   assert.deepEqual(shell.output.match(/\] (WARN|ERROR) (?!.*public.a was dropped).*/g), null)
   worker.kill('SIGINT')
@@ -104,6 +105,31 @@ postgresTest('the guide copies a table, follows its changes and cleans up', asyn
   )
   assert.doesNotMatch(shell.output, new RegExp(`${PASSWORD}|\\] ERROR`))
 })
+
+postgresTest(
+  'odradek resnapshot replaces the rows of a sink that applies truncates but no deletes',
+  async (database) => {
+    await using broker = await startKafka()
+    using shell = new Shell()
+    const guide = await readGuide(database, broker)
+    saveFiles(guide.replaceAll('delete.enabled=true', ''), shell.folder)
+    await database.sql(
+      'CREATE SCHEMA copy; CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
+    )
+    const worker = shell.start('connect-standalone worker.properties all-source.properties all-postgres.properties')
+    await database.shows('TABLE copy.orders ORDER BY 1', ['1', '2'])
+
+    await database.sql('DELETE FROM orders WHERE id = 2')
+    const command = shell.start(/^odradek resnapshot .*/m.exec(guide)?.[0] ?? assert.fail())
+    assert.deepEqual(await once(command, 'exit'), [0, null], shell.output)
+    await database.shows('TABLE copy.orders', ['1'])
+    assert.match(shell.output, /truncate.*write-shop/)
+    worker.kill('SIGINT')
+    await once(worker, 'exit')
+    await database.shows('SELECT active FROM pg_replication_slots', ['f'])
+    await database.sql("SELECT pg_drop_replication_slot('debezium')")
+  }
+)
 
 postgresTest('a worker without the package pg runs, and the task explains how to install it', async (database) => {
   await using broker = await startKafka()

@@ -92,6 +92,7 @@ async function setUp(database: TestDatabase, context: TestContext) {
   const status = async () => JSON.stringify((await worker.request('GET', `${path}/status`)).body)
   return {
     load,
+    loadWithoutTruncate: (table: Table, text: string) => send(table, false, rows(text)),
     changeWithoutHeaders: (table: Table, values: Values) =>
       producer.send({ topic, timestamp: timestamp++, ...toRecord(table, true, values), headers: [] }),
     sendGarbage: (table: Table) =>
@@ -416,3 +417,23 @@ postgresTest('a new generation passes a bad record only in a sink that swaps', a
   await topic.restart()
   await topic.shows('4|40')
 })
+
+for (const [state, setup] of Object.entries({
+  missing: 'SELECT',
+  empty: 'CREATE TABLE items (id int PRIMARY KEY, n int)'
+}))
+  postgresTest(
+    `a snapshot without a truncate passes a bad first record if the table is ${state}`,
+    async (database, context) => {
+      const topic = await setUp(database, context)
+      await database.sql(setup)
+      await topic.sendGarbage(generation(1))
+      await topic.start()
+      await topic.failsWith(/odradek resnapshot/)
+
+      await topic.loadWithoutTruncate(generation(2), '1|1')
+      await topic.change(generation(2), '2|2')
+      await topic.restart()
+      await topic.shows('1|1 2|2')
+    }
+  )

@@ -35,12 +35,22 @@ export interface ResnapshotResult {
   readonly waitsFor?: string
   /** The failed sinks of the topic, which recover from the new generation. */
   readonly restarted: readonly string[]
+  /** The sinks for which a truncate was requested. */
+  readonly truncatesFor: readonly string[]
+}
+
+interface TopicSink {
+  readonly name: string
+  readonly config: Settings
+  readonly hasFailed: boolean
 }
 
 export async function requestResnapshot(options: ResnapshotOptions): Promise<ResnapshotResult> {
   const { world, signal } = options
-  const { connector, table, config } = await findTable(options)
-  const token = world.random.bytes(6).toString('hex') + (options.truncates ? TRUNCATE_SUFFIX : '')
+  const { connector, table, topic, config } = await findTable(options)
+  const truncatesFor = (await listSinks(options, topic)).filter(needsTruncate).map(({ name }) => name)
+  const truncates = options.truncates || truncatesFor.length > 0
+  const token = world.random.bytes(6).toString('hex') + (truncates ? TRUNCATE_SUFFIX : '')
   const tokens = new URLSearchParams(config[SETTING] ?? '')
   tokens.set(table, token)
   await call(options, `/${encodeURIComponent(connector)}/config`, 'PATCH', { [SETTING]: String(tokens) })
@@ -57,9 +67,9 @@ export async function requestResnapshot(options: ResnapshotOptions): Promise<Res
     if (!hasPublished(position, state.shape.id)) continue
 
     const restarted = await restartFailedSinks(options, readRouters(config)(state.topic))
-    return { connector, table, isConfirmed: true, restarted }
+    return { connector, table, isConfirmed: true, restarted, truncatesFor }
   }
-  return { connector, table, isConfirmed: false, restarted: [], ...(waitsFor && { waitsFor }) }
+  return { connector, table, isConfirmed: false, restarted: [], truncatesFor, ...(waitsFor && { waitsFor }) }
 }
 
 function hasPublished(position: Position, tableId: number): boolean {
@@ -69,22 +79,43 @@ function hasPublished(position: Position, tableId: number): boolean {
   )
 }
 
-async function restartFailedSinks(options: ResnapshotOptions, topic: string): Promise<string[]> {
+/**
+ * Whether a sink applies truncates, but may be unable to swap on the generation header alone. Only `auto.create` shows
+ * that its role can create a staging table.
+ */
+function needsTruncate({ config }: TopicSink): boolean {
+  const has = (name: string, value: string): boolean => (config[name] ?? 'false').trim().toLowerCase() === value
+  const canCreate = has('auto.create', 'true') || has('schema.evolution', 'basic')
+  const swaps = has('insert.mode', 'upsert') && has('delete.enabled', 'true') && canCreate
+  return !has('truncate.enabled', 'false') && !swaps
+}
+
+async function listSinks(options: ResnapshotOptions, topic: string): Promise<TopicSink[]> {
   type Expanded = { info: { config: Settings }; status: { tasks: { state: string }[] } }
   const connectors = await call<Record<string, Expanded>>(options, '?expand=info&expand=status')
   const readsTopic = (config: Settings): boolean =>
     config['topics.regex']
       ? wholePattern(config, 'topics.regex').test(topic)
       : list(config.topics ?? '').includes(topic)
-  const failed = Object.entries(connectors)
-    .filter(([, { info, status }]) => status.tasks.some(({ state }) => state === 'FAILED') && readsTopic(info.config))
-    .map(([name]) => name)
+  return Object.entries(connectors)
+    .filter(([, { info }]) => readsTopic(info.config))
+    .map(([name, { info, status }]) => ({
+      name,
+      config: info.config,
+      hasFailed: status.tasks.some(({ state }) => state === 'FAILED')
+    }))
+}
+
+async function restartFailedSinks(options: ResnapshotOptions, topic: string): Promise<string[]> {
+  const failed = (await listSinks(options, topic)).filter(({ hasFailed }) => hasFailed).map(({ name }) => name)
   for (const name of failed)
     await call(options, `/${encodeURIComponent(name)}/restart?includeTasks=true&onlyFailed=true`, 'POST')
   return failed
 }
 
-async function findTable(options: ResnapshotOptions): Promise<{ connector: string; table: string; config: Settings }> {
+async function findTable(
+  options: ResnapshotOptions
+): Promise<{ connector: string; table: string; topic: string; config: Settings }> {
   const { target } = options
   const matches = []
   for (const connector of options.connector === undefined ? await call<string[]>(options, '') : [options.connector]) {
@@ -93,7 +124,8 @@ async function findTable(options: ResnapshotOptions): Promise<{ connector: strin
 
     const route = readRouters(config)
     for (const [table, { topic, isGone }] of listTables((await readPosition(options, connector, config))?.registry)) {
-      if (!isGone && [table, topic, route(topic)].includes(target)) matches.push({ connector, table, config })
+      if (!isGone && [table, topic, route(topic)].includes(target))
+        matches.push({ connector, table, topic: route(topic), config })
     }
   }
   if (matches.length === 1) return matches[0]

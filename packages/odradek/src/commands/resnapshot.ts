@@ -35,7 +35,7 @@ export async function resnapshot(argv: readonly string[], io: CommandIo): Promis
     throw usageError(`--connect must be a URL such as ${DEFAULT_URL}`)
 
   const options = { url, target: args.rest[0], connector: args.text('connector'), truncates: args.has('truncate') }
-  const { connector, table, isConfirmed, restarted, waitsFor } = await requestResnapshot({
+  const { connector, table, isConfirmed, restarted, waitsFor, truncatesFor } = await requestResnapshot({
     ...options,
     world: createNodeWorld(),
     signal: io.signal
@@ -49,6 +49,7 @@ export async function resnapshot(argv: readonly string[], io: CommandIo): Promis
     io.out(
       `The snapshot of ${table} will start when connector ${connector} is running and has caught up. Check its status, and restart failed sinks afterwards.\n`
     )
+  for (const sink of truncatesFor) io.out(`Requested a truncate record, so that ${sink} replaces its rows.\n`)
   for (const sink of restarted) io.out(`Restarted the failed tasks of ${sink}.\n`)
   return isConfirmed ? 0 : 2
 }

@@ -73,12 +73,18 @@ export class GenerationRouter {
   /** Whether the generation that starts with this change replaces the table's rows. */
   async replacesRows(change: Change, table: string): Promise<boolean> {
     const { record, row, generation } = change
-    const { sharesTable } = this.#options
+    const { sharesTable, settings, database } = this.#options
     if (generation === undefined || sharesTable(record)) return false
     if (row?.action === 'truncate') return true
 
     const stored = (await this.#load(change, table))?.target.state.generations ?? {}
-    return nextGenerations(this.#options, stored, { ...change, generation }).state.staged?.id === generation.id
+    if (nextGenerations(this.#options, stored, { ...change, generation }).state.staged?.id === generation.id)
+      return true
+    if (!settings.canTruncate || stored.visible !== undefined) return false
+
+    // A sink that failed before its first row has no stale rows, so it needs no swap.
+    if ((await describeTable(database, table)) === undefined) return true
+    return (await database.query(`SELECT FROM ${table} LIMIT 1`)).length === 0
   }
 
   /** Undefined for a row that has no effect. */
