@@ -299,6 +299,13 @@ test('a generation whose staging branch was removed is not swapped in, but the n
   assert.deepEqual(await run(lake, topic.load(topic.rows).complete().records), topic.rows)
 })
 
+test('a partition column keeps its name in the generations after its change of type', async () => {
+  const [lake, topic] = [new VirtualLake(), new DescribedTopic()]
+  const settings = { 'iceberg.tables.default-partition-by': 'region' }
+  for (const region of [1, 'a', 'b', 2])
+    assert.deepEqual(await run(lake, topic.load([{ id: 1, region }]).complete().records, { settings }), topic.rows)
+})
+
 test('an abandoned generation loses its branch and files, even if more of its records arrive', async () => {
   const [lake, topic] = [new VirtualLake(), loaded({ id: 1 })]
   await run(lake, topic.records)

@@ -25,8 +25,8 @@ export function planGeneration(
     fixedIds: [],
     nameMapping: undefined,
     timePaths: [...byPath].flatMap(([path, { id }]) => (timeIds.includes(id) ? [path] : [])),
-    // An identity partition shares its name with its column.
-    partitionNames: new Map([...(options.partitionNames ?? [])].filter(([name, id]) => byPath.get(name)?.id !== id))
+    // An identity partition shares its name with its column, even after a change of type gave that a new id.
+    partitionNames: new Map([...(options.partitionNames ?? [])].filter(([name]) => !byPath.has(name)))
   })
 
   const index = new NameIndex(options)
