@@ -97,7 +97,7 @@ export async function bundleServers(lib) {
 
 /**
  * The bundler's options for CommonJS scripts in a folder of `lib`.
- * @returns {import('rolldown').InputOptions}
+ * @returns {import('rolldown').InputOptions & { external: (name: string) => boolean }}
  */
 export function scriptOptions(lib) {
   return {
