@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { Kafka } from '@odradek/client'
 import { sweepSeeds } from '@odradek/testkit'
-import { hostOf, PORT } from '../sim-cluster.ts'
-import { findRoles, startCluster } from './cluster.ts'
+import { hostOf, PORT, TOPIC } from '../sim-cluster.ts'
+import { findRoles, PARTITIONS, startCluster } from './cluster.ts'
 
 const brokers = [1, 2, 3].map((id) => `${hostOf(id)}:${PORT}`).join()
 
@@ -43,4 +43,23 @@ sweepSeeds('a producer that knows only one broker asks its bootstrap servers', {
   await sim.advance(2000)
   sim.network.isolate(controller.node.name)
   await sim.complete(producer.send('orders', { value: 'second' }), { maxVirtualMs: 15_000 })
+})
+
+sweepSeeds('a replaced coordinator does not fail a transaction that it has missed', { seeds: 2 }, async (sim) => {
+  const cluster = await startCluster(sim, 3)
+  const kafka = new Kafka({ brokers, world: sim.node('application').world })
+  const { controller } = findRoles(cluster)
+  const partition = PARTITIONS.find((each) => cluster.image.partition(TOPIC, each)?.leader === controller.id)
+  // These ids belong to different coordinators, so at least one coordinator is not the controller.
+  const producers = ['a', 'b'].map((transactionalId) => kafka.producer({ transactionalId }))
+  const commitAll = () =>
+    Promise.all(producers.map((each) => each.transaction((tx) => tx.send(TOPIC, { partition, value: 'order' }))))
+  await sim.complete(commitAll())
+  await sim.advance(2000)
+
+  const coordinators = [0, 1].map((each) => cluster.image.partition('__transaction_state', each)?.leader)
+  const replaced = coordinators.find((id) => id !== controller.id) ?? assert.fail()
+  sim.network.partition(hostOf(replaced), controller.node.name)
+  await sim.advance(2500)
+  await sim.complete(commitAll(), { maxVirtualMs: 12_000 })
 })

@@ -206,7 +206,13 @@ export class BrokerServer implements BrokerContext {
         config.get('offsets.topic.num.partitions')
       )
     })
-    const transactions = new Transactions({ cluster, replicas, groups, producerIds })
+    const transactions = new Transactions({
+      cluster,
+      replicas,
+      groups,
+      producerIds,
+      mayBeReplaced: () => this.metadata.isIsolated
+    })
     this.sharing = sharing
     this.groups = groups
     this.transactions = transactions

@@ -18,6 +18,7 @@ import { TransactionVerification } from './verification.ts'
 import { writeMarker } from './write-marker.ts'
 
 interface TransactionsOptions {
+  readonly mayBeReplaced?: () => boolean
   readonly cluster: ClusterView
   readonly replicas: ReplicaManager
   readonly groups: GroupCoordinator
@@ -34,7 +35,7 @@ export class Transactions {
   /** A verification can wait for the markers of the transaction before, so they must not share a connection. */
   readonly #markerPeers: BrokerPeers
 
-  constructor({ cluster, replicas, groups, producerIds }: TransactionsOptions) {
+  constructor({ cluster, replicas, groups, producerIds, mayBeReplaced }: TransactionsOptions) {
     const { world, config } = cluster
     this.#peers = new BrokerPeers(cluster, nodeClientId(cluster.nodeId, 'transactions'))
     this.#markerPeers = new BrokerPeers(cluster, nodeClientId(cluster.nodeId, 'markers'))
@@ -52,7 +53,8 @@ export class Transactions {
       nextProducerId: () => producerIds.next(),
       producerIdMin: () => firstId(imageGeneration(cluster.image)),
       transactionVersion: () => cluster.image.featureLevels.get(TRANSACTION_VERSION) ?? 0,
-      markers: this.markers
+      markers: this.markers,
+      mayBeReplaced
     })
 
     this.verification = new TransactionVerification(cluster, this.#peers, this.coordinator)

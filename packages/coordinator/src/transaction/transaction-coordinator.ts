@@ -55,6 +55,8 @@ export interface TransactionCoordinatorOptions extends TransactionShardOptions {
    * The number of partitions of `__transaction_state`, or transaction.state.log.num.partitions before the topic exists.
    */
   readonly partitions: () => number
+  /** True if another broker may have become the coordinator without this one's knowledge. */
+  readonly mayBeReplaced?: () => boolean
 }
 
 export interface TransactionRequestContext {
@@ -76,6 +78,12 @@ export interface TransactionWrite extends ProducerIdentity {
 const END_WITH_BUMP_VERSION = 5
 /** The number of waits for the previous transaction in one request. */
 const ATTEMPTS_MAX = 3
+/** Errors that end a transaction or its producer. Outdated state causes them too, so only the true coordinator may report them. */
+const STATE_ERRORS: ReadonlySet<number> = new Set([
+  ErrorCode.INVALID_TXN_STATE,
+  ErrorCode.PRODUCER_FENCED,
+  ErrorCode.INVALID_PRODUCER_ID_MAPPING
+])
 
 type Attempt<Response> = { readonly errorCode: number; readonly response: Response } | typeof NEEDS_PRODUCER_ID
 type Operation<Response> = (
@@ -331,6 +339,8 @@ export class TransactionCoordinator {
         continue
       }
 
+      if (STATE_ERRORS.has(outcome.errorCode) && this.#options.mayBeReplaced?.())
+        return refuse(ErrorCode.NOT_COORDINATOR)
       if (outcome.errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS || attempt >= ATTEMPTS_MAX) return outcome.response
       attempt++
       await this.#runtime.read<Promise<void>>(
