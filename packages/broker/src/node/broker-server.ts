@@ -206,13 +206,8 @@ export class BrokerServer implements BrokerContext {
         config.get('offsets.topic.num.partitions')
       )
     })
-    const transactions = new Transactions({
-      cluster,
-      replicas,
-      groups,
-      producerIds,
-      mayBeReplaced: () => this.metadata.isIsolated
-    })
+    const mayBeReplaced = (): boolean => this.metadata.isIsolated
+    const transactions = new Transactions({ cluster, replicas, groups, producerIds, mayBeReplaced })
     this.sharing = sharing
     this.groups = groups
     this.transactions = transactions
