@@ -17,7 +17,8 @@ async function standIn(name) {
   const lines = Object.entries(await import(name)).map(([key, value]) => {
     if (key in builtins) return `export { ${key} } from ${JSON.stringify(here('builtins.js'))}`
     if (key === 'constants') return `export const constants = ${JSON.stringify(value)}`
-    return /^(default|module\.exports)$/.test(key)
+    if (key === 'default') return `export * as default from '${name}'`
+    return key === 'module.exports'
       ? ''
       : `export function ${key}() { throw new Error('${key} of ${name} is not available in a browser tab') }`
   })

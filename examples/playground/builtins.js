@@ -4,7 +4,7 @@ import { RE2JS } from 're2js'
 export const randomFillSync = (buffer) => crypto.getRandomValues(buffer)
 export const randomBytes = (size) => randomFillSync(Buffer.alloc(size))
 export const randomInt = (bound) => Math.floor(Math.random() * bound)
-export const setImmediate = (callback, argument) => globalThis.setImmediate(callback, argument)
+export const { setImmediate, setTimeout, clearTimeout, performance } = globalThis
 export const channel = () => ({ hasSubscribers: false })
 export const inspect = { custom: Symbol('inspect') }
 export const createRequire = () => (name) => {

@@ -40,6 +40,7 @@ Object.assign(globalThis, {
     env: {},
     versions: {},
     cwd: () => '/',
+    nextTick: (callback) => queueMicrotask(callback),
     platform: 'browser',
     emitWarning: (text) => postMessage({ kind: 'broker', text }),
     // The broker's limits for groups and sessions are shares of the heap, whose size a worker cannot ask for.

@@ -57,7 +57,8 @@ interface TimeSource {
 
 function globalTimeout(callback: () => void, delayMs: number): Timeout {
   const timeout = setTimeout(callback, delayMs)
-  return { cancel: () => clearTimeout(timeout), unref: () => timeout.unref() }
+  // In jsdom and in browsers, a timeout is a number.
+  return { cancel: () => clearTimeout(timeout), unref: () => timeout.unref?.() }
 }
 
 /** An advancing fake timer can fire first. The real one remains for when the test removes the fakes. */

@@ -36,7 +36,7 @@ export const realNextTick: (callback: () => void) => void =
 export function realTimeout(callback: () => void, delayMs: number): Timeout {
   if (setTimeout === undefined || clearTimeout === undefined) return schedulerTimeout(callback, delayMs)
   const timeout = setTimeout(callback, delayMs)
-  return { cancel: () => clearTimeout(timeout), unref: () => timeout.unref() }
+  return { cancel: () => clearTimeout(timeout), unref: () => timeout.unref?.() }
 }
 
 function schedulerTimeout(callback: () => void, delayMs: number): Timeout {
