@@ -51,8 +51,11 @@ export class ControllerTasks {
     this.#every('throttles', THROTTLE_CHECK_MS, () =>
       propose(({ image }) => ({ records: throttles.check(image), response: undefined }))
     )
-    if (config.get('odradek.quorum.dynamic.enable'))
+    if (config.get('odradek.quorum.dynamic.enable')) {
+      // A single voter is ready at once. If it stops before the upgrade, it cannot start without its list of voters.
+      this.#once('new quorum', 0, () => propose(makeQuorumDynamic))
       this.#every('quorum', QUORUM_CHECK_MS, () => propose(makeQuorumDynamic))
+    }
     if (config.get('delegation.token.secret.key'))
       this.#every('tokens', config.get('delegation.token.expiry.check.interval.ms'), () =>
         this.#options.propose(removeExpiredTokens)

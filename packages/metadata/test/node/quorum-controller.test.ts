@@ -259,6 +259,18 @@ for (const isWished of [true, false])
     )
   })
 
+test('a new quorum becomes dynamic without waiting for the periodic check', async () => {
+  const wish = { resourceType: 4, name: 'odradek.quorum.dynamic.enable', value: 'true' }
+  const { world, state, quorum, controller, elect } = await prepare((earlier) =>
+    earlier.append([metadataRecord('ConfigRecord', 0, wish)])
+  )
+  state.obstacle = undefined
+  controller.onResigned()
+  await elect()
+  await world.advance(10)
+  assert.equal(quorum.membership.kraftVersion, 1)
+})
+
 test('a decision is logged once in a later term', async () => {
   const { world, controller, elect, beat } = await prepare()
   controller.onResigned()
