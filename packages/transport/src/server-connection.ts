@@ -221,15 +221,16 @@ export class ServerConnection implements BudgetHolder {
     this.#reader.allowsEmpty = hasTicket
   }
 
-  /** Sends the response to the request for which the handler returned `later`. */
-  respond(result: Promise<FrameResult>): void {
+  /** Sends the response to the request for which the handler returned `later`. This may start the next request. */
+  respond(result: FrameResult | Promise<FrameResult>): void {
     if (this.isClosed) {
-      result.catch((error) => this.#fail(error))
+      if (result instanceof Promise) result.catch((error) => this.#fail(error))
       return
     }
     const slot = { ...this.#slots[0] }
     this.#slots = [slot]
-    this.#completeWith(slot, result)
+    if (result instanceof Promise) this.#completeWith(slot, result)
+    else this.#complete(slot, result)
   }
 
   /** Accepts no more requests. Existing responses are still sent; requests in progress are dropped. */
