@@ -10,6 +10,7 @@ import { issue } from '../test/interop/support/secured.ts'
 import { builtGo, kafka44ClassPath } from '../test/interop/support/toolchains.ts'
 import { show } from './report.ts'
 import { cpuSeconds, median, residentMegabytes } from './support.ts'
+import { isSteady } from './warm/steady.ts'
 import { startCluster, startSingle, type Target } from './warm/target.ts'
 
 /** In the order of a round. */
@@ -35,6 +36,8 @@ type Load = keyof typeof LOADS
 
 /** The other loads need these. */
 const ALWAYS: readonly Load[] = ['topics', 'wide-produce', 'delete']
+/** These change nothing, so they can be repeated on the same topics. */
+const READ_ONLY: readonly Load[] = ['wide-consume', 'metadata', 'exporter']
 const ACL_COUNT = 2000
 
 const USAGE = `Usage: npm run bench -- --part company [options]
@@ -44,6 +47,9 @@ Measures the built package, or the one in ODRADEK_PACKAGE. It needs an idle Linu
   --only REGEXP   the loads whose name matches, and ${ALWAYS.join(', ')}
   --rounds N      the measured rounds (default 3)
   --warm N        the rounds before them (default 2)
+  --level LOAD    measures only this load (${READ_ONLY.join(', ')}), on one set of topics,
+                  once its CPU cost is level on all brokers; --warm is then the maximum (default 20)
+  --old FOLDER    also measures this build of Odradek
   --topics N      the number of topics, each with 3 partitions (default 1000)
   --secured       three nodes with three replicas, TLS and ${ACL_COUNT} ACLs
   --alone         without Apache Kafka
@@ -55,15 +61,19 @@ const { values: options } = parseArgs({
     help: { type: 'boolean', short: 'h' },
     only: { type: 'string', default: '' },
     rounds: { type: 'string', default: '3' },
-    warm: { type: 'string', default: '2' },
+    warm: { type: 'string' },
+    level: { type: 'string' },
+    old: { type: 'string' },
     topics: { type: 'string', default: '1000' },
     secured: { type: 'boolean', default: false },
     alone: { type: 'boolean', default: false }
   }
 })
-const [rounds, warmRounds, topics] = [options.rounds, options.warm, options.topics].map(Number)
-const areNumbersValid = [rounds - 1, warmRounds, topics - 2].every((value) => Number.isInteger(value) && value >= 0)
-if (options.help || !areNumbersValid) {
+const repeated = READ_ONLY.find((load) => load === options.level)
+const warm = options.warm ?? (repeated === undefined ? 2 : 20)
+const [rounds, warmRoundsMax, topics] = [options.rounds, warm, options.topics].map(Number)
+const areNumbersValid = [rounds - 1, warmRoundsMax, topics - 2].every((value) => Number.isInteger(value) && value >= 0)
+if (options.help || !areNumbersValid || repeated !== options.level) {
   console.log(USAGE)
   process.exit(options.help ? 0 : 2)
 }
@@ -136,10 +146,10 @@ async function measure({ bootstrapServers, nodes }: Target, load: Load, round: n
   }
 }
 
-/** The medians of Odradek and of Apache Kafka, and their ratio. */
+/** The median of each broker, with Odradek's ratio to each of the others. */
 function toCell(figure: keyof Sample, samples: readonly (readonly Sample[])[]): string {
-  const [own, other] = samples.map((ofBroker) => median(ofBroker.map((sample) => sample[figure])))
-  return other === undefined ? show(own) : `${show(own)} / ${show(other)} (${(own / other).toFixed(2)}×)`
+  const [own, ...others] = samples.map((ofBroker) => median(ofBroker.map((sample) => sample[figure])))
+  return [show(own), ...others.map((other) => `${show(other)} (${(own / other).toFixed(2)}×)`)].join(' / ')
 }
 
 if (process.env.ODRADEK_PACKAGE === undefined) {
@@ -149,34 +159,60 @@ const builtPackage = resolve(process.env.ODRADEK_PACKAGE ?? join(import.meta.dir
 const only = new RegExp(options.only)
 const loads = (Object.keys(LOADS) as Load[]).filter((load) => ALWAYS.includes(load) || only.test(load))
 
-await using running = new AsyncDisposableStack()
-const targets = [running.use(await start({ kind: 'odradek', builtPackage }))]
+const builds = new Map<string, BrokerOptions>([['Odradek', { kind: 'odradek', builtPackage }]])
+if (options.old !== undefined) builds.set('old build', { kind: 'odradek', builtPackage: resolve(options.old) })
 if (!options.alone) {
-  targets.push(running.use(await start({ kind: 'apache', classPath: kafka44ClassPath(), javaFlags: serverJavaFlags })))
+  builds.set('Apache Kafka 4.4', { kind: 'apache', classPath: kafka44ClassPath(), javaFlags: serverJavaFlags })
+}
+const names = [...builds.keys()]
+
+await using running = new AsyncDisposableStack()
+const targets: Target[] = []
+for (const build of builds.values()) {
+  const target = running.use(await start(build))
+  targets.push(target)
+  if (repeated === undefined) continue
+  await measure(target, 'topics', 0)
+  await measure(target, 'wide-produce', 0)
 }
 
-const samples = new Map(loads.map((load) => [load, targets.map((): Sample[] => [])]))
-for (let round = -warmRounds; round < rounds; round++) {
+const samples = new Map((repeated ? [repeated] : loads).map((load) => [load, targets.map((): Sample[] => [])]))
+
+async function runRound(round: number): Promise<void> {
   // A broker inherits the state of the machine's memory from the one before it, so the order changes.
   for (const target of round % 2 === 0 ? targets : targets.toReversed()) {
+    const index = targets.indexOf(target)
     for (const [load, ofTargets] of samples) {
-      const sample = await measure(target, load, round)
-      if (round >= 0) ofTargets[targets.indexOf(target)].push(sample)
-      console.error(
-        `round ${round + 1}, ${target.nodes[0].kind}, ${load}: ${Object.values(sample).map(show).join(' ')}`
-      )
+      const sample = await measure(target, load, repeated === undefined ? round : 0)
+      ofTargets[index].push(sample)
+      console.error(`round ${round + 1}, ${names[index]}, ${load}: ${Object.values(sample).map(show).join(' ')}`)
     }
   }
 }
 
+function isLevel(): boolean {
+  const ofTargets = repeated && samples.get(repeated)
+  return ofTargets?.every((all) => isSteady(all.map((sample) => sample.cpuSeconds))) ?? false
+}
+
+let warmRounds = 0
+while (warmRounds < warmRoundsMax && !isLevel()) await runRound(warmRounds++)
+const verdict = repeated === undefined ? '' : ` The CPU cost ${isLevel() ? 'levelled' : '**did not level**'}.`
+for (let round = 0; round < rounds; round++) await runRound(warmRounds + round)
+
 const figures = ['seconds', 'cpuSeconds', 'longestWaitMs', 'residentMegabytes'] as const
 const rows = Array.from(samples, ([load, ofTargets]) => [
   LOADS[load],
-  ...figures.map((each) => toCell(each, ofTargets))
+  ...figures.map((each) =>
+    toCell(
+      each,
+      ofTargets.map((all) => all.slice(warmRounds))
+    )
+  )
 ])
-const report = `# ${topics} topics${options.alone ? '' : ', Odradek / Apache Kafka 4.4'}
+const report = `# ${topics} topics, ${names.join(' / ')}
 
-${options.secured ? 'Three secured nodes' : 'One node'} on ${cpus().length} cores with the clients, Node ${process.versions.node}. Medians of ${rounds} rounds in turn, after ${warmRounds} for warming.
+${options.secured ? 'Three secured nodes' : 'One node'} on ${cpus().length} cores with the clients, Node ${process.versions.node}. Medians of ${rounds} rounds in turn, after ${warmRounds} for warming.${verdict}
 
 | load | seconds | broker's CPU seconds | another producer's longest wait, ms | resident MB |
 |---|---|---|---|---|

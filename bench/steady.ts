@@ -1,174 +1,163 @@
 // End-to-end latency and CPU cost of a steady load on three nodes with TLS, alone and beside bulk work.
 // The clients are in test/interop/go/steady. Bulk work has its own process, so it cannot delay the measuring client.
-import { execFile, execFileSync } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { cpus, tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs, promisify } from 'node:util'
+import { execFileSync } from 'node:child_process'
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
+import { cpus } from 'node:os'
+import { dirname, join, resolve } from 'node:path'
+import { parseArgs } from 'node:util'
 import { type BrokerOptions, serverJavaFlags } from '../test/interop/support/brokers.ts'
-import { issue } from '../test/interop/support/secured.ts'
-import { builtGo, kafka44ClassPath } from '../test/interop/support/toolchains.ts'
-import { show } from './report.ts'
-import { dropFromPageCache } from './scenarios/cold-reads.ts'
-import { cpuSeconds, median } from './support.ts'
-import { startCluster, type Target } from './warm/target.ts'
+import { kafka44ClassPath } from '../test/interop/support/toolchains.ts'
+import { show, withSpread } from './report.ts'
+import { type Cluster, Clusters } from './steady/clusters.ts'
+import { type BulkWork, COLUMNS, type Load, measure, type Sample } from './steady/measure.ts'
+import { isSteady } from './warm/steady.ts'
 
-/** The records of 1 KB that each kind of bulk work reads or writes. In `deploy`, each record has its own client. */
-const LOADS = { alone: 0, 'catch-up': 300_000, import: 100_000, deploy: 300 } as const
-type Load = keyof typeof LOADS
-/** The clusters warm up in turns, because V8 discards the optimised code of a node that has been idle for 45 s. */
-const WARM_TURN_SECONDS = 15
+const WARM_TURN_SECONDS = 10
+/** A warm cluster still gets a short turn, because V8 discards the optimised code of a node that is idle for 45 s. */
+const KEEP_WARM_SECONDS = 1
+const REPORT_FILE = join(import.meta.dirname, 'results/steady.md')
+
+const { values: options } = parseArgs({
+  options: {
+    help: { type: 'boolean', short: 'h' },
+    only: { type: 'string', default: '^(?!deploy)' },
+    rate: { type: 'string', default: '250' },
+    megabytes: { type: 'string', default: '100' },
+    seconds: { type: 'string', default: '4' },
+    rounds: { type: 'string', default: '3' },
+    warm: { type: 'string', default: '360' },
+    old: { type: 'string' },
+    alone: { type: 'boolean', default: false }
+  }
+})
+const numbers = [options.rate, options.megabytes, options.seconds, options.rounds, options.warm].map(Number)
+const [rate, megabytes, seconds, rounds, warmSecondsMax] = numbers
+
+const IMPORT: BulkWork = { mode: 'import', records: megabytes * 1000 }
+const CATCH_UP: BulkWork = { mode: 'catch-up', records: megabytes * 3000 }
+/** The floor's loads come first, while it is warm. */
+const LOADS: Record<string, Load> = {
+  busy: { rate: 4 * rate },
+  steady: { rate },
+  'steady-2ms': { rate, roundTripMs: 2 },
+  'steady-40ms': { rate, roundTripMs: 40 },
+  'catch-up': { rate, bulk: CATCH_UP },
+  import: { rate, bulk: IMPORT },
+  'import-alone': { rate: 0, bulk: IMPORT },
+  'import-alone-40ms': { rate: 0, bulk: IMPORT, roundTripMs: 40 },
+  'catch-up-limited': { rate, bulk: { mode: 'catch-up', records: megabytes * 1200, rate: 40_000 } },
+  'import-limited': { rate, bulk: { mode: 'import', records: megabytes * 150, rate: 5000 } },
+  deploy: { rate, bulk: { mode: 'deploy', records: 300 } }
+}
 
 const USAGE = `Usage: npm run bench -- --part steady [options]
 
 Measures the built package, or the one in ODRADEK_PACKAGE. It needs an idle Linux machine, Java 17, Maven and Go.
 
-  --only REGEXP   the loads whose name matches: ${Object.keys(LOADS).join(', ')}
-  --rates N,N     records per second (default 1000,100)
-  --seconds N     the minimum duration of a measurement, which also covers all of its bulk work (default 10)
+  --only REGEXP   the loads whose name matches (default: all except deploy)
+  --rate N        live records per second (default 250); "busy" and the warm-up use four times as many
+  --megabytes N   the size of an import (default 100); a catch-up reads three times as much
+  --seconds N     the duration of a measurement without bulk work (default 4)
   --rounds N      the measured rounds (default 3)
-  --warm N        seconds of warm-up at the highest rate (default 120)
+  --warm N        the maximum seconds of warm-up, for all clusters together (default 360)
   --old FOLDER    also measures this build of Odradek
   --alone         without Apache Kafka
 
+Loads: ${Object.keys(LOADS).join(', ')}
+
+If any selected load has a delay between the brokers, the replication of all loads passes through a relay.
+
 Exit codes: 0 success, 1 a measurement failed, 2 invalid option values.`
 
-const { values: options } = parseArgs({
-  options: {
-    help: { type: 'boolean', short: 'h' },
-    only: { type: 'string', default: '' },
-    rates: { type: 'string', default: '1000,100' },
-    seconds: { type: 'string', default: '10' },
-    rounds: { type: 'string', default: '3' },
-    warm: { type: 'string', default: '120' },
-    old: { type: 'string' },
-    alone: { type: 'boolean', default: false }
-  }
-})
-const numbers = [options.seconds, options.rounds, options.warm, ...options.rates.split(',')].map(Number)
-const [seconds, rounds, warmSeconds, ...rates] = numbers
-const loads = (Object.keys(LOADS) as Load[]).filter((load) => new RegExp(options.only).test(load))
-if (options.help || loads.length === 0 || !numbers.every((value) => Number.isInteger(value) && value > 0)) {
+const selected = new Map(Object.entries(LOADS).filter(([name]) => new RegExp(options.only).test(name)))
+if (options.help || selected.size === 0 || !numbers.every((value) => Number.isInteger(value) && value > 0)) {
   console.log(USAGE)
   process.exit(options.help ? 0 : 2)
 }
 
-const program = builtGo('steady')
-using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-steady-'))
-const certificate = issue(folder.path, 'broker', { names: 'DNS:localhost' })
-const caFile = join(folder.path, 'ca.pem')
-writeFileSync(caFile, certificate.cert)
-const overrides = {
-  'listener.security.protocol.map': 'CONTROLLER:PLAINTEXT,PLAINTEXT:SSL',
-  'ssl.keystore.type': 'PEM',
-  'ssl.keystore.location': certificate.store,
-  'ssl.truststore.type': 'PEM',
-  'ssl.truststore.location': caFile
+function report(line: string): void {
+  console.log(line)
+  appendFileSync(REPORT_FILE, `${line}\n`)
 }
 
-function runClient({ bootstrapServers }: Target, mode: Load | 'setup' | 'live', count: number) {
-  return promisify(execFile)(program, [bootstrapServers, caFile, mode, String(count)])
-}
-
-/** Returns the duration in seconds. */
-async function runBulkWork(target: Target, load: Load): Promise<number> {
-  if (load === 'alone') return 0
-  const beganMs = performance.now()
-  await runClient(target, load, LOADS[load])
-  return (performance.now() - beganMs) / 1000
-}
-
-/** Sums a counter of /proc over the threads of a process. */
-function readCounter(pid: number, file: 'io' | 'status', pattern: RegExp): number {
-  let sum = 0
-  for (const thread of readdirSync(`/proc/${pid}/task`)) {
-    try {
-      sum += Number(pattern.exec(readFileSync(`/proc/${pid}/task/${thread}/${file}`, 'utf8'))?.[1])
-    } catch {} // the thread has exited
+/** Logs the result. A failed measurement returns no sample and sets the exit code, but the run continues. */
+async function trySample(label: string, cluster: Cluster, load: Load, duration = seconds): Promise<Sample[]> {
+  const prefix = `[${Math.round(process.uptime())} s] ${label}, ${cluster.name}:`
+  try {
+    const sample = await measure(cluster, load, duration)
+    console.error(prefix, Object.values(sample).map(show).join(' | '))
+    return [sample]
+  } catch (error) {
+    console.error(prefix, error)
+    process.exitCode = 1
+    return []
   }
-  return sum
 }
 
-/** The CPU seconds, read calls, write calls and wake-ups of all nodes so far. */
-function readUsage({ nodes }: Target): number[] {
-  const counters: ((pid: number) => number)[] = [
-    cpuSeconds,
-    (pid) => readCounter(pid, 'io', /^syscr: (\d+)/m),
-    (pid) => readCounter(pid, 'io', /^syscw: (\d+)/m),
-    (pid) => readCounter(pid, 'status', /^voluntary_ctxt_switches:\s+(\d+)/m)
-  ]
-  return counters.map((read) => nodes.reduce((sum, { pid }) => sum + read(pid), 0))
-}
+/** Warms the clusters in turns, until the CPU cost of each is level or the time is up. */
+async function warmUp(clusters: readonly Cluster[]): Promise<void> {
+  const endSeconds = process.uptime() + warmSecondsMax
+  const costs = new Map(clusters.filter(({ brokers }) => brokers).map((cluster) => [cluster, [] as number[]]))
+  const isWarming = (cluster: Cluster): boolean => costs.has(cluster) && !isSteady(costs.get(cluster) ?? [])
 
-const COLUMNS = ['p50, ms', 'p99, ms', 'bulk work, s', 'cores', 'reads/record', 'writes/record', 'wake-ups/record']
-
-/** Returns one value for each of `COLUMNS`. */
-async function measure(target: Target, { load, rate }: { load: Load; rate: number }, secondsMin: number) {
-  if (load === 'catch-up') {
-    for (const node of target.nodes) dropFromPageCache(node, 'backlog')
+  while (process.uptime() < endSeconds && clusters.some(isWarming)) {
+    const turnSeconds = Math.min(WARM_TURN_SECONDS, Math.ceil((endSeconds - process.uptime()) / costs.size))
+    for (const cluster of clusters) {
+      const duration = isWarming(cluster) ? turnSeconds : KEEP_WARM_SECONDS
+      const samples = await trySample('warm-up', cluster, LOADS.busy, duration)
+      if (isWarming(cluster)) costs.get(cluster)?.push(...samples.map(({ cpuMicros }) => cpuMicros))
+    }
   }
-  const live = runClient(target, 'live', rate)
-  const { stdin, stdout } = live.child
-  await Promise.race([live, stdout && once(stdout, 'data')])
+  for (const [cluster, turns] of costs) {
+    const verdict = isWarming(cluster) ? '**did not level**' : 'levelled'
+    report(`- ${cluster.name} ${verdict}. CPU µs/record in each warm-up turn: ${turns.map(show).join(', ')}.`)
+  }
+}
 
-  const [before, beganMs] = [readUsage(target), performance.now()]
-  const [bulkSeconds] = await Promise.all([runBulkWork(target, load), sleep(secondsMin * 1000)])
-  const [after, elapsedSeconds] = [readUsage(target), (performance.now() - beganMs) / 1000]
-  const [cores, ...eventRates] = after.map((value, index) => (value - before[index]) / elapsedSeconds)
-
-  stdin?.end()
-  const [, p50Ms, p99Ms] = (await live).stdout.split(/\s/).map(Number)
-  return [p50Ms, p99Ms, bulkSeconds, cores, ...eventRates.map((perSecond) => perSecond / rate)]
+async function compare(name: string, load: Load, clusters: readonly Cluster[]): Promise<void> {
+  const results = clusters.map((cluster) => ({ cluster, samples: [] as Sample[] }))
+  for (let round = 1; round <= rounds; round++) {
+    for (const { cluster, samples } of round % 2 === 1 ? results : results.toReversed()) {
+      samples.push(...(await trySample(`${name}, round ${round}`, cluster, load)))
+    }
+  }
+  for (const { cluster, samples } of results) {
+    const figures = Object.keys(COLUMNS) as (keyof Sample)[]
+    const cells = figures.map((figure) => withSpread(samples.map((sample) => sample[figure]).filter(Number.isFinite)))
+    report(`| ${[name, load.rate, cluster.name, ...cells].join(' | ')} |`)
+  }
 }
 
 if (process.env.ODRADEK_PACKAGE === undefined) {
   execFileSync(process.execPath, [join(import.meta.dirname, '../scripts/build/build.mjs')])
 }
 const builtPackage = resolve(process.env.ODRADEK_PACKAGE ?? join(import.meta.dirname, '../dist/odradek'))
-const brokers = new Map<string, BrokerOptions>([['Odradek', { kind: 'odradek', builtPackage }]])
-if (options.old !== undefined) brokers.set('old build', { kind: 'odradek', builtPackage: resolve(options.old) })
+const builds = new Map<string, BrokerOptions>([['Odradek', { kind: 'odradek', builtPackage }]])
+if (options.old !== undefined) builds.set('old build', { kind: 'odradek', builtPackage: resolve(options.old) })
 if (!options.alone) {
-  brokers.set('Apache Kafka 4.4', { kind: 'apache', classPath: kafka44ClassPath(), javaFlags: serverJavaFlags })
+  builds.set('Apache Kafka 4.4', { kind: 'apache', classPath: kafka44ClassPath(), javaFlags: serverJavaFlags })
 }
 
-await using running = new AsyncDisposableStack()
-const clusters: { name: string; target: Target }[] = []
-for (const [name, broker] of brokers) {
-  const target = running.use(await startCluster({ ...broker, overrides }))
-  await runClient(target, 'setup', loads.includes('catch-up') ? LOADS['catch-up'] : 0)
-  clusters.push({ name, target })
+const loads = [...selected.values()]
+const hasRelay = loads.some(({ roundTripMs }) => roundTripMs !== undefined)
+const bulkWork = [CATCH_UP, IMPORT].filter(({ mode }) => loads.some(({ bulk }) => bulk?.mode === mode))
+await using running = new Clusters({ hasRelay })
+const clusters: Cluster[] = []
+for (const [name, build] of builds) {
+  const cluster = await running.startBrokers(name, build)
+  await cluster.runClient('setup', bulkWork.includes(CATCH_UP) ? CATCH_UP.records : 0)
+  for (const bulk of bulkWork) await trySample(`warm-up of ${bulk.mode}`, cluster, { rate: 0, bulk })
+  clusters.push(cluster)
 }
-for (let leftSeconds = warmSeconds; leftSeconds > 0; leftSeconds -= WARM_TURN_SECONDS) {
-  for (const { target } of clusters) {
-    await measure(target, { load: 'alone', rate: Math.max(...rates) }, Math.min(leftSeconds, WARM_TURN_SECONDS))
-  }
-}
+const withFloor = loads.every(({ bulk }) => bulk) ? clusters : [...clusters, await running.startFloor()]
 
-const rows: string[] = []
-for (const { load, rate } of rates.flatMap((rate) => loads.map((load) => ({ load, rate })))) {
-  const results = clusters.map((cluster) => ({ ...cluster, samples: [] as number[][] }))
-  for (let round = 0; round < rounds; round++) {
-    for (const { name, target, samples } of round % 2 === 0 ? results : results.toReversed()) {
-      samples.push(await measure(target, { load, rate }, seconds))
-      console.error(`${load} at ${rate}/s, round ${round + 1}, ${name}: ${samples[round].map(show).join(' ')}`)
-    }
-  }
-  for (const { name, samples } of results) {
-    const medians = COLUMNS.map((_, column) => show(median(samples.map((sample) => sample[column]))))
-    rows.push(`| ${[load, rate, name, ...medians].join(' | ')} |`)
-  }
-}
+mkdirSync(dirname(REPORT_FILE), { recursive: true })
+writeFileSync(REPORT_FILE, '')
+report(`# A steady load
 
-const report = `# A steady load
-
-Three nodes on ${cpus().length} cores with the clients, Node ${process.versions.node}. Medians of ${rounds} alternating rounds of at least ${seconds} s, after ${warmSeconds} s of warm-up.
-
-| load | records/s | cluster | ${COLUMNS.join(' | ')} |
-|---|---|---|${'---|'.repeat(COLUMNS.length)}
-${rows.join('\n')}
-`
-mkdirSync(join(import.meta.dirname, 'results'), { recursive: true })
-writeFileSync(join(import.meta.dirname, 'results/steady.md'), report)
-console.log(report)
+Three nodes on ${cpus().length} cores with the clients${hasRelay ? ' and the relay' : ''}, Node ${process.versions.node}. Medians and ranges of ${rounds} alternating rounds.
+`)
+await warmUp(withFloor)
+const headings = ['load', 'live records/s', 'cluster', ...Object.values(COLUMNS)]
+report(`\n| ${headings.join(' | ')} |\n|${'---|'.repeat(headings.length)}`)
+for (const [name, load] of selected) await compare(name, load, load.bulk === undefined ? withFloor : clusters)

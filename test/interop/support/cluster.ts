@@ -10,10 +10,17 @@ import {
   temporaryDir
 } from './brokers.ts'
 
+/** A listener named REPLICATION. Its advertised port can be that of a relay. */
+export interface ReplicationListener {
+  readonly port: number
+  readonly advertisedPort: number
+}
+
 export interface ClusterNode {
   readonly kind?: BrokerKind
   /** Default: both. */
   readonly roles?: 'broker' | 'controller'
+  readonly replication?: ReplicationListener
 }
 
 type ClusterOptions = Pick<
@@ -73,7 +80,7 @@ export class ProcessCluster implements AsyncDisposable {
 
   /** Starts a node, with the data that it had. */
   async startNode(id: number): Promise<BrokerProcess> {
-    const { kind, port, controllerPort, roles = 'broker,controller' } = this.#places.get(id) as Place
+    const { kind, port, controllerPort, replication, roles = 'broker,controller' } = this.#places.get(id) as Place
     const isBroker = roles !== 'controller'
     const isController = roles !== 'broker'
     const voters = [...this.#places].filter(([, place]) => place.roles !== 'broker')
@@ -81,14 +88,16 @@ export class ProcessCluster implements AsyncDisposable {
       ...(isBroker ? [`PLAINTEXT://localhost:${port}`] : []),
       ...(isController ? [`CONTROLLER://localhost:${controllerPort}`] : [])
     ]
+    const withReplication = (at: number | undefined): string =>
+      (at === undefined ? listeners : [...listeners, `REPLICATION://localhost:${at}`]).join(',')
     const overrides = {
       'process.roles': roles,
       'node.id': String(id),
       'controller.quorum.voters': voters
         .map(([voter, place]) => `${voter}@localhost:${place.controllerPort}`)
         .join(','),
-      listeners: listeners.join(','),
-      'advertised.listeners': listeners.join(','),
+      listeners: withReplication(replication?.port),
+      'advertised.listeners': withReplication(replication?.advertisedPort),
       'offsets.topic.replication.factor': '3',
       'default.replication.factor': '3',
       'min.insync.replicas': '2',

@@ -1,6 +1,6 @@
 // The clients of bench/steady.ts. All of them use TLS and records of 1 KB.
 //
-//	steady HOST:PORT,… CA.pem setup|catch-up|import|deploy COUNT
+//	steady HOST:PORT,… CA.pem setup|catch-up|import|deploy COUNT [RECORDS_PER_SECOND]
 //	steady HOST:PORT,… CA.pem live RECORDS_PER_SECOND
 //
 // The first form does bulk work with COUNT records or clients. The second prints "ready" once its clients have
@@ -30,6 +30,9 @@ import (
 var (
 	ctx   = context.Background()
 	roots = x509.NewCertPool()
+	// The limit of the bulk work in records per second; 0 for none.
+	bulkRate int
+	began    = time.Now()
 )
 
 func check(err error) {
@@ -50,10 +53,18 @@ func send(producer *kgo.Client, topic string, key int, value []byte) {
 	producer.Produce(ctx, &kgo.Record{Topic: topic, Key: []byte(strconv.Itoa(key)), Value: value}, func(_ *kgo.Record, err error) { check(err) })
 }
 
+// Waits until the bulk record with this index is due.
+func pace(index int) {
+	if bulkRate > 0 && index%100 == 0 {
+		time.Sleep(time.Duration(index)*time.Second/time.Duration(bulkRate) - time.Since(began))
+	}
+}
+
 func fill(topic string, count, size int) {
 	producer, value := client(kgo.MaxBufferedBytes(32<<20)), make([]byte, size)
 	defer producer.Close()
 	for i := range count {
+		pace(i)
 		send(producer, topic, i, value)
 	}
 	check(producer.Flush(ctx))
@@ -112,8 +123,11 @@ var loads = map[string]func(count int){
 		check(must(kadm.NewClient(client()).CreateTopics(ctx, 48, 3, nil, "live", "backlog", "bulk")).Error())
 		fill("backlog", count, 1000)
 	},
-	"catch-up": func(count int) { read(client(kgo.ConsumeTopics("backlog")), count, func(*kgo.Record) {}) },
-	"import":   func(count int) { fill("bulk", count, 1000) },
+	"catch-up": func(count int) {
+		index := 0
+		read(client(kgo.ConsumeTopics("backlog")), count, func(*kgo.Record) { index++; pace(min(index, count)) })
+	},
+	"import": func(count int) { fill("bulk", count, 1000) },
 	"deploy": func(count int) {
 		var all sync.WaitGroup
 		for range count {
@@ -126,5 +140,8 @@ var loads = map[string]func(count int){
 func main() {
 	time.AfterFunc(10*time.Minute, func() { check(fmt.Errorf("timed out")) })
 	roots.AppendCertsFromPEM(must(os.ReadFile(os.Args[2])))
+	if len(os.Args) > 5 {
+		bulkRate = must(strconv.Atoi(os.Args[5]))
+	}
 	loads[os.Args[3]](must(strconv.Atoi(os.Args[4])))
 }
