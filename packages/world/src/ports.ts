@@ -81,7 +81,7 @@ export interface DiskFile {
   read(position: number, target: Buffer, offset: number, length: number): Promise<number>
   /**
    * Writes all of `buffers` at `position` in one vectored write. Nothing is copied, so the caller must not modify the
-   * buffers until the promise resolves.
+   * buffers until the promise resolves. A write that has already succeeded may return `WRITTEN`.
    */
   write(position: number, buffers: readonly Buffer[]): Promise<void>
   /** fdatasync: the bytes and the size survive a power loss once it resolves. Never retried after a failure. */

@@ -2,7 +2,7 @@
 // write is running, becomes one vectored positional write. Each log has one write in flight, so that the file is always
 // a prefix of the appended data. A failed write is never retried: the owner decides which records are lost.
 
-import type { Timers } from '@odradek/world'
+import { type Timers, WRITTEN } from '@odradek/world'
 import type { Segment } from '../segment/segment.ts'
 import type { RecordsLoan } from './records-loan.ts'
 import { addBuffer } from './tail-cache.ts'
@@ -62,7 +62,7 @@ export class LogWriter {
     }
     if (this.#inFlight === undefined && !this.#isScheduled) {
       this.#isScheduled = true
-      this.#timers.defer(this.#run)
+      this.#timers.defer(this.#onTurn)
     }
   }
 
@@ -81,7 +81,7 @@ export class LogWriter {
       await work()
     } finally {
       this.#isPaused = false
-      if (!this.#isScheduled) this.#run()
+      if (!this.#isScheduled) this.#writeNext()
     }
   }
 
@@ -102,31 +102,40 @@ export class LogWriter {
     this.#writtenOffset = writtenOffset
   }
 
-  readonly #run = (): void => {
+  readonly #onTurn = (): void => this.#writeNext({ mayReportNow: true })
+
+  /** Only a step of its own may report to the owner synchronously. Otherwise reports would nest, and change their order. */
+  #writeNext({ mayReportNow = false } = {}): void {
     this.#isScheduled = false
     if (this.#isPaused || this.#isStopped || this.#inFlight !== undefined) return
     const chunk = this.#queue.shift()
     if (chunk === undefined) return
 
-    const { segment } = chunk
+    const { segment, position, buffers } = chunk
     const ready = segment.file.isCreated ? undefined : this.owner.beforeFirstWrite(segment)
-    const write = (): Promise<void> => segment.file.write(chunk.position, chunk.buffers)
-    this.#inFlight = (ready === undefined ? write() : ready.then(write)).then(
-      () => {
-        this.#inFlight = undefined
-        segment.writtenSize = chunk.position + chunk.bytes
-        this.#writtenOffset = chunk.endOffset
-        for (const loan of chunk.loans) loan.release()
-
-        if (this.#queue.length > 0 && !this.#isStopped) this.#run()
-        this.owner.onChunkWritten(chunk.endOffset)
-        this.#wake()
-      },
+    const written = ready?.then(() => segment.file.write(position, buffers)) ?? segment.file.write(position, buffers)
+    if (written === WRITTEN && mayReportNow) {
+      this.#onWritten(chunk)
+      return
+    }
+    this.#inFlight = written.then(
+      () => this.#onWritten(chunk),
       (error: unknown) => {
         this.#inFlight = undefined
         this.owner.onWriteFailed(error)
       }
     )
+  }
+
+  #onWritten(chunk: Chunk): void {
+    this.#inFlight = undefined
+    chunk.segment.writtenSize = chunk.position + chunk.bytes
+    this.#writtenOffset = chunk.endOffset
+    for (const loan of chunk.loans) loan.release()
+
+    if (this.#queue.length > 0 && !this.#isStopped) this.#writeNext()
+    this.owner.onChunkWritten(chunk.endOffset)
+    this.#wake()
   }
 
   #wake(): void {

@@ -245,7 +245,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
       logStartOffset: this.logStartOffset,
       duplicate: false
     }
-    const isInCallersMemory = validated.records.buffer === records.buffer
+    const isInCallersMemory = validated.records === records || validated.records.buffer === records.buffer
     this.#take(validated, now, isInCallersMemory ? options.loan : undefined)
     if (origin !== 'raft') this.directory.spend(bytes)
     return result
@@ -296,7 +296,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     if (state.epochs.version !== epochsVersion) this.#saveEpochsSoon()
 
     // Lent bytes bypass the tail cache, except while a move pauses the writer and takes the last records from there.
-    const isLent = loan !== undefined && !this.writer.isPaused && this.tail.skips(this.node.world.clock.monotonicMs())
+    const isLent = loan !== undefined && !this.writer.isPaused && this.tail.skips(this.node.world.clock)
     const bytes = isLent
       ? validated.records
       : this.tail.push(validated.records, batches[0].baseOffset, state.logEndOffset)

@@ -9,6 +9,7 @@
 // only read by zero copy, bypasses the cache.
 
 import { UNUSED_MEMORY_MS } from '@odradek/base'
+import type { Clock } from '@odradek/world'
 import { batchNextOffset, batchSize } from '../segment/batch-walk.ts'
 
 const SLAB_BYTES = 2 * 1024 * 1024
@@ -139,7 +140,8 @@ export class LogTail {
   #head = 0
   #unreadBytes = 0
   #unreadEntries = 0
-  #readAtMs = Number.NEGATIVE_INFINITY
+  /** Undefined without a recent read. */
+  #readAtMs: number | undefined
 
   /** `isWritten` tells whether the file has everything below an offset. */
   constructor(cache: TailCache, isWritten: (offset: number) => boolean) {
@@ -162,10 +164,12 @@ export class LogTail {
   /**
    * Returns true when the next records are not worth a copy. The tail is then empty, because it must not have a gap.
    */
-  skips(nowMs: number): boolean {
+  skips(clock: Pick<Clock, 'monotonicMs'>): boolean {
     const isMuchUnread =
       this.#unreadEntries >= UNREAD_ENTRIES || this.#unreadBytes >= this.#cache.budgetBytes * UNREAD_SHARE
-    if (!isMuchUnread || nowMs - this.#readAtMs < UNREAD_MS) return false
+    if (!isMuchUnread) return false
+    if (this.#readAtMs !== undefined && clock.monotonicMs() - this.#readAtMs < UNREAD_MS) return false
+    this.#readAtMs = undefined
     if (this.#entries.length > 0) this.clear()
     return true
   }
@@ -305,7 +309,8 @@ export function sliceBatches(
 }
 
 function areNeighbours(first: Buffer, second: Buffer): boolean {
-  return first.buffer === second.buffer && first.byteOffset + first.length === second.byteOffset
+  // Reading `buffer` is a call into V8's runtime, so it comes last.
+  return first.byteOffset + first.length === second.byteOffset && first.buffer === second.buffer
 }
 
 function joined(first: Buffer, second: Buffer): Buffer {

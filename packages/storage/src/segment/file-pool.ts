@@ -8,7 +8,8 @@ import {
   type DiskObstacle,
   type FileRegion,
   type PageCache,
-  systemErrorCode
+  systemErrorCode,
+  WRITTEN
 } from '@odradek/world'
 import { PREFIX_COPY_SUFFIX } from '../directory/own-files.ts'
 
@@ -281,7 +282,10 @@ export class LogFile {
     const renamed = handle ? undefined : this.#pool.whenRenamed(this)
     if (renamed) return renamed.then(() => this.#withHandle(operation, mode))
     this.#users++
-    return (handle ? operation(this.#ready(handle)) : this.#opened(mode).then(operation)).finally(this.#done)
+    const result = handle ? operation(this.#ready(handle)) : this.#opened(mode).then(operation)
+    if (result !== WRITTEN) return result.finally(this.#done)
+    this.#done()
+    return result
   }
 
   #opened(mode: 'write' | 'create'): Promise<DiskFile> {

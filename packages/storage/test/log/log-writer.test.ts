@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
-import { sleep } from '@odradek/world'
+import { type Disk, type DiskFile, sleep, type Timers, WRITTEN } from '@odradek/world'
 import { LogWriter } from '../../src/log/log-writer.ts'
+import { FilePool, LogFile } from '../../src/segment/file-pool.ts'
 import type { Segment } from '../../src/segment/segment.ts'
 
 /** A letter is one byte and one offset, and a write takes 10 ms. */
@@ -62,4 +63,30 @@ test('a stop waits for the write in flight, whose records count, and drops the l
   await add('c', 0)
   await world.advance(100)
   assert.deepEqual(events, ['a at 0', 1, 'stopped', 'c at 0', 1, 'written'])
+})
+
+test('a write that completes within its call is reported in the same step, and before that of the next segment', async () => {
+  const pool = new FilePool(partial<Disk>({ open: async () => partial<DiskFile>({ write: () => WRITTEN }) }))
+  const files = ['/log/0', '/log/2'].map((path) => new LogFile(pool, path, true))
+  for (const file of files) await file.create()
+  const [first, second] = files.map((file) => partial<Segment>({ file }))
+
+  const steps: (() => void)[] = []
+  const reported: number[] = []
+  const owner = {
+    beforeFirstWrite: () => undefined,
+    onChunkWritten: (end: number) => reported.push(end),
+    onWriteFailed: assert.ifError
+  }
+  const writer = new LogWriter(partial<Timers>({ defer: (step: () => void) => void steps.push(step) }), owner, 0)
+  writer.enqueue(first, 0, Buffer.from('a'), 1)
+  writer.enqueue(first, 1, Buffer.from('b'), 2)
+  writer.enqueue(second, 0, Buffer.from('c'), 3)
+  assert.equal(steps.length, 1)
+
+  steps[0]()
+  assert.deepEqual(reported, [2])
+  assert.equal(files[0].isBusy, false)
+  await writer.whenWritten(3)
+  assert.deepEqual(reported, [2, 3])
 })

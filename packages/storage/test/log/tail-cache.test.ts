@@ -170,14 +170,17 @@ test('among many logs with small appends, only those with a reader stay in the c
   const [read, unread] = [logOn(cache), logOn(cache)]
   read.tail.onRead(0)
   for (let offset = 0; offset < 4; offset++) {
-    assert.equal(unread.tail.skips(0), false)
+    assert.equal(unread.tail.skips({ monotonicMs: () => 0 }), false)
     for (const log of [read, unread]) log.push(offset, 100)
   }
 
-  assert.deepEqual([read.tail.skips(4999), read.tail.firstOffset], [false, 0])
-  assert.deepEqual([unread.tail.skips(4999), unread.tail.firstOffset], [true, Number.POSITIVE_INFINITY])
+  assert.deepEqual([read.tail.skips({ monotonicMs: () => 4999 }), read.tail.firstOffset], [false, 0])
+  assert.deepEqual(
+    [unread.tail.skips({ monotonicMs: () => 4999 }), unread.tail.firstOffset],
+    [true, Number.POSITIVE_INFINITY]
+  )
 
   // A reader that waits for a rare record gets it from memory, however long the pause was.
   unread.tail.onRead(5000)
-  assert.equal(unread.tail.skips(60_000), false)
+  assert.equal(unread.tail.skips({ monotonicMs: () => 60_000 }), false)
 })

@@ -45,6 +45,7 @@ sweepSeeds(
     })
     const model: Model = { batches: [], acked: 0, flushed: 0, sequences: new Map(), openTxns: new Set() }
     const run: Run = { sim, node: sim.node(`disk-${seed}`), random, config, model }
+    run.node.storage.conditions.immediateWriteChance = sim.prng.fork('writes').pick([0, 0.5, 1])
     let world = run.node.world
     for (let life = 0; life < 5; life++) {
       const kind = random.pick(['kill', 'power-loss'] as const)

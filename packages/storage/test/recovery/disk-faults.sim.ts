@@ -116,6 +116,7 @@ sweepSeeds(
   async (sim, seed) => {
     const random = sim.prng.fork('workload')
     const node = sim.node(`disk-${seed}`)
+    node.storage.conditions.immediateWriteChance = sim.prng.fork('writes').pick([0, 0.5, 1])
     const config = logConfig({ segmentBytes: 2000, indexIntervalBytes: 200 })
     const manager = await sim.complete(openManager(node.world, { config }))
     manager.start()

@@ -5,6 +5,7 @@
 import * as fs from 'node:fs'
 import { createDiskError } from '../disk-error.ts'
 import type { DiskError, DiskFile, FileStat, PageCache } from '../ports.ts'
+import { WRITTEN } from '../written.ts'
 import { nodeScheduler } from './clock.ts'
 import type { LinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
@@ -17,7 +18,6 @@ type Callback<T> = (error: NodeJS.ErrnoException | null, value?: T) => void
 /** The largest number of buffers in one system call (IOV_MAX). */
 const BUFFERS_MAX = 1024
 const BEYOND_ANY_END = 2 ** 40
-const WRITTEN = Promise.resolve()
 /** Node accepts only an int32 as length. */
 const LENGTH_MAX = 1 << 30
 

@@ -5,6 +5,7 @@ import { dirname } from 'node:path/posix'
 import type { Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
 import type { Disk, DiskFile, FileStat, OpenMode, PageCache } from '../ports.ts'
+import { WRITTEN } from '../written.ts'
 import { type Entry, type Inode, isLocked, type Opener } from './disk-image.ts'
 import type { SimProcess } from './process.ts'
 import { simPageCache } from './sim-region.ts'
@@ -190,7 +191,8 @@ class SimFile implements DiskFile {
 
   write(position: number, buffers: readonly Buffer[]): Promise<void> {
     const { image, simulation, name } = this.#storage
-    return this.#submit(
+    let isWritten = false
+    const written = this.#submit(
       'write',
       true,
       () => {
@@ -198,6 +200,7 @@ class SimFile implements DiskFile {
         const data = Buffer.concat(buffers)
         simulation.trace.add(simulation.nowMs, name, 'disk.bytes', position, data)
         image.write(this.#inode, position, data)
+        isWritten = true
       },
       {
         applyPart: (random) => {
@@ -210,6 +213,7 @@ class SimFile implements DiskFile {
         }
       }
     )
+    return isWritten ? WRITTEN : written
   }
 
   sync(): Promise<void> {

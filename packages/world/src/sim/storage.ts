@@ -22,6 +22,8 @@ export interface DiskConditions {
   slowChance: number
   /** Default 20 to 500. */
   slowLatencyMs: readonly [low: number, high: number]
+  /** The chance that a write completes within its call, as on the event loop of a busy node. Default 0. */
+  immediateWriteChance: number
   /** The size of an atomic write in a power loss. Default 512 or 4096, at random. */
   sectorBytes: 512 | 4096
   /** Chance that a file grown but not written shows stale bytes instead of zeros after a power loss. Default 0.1. */
@@ -106,7 +108,7 @@ export class SimStorage {
   readonly #latencies: Prng
   readonly #power: Prng
   readonly #parts: Prng
-  readonly #chances: Record<'read' | 'write' | 'sync' | 'lie' | 'flip' | 'cached', Prng>
+  readonly #chances: Record<'read' | 'write' | 'sync' | 'lie' | 'flip' | 'cached' | 'immediate', Prng>
 
   constructor(simulation: Simulation, name: string, conditions: Partial<DiskConditions>) {
     this.simulation = simulation
@@ -122,7 +124,8 @@ export class SimStorage {
       sync: chance('sync'),
       lie: chance('lie'),
       flip: chance('flip'),
-      cached: chance('cached')
+      cached: chance('cached'),
+      immediate: chance('immediate')
     }
     this.conditions = {
       latencyMs: [0.02, 0.3],
@@ -130,6 +133,7 @@ export class SimStorage {
       slowChance: 0.001,
       slowLatencyMs: [20, 500],
       sectorBytes: prng.fork('sector').pick([512, 4096] as const),
+      immediateWriteChance: 0,
       staleChance: 0.1,
       readErrorChance: 0,
       writeErrorChance: 0,
@@ -245,7 +249,12 @@ export class SimStorage {
 
   submit<T>(submission: Submission<T>): void {
     this.#inFlight.add(submission as Submission<unknown>)
-    this.#completeAfter(this.#drawLatencyMs(submission.operation), submission)
+    const isImmediate =
+      submission.operation === 'write' &&
+      this.#chances.immediate.chance(this.conditions.immediateWriteChance) &&
+      this.#stallMs(submission.path) === 0
+    if (isImmediate) this.#complete(submission)
+    else this.#completeAfter(this.#drawLatencyMs(submission.operation), submission)
   }
 
   /** May flip a bit of the data that was read. */
@@ -271,13 +280,18 @@ export class SimStorage {
 
   #completeAfter<T>(delayMs: number, submission: Submission<T>): void {
     submission.process.after(delayMs, this.#traceLabel(submission), () => {
-      let stallMs = 0
-      for (const [folder, untilMs] of this.#stalledUntilMs) {
-        if (submission.path.startsWith(folder)) stallMs = Math.max(stallMs, untilMs - this.simulation.nowMs)
-      }
+      const stallMs = this.#stallMs(submission.path)
       if (stallMs > 0) this.#completeAfter(stallMs, submission)
       else this.#complete(submission)
     })
+  }
+
+  #stallMs(path: string): number {
+    let stallMs = 0
+    for (const [folder, untilMs] of this.#stalledUntilMs) {
+      if (path.startsWith(folder)) stallMs = Math.max(stallMs, untilMs - this.simulation.nowMs)
+    }
+    return stallMs
   }
 
   /** Caches labels, because the trace has the hash of a known string but must compute the hash of a new string. */
