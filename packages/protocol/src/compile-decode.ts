@@ -5,6 +5,9 @@ import { assert } from '@odradek/base'
 import { decodeSupport, type Reader } from './reader.ts'
 import { type FieldPlan, fixedSize, minElementSize, type StructPlan } from './schema.ts'
 
+/** Fields whose values recur from message to message. */
+const REPEATED_NAMES: ReadonlySet<string> = new Set(['clientId', 'name', 'topic'])
+
 export type DecodeFunction = (buffer: Buffer, reader: Reader) => unknown
 
 export function compileDecoder(plan: StructPlan): DecodeFunction {
@@ -155,7 +158,7 @@ class DecodeEmitter {
     if (isString)
       this.lines.push(
         `if (n > SHORT_STRING_BYTES_MAX) takeText(r, b.subarray(p, p + n), ${quoted})`,
-        `${variable} = n === 0 ? '' : b.utf8Slice(p, p + n)`
+        `${variable} = n === 0 ? '' : ${REPEATED_NAMES.has(field.name) ? 'decodeName(b, p, n)' : 'b.utf8Slice(p, p + n)'}`
       )
     else this.lines.push(`${variable} = b.subarray(p, p + n)`)
     this.lines.push('p += n', '}')
@@ -284,7 +287,7 @@ function fixedSource(field: FieldPlan, at: string): string {
     case 'float64':
       return `b.readDoubleBE(${at})`
     case 'uuid':
-      return `b.base64urlSlice(${at}, ${plus(16)})`
+      return `decodeUuid(b, ${at})`
     default:
       throw new TypeError(`${field.type} has no fixed size`)
   }

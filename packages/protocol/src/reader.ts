@@ -2,6 +2,7 @@
 // bytes exist before it reads or allocates, and throws a DecodeError otherwise.
 import { isUtf8 } from 'node:buffer'
 import { DecodeError, LONG_MAX, LONG_MIN } from '@odradek/base'
+import { decodeName, decodeUuid } from './recent-values.ts'
 
 /**
  * The largest number of objects, strings and views in one message. The size of a frame limits the time to decode it but
@@ -159,6 +160,8 @@ export const decodeSupport = {
   int64,
   bigInt64,
   nearest64,
+  decodeName,
+  decodeUuid,
   takeElements,
   takeText,
   unknownTag,

@@ -4,6 +4,7 @@
 import { AssertionError, LONG_MAX, LONG_MIN, OdradekError } from '@odradek/base'
 import type { UnknownTaggedField } from './reader.ts'
 import { STRING_BYTES_MAX } from './reader.ts'
+import { encodeUuid } from './recent-values.ts'
 
 const MESSAGE_LENGTH_KEPT = 1_000
 
@@ -21,10 +22,9 @@ export type Bytes = Buffer | readonly (Buffer | ExternalBytes)[]
 const PASS_THROUGH_MIN = 1024
 const NO_CHUNKS: Buffer[] = []
 
-/** Node's internal methods below `Buffer.write`, whose overhead exceeds the write of a short text. */
+/** Node's internal method below `Buffer.write`, whose overhead exceeds the write of a short text. */
 interface NativeWrites {
   utf8Write(text: string, offset: number): number
-  base64urlWrite(text: string, offset: number, length: number): number
 }
 
 export class Writer {
@@ -311,7 +311,7 @@ function putBigInt64(b: Buffer, p: number, value: bigint): void {
 }
 
 function putUuid(b: Buffer, p: number, value: string, field: string): void {
-  if (value.length !== 22 || (b as Buffer & NativeWrites).base64urlWrite(value, p, 16) !== 16) outOfRange(field, value)
+  if (!encodeUuid(b, p, value)) outOfRange(field, value)
 }
 
 function outOfRange(field: string, value: unknown): never {

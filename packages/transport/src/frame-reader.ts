@@ -121,7 +121,7 @@ export class FrameReader {
   #pushBytes(chunk: Buffer, position: number): number {
     const taken = Math.min(this.#frameBytes - this.#filled, chunk.length - position)
     const frame = this.#bufferFor(this.#filled + taken)
-    const isInPlace = chunk.buffer === frame.buffer && chunk.byteOffset + position === frame.byteOffset + this.#filled
+    const isInPlace = chunk.byteOffset + position === frame.byteOffset + this.#filled && chunk.buffer === frame.buffer
     if (!isInPlace) chunk.copy(frame, this.#filled, position, position + taken)
     this.#filled += taken
     if (this.#filled === this.#frameBytes) {

@@ -290,7 +290,8 @@ export class ServerConnection implements BudgetHolder {
   }
 
   #onProgress(): void {
-    this.#times.onActive()
+    // The idle time begins with the last response.
+    if (this.#slots.length === 0) this.#times.onActive()
     if (this.#state === 'closing') this.#endIfDrained()
     else this.onBudget()
   }
@@ -350,6 +351,7 @@ export class ServerConnection implements BudgetHolder {
     this.#pumping = true
 
     let frames = 0
+    let nowMs: number | undefined
     try {
       while (this.#takesRequests) {
         const frame = this.#next ?? this.#reader.next()
@@ -365,7 +367,7 @@ export class ServerConnection implements BudgetHolder {
         this.#next = undefined
         frames++
         this.requests++
-        this.#startTimed(frame)
+        nowMs = this.#startTimed(frame, nowMs ?? this.#options.world.clock.monotonicMs())
       }
       if (this.#next === undefined && this.#reader.isMidFrame) this.#times.onIncompleteFrame()
     } catch (error) {
@@ -399,15 +401,18 @@ export class ServerConnection implements BudgetHolder {
     return isPassable && hasRoom && this.#options.handler.mayOverlap(frame)
   }
 
-  #startTimed(frame: Buffer): void {
+  /** Returns the time at which the handler returned. */
+  #startTimed(frame: Buffer, beganMs: number): number {
     const { world } = this.#options
     const owner = this.identity?.owner ?? ''
-    const beganMs = world.clock.monotonicMs()
+    let endedMs: number
     try {
       this.#start(frame)
     } finally {
-      world.scheduler.charge(owner, world.clock.monotonicMs() - beganMs)
+      endedMs = world.clock.monotonicMs()
+      world.scheduler.charge(owner, endedMs - beganMs)
     }
+    return endedMs
   }
 
   #start(frame: Buffer): void {
@@ -485,7 +490,8 @@ export class ServerConnection implements BudgetHolder {
       if (this.isClosed) return
       done++
     }
-    slots.splice(0, done)
+    if (done === 1) slots.shift()
+    else slots.splice(0, done)
     this.#onProgress()
   }
 

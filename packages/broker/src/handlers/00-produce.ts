@@ -5,7 +5,7 @@
 // A log copies a batch, or borrows the request's memory until it is written. With acks=0 there is no response, and an
 // error closes the connection.
 
-import { type Uuid, ZERO_UUID } from '@odradek/base'
+import { pushed, type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   ErrorCode,
   ExtensionValue,
@@ -24,7 +24,7 @@ import { isInternalTopic } from '../cluster/internal-topics.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { ProduceAcks } from '../produce/produce-acks.ts'
-import { type ValidatedBatches, validateBatchesAhead } from '../produce/produce-ahead.ts'
+import { isCheap, type ValidatedBatches, validateBatchesAhead } from '../produce/produce-ahead.ts'
 import { checkProduceRecords, isTransactional, type RecordsRefusal } from '../produce/produce-records.ts'
 import { appendRestored, isBeingRestored } from '../produce/restored-batches.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -98,6 +98,8 @@ function handleProduce(broker: BrokerContext, given: ProduceRequest, context: Re
     return acks === 0 ? CLOSE_CONNECTION : failAll(request, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, context)
   }
 
+  if (hasOnlyCheapBatches(broker, request, context)) return verifyAndAppend(broker, request, context)
+
   const validation = validateBatchesAhead(broker, localBatches(broker, request, context), context)
   if (!(validation instanceof Promise)) return verifyAndAppend(broker, request, context, validation)
 
@@ -122,6 +124,17 @@ function verifyAndAppend(
   return verification.then((verified) => append(broker, request, context, { validated, verified }))
 }
 
+function hasOnlyCheapBatches(broker: BrokerContext, request: ProduceRequest, context: RequestContext): boolean {
+  for (const topicData of request.topicData) {
+    const topic = findTopic(broker, topicData, context)
+    for (const { index, records } of topicData.partitionData) {
+      const partition = topic?.partitions[index]
+      if (partition !== undefined && !isCheap(partition, records, context)) return false
+    }
+  }
+  return true
+}
+
 /** The batches for partitions that this broker leads. */
 function localBatches(broker: BrokerContext, request: ProduceRequest, context: RequestContext): ProducedBatch[] {
   const batches: ProducedBatch[] = []
@@ -138,7 +151,7 @@ function localBatches(broker: BrokerContext, request: ProduceRequest, context: R
 interface TopicResponse {
   readonly name: string
   readonly topicId: Uuid
-  readonly partitionResponses: PartitionResponse[]
+  partitionResponses: PartitionResponse[]
 }
 
 /** The appends of one request. */
@@ -151,11 +164,12 @@ interface Appends {
   readonly loan: RecordsLoan
   readonly acks: ProduceAcks
   /** One entry for each partition that is done, in the order of the request. */
-  readonly responses: TopicResponse[]
+  responses: TopicResponse[]
   /** Searches for late retries. They run after the acknowledgements, and complete their responses. */
   readonly searches: (() => Promise<void>)[]
   readonly startMs: number
-  readonly betweenSlices: Pause
+  /** Undefined for a single batch. */
+  readonly betweenSlices: Pause | undefined
 }
 
 /** Appends to every partition of the request, then waits for the acknowledgement that `acks` asks for. */
@@ -167,6 +181,7 @@ function append(
 ): Outcome {
   const { clock, scheduler } = broker.world
   const timeoutMs = request.acks === 0 ? undefined : Math.max(LOCAL_WRITE_MS, request.timeoutMs)
+  const isSingle = request.topicData.length === 1 && request.topicData[0].partitionData.length === 1
   return continueAppends(broker, {
     request,
     context,
@@ -177,7 +192,7 @@ function append(
     responses: [],
     searches: [],
     startMs: clock.monotonicMs(),
-    betweenSlices: scheduler.slices('appends')
+    betweenSlices: isSingle ? undefined : scheduler.slices('appends')
   })
 }
 
@@ -203,24 +218,25 @@ function continueAppends(broker: BrokerContext, appends: Appends): Outcome {
 
 /** Returns the pause before the next slice, or undefined when all partitions are done. */
 function appendSlice(broker: BrokerContext, appends: Appends, now: number): Promise<void> | undefined {
-  const { request, context, responses } = appends
+  const { request, context } = appends
   let hasAppended = false
 
-  for (let index = Math.max(0, responses.length - 1); index < request.topicData.length; index++) {
+  for (let index = Math.max(0, appends.responses.length - 1); index < request.topicData.length; index++) {
     const topicData = request.topicData[index]
     const topic = findTopic(broker, topicData, context)
-    if (index === responses.length) {
+    if (index === appends.responses.length) {
       const name = topic?.name ?? (topicData.name || broker.image.topicById(topicData.topicId)?.name || '')
-      responses.push({ name, topicId: topicData.topicId, partitionResponses: [] })
+      appends.responses = pushed(appends.responses, { name, topicId: topicData.topicId, partitionResponses: [] })
     }
 
-    const { partitionResponses } = responses[index]
-    while (partitionResponses.length < topicData.partitionData.length) {
-      const pause = hasAppended ? appends.betweenSlices() : undefined
+    const response = appends.responses[index]
+    while (response.partitionResponses.length < topicData.partitionData.length) {
+      const pause = hasAppended ? appends.betweenSlices?.() : undefined
       if (pause !== undefined) return pause
 
-      const data = topicData.partitionData[partitionResponses.length]
-      partitionResponses.push(appendPartition(broker, appends, { topicData, topic, data, now }))
+      const data = topicData.partitionData[response.partitionResponses.length]
+      const appended = appendPartition(broker, appends, { topicData, topic, data, now })
+      response.partitionResponses = pushed(response.partitionResponses, appended)
       hasAppended = true
     }
   }
@@ -369,7 +385,7 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
     logAppendTimeMs: result.logAppendTimeMs,
     logStartOffset: partition.log.logStartOffset
   }
-  appends.acks.waits.push({
+  appends.acks.add({
     partition,
     offset: result.lastOffset + 1,
     isForAll: needsAllReplicas(broker, partition, request.acks),
@@ -407,7 +423,7 @@ function acknowledgeIfStored(
     if (errorCode === ErrorCode.NONE) searches.push(search)
     else setAckResult(response, errorCode)
   }
-  acks.waits.push({ partition, offset: wanted.endOffset, isForAll: true, bytes: 0, onResult })
+  acks.add({ partition, offset: wanted.endOffset, isForAll: true, bytes: 0, onResult })
 }
 
 function needsAllReplicas(broker: BrokerContext, partition: Partition, acks: number): boolean {
@@ -423,7 +439,7 @@ function mayBeReplaced({ metadata }: BrokerContext, { isr }: Partition): boolean
 /** Appends batches of `odradek restore`, which keep their offsets. */
 function restorePartition(
   broker: BrokerContext,
-  { context, loan, acks: { waits } }: Appends,
+  { context, loan, acks }: Appends,
   { topicData, topic, data: { index, records }, now }: PartitionAppend
 ): PartitionResponse {
   const partition = topic?.partitions[index]
@@ -436,7 +452,7 @@ function restorePartition(
   if (refusal !== undefined) return invalidRecords(index, refusal)
 
   const onResult = (errorCode: number): void => setAckResult(response, errorCode)
-  waits.push({ partition, offset: partition.log.logEndOffset, isForAll: true, bytes: records?.length ?? 0, onResult })
+  acks.add({ partition, offset: partition.log.logEndOffset, isForAll: true, bytes: records?.length ?? 0, onResult })
   return response
 }
 

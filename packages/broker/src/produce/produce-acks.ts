@@ -1,8 +1,9 @@
+import { pushed } from '@odradek/base'
 import type { AckWait, ReplicaManager } from '../replica/replica-manager.ts'
 
 /** Waits for the acknowledgements of one Produce request, whose appends may take several turns of the event loop. */
 export class ProduceAcks {
-  readonly waits: AckWait[] = []
+  waits: AckWait[] = []
   readonly #replicas: ReplicaManager
   readonly #timeoutMs: number | undefined
   #watchedCount = 0
@@ -13,6 +14,10 @@ export class ProduceAcks {
   constructor(replicas: ReplicaManager, timeoutMs: number | undefined) {
     this.#replicas = replicas
     this.#timeoutMs = timeoutMs
+  }
+
+  add(wait: AckWait): void {
+    this.waits = pushed(this.waits, wait)
   }
 
   /** Call this in the turn of the appends: later, a partition may have changed its leader and have other records. */
@@ -27,6 +32,10 @@ export class ProduceAcks {
 
   /** Call this after the last append. */
   whenDone(onDone: () => void): void {
+    if (this.#watchedCount === 0 && this.waits.length > 0) {
+      this.#replicas.awaitAcks(this.waits, this.#timeoutMs, onDone)
+      return
+    }
     this.#onDone = onDone
     this.watch()
     this.#countDown()

@@ -3,10 +3,8 @@
 // order. The connection also waits for schema validation, and between the time slices in which the event loop validates
 // the other compressed batches. A few kilobytes of such a batch can expand to 32 MB.
 import {
-  BatchLayout,
   ErrorCode,
   isWorthValidatingAhead,
-  RecordBatch,
   type ValidatedRecords,
   validateAhead,
   validateAndAssign
@@ -14,7 +12,7 @@ import {
 import type { World } from '@odradek/world'
 import type { RequestContext } from '../request/handler.ts'
 import type { ProducedBatch } from '../transactions/produce-verification.ts'
-import { checkProduceRecords } from './produce-records.ts'
+import { checkProduceRecords, isCompressed } from './produce-records.ts'
 import type { CheckedBatch, SchemaValidation } from './schema-validation.ts'
 
 /** By their entry in the request. */
@@ -46,8 +44,6 @@ export function validateBatchesAhead(
   batches: readonly ProducedBatch[],
   context: RequestContext
 ): ValidatedBatches | Promise<ValidatedBatches> | undefined {
-  if (context.frameBytes <= PLAIN_REQUEST_BYTES_MAX && batches.every(isCheap)) return undefined
-
   const { codecThreads, clock } = broker.world
   const progress: Progress = { context, results: new Map(), jobs: [] }
   const { results, jobs } = progress
@@ -84,13 +80,11 @@ export function validateBatchesAhead(
   return results.size === 0 ? undefined : results
 }
 
-function isCheap({ partition: { log }, data: { records } }: ProducedBatch): boolean {
+/** A request with only cheap batches need not be validated ahead. */
+export function isCheap({ log }: ProducedBatch['partition'], records: Buffer | null, context: RequestContext): boolean {
+  if (context.frameBytes > PLAIN_REQUEST_BYTES_MAX) return false
   const hasWork = log.config.schemaRules !== undefined || log.recordsConfig.compressionType !== 'producer'
   return records === null || !(hasWork || isCompressed(records))
-}
-
-function isCompressed(records: Buffer): boolean {
-  return records.length >= BatchLayout.records && new RecordBatch(records, 0).compressionId !== 0
 }
 
 /** Returns undefined when nothing has to be awaited. */

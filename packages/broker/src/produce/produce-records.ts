@@ -10,8 +10,18 @@ const TRANSACTIONAL_BIT = 0x10
 
 /** Only looks at the first batch, because a valid request has no other. */
 export function isTransactional(records: Buffer | null): boolean {
-  if (records === null || records.length < BatchLayout.records || records[BatchLayout.magic] !== 2) return false
-  return (records.readInt16BE(BatchLayout.attributes) & TRANSACTIONAL_BIT) !== 0
+  return records !== null && (attributesOf(records) & TRANSACTIONAL_BIT) !== 0
+}
+
+/** Only looks at the first batch. One of an older format is refused before it is decompressed. */
+export function isCompressed(records: Buffer): boolean {
+  return (attributesOf(records) & COMPRESSION_MASK) !== 0
+}
+
+/** The low byte, which has all defined bits; 0 without a header of magic 2. */
+function attributesOf(records: Buffer): number {
+  const hasHeader = records.length >= BatchLayout.records && records[BatchLayout.magic] === 2
+  return hasHeader ? records[BatchLayout.attributes + 1] : 0
 }
 
 export interface RecordsRefusal {
@@ -33,9 +43,9 @@ export function checkProduceRecords(records: Buffer | null, apiVersion: number):
 function check(records: Buffer | null, apiVersion: number): RecordsRefusal | undefined {
   const size = records === null ? -1 : batchSizeAt(records, 0, records.length)
   if (records === null || size < 0 || size > records.length) return { errorCode: ErrorCode.INVALID_RECORD }
-  if (records.readInt8(BatchLayout.magic) !== 2) return { errorCode: ErrorCode.INVALID_RECORD }
+  if (records[BatchLayout.magic] !== 2) return { errorCode: ErrorCode.INVALID_RECORD }
   if (size < BatchLayout.records) return undefined // the log reports the error
-  const compression = records.readInt16BE(BatchLayout.attributes) & COMPRESSION_MASK
+  const compression = attributesOf(records) & COMPRESSION_MASK
   const isUnsupported = compression > ZSTD_ID || (compression === ZSTD_ID && apiVersion < ZSTD_PRODUCE_VERSION)
   if (isUnsupported) return { errorCode: ErrorCode.UNSUPPORTED_COMPRESSION_TYPE }
   const rest = batchSizeAt(records, size, records.length)

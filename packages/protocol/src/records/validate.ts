@@ -4,6 +4,7 @@
 //
 // The caller's buffer is changed in place where the bytes can stay the same; after an error its content is undefined.
 // Nothing is kept.
+import { pushed } from '@odradek/base'
 import { TooLargeToDecompress } from '../compression/errors.ts'
 import { ErrorCode } from '../errors.ts'
 import { assignOffsets } from './assign-offsets.ts'
@@ -45,7 +46,7 @@ interface Analysis {
  */
 function analyze(options: ValidateOptions): Analysis {
   const { records, origin, config, topicPartition } = options
-  const batches: RecordBatch[] = []
+  let batches: RecordBatch[] = []
   let validBytes = 0
   let sourceCompression: CompressionType = 'none'
   let isMonotonic = true
@@ -78,7 +79,7 @@ function analyze(options: ValidateOptions): Analysis {
       )
     }
     if (batch.isCompressed) sourceCompression = batch.compression
-    batches.push(batch)
+    batches = pushed(batches, batch)
     validBytes += batch.sizeInBytes
   }
 }

@@ -27,7 +27,10 @@ export function writeInt16(b: Uint8Array, p: number, value: number): void {
 }
 
 export function readInt64(b: Uint8Array, p: number): number {
-  return readInt32(b, p) * TWO_32 + (readInt32(b, p + 4) >>> 0)
+  const high = readInt32(b, p)
+  const low = readInt32(b, p + 4)
+  // Without floating-point arithmetic, a small value needs no heap number.
+  return high === low >> 31 ? low : high * TWO_32 + (low >>> 0)
 }
 
 /** Reads an int64 as a bigint, for the rare uses (an error message, an overflowing sum) where a double would round. */
