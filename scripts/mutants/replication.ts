@@ -142,8 +142,8 @@ export const replicationMutants: MutantsBySimulation = {
       file: 'packages/broker/src/replica/replica-fetcher.ts',
       edits: [
         [
-          'if (isBusy || retryAtMs > nowMs || log.ackOffset < log.logEndOffset) continue',
-          'if (isBusy || retryAtMs > nowMs) continue'
+          'return !isBusy && retryAtMs <= nowMs && log.ackOffset >= log.logEndOffset',
+          'return !isBusy && retryAtMs <= nowMs'
         ]
       ],
       killedBy: {

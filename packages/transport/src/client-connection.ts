@@ -83,6 +83,8 @@ export interface ConnectionObserver {
 }
 
 export interface SendOptions {
+  /** Writes the request now instead of at the end of the turn, for a caller that sends one request at a time. */
+  readonly isAlone?: boolean
   /** Default: the highest version that both sides support, between `minVersion` and `maxVersion`. */
   readonly version?: number
   readonly minVersion?: number
@@ -442,12 +444,12 @@ export class ClientConnection {
       if (pending.isAuthentication) this.#waiting.unshift(pending)
       else this.#waiting.push(pending)
       this.#armAt(deadlineMs)
-      this.#pump()
+      this.#pump(options.isAlone)
     })
   }
 
   /** Sends waiting requests with the next write, as far as all limits allow. */
-  #pump(): void {
+  #pump(flushesNow = false): void {
     if (this.#isDraining || this.#closeError !== undefined) return
     if (this.#throttledUntilMs > 0 && this.#throttledUntilMs > this.#now()) return
     if (this.#reauthenticateAtMs !== Infinity) this.#reauthenticateWhenDue()
@@ -458,6 +460,7 @@ export class ClientConnection {
       if (pending.decode !== undefined) this.#inFlight.push(pending)
       this.#outgoing.push(pending)
     }
+    if (flushesNow) this.#flush()
     if (this.#outgoing.length === 0 || this.#isFlushScheduled) return
     this.#isFlushScheduled = true
     this.#world.timers.defer(() => {

@@ -58,14 +58,14 @@ export class PeerConnection {
   }
 
   /** Rejects with a retriable OdradekError if the peer is unreachable or the request times out. */
-  async request<Q, R>(
+  request<Q, R>(
     request: MessageCodec<Q>,
     response: MessageCodec<R>,
     body: Input<Q>,
     options: SendOptions = {}
   ): Promise<R> {
-    const connection = this.#connection ?? (await this.#connected(options.signal))
-    return connection.send(request, response, body, options)
+    if (this.#connection !== undefined) return this.#connection.send(request, response, body, options)
+    return this.#connected(options.signal).then((connection) => connection.send(request, response, body, options))
   }
 
   /** Fails all current and later requests. Idempotent. */

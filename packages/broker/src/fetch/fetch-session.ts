@@ -2,7 +2,9 @@
 // response for each, so that requests and responses contain only changes.
 import { FairShare } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
-import { type FetchPartition, type PartitionName, SessionPartitions } from './session-partitions.ts'
+import { BulkLimit } from './bulk-limit.ts'
+import type { FetchPartition } from './cursor.ts'
+import { type PartitionName, Subscription } from './subscription.ts'
 
 export const INVALID_SESSION_ID = 0
 /** Asks for a new session (with a full request). */
@@ -19,7 +21,9 @@ export interface FetchSession {
   readonly owner: string
   readonly createdMs: number
   lastUsedMs: number
-  readonly partitions: SessionPartitions
+  readonly partitions: Subscription
+  /** Undefined for a consumer, which gets its partitions in Apache Kafka's order. */
+  readonly bulkLimit: BulkLimit<FetchPartition> | undefined
 }
 
 export interface FetchSessionRequest {
@@ -126,7 +130,7 @@ export class FetchSessionCache {
   }
 
   /** Returns the scope of a resumed request, which `begin` accepted before the wait. */
-  resume({ sessionId, sessionEpoch, partitions }: FetchSessionRequest): FetchScope {
+  resume({ sessionId, sessionEpoch, partitions }: Omit<FetchSessionRequest, 'usesTopicIds' | 'forgotten'>): FetchScope {
     if (isFull(sessionEpoch)) return full(sessionEpoch, partitions)
     const session = this.#sessions.get(sessionId)
     if (session === undefined) return failed(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
@@ -149,7 +153,7 @@ export class FetchSessionCache {
 
     let id = this.#randomId()
     while (this.#sessions.has(id)) id = this.#randomId()
-    const stored = new SessionPartitions()
+    const stored = new Subscription()
     for (const partition of partitions) stored.put(partition)
     this.#sessions.set(id, {
       id,
@@ -159,7 +163,8 @@ export class FetchSessionCache {
       owner,
       createdMs: now,
       lastUsedMs: now,
-      partitions: stored
+      partitions: stored,
+      bulkLimit: isFollower ? new BulkLimit() : undefined
     })
 
     this.#slots.add(owner, 1)

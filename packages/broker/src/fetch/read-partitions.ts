@@ -1,8 +1,7 @@
 // Reads the partitions of one fetch in order, up to a total size limit, but always at least one batch.
 //
-// The result is a plain value if the tail caches have all the data, and a promise once a read needs a file. The
-// request's size limit is the only limit, because a smaller one would starve the later partitions of a client without a
-// session.
+// The result is a plain value if the tail caches have all the data, and a promise once a read needs a file. Without a
+// session, the request's size limit is the only limit, because a smaller one would starve the later partitions.
 
 import { BatchLayout, ErrorCode, readBatchHeader } from '@odradek/protocol'
 import { mayHaveDelayedRecords, type ReadResult, type RemoteLoad } from '@odradek/storage'
@@ -12,9 +11,10 @@ import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.
 import { COPY_AGAIN } from '../replica/fetch-failures.ts'
 import type { Partition } from '../replica/partition.ts'
 import { closestReplica, type Reader } from '../replica/replica-selector.ts'
+import type { SoftLimit } from './bulk-limit.ts'
+import { Cursor, type FetchPartition, type RestingSource } from './cursor.ts'
 import type { ReadableEnd } from './delayed-fetch.ts'
 import type { FetchOutcome } from './fetch-session.ts'
-import type { FetchPartition } from './session-partitions.ts'
 
 export interface ReadSources extends LocalReplicas {
   readonly world: World
@@ -33,7 +33,9 @@ export interface PartitionRead extends FetchOutcome {
   readonly readableEnd: number
   /** True when readable records did not fit into the response. */
   readonly hasMore: boolean
-  readonly lastStableOffset: number
+  highWatermark: number
+  lastStableOffset: number
+  logStartOffset: number
   readonly abortedTransactions: readonly AbortedTransaction[] | null
   readonly records: Buffer | readonly (Buffer | FileRegion)[]
   currentLeader: { leaderId: number; leaderEpoch: number } | undefined
@@ -72,27 +74,34 @@ export interface ReadLimits {
   readonly reader?: Omit<Reader, 'fetchOffset'>
   /** The records go to a socket that sends files without a copy. */
   readonly takesRegions?: boolean
+  /** The cursors of a session rest if they have nothing to read. */
+  readonly mayRest?: boolean
   /** The client to which reads from tiered storage are charged. */
   readonly owner?: string
 }
 
 /** Matches the size of Node's file system thread pool. */
 const READS_AT_ONCE = 4
+/** Checking a cursor that has no records costs less than reading the clock. */
+const CHECKS_AT_ONCE = 64
 const NO_RECORDS = Buffer.alloc(0)
 /** The end offset of an epoch that the log does not know. */
 const UNDEFINED_OFFSET = -1
 const NONE_ABORTED: readonly AbortedTransaction[] = []
 
-/** Returns one result for each of `entries`, in their order. */
+/** Returns one result for each of `entries`, in their order, except for cursors that begin to rest. */
 export function readPartitions(
   broker: ReadSources,
   entries: readonly FetchPartition[],
-  limits: ReadLimits
+  limits: ReadLimits,
+  softLimit?: SoftLimit
 ): PartitionRead[] | Promise<PartitionRead[]> {
   return continueReads(broker, {
     entries,
     limits,
+    softLimit,
     reads: [],
+    next: 0,
     remaining: limits.maxBytes,
     hasData: false,
     betweenSlices: broker.world.scheduler.slices('fetches')
@@ -103,7 +112,10 @@ interface Progress {
   readonly entries: readonly FetchPartition[]
   readonly limits: ReadLimits
   readonly reads: PartitionRead[]
+  readonly softLimit: SoftLimit | undefined
   readonly betweenSlices: Pause
+  /** The index of the next entry. */
+  next: number
   remaining: number
   hasData: boolean
 }
@@ -111,9 +123,9 @@ interface Progress {
 /** Reads the entries that have no result yet. After a read from a file or a pause, it calls itself for the rest. */
 function continueReads(broker: ReadSources, progress: Progress): PartitionRead[] | Promise<PartitionRead[]> {
   const { entries, limits, reads } = progress
-  while (reads.length < entries.length) {
+  while (progress.next < entries.length) {
     const { remaining, hasData } = progress
-    const read = readPartition(broker, entries[reads.length], { limits, remaining, minOneBatch: !hasData })
+    const read = readPartition(broker, entries[progress.next], { limits, remaining, minOneBatch: !hasData })
     if (read instanceof Promise) {
       return Promise.all(startConcurrentReads(broker, progress, read)).then((values) => {
         for (const value of values) addRead(broker, progress, value)
@@ -122,7 +134,7 @@ function continueReads(broker: ReadSources, progress: Progress): PartitionRead[]
     }
 
     addRead(broker, progress, read)
-    const pause = progress.betweenSlices()
+    const pause = read === undefined && progress.next % CHECKS_AT_ONCE > 0 ? undefined : progress.betweenSlices()
     if (pause !== undefined) return pause.then(() => continueReads(broker, progress))
   }
   return reads
@@ -133,17 +145,13 @@ function continueReads(broker: ReadSources, progress: Progress): PartitionRead[]
  * maximum. The results are then the same as for sequential reads. The first batch of a response has no size limit, so
  * it is read alone.
  */
-function startConcurrentReads(
-  broker: ReadSources,
-  progress: Progress,
-  first: Promise<PartitionRead>
-): (PartitionRead | Promise<PartitionRead>)[] {
-  const { entries, limits, reads, hasData } = progress
-  const started: (PartitionRead | Promise<PartitionRead>)[] = [first]
-  if (!hasData) return started
+function startConcurrentReads(broker: ReadSources, progress: Progress, first: Promise<PartitionRead>): ReadOutcome[] {
+  const { entries, limits, next, hasData, softLimit } = progress
+  const started: ReadOutcome[] = [first]
+  if (!hasData || softLimit !== undefined) return started
 
-  let remaining = progress.remaining - Math.max(0, entries[reads.length].maxBytes)
-  for (const entry of entries.slice(reads.length + 1, reads.length + READS_AT_ONCE)) {
+  let remaining = progress.remaining - Math.max(0, entries[next].maxBytes)
+  for (const entry of entries.slice(next + 1, next + READS_AT_ONCE)) {
     if (remaining < Math.max(0, entry.maxBytes)) break
     started.push(readPartition(broker, entry, { limits, remaining, minOneBatch: false }))
     remaining -= Math.max(0, entry.maxBytes)
@@ -152,18 +160,30 @@ function startConcurrentReads(
 }
 
 /** Adds a finished read to the response. */
-function addRead(broker: ReadSources, progress: Progress, read: PartitionRead): void {
-  // As in Apache Kafka, only these two errors count as failed fetches.
-  if (read.errorCode === ErrorCode.CORRUPT_MESSAGE || read.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) {
-    broker.replicas.traffic.failedFetchRequests++
-    const topic = broker.replicas.topic(progress.entries[progress.reads.length].topic)
-    if (topic !== undefined) topic.traffic.failedFetchRequests++
+function addRead(broker: ReadSources, progress: Progress, read: PartitionRead | undefined): void {
+  if (read !== undefined) {
+    countFailure(broker, read)
+    progress.reads.push(read)
+    progress.remaining = Math.max(0, progress.remaining - read.sizeInBytes)
+    if (read.sizeInBytes > 0) progress.hasData = true
   }
 
-  progress.reads.push(read)
-  progress.remaining = Math.max(0, progress.remaining - read.sizeInBytes)
-  if (read.sizeInBytes > 0) progress.hasData = true
+  progress.next++
+  const { softLimit, next, limits, remaining } = progress
+  if (softLimit === undefined || next < softLimit.fromIndex) return
+  if (limits.maxBytes - remaining >= softLimit.bytes) progress.remaining = 0
 }
+
+/** As in Apache Kafka, only two errors count as failed fetches. */
+function countFailure({ replicas }: ReadSources, { errorCode, entry }: PartitionRead): void {
+  if (errorCode !== ErrorCode.CORRUPT_MESSAGE && errorCode !== ErrorCode.UNKNOWN_SERVER_ERROR) return
+  replicas.traffic.failedFetchRequests++
+  const topic = replicas.topic(entry.topic)
+  if (topic !== undefined) topic.traffic.failedFetchRequests++
+}
+
+/** Undefined for a cursor that has begun to rest. */
+type ReadOutcome = PartitionRead | Promise<PartitionRead> | undefined
 
 interface OneRead {
   readonly limits: ReadLimits
@@ -171,11 +191,7 @@ interface OneRead {
   readonly minOneBatch: boolean
 }
 
-function readPartition(
-  broker: ReadSources,
-  entry: FetchPartition,
-  options: OneRead
-): PartitionRead | Promise<PartitionRead> {
+function readPartition(broker: ReadSources, entry: FetchPartition, options: OneRead): ReadOutcome {
   const { usesTopicIds, end, refuses } = options.limits
   if (refuses !== undefined) {
     const name = usesTopicIds ? broker.image.topicById(entry.topicId)?.name : entry.topic
@@ -204,11 +220,28 @@ function readPartition(
   if (fetchOffset > log.logEndOffset) return failed(entry, ErrorCode.OFFSET_OUT_OF_RANGE)
   recordFollowerFetch(partition, entry, options.limits)
 
+  return readAvailable(broker, partition, entry, options)
+}
+
+/** Reads from a position that `readPartition` has accepted. */
+function readAvailable(
+  broker: ReadSources,
+  partition: Partition,
+  entry: FetchPartition,
+  options: OneRead
+): ReadOutcome {
+  const { replicaId, end, mayRest } = options.limits
+  const { fetchOffset } = entry
+  const endOffset = partition.endFor(end)
   const preferredReadReplica = closerReplica(broker, partition, entry, options.limits)
-  const { replicaId } = options.limits
   const isHeldBack = replicaId !== undefined && partition.isHeldBack(replicaId)
   if (preferredReadReplica !== undefined || isHeldBack) {
     return result(entry, partition, { buffers: [], sizeInBytes: 0, endOffset, preferredReadReplica })
+  }
+
+  if (mayRest && entry instanceof Cursor && fetchOffset === endOffset && !needsFetches(partition, replicaId)) {
+    entry.rest(partition, end === 'logEnd')
+    return undefined
   }
 
   const maxBytes = Math.min(entry.maxBytes, options.remaining)
@@ -218,7 +251,7 @@ function readPartition(
   }
 
   const { leaderEpoch } = partition
-  const readRecords = end !== 'logEnd' && mayHaveDelayedRecords(log.config) ? readPastEmptyBatch : readLog
+  const readRecords = end !== 'logEnd' && mayHaveDelayedRecords(partition.log.config) ? readPastEmptyBatch : readLog
   const read = readRecords(partition, entry, {
     endOffset,
     maxBytes,
@@ -243,20 +276,13 @@ function checkReader(
   return partition.checkFollower(follower.replicaId, follower.brokerEpoch)
 }
 
-/** True when a read would return nothing new now, and would tell the leader nothing new about its follower. */
-export function hasSeenAll(partition: Partition, entry: FetchPartition, limits: ReadLimits): boolean {
-  const { fetchOffset, sentHighWatermark, sentLogStartOffset } = entry
-  const { log } = partition
-  if (fetchOffset !== partition.endFor(limits.end)) return false
-  if (checkReader(partition, entry, limits) !== ErrorCode.NONE) return false
-  if (sentHighWatermark !== log.highWatermark || sentLogStartOffset !== log.logStartOffset) return false
-
-  const { replicaId } = limits
-  if (replicaId === undefined) return true
-  // The leader must see this follower's fetches while the high watermark lags: only a fetch advances it after a
-  // replica outside the ISR has held it back.
-  if (log.highWatermark < fetchOffset) return false
-  return partition.isr.includes(replicaId) && partition.replicaProgress(replicaId)?.endOffset === fetchOffset
+/** True if the leader must see the further fetches of this follower, although the follower has all records. */
+function needsFetches(partition: Partition, replicaId: number | undefined): boolean {
+  if (replicaId === undefined) return false
+  const { log, isr, replicas } = partition
+  // Only a fetch advances the high watermark after a replica outside the ISR has held it back.
+  if (log.highWatermark < log.ackOffset && isr.length < replicas.length) return true
+  return !isr.includes(replicaId) || partition.replicaProgress(replicaId)?.endOffset !== log.ackOffset
 }
 
 function closerReplica(
@@ -279,7 +305,9 @@ function recordFollowerFetch(
   { fetchOffset, logStartOffset }: FetchPartition,
   { follower }: ReadLimits
 ): void {
-  if (follower !== undefined) partition.onFollowerFetch({ ...follower, fetchOffset, logStartOffset })
+  if (follower === undefined) return
+  const { replicaId, brokerEpoch } = follower
+  partition.onFollowerFetch({ replicaId, brokerEpoch, fetchOffset, logStartOffset })
 }
 
 /**
@@ -487,6 +515,15 @@ function result(entry: FetchPartition, partition: Partition, found: Found): Part
     release: found.release,
     remoteLoad: found.remoteLoad
   }
+}
+
+/** The response's entry for a resting cursor whose high watermark or log start offset has changed. */
+export function offsetsOnly(entry: FetchPartition, { log }: RestingSource): PartitionRead {
+  const read = unreadable(entry, ErrorCode.NONE, undefined, null)
+  read.highWatermark = log.highWatermark
+  read.lastStableOffset = log.lastStableOffset
+  read.logStartOffset = log.logStartOffset
+  return read
 }
 
 function failed(entry: FetchPartition, errorCode: number, partition?: Partition): PartitionRead {

@@ -1,10 +1,9 @@
 // Fetch: returns records to a consumer or a follower.
 //
 // The handler finds the partitions (of the request, or of its session, KIP-227) and reads them. With enough bytes it
-// responds at once. Otherwise the request is parked until there are enough or its wait is over; then the handler runs
-// again, with `isResumed`, and responds with what there is. fetch/read-partitions.ts does the reading.
+// responds at once. Otherwise the request is parked until there are enough or its wait is over; then the handler is
+// called with `isResumed`, and responds with what there is. fetch/read-partitions.ts does the reading.
 
-import { ZERO_UUID } from '@odradek/base'
 import { ErrorCode, ExtensionValue, FetchRequest, FetchResponse, type Input, ReplicaId } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import type { FileRegion } from '@odradek/world'
@@ -12,30 +11,28 @@ import { byHandler, CLUSTER, CLUSTER_ACTION, READ, TOPIC } from '../access/acces
 import { createGate } from '../access/gate.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import { isNodeClientId } from '../cluster/node-client-id.ts'
+import { type Backlogs, type ReadPlan, SMALL_BACKLOG_BYTES } from '../fetch/bulk-limit.ts'
+import { Cursor, type FetchPartition } from '../fetch/cursor.ts'
 import type { ReadableEnd } from '../fetch/delayed-fetch.ts'
-import { type FetchScope, FINAL_EPOCH, INVALID_SESSION_ID, recordOutcome } from '../fetch/fetch-session.ts'
+import { keepDecoded, openScope, SESSIONS_VERSION, TOPIC_IDS_VERSION } from '../fetch/fetch-scope.ts'
+import { type FetchScope, INVALID_SESSION_ID, recordOutcome } from '../fetch/fetch-session.ts'
 import {
   availableBytes,
   type Follower,
-  hasSeenAll,
   isUnknownPartition,
+  offsetsOnly,
   type PartitionRead,
   type ReadLimits,
   readPartitions
 } from '../fetch/read-partitions.ts'
-import type { FetchPartition } from '../fetch/session-partitions.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import type { Partition } from '../replica/partition.ts'
 import { isRackAware } from '../replica/replica-selector.ts'
 import { CLOSE_CONNECTION, defineHandler, type RequestContext } from '../request/handler.ts'
 import type { PARKED, Parking } from '../request/parking.ts'
-import { dedupePartitionsInOrder, type PartitionAccessors } from '../request/repeated-partitions.ts'
 
-type FetchRequestFetchTopic = FetchRequest['topics'][number]
 type FetchResponseFetchableTopicResponse = FetchResponse['responses'][number]
 
-const TOPIC_IDS_VERSION = 13
-const SESSIONS_VERSION = 7
 /** The first version in which brokers send their epoch (KIP-903). */
 const REPLICA_STATE_VERSION = 15
 const NODE_ENDPOINTS_VERSION = 16
@@ -69,23 +66,27 @@ function handleFetch(
     return failAll(request, ErrorCode.CLUSTER_AUTHORIZATION_FAILED, context)
   }
 
-  const scope = beginSession(broker, request, context)
+  const scope = openScope(broker, request, context)
   if (scope.errorCode !== ErrorCode.NONE) {
     return { errorCode: scope.errorCode, sessionId: INVALID_SESSION_ID, responses: [] }
   }
-  if (context.isResumed === true) return new Fetch(broker, request, context, scope).finish()
+  const { session } = scope
+  if (broker.isolation?.isRedirecting) session?.partitions.wakeAll()
+  const fetch = new Fetch(broker, request, context, scope)
+  if (context.isResumed) {
+    session?.partitions.reviewMetadata(broker.image)
+    return fetch.finish()
+  }
 
   if (follower !== undefined) broker.isolation?.onFollowerFetch(follower.replicaId, request.maxWaitMs)
-
-  // A session skips its resting partitions, so it first wakes those that metadata or retention have changed.
-  scope.session?.partitions.review({
+  session?.bulkLimit?.onRequest(session.lastUsedMs)
+  session?.partitions.review({
     metadata: broker.image,
-    end: readableEnd(request, follower),
+    end: fetch.end,
     replicaId: follower?.replicaId,
-    nowMs: broker.world.clock.monotonicMs()
+    nowMs: session.lastUsedMs
   })
-  if (broker.isolation?.isRedirecting) scope.session?.partitions.wakeAll()
-  return new Fetch(broker, request, context, scope).start()
+  return fetch.start()
 }
 
 /** The broker that sent the request; undefined for a consumer. */
@@ -129,59 +130,10 @@ function readableEnd(request: FetchRequest, follower: Follower | undefined): Rea
   return request.isolationLevel === READ_COMMITTED ? 'lastStableOffset' : 'highWatermark'
 }
 
-/** How `dedupePartitionsInOrder` finds the partitions of a Fetch request, to drop those that are repeated. */
-const FETCH_PARTITIONS: PartitionAccessors<FetchRequestFetchTopic, FetchRequestFetchTopic['partitions'][number]> = {
-  topicName: ({ topic, topicId }) => topic || topicId,
-  topicPartitions: ({ partitions }) => partitions,
-  partitionIndex: ({ partition }) => partition,
-  withPartitions: (topic, partitions) => ({ ...topic, partitions })
-}
-
-/** Returns the partitions to read: those of the request, merged into its fetch session if it has one. */
-function beginSession(broker: BrokerContext, request: FetchRequest, context: RequestContext): FetchScope {
-  const usesTopicIds = context.apiVersion >= TOPIC_IDS_VERSION
-  const partitions: FetchPartition[] = []
-  for (const { topic, topicId, partitions: entries } of dedupePartitionsInOrder(request.topics, FETCH_PARTITIONS)) {
-    // A topic that was deleted during the wait gets a different error from an id that never existed.
-    const name = usesTopicIds ? (context.parking?.imageBefore?.topicById(topicId)?.name ?? '') : topic
-    for (const entry of entries) {
-      partitions.push({
-        topic: name,
-        topicId: usesTopicIds ? topicId : ZERO_UUID,
-        partition: entry.partition,
-        maxBytes: entry.partitionMaxBytes,
-        currentLeaderEpoch: entry.currentLeaderEpoch,
-        fetchOffset: entry.fetchOffset,
-        lastFetchedEpoch: entry.lastFetchedEpoch,
-        logStartOffset: entry.logStartOffset,
-        sentHighWatermark: -1,
-        sentLogStartOffset: -1
-      })
-    }
-  }
-
-  const forgotten = request.forgottenTopicsData.flatMap(({ topic, topicId, partitions }) =>
-    partitions.map((partition) => ({
-      topic: usesTopicIds ? '' : topic,
-      topicId: usesTopicIds ? topicId : ZERO_UUID,
-      partition
-    }))
-  )
-
-  const hasSessions = context.apiVersion >= SESSIONS_VERSION
-  const sessionId = hasSessions ? request.sessionId : INVALID_SESSION_ID
-  const sessionEpoch = hasSessions ? request.sessionEpoch : FINAL_EPOCH
-  const wanted = { sessionId, sessionEpoch, usesTopicIds, partitions, forgotten }
-
-  const { fetchSessions, world } = broker
-  return context.isResumed === true
-    ? fetchSessions.resume(wanted)
-    : fetchSessions.begin(wanted, world.clock.monotonicMs())
-}
-
 /** One fetch request, from its first read to its response or its parking. */
 class Fetch {
   readonly #broker: BrokerContext
+  readonly #request: FetchRequest
   readonly #context: RequestContext
   readonly #scope: FetchScope
   readonly #limits: ReadLimits
@@ -193,6 +145,7 @@ class Fetch {
 
   constructor(broker: BrokerContext, request: FetchRequest, context: RequestContext, scope: FetchScope) {
     this.#broker = broker
+    this.#request = request
     this.#context = context
     this.#scope = scope
 
@@ -213,7 +166,9 @@ class Fetch {
       end: readsAll ? 'logEnd' : readableEnd(request, follower),
       usesTopicIds: context.apiVersion >= TOPIC_IDS_VERSION,
       mayReadFromFollower,
-      follower,
+      // The follower's position is recorded before the wait.
+      follower: context.isResumed ? undefined : follower,
+      mayRest: broker.isolation?.isRedirecting !== true,
       replicaId: follower?.replicaId,
       refuses: findRefusedTopics(broker, request, context),
       reader: mayUseCloserReplica ? { rackId: request.rackId, listenerName: context.listenerName } : undefined,
@@ -222,6 +177,10 @@ class Fetch {
     }
     this.#minBytes = Math.min(request.minBytes, maxBytes)
     this.#deadlineMs = request.maxWaitMs <= 0 ? 0 : broker.world.clock.monotonicMs() + request.maxWaitMs
+  }
+
+  get end(): ReadableEnd {
+    return this.#limits.end
   }
 
   /**
@@ -260,7 +219,7 @@ class Fetch {
     const wasWoken = sessionPartitions?.wakes !== wakesBefore
     if (reads.some(isLoadingRemote)) this.#allowRemoteWait()
 
-    const hasUnreadPartitions = sessionPartitions?.isAnyResting === true || wasWoken
+    const hasUnreadPartitions = (sessionPartitions?.size ?? 0) > reads.length
     const hasNothingToWaitFor = !hasUnreadPartitions && reads.every(isUnknownPartition)
     if (this.#deadlineMs === 0 || hasNothingToWaitFor || reads.some(cannotWait)) return this.#respond(reads)
 
@@ -313,13 +272,14 @@ class Fetch {
 
     const { session } = this.#scope
     if (session !== undefined) session.partitions.parked = parked
+    keepDecoded(parking, this.#request, this.#scope)
     return parking.park(parked, image)
   }
 
   /** Reads the partitions. A read from files reserves its memory first, because many can be under way at once. */
-  #read(limits = this.#limits): PartitionRead[] | Promise<PartitionRead[]> {
-    const entries = this.#scope.session?.partitions.awake() ?? this.#scope.partitions
-    const reads = readPartitions(this.#broker, entries, limits)
+  #read(): PartitionRead[] | Promise<PartitionRead[]> {
+    const { entries, softLimit } = this.#plan()
+    const reads = readPartitions(this.#broker, entries, this.#limits, softLimit)
     if (!(reads instanceof Promise)) return reads
 
     let bytes = 0
@@ -330,10 +290,18 @@ class Fetch {
     return reads.finally(() => responseMemory.release(reserved))
   }
 
+  #plan(): ReadPlan<FetchPartition> {
+    const { session, partitions } = this.#scope
+    const { replicaId } = this.#limits
+    const entries = session?.partitions.awake() ?? partitions
+    if (session?.bulkLimit === undefined || replicaId === undefined) return { entries, softLimit: undefined }
+    const backlogs = followerBacklogs(this.#broker, replicaId)
+    return session.bulkLimit.plan(entries, backlogs, this.#broker.world.clock.monotonicMs())
+  }
+
   /** Responds with the available records after the wait. */
   finish(): Reply | Promise<Reply> {
-    // The follower's position was recorded by the first read.
-    const reads = this.#read({ ...this.#limits, follower: undefined })
+    const reads = this.#read()
     return reads instanceof Promise ? reads.then((value) => this.#respond(value)) : this.#respond(reads)
   }
 
@@ -383,17 +351,16 @@ class Fetch {
     // Within a session, the response has only the partitions that changed.
     const included: PartitionRead[] = []
     for (const read of reads) {
-      const { entry, partition } = read
-      const hasChanged = recordOutcome(entry, read)
-      if (hasChanged) included.push(read)
-
-      // New offsets are sent once. An error or a redirection is repeated until the reader acts on it.
-      const isSettled = read.errorCode === ErrorCode.NONE && read.sizeInBytes === 0 && !cannotWait(read)
-      if (isSettled && partition !== undefined && hasSeenAll(partition, entry, this.#limits)) {
-        session.partitions.rest(entry, partition)
-      }
-      if (read.sizeInBytes > 0) session.partitions.rotate(entry)
+      const { entry } = read
+      if (recordOutcome(entry, read)) included.push(read)
+      const wasPassedOver = read.hasMore && read.sizeInBytes === 0
+      if (entry instanceof Cursor && !wasPassedOver) entry.onServed()
     }
+    for (const cursor of session.partitions.takeNewOffsets()) {
+      const offsets = cursor.restsAt && offsetsOnly(cursor, cursor.restsAt)
+      if (offsets !== undefined && recordOutcome(cursor, offsets)) included.push(offsets)
+    }
+    session.bulkLimit?.onResponse(this.#broker.world.clock.monotonicMs())
     return this.#buildResponse(session.id, included)
   }
 
@@ -426,8 +393,8 @@ class Fetch {
     if (this.#scope.wantsSession) {
       for (const read of reads) recordOutcome(read.entry, read)
       const entries = reads.map((read) => read.entry)
-      const { usesTopicIds, follower, refuses } = this.#limits
-      const isAuthorizedFollower = follower !== undefined && refuses === undefined
+      const { usesTopicIds, replicaId, refuses } = this.#limits
+      const isAuthorizedFollower = replicaId !== undefined && refuses === undefined
       sessionId = this.#broker.fetchSessions.create(
         entries,
         usesTopicIds,
@@ -455,6 +422,18 @@ class Fetch {
       if (read.currentLeader !== undefined) leaderIds.push(read.currentLeader.leaderId)
     }
     return { ...response, nodeEndpoints: leaderEndpoints(this.#broker, leaderIds, this.#context) }
+  }
+}
+
+function followerBacklogs({ replicas }: BrokerContext, replicaId: number): Backlogs<FetchPartition> {
+  return {
+    bytes({ topic, partition, fetchOffset }) {
+      const log = replicas.get(topic, partition)?.log
+      return log === undefined || fetchOffset >= log.ackOffset
+        ? 0
+        : log.tail.bytesFrom(fetchOffset, SMALL_BACKLOG_BYTES)
+    },
+    isLagging: ({ topic, partition }) => replicas.get(topic, partition)?.isLagging(replicaId) === true
   }
 }
 

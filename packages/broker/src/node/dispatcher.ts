@@ -150,7 +150,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   #serve(incoming: Incoming<B>, request: unknown, pause?: Pause): FrameResult | Promise<FrameResult> {
     const { handler, header, frame, connection } = incoming
     const parking = handler.mayPark ? this.#parkingFor(connection) : undefined
-    parking?.keep(frame)
+    parking?.keep(header, frame)
     const context = this.#context(incoming, parking, false)
     if (this.#isolation?.refuses(context, request)) return this.#encode(handler, context, CLOSE_CONNECTION)
 
@@ -167,23 +167,28 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   #parkingFor(connection: ServerConnection): Parking {
     const known = this.#parkings.get(connection)
     if (known !== undefined) return known
-    const parking: Parking = new Parking((frame) => {
-      // One request usually changes several partitions, and the first change ends the wait. Resuming after the work
-      // that is already queued puts all changes into one response, which saves the reader a second round trip.
-      const response = new Promise<void>((resolve) => this.#world.timers.defer(resolve)).then(() =>
-        connection.isClosed ? 'close' : this.#resume(frame, connection, parking)
-      )
+    const respond = (): void => {
+      let response: FrameResult | Promise<FrameResult>
+      try {
+        response = connection.isClosed ? 'close' : this.#resume(connection, parking)
+      } catch (error) {
+        response = Promise.reject(error)
+      }
       if (parking.onResponse === undefined) connection.respond(response)
       else parking.onResponse(response)
-    })
+    }
+    // One request usually changes several partitions, and the first change ends the wait. Resuming after the work that
+    // is already queued puts all changes into one response, which saves the reader a second round trip.
+    const parking: Parking = new Parking(() => this.#world.timers.defer(respond))
     this.#parkings.set(connection, parking)
     return parking
   }
 
-  #resume(frame: Buffer, connection: ServerConnection, parking: Parking): FrameResult | Promise<FrameResult> {
-    const header = decodeRequestHeader(frame)
+  #resume(connection: ServerConnection, parking: Parking): FrameResult | Promise<FrameResult> {
+    const { frame } = parking
+    const header = parking.header as DecodedRequestHeader
     const handler = this.#handlers.get(header.apiKey) as Handler<B>
-    const request = handler.request.decodeAt(frame, header.bodyOffset, header.apiVersion).value
+    const request = parking.request ?? handler.request.decodeAt(frame, header.bodyOffset, header.apiVersion).value
     const context = this.#context({ header, frame, connection, release: () => {} }, parking, true)
     const result = this.#handle(handler, request, context)
     if (this.#metrics === undefined) return result

@@ -20,8 +20,8 @@ import {
   type PartitionLog,
   type RecordsLoan
 } from '@odradek/storage'
+import { RestingReaders, type RestingSource } from '../fetch/cursor.ts'
 import type { DelayedFetch, ReadableEnd } from '../fetch/delayed-fetch.ts'
-import type { FetchPartition, RestingSource, SessionPartitions } from '../fetch/session-partitions.ts'
 import { AppendedBytes } from './appended-bytes.ts'
 import { type FetchedRecords, upToEpoch } from './fetched-records.ts'
 import { type CommitRules, type FollowerFetch, LeaderState, type ReplicaProgress } from './leader-state.ts'
@@ -97,8 +97,8 @@ export class Partition implements RestingSource {
   readonly log: PartitionLog
   /** The parked fetches that wait for this partition. */
   readonly fetchWaiters = new Set<DelayedFetch>()
-  /** The fetch sessions that skip this partition until it changes: see fetch/session-partitions.ts. */
-  readonly restingReaders = new Map<FetchPartition, SessionPartitions>()
+  /** The fetch sessions that skip this partition. Wake them before `fetchWaiters`, which their fetches then join. */
+  readonly restingReaders = new RestingReaders()
   /** All bytes that consumers have fetched. */
   readBytes = 0
   /** The end of the records that were acknowledged without waiting for the followers, as with acks=1. */
@@ -245,7 +245,7 @@ export class Partition implements RestingSource {
     if (state.partitionEpoch < partitionEpoch) return
 
     this.#state = state
-    this.#wakeResting()
+    this.restingReaders.wakeAll()
 
     // A state of the same epoch only repeats the controller's response, and must not end a newer ISR change.
     if (state.partitionEpoch > partitionEpoch) this.#leader?.decide(state.isr, this.#host.nowMs())
@@ -288,7 +288,7 @@ export class Partition implements RestingSource {
 
   /** The log was truncated, by `#truncate` or because a full disk did not accept its end. */
   #onTruncated(): void {
-    this.#wakeResting()
+    this.restingReaders.wakeAll()
     if (this.#truncations > 0) return
 
     const leader = this.#leader
@@ -434,6 +434,12 @@ export class Partition implements RestingSource {
     // are corrupt here.
     if (damage.isCompacted && damage.ranges.length > 0 && !damage.wasAsked(replicaId)) return true
     return findQuota(this.#host, this, replicaId)?.isExceeded === true
+  }
+
+  /** True if the replica is outside the ISR, or has used up a tenth of the time for which it may lag. */
+  isLagging(replicaId: number): boolean {
+    const caughtUpMs = this.#leader?.replicaProgress(replicaId)?.caughtUpMs ?? Infinity
+    return !this.isr.includes(replicaId) || this.#host.nowMs() - caughtUpMs > this.#host.lagMaxMs() / 10
   }
 
   /** Counts bytes that were sent to the replica. */
@@ -591,7 +597,7 @@ export class Partition implements RestingSource {
 
   async #truncate(work: () => Promise<void>): Promise<void> {
     this.#truncations++
-    this.#wakeResting()
+    this.restingReaders.wakeAll()
     this.#leaderHighWatermark = 0
     this.#leaderStartOffset = 0
     this.#appended.clear()
@@ -614,7 +620,11 @@ export class Partition implements RestingSource {
     const { state } = this.log
     const segment = state.activeSegment
     const sizeBefore = segment.size
-    const result = this.log.append(records, { ...options, leaderEpoch: this.#state.leaderEpoch })
+    // A spread would cost several times as much.
+    const { origin, now, transactionVersion, verification, owner, loan, validated, rewrite } = options
+    const { leaderEpoch } = this.#state
+    const stamped = { origin, now, transactionVersion, verification, owner, loan, validated, rewrite, leaderEpoch }
+    const result = this.log.append(records, stamped satisfies Record<keyof AppendOptions, unknown>)
     if (result.errorCode !== ErrorCode.NONE || result.duplicate) return result
 
     // Measure the batch in the log. Its size differs from the request's if the topic uses a different codec.
@@ -684,17 +694,8 @@ export class Partition implements RestingSource {
 
   /** Ends the wait of all parked fetches, because something other than new records has changed. */
   wakeFetches(): void {
-    this.#wakeResting()
+    this.restingReaders.wakeAll()
     for (const fetch of [...this.fetchWaiters]) fetch.finish()
-  }
-
-  /**
-   * Makes fetch sessions read this partition again. Their fetches join `fetchWaiters`, so call this before waking the
-   * waiters.
-   */
-  #wakeResting(): void {
-    if (this.restingReaders.size === 0) return
-    for (const [entry, session] of this.restingReaders) session.wake(entry)
   }
 
   /** Ends all waits with an error: the partition is deleted, or its disk failed. */
@@ -725,7 +726,7 @@ export class Partition implements RestingSource {
   // ---- changes of the end offsets
 
   #onWritten(offset: number): void {
-    this.#wakeResting()
+    this.restingReaders.wakeFollowers()
     this.#writeWaiters.reach(offset)
     if (this.#leader === undefined) {
       this.#followOffsets()
@@ -763,11 +764,14 @@ export class Partition implements RestingSource {
 
     const { highWatermark: before, lastStableOffset: stableBefore, state } = this.log
     this.log.updateHighWatermark(offset)
-    this.#wakeResting()
+    if (this.#host.isReadAtFollowers) this.restingReaders.wakeFollowers()
+    this.restingReaders.onHighWatermark()
 
     const readableBytes = this.#appended.take(offset)
     this.#commitWaiters.reach(offset)
-    for (const listener of [...this.#listeners]) listener.onHighWatermark(offset)
+    if (this.#listeners.size > 0) {
+      for (const listener of [...this.#listeners]) listener.onHighWatermark(offset)
+    }
 
     if (this.fetchWaiters.size === 0) return
     // As in Apache Kafka, the reader of an earlier segment does not wait for its minimum.

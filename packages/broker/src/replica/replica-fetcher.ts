@@ -63,7 +63,10 @@ type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
 
 /** A replicated partition, and the reason why it is currently not fetched. */
 interface FollowedPartition {
+  readonly key: string
   readonly partition: Partition
+  /** The number of the last response that had records for it. */
+  servedIn: number
   /** The number of consecutive errors. */
   failures: number
   retryAtMs: number
@@ -104,6 +107,8 @@ export class ReplicaFetcher {
   readonly #options: ReplicaFetcherOptions
   readonly #session = new FetchSession()
   readonly #copied = new Map<string, FollowedPartition>()
+  /** The same partitions by topic id and index, so that no key is built for each entry of a response. */
+  readonly #byTopic = new Map<Uuid, Map<number, FollowedPartition>>()
   /** The partitions of the last request, including those that are only implied by its session. */
   readonly #wanted = new Map<string, SessionPartition>()
   /**
@@ -111,7 +116,7 @@ export class ReplicaFetcher {
    */
   #outdated = new Set<string>()
   /** The keys whose entry in `#wanted` was renewed since the last request. */
-  readonly #renewed = new Set<string>()
+  #renewed = new Set<string>()
   #reviewAtMs = 0
   #restoringCount = 0
   #isRunning = false
@@ -128,8 +133,9 @@ export class ReplicaFetcher {
     this.counts = { sinceMs: options.world.clock.monotonicMs(), responses: 0, bytes: 0 }
   }
 
-  get copied(): Iterable<Readonly<Pick<FollowedPartition, 'partition' | 'isRefused'>>> {
-    return this.#copied.values()
+  /** A partition that got records goes last, because a leader without a session reads in the order of the request. */
+  get copied(): Readonly<Pick<FollowedPartition, 'key' | 'partition' | 'isRefused'>>[] {
+    return [...this.#copied.values()].sort((a, b) => a.servedIn - b.servedIn)
   }
 
   get size(): number {
@@ -151,7 +157,10 @@ export class ReplicaFetcher {
       if (!known.isBusy) known.failures = 0
       known.retryAtMs = 0
     } else {
-      this.#copied.set(key, { partition, failures: 0, retryAtMs: 0, isBusy: false })
+      const copied = { key, partition, servedIn: 0, failures: 0, retryAtMs: 0, isBusy: false }
+      const ofTopic = this.#byTopic.get(partition.topicId) ?? new Map()
+      this.#copied.set(key, copied)
+      this.#byTopic.set(partition.topicId, ofTopic.set(partition.partition, copied))
     }
 
     this.#outdated.add(key)
@@ -168,13 +177,18 @@ export class ReplicaFetcher {
 
   remove(partition: Partition): void {
     const key = topicIdPartitionKey(partition)
-    if (this.#copied.get(key)?.partition === partition) this.#copied.delete(key)
     this.#outdated.add(key)
+    if (this.#copied.get(key)?.partition !== partition) return
+    this.#copied.delete(key)
+    const ofTopic = this.#byTopic.get(partition.topicId)
+    ofTopic?.delete(partition.partition)
+    if (ofTopic?.size === 0) this.#byTopic.delete(partition.topicId)
   }
 
   close(): void {
     this.#isClosed = true
     this.#copied.clear()
+    this.#byTopic.clear()
     this.#wake?.()
     this.#options.line.close()
   }
@@ -209,7 +223,10 @@ export class ReplicaFetcher {
     const partitionMaxBytes = this.#options.config.get('replica.fetch.max.bytes')
 
     // A new session lists every partition. An open session is checked periodically for changes that were not notified.
-    if (!this.#session.isOpen) this.#outdated = new Set([...this.#copied.keys(), ...this.#outdated])
+    if (!this.#session.isOpen) {
+      this.#outdated = new Set(this.copied.map(({ key }) => key))
+      this.#wanted.clear()
+    }
     if (nowMs >= this.#reviewAtMs) {
       this.#copied.forEach(({ partition }, key) => {
         if (!isCurrent(this.#wanted.get(key), partition, partitionMaxBytes)) this.#outdated.add(key)
@@ -217,27 +234,21 @@ export class ReplicaFetcher {
       this.#reviewAtMs = nowMs + REVIEW_MS
     }
 
-    for (const key of this.#outdated) {
-      this.#wanted.delete(key)
+    const outdated = this.#outdated
+    this.#outdated = new Set()
+    for (const key of outdated) {
       this.#renewed.add(key)
       const copied = this.#copied.get(key)
-      if (copied === undefined) {
-        this.#outdated.delete(key)
+      if (copied === undefined || !this.#mayFetch(copied, nowMs)) {
+        this.#wanted.delete(key)
+        if (copied !== undefined) this.#outdated.add(key)
         continue
       }
 
-      const { partition, retryAtMs, isBusy } = copied
+      const { partition } = copied
       const { log, topic, topicId, leaderEpoch } = partition
-      if (partition.isWaitingForQuota || partition.isWaitingForRepair) continue
-      // Records would be fetched in vain, and the leader might take this replica back into the ISR.
-      if (copied.isRefused && !log.directory.isWritable) {
-        if (nowMs >= (copied.logStartAtMs ?? 0)) void this.#followLogStart(copied)
-        continue
-      }
-      if (isBusy || retryAtMs > nowMs || log.ackOffset < log.logEndOffset) continue
-
       // A quota can run out at any time.
-      if (!partition.isThrottledAsFollower) this.#outdated.delete(key)
+      if (partition.isThrottledAsFollower) this.#outdated.add(key)
       this.#wanted.set(key, {
         topic,
         topicId,
@@ -251,10 +262,22 @@ export class ReplicaFetcher {
     }
   }
 
+  #mayFetch(copied: FollowedPartition, nowMs: number): boolean {
+    const { partition, retryAtMs, isBusy } = copied
+    const { log } = partition
+    if (partition.isWaitingForQuota || partition.isWaitingForRepair) return false
+    // Records would be fetched in vain, and the leader might take this replica back into the ISR.
+    if (copied.isRefused && !log.directory.isWritable) {
+      if (nowMs >= (copied.logStartAtMs ?? 0)) void this.#followLogStart(copied)
+      return false
+    }
+    return !isBusy && retryAtMs <= nowMs && log.ackOffset >= log.logEndOffset
+  }
+
   async #fetch(): Promise<void> {
     const { line, config, world, leaderId } = this.#options
     const request = this.#session.next(this.#wanted, this.#renewed)
-    this.#renewed.clear()
+    this.#renewed = new Set()
     const requestedMs = world.clock.now()
     this.#unansweredSinceMs ??= world.clock.monotonicMs()
 
@@ -265,7 +288,8 @@ export class ReplicaFetcher {
       releaseBuffer = release
     }
     try {
-      const options = { minVersion: FETCH_VERSION_MIN, timeoutMs: config.get('replica.socket.timeout.ms'), onBorrowed }
+      const timeoutMs = config.get('replica.socket.timeout.ms')
+      const options = { minVersion: FETCH_VERSION_MIN, timeoutMs, onBorrowed, isAlone: true }
       response = await line.request(FetchRequest, FetchResponse, this.#buildFetchRequest(request), options)
     } catch (error) {
       this.#session.onFailure()
@@ -329,14 +353,14 @@ export class ReplicaFetcher {
     }
   }
 
-  /** Passes each partition of the response to its log, and returns those partitions. */
+  /** Passes each partition of the response to its log, and returns the partitions that have changed. */
   #takeResponse({ responses }: FetchResponse, times: FetchTimes, loan: RecordsLoan): FollowedPartition[] {
     const taken: FollowedPartition[] = []
     for (const { topicId, partitions } of responses) {
+      const ofTopic = this.#byTopic.get(topicId)
       for (const fetched of partitions) {
-        const key = `${topicId}-${fetched.partitionIndex}`
-        const copied = this.#copied.get(key)
-        const asked = this.#wanted.get(key)
+        const copied = ofTopic?.get(fetched.partitionIndex)
+        const asked = copied && this.#wanted.get(copied.key)
         if (copied === undefined || asked === undefined || copied.isBusy) continue
 
         // During the request, a metadata change may have moved the partition or truncated its log.
@@ -349,11 +373,12 @@ export class ReplicaFetcher {
         }
 
         this.#takePartition(copied, fetched, times, loan)
+        // An entry with only a new high watermark does not change the next request.
+        const { key, partition, isBusy, failures } = copied
+        if (!isBusy && failures === 0 && isCurrent(asked, partition, asked.partitionMaxBytes)) continue
         this.#outdated.add(key)
         taken.push(copied)
-
-        // A leader without a session reads in the order of the request, so a partition that got records goes last.
-        if (fetched.records?.length && this.#copied.delete(key)) this.#copied.set(key, copied)
+        if (fetched.records?.length) copied.servedIn = this.counts.responses
       }
     }
     return taken
@@ -623,7 +648,8 @@ function isCurrent(wanted: SessionPartition | undefined, partition: Partition, p
     wanted?.logStartOffset === log.logStartOffset &&
     wanted.fetchOffset === log.logEndOffset &&
     wanted.partitionMaxBytes === partitionMaxBytes &&
-    !partition.isThrottledAsFollower
+    !partition.isThrottledAsFollower &&
+    !partition.isWaitingForRepair
   )
 }
 

@@ -1,20 +1,16 @@
-// Holds a connection's waiting request. Only the encoded request is kept, and it is dispatched again when the wait
-// ends.
+// Holds a connection's waiting request, whose handler is called again when the wait ends.
 //
-// Any object that lives for more than a few ms moves to V8's old generation. With promises, the decoded requests and
-// the responses of a thousand waiting consumers caused a full garbage collection every second, which delayed all
-// clients.
+// It holds as little as possible, because any object that lives for more than a few ms moves to V8's old generation.
+// With promises and responses, a thousand waiting consumers caused a full garbage collection every second.
 // In Apache Kafka: the purgatory of DelayedFetch.
 import { assert } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
+import type { DecodedRequestHeader } from '@odradek/protocol'
 import type { FrameResult } from '@odradek/transport'
 
 /** The response of a handler whose request waits in its {@link Parking}. */
 export const PARKED = Symbol('parked')
 
-/** A connection keeps a buffer of up to this size between requests. */
-const KEPT_BYTES_MAX = 4096
-const BUFFER_STEP_BYTES = 256
 const NO_BYTES = Buffer.alloc(0)
 
 interface Wait {
@@ -29,18 +25,21 @@ export class Parking {
   /** The metadata at the start of the wait; undefined before it. */
   imageBefore: MetadataImage | undefined
   /** Receives the response instead of the connection. */
-  onResponse: ((response: Promise<FrameResult>) => void) | undefined
+  onResponse: ((response: FrameResult | Promise<FrameResult>) => void) | undefined
   /** Ends the wait, so that the dispatcher calls the handler again. */
   readonly wake: () => void
-  #buffer: Buffer = NO_BYTES
-  #frameBytes = 0
+  header: DecodedRequestHeader | undefined
+  /** The encoded request, unless the handler has called `keepDecoded`. */
+  frame: Buffer = NO_BYTES
+  request: unknown
+  /** What the handler has derived from the request. */
+  state: unknown
   #wait: Wait | undefined
 
-  constructor(resume: (frame: Buffer) => void) {
+  constructor(resume: () => void) {
     this.wake = () => {
-      const frame = this.#buffer.subarray(0, this.#frameBytes)
       this.#wait = undefined
-      resume(frame)
+      resume()
     }
   }
 
@@ -49,21 +48,22 @@ export class Parking {
   }
 
   /** Keeps the frame of a request that may wait. Its handler must not release it. */
-  keep(frame: Buffer): void {
-    this.#frameBytes = frame.length
-    if (frame.length > KEPT_BYTES_MAX) {
-      this.#buffer = frame
-      return
-    }
-    if (frame.length > this.#buffer.length)
-      this.#buffer = Buffer.alloc(Math.ceil(frame.length / BUFFER_STEP_BYTES) * BUFFER_STEP_BYTES)
-    this.#buffer.set(frame)
+  keep(header: DecodedRequestHeader, frame: Buffer): void {
+    this.clear()
+    this.header = header
+    this.frame = frame
   }
 
-  /** Forgets the frame after its response. */
+  keepDecoded(request: unknown, state: unknown): void {
+    this.frame = NO_BYTES
+    this.request = request
+    this.state = state
+  }
+
+  /** Forgets the request after its response. */
   clear(): void {
     this.imageBefore = undefined
-    if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = NO_BYTES
+    this.keepDecoded(undefined, undefined)
   }
 
   /** `wait` calls {@link wake} when it ends, unless it is abandoned. */

@@ -8,8 +8,8 @@ import { anonymous } from '@odradek/security'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { MemoryBudget } from '@odradek/transport'
 import type { Need } from '../../src/access/authorizer.ts'
+import type { FetchPartition } from '../../src/fetch/cursor.ts'
 import { FetchSessionCache } from '../../src/fetch/fetch-session.ts'
-import type { FetchPartition } from '../../src/fetch/session-partitions.ts'
 import { fetchHandler } from '../../src/handlers/01-fetch.ts'
 import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
 import { throttleMs } from '../../src/quotas/throttle.ts'
@@ -17,7 +17,16 @@ import { Parking } from '../../src/request/parking.ts'
 import { damageBatch, repairWith } from '../support/damage.ts'
 import { appendTo, written } from '../support/partitions.ts'
 import { callHandler, contextFor } from '../support/virtual-handlers.ts'
-import { batchAt, brokerRecord, fail, idFor, TOPIC_ID, VirtualNode, watch } from '../support/virtual-node.ts'
+import {
+  batchAt,
+  brokerRecord,
+  fail,
+  idFor,
+  removeTopicRecord,
+  TOPIC_ID,
+  VirtualNode,
+  watch
+} from '../support/virtual-node.ts'
 
 const {
   NONE,
@@ -49,7 +58,7 @@ async function openFetching(overrides = {}) {
   const seen = { releases: 0 }
   /** Resolves after the wait, if there is one, and after the response was sent. */
   const fetch = async (fields: object = {}, wanted: object = {}, facts: object = {}) => {
-    const woken = Promise.withResolvers<Buffer>()
+    const woken = Promise.withResolvers<void>()
     const parking = new Parking(woken.resolve)
     const request = {
       minBytes: 1,
@@ -68,7 +77,12 @@ async function openFetching(overrides = {}) {
       ;(context.toFrameResult({}) as { onSent?(): void }).onSent?.()
       const found = response.responses.at(0)?.partitions[0]
       const offsets = iterateBatches(Buffer.concat([found?.records ?? []].flat())).map(({ baseOffset }) => baseOffset)
-      return { ...found, errorCode: found?.errorCode ?? response.errorCode, offsets }
+      return {
+        ...found,
+        errorCode: found?.errorCode ?? response.errorCode,
+        offsets,
+        all: response.responses.flatMap(({ partitions }) => partitions)
+      }
     }
   }
   const found = {
@@ -242,8 +256,8 @@ test('a partition that rests in a session returns to it with each change of its 
   }
 })
 
-test('the partition of a follower does not rest outside the ISR, or above the high watermark', async () => {
-  for (const placement of [{ isr: [1] }, { isr: [1, 2, 3] }]) {
+test('the partition of a follower does not rest outside the ISR, or while a replica outside it may hold back the high watermark', async () => {
+  for (const placement of [{ isr: [1] }, { isr: [1, 2, 3], replicas: [1, 2, 3, 4] }]) {
     const { broker, partition, fetch } = await openFetching()
     broker.place(placement)
     for (const sessionEpoch of [0, 1, 2]) await fetch({ ...FOLLOWER, sessionId: 7, sessionEpoch }, { fetchOffset: 3 })
@@ -433,7 +447,7 @@ test("the session of a follower's former process is refused for its resting part
   )
 })
 
-test('a partition that changes while another is read from its file does not come to rest', async () => {
+test('a session reports a partition that changes while another is read from its file', async () => {
   const rows: [(bench: Bench) => unknown, object][] = [
     [({ partition }) => partition.fail(KAFKA_STORAGE_ERROR), { errorCode: KAFKA_STORAGE_ERROR }],
     [({ log }) => log.advanceLogStartOffset(1), { logStartOffset: 1 }],
@@ -455,8 +469,62 @@ test('a partition that changes while another is read from its file does not come
     await next(0, [{ topicId: TOPIC_ID, partitions }])
     const reading = next(1)
     change(bench)
-    await reading
-    assertFields(await next(2), { partitionIndex: 0, ...expected })
+    const { all } = await reading
+    if ('logStartOffset' in expected) await bench.world.advance(3000)
+    all.push(...(await next(2)).all)
+    assertFields(
+      all.findLast(({ partitionIndex }) => partitionIndex === 0),
+      expected
+    )
+  }
+})
+
+test('a parked fetch meets a revoked ACL, a lost leadership or a deleted topic, with or without a session', async () => {
+  const revoke = ({ broker, world }: Bench) => {
+    Object.assign(broker, { authorizer: { allows: () => false } })
+    broker.publish(
+      metadataRecord('AccessControlEntryRecord', 0, {
+        id: idFor('acl'),
+        resourceType: 2,
+        resourceName: 'events',
+        patternType: 3,
+        principal: 'User:*',
+        host: '*',
+        operation: 3,
+        permissionType: 2
+      })
+    )
+    return world.advance(500)
+  }
+  const revokeAndCommit = (bench: Bench) => {
+    bench.partition.onFollowerFetch({ replicaId: 2, brokerEpoch: 200, fetchOffset: 3, logStartOffset: 0 })
+    return revoke(bench)
+  }
+  const remove = ({ broker, partition }: Bench) => {
+    broker.publish(removeTopicRecord())
+    broker.replicas.remove(partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+  }
+  const rows: [(bench: Bench) => unknown, number][] = [
+    [revoke, ErrorCode.TOPIC_AUTHORIZATION_FAILED],
+    [revokeAndCommit, ErrorCode.TOPIC_AUTHORIZATION_FAILED],
+    [({ broker }) => broker.place({ leader: 2, leaderEpoch: 4 }), ErrorCode.FENCED_LEADER_EPOCH],
+    [remove, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
+  ]
+  const atEnd = { fetchOffset: 2, currentLeaderEpoch: 3 }
+  // This one waits as bytes.
+  const wide = () => [
+    { topicId: TOPIC_ID, partitions: Array.from({ length: 300 }, (_, partition) => ({ partition, ...atEnd })) }
+  ]
+  for (const [change, errorCode] of rows) {
+    for (const fields of [{}, { topics: wide() }, { sessionId: 7, sessionEpoch: 2, topics: [] }]) {
+      const bench = await openFetching()
+      for (const sessionEpoch of [0, 1]) await bench.fetch({ sessionId: 7, sessionEpoch }, atEnd)
+      const response = bench.fetch({ ...WAITING, ...fields }, atEnd)
+      await bench.world.settle()
+      assert.equal(bench.broker.replicas.waitingFetches, 1)
+      await change(bench)
+      assertFields(await response, { errorCode, offsets: [] })
+    }
   }
 })
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ZERO_UUID } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
+import type { FetchPartition } from '../../src/fetch/cursor.ts'
 import {
   FetchSessionCache,
   type FetchSessionRequest,
@@ -9,7 +10,6 @@ import {
   INITIAL_EPOCH,
   recordOutcome
 } from '../../src/fetch/fetch-session.ts'
-import type { FetchPartition } from '../../src/fetch/session-partitions.ts'
 
 const MINUTE = 60_000
 
@@ -211,7 +211,7 @@ describe('fetch sessions', () => {
     const sessionId = cache.create(partitions(3), false, 0)
     const { session } = cache.begin(request({ sessionId, sessionEpoch: 1 }), 0)
     assert.ok(session)
-    session.partitions.rotate(session.partitions.awake()[0])
+    session.partitions.awake()[0].onServed()
     assert.deepEqual(
       session.partitions.awake().map((entry) => entry.partition),
       [1, 2, 0]

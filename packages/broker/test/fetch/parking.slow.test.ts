@@ -1,5 +1,4 @@
-// Fetches that wait as bytes and are dispatched again: with and without an interceptor, which gets their responses as
-// promises.
+// Fetches that wait: with and without an interceptor, which gets their responses as promises.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'

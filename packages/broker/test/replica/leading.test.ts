@@ -5,8 +5,9 @@ import { test } from 'node:test'
 import { encodeEndMarker } from '@odradek/coordinator'
 import { DIRECTORY_LOST, MetadataImage } from '@odradek/metadata'
 import { ErrorCode, encodeBatch } from '@odradek/protocol'
+import type { FetchPartition } from '../../src/fetch/cursor.ts'
 import type { ReadableEnd } from '../../src/fetch/delayed-fetch.ts'
-import { type FetchPartition, SessionPartitions } from '../../src/fetch/session-partitions.ts'
+import { Subscription } from '../../src/fetch/subscription.ts'
 import { REMOVAL_HOLD_MS } from '../../src/replica/missed-removals.ts'
 import { OffsetWaiters } from '../../src/replica/offset-waiters.ts'
 import { ReplicaEvents } from '../../src/replica/replica-events.ts'
@@ -404,18 +405,19 @@ test('a flood of events is summarized, except losses of committed records, and i
 
 test('a follower that has rested for long stays in sync when records arrive', async () => {
   const { host, partition, fetch, append, proposals } = await openLeader()
-  const session = new SessionPartitions()
+  const session = new Subscription()
   const entry = { topicId: TOPIC_ID, partition: 0, sentLogStartOffset: 0 } as FetchPartition
   fetch(2)
   host.clockMs = 100_000
   session.put(entry)
   session.review({ metadata: MetadataImage.EMPTY, end: 'logEnd', replicaId: 2, nowMs: host.clockMs })
-  session.rest(entry, partition)
+  const [cursor] = session.awake()
+  cursor.rest(partition, true)
+  assert.deepEqual(session.awake(), [])
   await append()
   partition.reviewIsr()
   assert.deepEqual(proposals(), [])
-  assert.deepEqual(session.awake(), [entry])
-  assert.equal(session.isAnyResting, false)
+  assert.deepEqual(session.awake(), [cursor])
 })
 
 test('the removal of a replica leaves the other partitions of its topic, and a later replica of its name', async () => {

@@ -144,6 +144,7 @@ test('a connection no longer counts as waiting after its response', async () => 
     await send()
     dispatcher.onClosing(connection)
     assert.equal(dispatcher.isParked(connection), false)
+    await createWorld().settle()
   }
   assert.deepEqual(parked.events, ['responded', 'responded'])
 })

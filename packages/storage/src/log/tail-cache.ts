@@ -267,6 +267,18 @@ export class LogTail {
     return { buffers, sizeInBytes, nextOffset, release: () => this.#cache.giveBack(slabs.splice(0)) }
   }
 
+  /** Roughly the bytes from `offset` to the log end. Infinity if they exceed `limit`, or are not all cached. */
+  bytesFrom(offset: number, limit: number): number {
+    let bytes = 0
+    for (let i = this.#entries.length - 1; i >= this.#head; i--) {
+      const { start, end, firstOffset } = this.#entries[i]
+      bytes += end - start
+      if (bytes > limit) break
+      if (firstOffset <= offset) return bytes
+    }
+    return Number.POSITIVE_INFINITY
+  }
+
   /** The first entry that ends after `offset`, which may lie in a gap that a follower has copied. */
   #find(offset: number): number {
     let low = this.#head
