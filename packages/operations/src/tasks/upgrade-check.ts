@@ -68,14 +68,17 @@ export async function findUpgradeObstacle(
 }
 
 async function readFacts(clients: TaskClients): Promise<UpgradeFacts> {
-  // A broker that has just died stays in the ISR until its session expires, so contact each one.
-  const unreachable = await unreachableBrokers(clients, (await clients.admin.describeCluster()).nodes)
+  // A node that has just died still counts as following the quorum. Its brokers are either fenced or unreachable.
+  const { nodes: unfenced } = await clients.admin.describeCluster()
+  const unreachable = await unreachableBrokers(clients, unfenced)
+  const areServing = (brokers: readonly number[]): boolean =>
+    unfenced.some(({ id }) => brokers.includes(id)) && !brokers.some((id) => unreachable.includes(id))
   const { nodes, isStatic } = await readMembership(clients)
   return {
     nodes: nodes.map(({ id, vote, brokers, isRunning }) => ({
       id,
       isVoter: vote !== undefined,
-      isHealthy: isRunning && vote?.isPresent !== false && !brokers.some((broker) => unreachable.includes(broker))
+      isHealthy: isRunning && vote?.isPresent !== false && (brokers.length === 0 || areServing(brokers))
     })),
     partitions: await readStates(clients.admin),
     isQuorumStatic: isStatic
