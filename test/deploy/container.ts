@@ -21,8 +21,9 @@ export interface ContainerSpec {
 
 /** Writes the files of the image to a new folder. The test files of one run share a build, and each gets a copy. */
 export function unpackImage(folder: string): void {
-  const cwd = process.env.TEST_RUN_DIR ?? dirname(folder)
-  const build = [process.execPath, join(repository, 'scripts/build/image.mjs'), '--built', sharedBuild()]
+  const built = sharedBuild()
+  const cwd = dirname(built)
+  const build = [process.execPath, join(repository, 'scripts/build/image.mjs'), '--built', built]
   const once = '[ -d image ] || { rm -rf image.tmp && "$@" --folder image.tmp && mv image.tmp image; }'
   execFileSync('flock', ['image.lock', 'sh', '-c', once, 'sh', ...build], { cwd, stdio: 'pipe' })
   execFileSync('cp', ['-a', 'image', folder], { cwd })
