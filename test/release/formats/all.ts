@@ -1,9 +1,13 @@
 import { backups } from './backups.ts'
 import { chartValues } from './chart-values.ts'
 import { cursors } from './cursors.ts'
+import { declarations } from './declarations.ts'
+import { failovers } from './failovers.ts'
 import { fileSource } from './file-source.ts'
+import { fills } from './fills.ts'
 import { generations } from './generations.ts'
 import { http } from './http.ts'
+import { lineages } from './lineages.ts'
 import { logDirectories } from './log-directories.ts'
 import { names } from './names.ts'
 import { postgresSource } from './postgres-source.ts'
@@ -25,6 +29,10 @@ export const featureFormats = [
   retries,
   cursors,
   topologies,
-  generations
+  generations,
+  failovers,
+  declarations,
+  lineages,
+  fills
 ]
 export const allFormats = [...coreFormats, ...featureFormats]
