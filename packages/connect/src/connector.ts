@@ -85,6 +85,8 @@ export interface SourceContext {
    * has a new id. Absent when the source runs without a worker.
    */
   topicIds?(topics: readonly string[]): Promise<ReadonlyMap<string, string>>
+  /** Like `topicIds`, but returns the number of partitions of each topic. */
+  partitionCounts?(topics: readonly string[]): Promise<ReadonlyMap<string, number>>
   /** The listener is called after each offset is stored, so that the source can discard older data. */
   onCommitted(listener: (partition: ConnectObject, offset: ConnectObject) => void): void
   /**

@@ -109,7 +109,7 @@ postgresTest('the guide copies a table, follows its changes and cleans up', asyn
 postgresTest(
   'odradek resnapshot replaces the rows of a sink that applies truncates but no deletes',
   async (database) => {
-    await using broker = await startKafka()
+    await using broker = await startKafka({ config: { 'num.partitions': 3 } })
     using shell = new Shell()
     const guide = await readGuide(database, broker)
     saveFiles(guide.replaceAll('delete.enabled=true', ''), shell.folder)
@@ -130,6 +130,38 @@ postgresTest(
     await database.sql("SELECT pg_drop_replication_slot('debezium')")
   }
 )
+
+for (const [partitions, expected] of [
+  [1, 'r r r r t'],
+  [3, 'r r r r']
+] as const) {
+  postgresTest(`odradek resnapshot truncates only a topic with one partition: ${partitions}`, async (database) => {
+    await using broker = await startKafka({ config: { 'num.partitions': partitions } })
+    using shell = new Shell()
+    const guide = await readGuide(database, broker)
+    saveFiles(guide, shell.folder)
+    await database.sql(
+      'CREATE SCHEMA copy; CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
+    )
+    const worker = shell.start('connect-standalone worker.properties all-source.properties all-postgres.properties')
+    await database.shows('TABLE copy.orders ORDER BY 1', ['1', '2'])
+
+    await database.sql('INSERT INTO copy.orders VALUES (9)')
+    const command = shell.start(/^odradek resnapshot .*/m.exec(guide)?.[0] ?? assert.fail())
+    assert.deepEqual(await once(command, 'exit'), [0, null], shell.output)
+    await database.shows('TABLE copy.orders ORDER BY 1', ['1', '2'])
+    worker.kill('SIGINT')
+    await once(worker, 'exit')
+    await database.shows('SELECT active FROM pg_replication_slots', ['f'])
+    await database.sql("SELECT pg_drop_replication_slot('debezium')")
+
+    const consumer = shell.start(
+      `odradek consume shop.public.orders --from-beginning -e -f '%v\\n' -b ${broker.bootstrapServers}`
+    )
+    const operations = (await text(consumer.stdout ?? assert.fail())).match(/(?<="op":")\w/g)
+    assert.equal(operations?.sort().join(' '), expected)
+  })
+}
 
 postgresTest('a worker without the package pg runs, and the task explains how to install it', async (database) => {
   await using broker = await startKafka()

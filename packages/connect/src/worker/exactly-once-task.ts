@@ -20,7 +20,7 @@ import { committedObjects, type Outgoing, recordOffsets, type SourceOffset, Sour
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
 import { SourceTopicCreator } from './topic-creation.ts'
-import { fetchTopicIds } from './topic-ids.ts'
+import { createTopicLookups } from './topic-lookups.ts'
 import { sleep } from './waiting.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.ExactlyOnceWorkerSourceTask'
@@ -157,7 +157,7 @@ export class ExactlyOnceTask implements RunningTask {
         await offsets.refresh()
         return offsets.get(this.#id.connector, partition)
       },
-      topicIds: (topics) => fetchTopicIds(this.#host, context, topics),
+      ...createTopicLookups(this.#host, { settings: this.#settings, signal }),
       onCommitted: (listener) => this.#listeners.push(this.#calls.guard('onCommitted listener', listener)),
       onRefused: (listener) => {
         this.#refusals.listener = this.#calls.guard('onRefused listener', listener)

@@ -20,7 +20,7 @@ import { committedObjects, type Outgoing, recordOffsets, type SourceOffset, Sour
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
 import { SourceTopicCreator } from './topic-creation.ts'
-import { fetchTopicIds } from './topic-ids.ts'
+import { createTopicLookups } from './topic-lookups.ts'
 import { endsWithin } from './waiting.ts'
 
 /** The limit on unacknowledged records. `buffer.memory` alone would not account for the overhead of each record. */
@@ -159,7 +159,7 @@ export class SourceTask implements RunningTask {
         await offsets.refresh()
         return offsets.get(this.#id.connector, partition)
       },
-      topicIds: (topics) => fetchTopicIds(this.#host, context, topics),
+      ...createTopicLookups(this.#host, { settings: this.#settings, signal }),
       onCommitted: (listener) => this.#commitListeners.push(this.#calls.guard('onCommitted listener', listener)),
       onRefused: (listener) => {
         this.#refusals.listener = this.#calls.guard('onRefused listener', listener)

@@ -41,6 +41,8 @@ export interface TableFacts extends TableName, TableKeys {
   /** Whether PostgreSQL rejects updates and deletes, because it must publish them and has no replica identity. */
   readonly rejectsUpdates: boolean
   readonly topicId?: string | undefined
+  /** Looked up only for a requested snapshot. */
+  readonly topicPartitionCount?: number | undefined
   /** Whether a requested snapshot would publish no row before the one that completes it. */
   readonly lacksLoadingRow?: boolean
 }

@@ -50,29 +50,34 @@ export async function readCatalog(session: Session, position: Position, lsn?: bi
     captured.map(({ id }) => id),
     newestIds
   )
-  const tooSmall = await findTooSmall(session, position, { captured, tables: facts })
+  const requested = facts.filter((table) => hasNewRequest(settings, position, table))
+  const tooSmall = await findTooSmall(session, { captured, tables: requested })
   const scope = await captureScope(session)
   const readLsn = lsn ?? (await readWatermark(session))
   const topicIds = await context.topicIds?.(facts.map((table) => findTopic(settings, table)))
+  const requestedTopics = requested.map((table) => findTopic(settings, table))
+  const partitionCounts = requested.length > 0 ? await context.partitionCounts?.(requestedTopics) : undefined
   const tables = facts.filter(settings.isCaptured).map((table) => ({
     ...table,
     topicId: topicIds?.get(findTopic(settings, table)),
+    topicPartitionCount: partitionCounts?.get(findTopic(settings, table)),
     lacksLoadingRow: tooSmall.has(table.id)
   }))
   return { lsn: readLsn, captured, tables, scope }
 }
 
-/** The ids of the tables with a new snapshot request and too few rows for a loading record. */
+function hasNewRequest(settings: SourceSettings, position: Position, table: TableFacts): boolean {
+  const token = settings.resnapshotTokens.get(qualifiedName(table))
+  return token !== undefined && token !== findState(position, table)?.token
+}
+
+/** The ids of the tables with too few rows for a loading record. */
 async function findTooSmall(
-  { database, settings }: Session,
-  position: Position,
+  { database }: Session,
   { captured, tables }: Pick<CatalogPoll, 'captured' | 'tables'>
 ): Promise<Set<number>> {
   const ids = new Set<number>()
   for (const table of tables) {
-    const token = settings.resnapshotTokens.get(qualifiedName(table))
-    if (token === undefined || token === findState(position, table)?.token) continue
-
     // An incremental snapshot publishes a single row twice. A blocking one does not.
     const rowsMin = table.key.length > 0 ? 1 : 2
     const filter = captured.find(({ id }) => id === table.id)?.rowFilter ?? 'true'
@@ -296,13 +301,12 @@ function schedule(
 }
 
 /**
- * A truncate is in one partition, so a consumer may read it after the rows that follow it. A requested snapshot has one
+ * A consumer of several partitions may read a truncate after the rows that follow it. There, a requested snapshot has one
  * only if headers cannot open it: sinks swap and recover on a keyed loading record that follows an earlier generation.
  */
-function needsOpeningTruncate({ generation, shape, token }: TableState, { lacksLoadingRow }: TableFacts): boolean {
-  return Boolean(
-    generation === undefined || shape.key.length === 0 || lacksLoadingRow || token?.endsWith(TRUNCATE_SUFFIX)
-  )
+function needsOpeningTruncate({ generation, shape, token }: TableState, table: TableFacts): boolean {
+  if (table.topicPartitionCount === 1 || token?.endsWith(TRUNCATE_SUFFIX)) return true
+  return generation === undefined || shape.key.length === 0 || table.lacksLoadingRow === true
 }
 
 /** What the user must do before the table can get a new snapshot. */
