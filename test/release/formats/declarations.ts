@@ -13,8 +13,6 @@ const NODE = {
   }
 }
 const ORDERS = { type: 'TOPIC', name: 'orders' } as const
-/** Identifies the password that was set by hand. */
-const MANUAL_ITERATIONS = 5000
 
 export const declarations = archived({
   name: 'declarations',
@@ -25,24 +23,23 @@ export const declarations = archived({
     await apply(node, { flushMs: 1000, rule: 'Read topic orders' })
     await node.admin.incrementalAlterConfigs([{ ...ORDERS, ops: [{ name: 'segment.jitter.ms', value: '2' }] }])
     await node.admin.alterUserScramCredentials([
-      { user: 'ann', mechanism: 'SCRAM-SHA-512', upsert: { password: 'replaced', iterations: MANUAL_ITERATIONS } }
+      { user: 'ann', mechanism: 'SCRAM-SHA-512', upsert: { password: 'replaced' } }
     ])
   },
 
   async verify() {
     await using node = await startNode(NODE)
-    await apply(node, { flushMs: 2000, rule: 'Write topic orders' })
+    const output = await apply(node, { flushMs: 2000, rule: 'Write topic orders' })
+    assert.doesNotMatch(output, /password/)
 
     const [{ entries }] = (await node.admin.describeConfigs([ORDERS])).values()
     assert.deepEqual([entries.get('flush.ms')?.value, entries.get('segment.jitter.ms')?.value], ['2000', '2'])
     const operations = (await node.admin.describeAcls()).map(({ operation }) => operation)
     assert.deepEqual(operations, ['WRITE'])
-    const [credentials] = (await node.admin.describeUserScramCredentials(['ann'])).values()
-    assert.equal(credentials.find(({ mechanism }) => mechanism === 'SCRAM-SHA-512')?.iterations, MANUAL_ITERATIONS)
   }
 })
 
-async function apply(node: TestNode, { flushMs, rule }: { flushMs: number; rule: string }): Promise<void> {
+async function apply(node: TestNode, { flushMs, rule }: { flushMs: number; rule: string }): Promise<string> {
   const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'users' }, stringData: { ann: 'declared' } }
   const password = { valueFrom: { secretKeyRef: { name: 'users', key: 'ann' } } }
   const documents = [
@@ -51,5 +48,5 @@ async function apply(node: TestNode, { flushMs, rule }: { flushMs: number; rule:
     user('ann', { authentication: { type: 'scram-sha-512', password }, ...allowing(rule) })
   ]
   writeFileSync('resources.yaml', documents.join('\n'))
-  await node.odradek('apply resources.yaml --last-applied chart')
+  return await node.odradek('apply resources.yaml --last-applied chart')
 }

@@ -20,11 +20,12 @@ export async function startNode(options: StartKafkaOptions) {
     kafka,
     admin: kafka.admin(),
     producer: kafka.producer(),
-    /** Runs a command that must succeed. Spaces separate its arguments. */
-    async odradek(command: string): Promise<void> {
+    /** Runs a command that must succeed, and returns its output. Spaces separate its arguments. */
+    async odradek(command: string): Promise<string> {
       const args = [...command.split(' '), '-b', broker.bootstrapServers]
       const { code, text } = await runCommand(args, { cwd: process.cwd() })
       assert.equal(code, 0, `odradek ${command}\n${text}`)
+      return text
     },
     /** Returns the committed records of a partition. */
     async read(topic: string, partition = 0) {
