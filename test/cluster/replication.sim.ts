@@ -107,7 +107,11 @@ async function replicate(
       ...(isSynced ? { 'odradek.durability': 'sync' } : {})
     }
   })
-  if (menu.hasZeroCopy) useZeroCopy(cluster)
+  if (menu.hasZeroCopy) {
+    useZeroCopy(cluster)
+    // A node with such a load also writes on its event loop.
+    for (const { node } of cluster.servers) node.storage.conditions.immediateWriteChance = 0.9
+  }
   const drift = sim.prng.fork('drift')
   for (const { node } of cluster.servers) node.clockRate = 1 + (2 * drift.float() - 1) * menu.drift
   const watch = (work: Promise<void>): void => void work.catch((error: unknown) => sim.fail(error))
