@@ -1,5 +1,6 @@
 export * from './backoff.ts'
 export * from './disk-error.ts'
+export { atEndOfTurn } from './end-of-turn.ts'
 export * from './folder-names.ts'
 export type * from './kerberos.ts'
 export { type DiskObstacle, isFileInUse, patientDisk } from './patient-disk.ts'

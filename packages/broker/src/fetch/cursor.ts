@@ -1,6 +1,6 @@
 // A fetch session's position in one partition. A cursor is awake, so that the next fetch reads its partition, or it
 // rests at the end of the readable records until the replica or the client changes something.
-import type { FetchSource } from './delayed-fetch.ts'
+import type { FetchSource, ReadableEnd } from './delayed-fetch.ts'
 
 /** One partition of a fetch: the client's request and the last response. */
 export interface FetchPartition {
@@ -22,6 +22,7 @@ export interface FetchPartition {
 export interface RestingSource extends FetchSource {
   readonly restingReaders: RestingReaders
   readonly log: { readonly highWatermark: number; readonly lastStableOffset: number; readonly logStartOffset: number }
+  endFor(end: ReadableEnd): number
   /** Called when the cursor of a follower wakes, with the time of the last fetch that has skipped it. */
   onRested(replicaId: number, fetchedMs: number): void
 }

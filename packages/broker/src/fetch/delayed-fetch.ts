@@ -62,6 +62,10 @@ export class DelayedFetch implements Deadline {
     return this.#onDone === undefined
   }
 
+  get takesAnyRecord(): boolean {
+    return this.#missingBytes <= 1
+  }
+
   watch(source: FetchSource): void {
     this.#sources.push(source)
     source.fetchWaiters.add(this)
@@ -90,7 +94,6 @@ export class DelayedFetch implements Deadline {
   abandon(): void {
     this.#onDone = undefined
     this.#all.deadlines.remove(this)
-    for (const source of this.#sources) source.fetchWaiters.delete(this)
-    this.#sources.length = 0
+    while (this.#sources.length > 0) this.#sources.pop()?.fetchWaiters.delete(this)
   }
 }

@@ -108,6 +108,14 @@ export function readPartitions(
   })
 }
 
+/** Checks the positions of a few cursors without reading records. Returns true if all of them begin to rest. */
+export function restAtEnd(broker: ReadSources, cursors: readonly Cursor[], limits: ReadLimits): boolean {
+  const options = { limits, remaining: 0, minOneBatch: false }
+  return (
+    cursors.length <= CHECKS_AT_ONCE && cursors.every((cursor) => readPartition(broker, cursor, options) === undefined)
+  )
+}
+
 interface Progress {
   readonly entries: readonly FetchPartition[]
   readonly limits: ReadLimits

@@ -93,7 +93,10 @@ export class Subscription {
     this.#enqueue(cursor)
     this.wakes++
     if (this.#lastFetch?.replicaId !== undefined) source.onRested(this.#lastFetch.replicaId, this.#lastFetch.nowMs)
-    if (this.parked?.isDone === false) this.parked.watch(source)
+    const { parked } = this
+    if (parked === undefined || parked.isDone) return
+    if (parked.takesAnyRecord && cursor.fetchOffset < source.endFor(parked.end)) parked.finish()
+    else parked.watch(source)
   }
 
   onNewOffsets(cursor: Cursor): void {

@@ -23,7 +23,8 @@ import {
   offsetsOnly,
   type PartitionRead,
   type ReadLimits,
-  readPartitions
+  readPartitions,
+  restAtEnd
 } from '../fetch/read-partitions.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -188,6 +189,7 @@ class Fetch {
    * because producers wait for it.
    */
   start(): Outcome | Promise<Outcome> {
+    if (this.#deadlineMs > 0 && this.#minBytes > 0 && this.#restAll()) return this.#park([], this.#minBytes)
     if (!this.#broker.responseMemory.isInDemand || this.#limits.follower !== undefined) return this.#readAndDecide()
     const responseMemory = this.#broker.responseMemory.seenBy(this.#context.identity.owner)
     if (!responseMemory.isNearlyFull) return this.#readAndDecide()
@@ -202,6 +204,14 @@ class Fetch {
       this.#context.whenAbandoned(() => responseMemory.leave(holder))
       responseMemory.requestRoom(holder)
     })
+  }
+
+  /** Most requests of a session only acknowledge the last response. Returns true if all its cursors then rest. */
+  #restAll(): boolean {
+    const subscription = this.#scope.session?.partitions
+    if (subscription === undefined) return false
+    const { wakes } = subscription
+    return restAtEnd(this.#broker, subscription.awake(), this.#limits) && subscription.wakes === wakes
   }
 
   #readAndDecide(): Outcome | Promise<Outcome> {

@@ -17,7 +17,7 @@ import {
   encodeResponseFrame
 } from '@odradek/protocol'
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection } from '@odradek/transport'
-import { type FileRegion, type Pause, sleep, type World } from '@odradek/world'
+import { atEndOfTurn, type FileRegion, type Pause, sleep, type World } from '@odradek/world'
 import { handleAdmitted } from '../access/access.ts'
 import type { SaslSession } from '../authentication/sasl-session.ts'
 import { clientSoftware } from '../handlers/18-api-versions.ts'
@@ -179,7 +179,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     }
     // One request usually changes several partitions, and the first change ends the wait. Resuming after the work that
     // is already queued puts all changes into one response, which saves the reader a second round trip.
-    const parking: Parking = new Parking(() => this.#world.timers.defer(respond))
+    const parking: Parking = new Parking(() => atEndOfTurn(this.#world.timers, respond))
     this.#parkings.set(connection, parking)
     return parking
   }

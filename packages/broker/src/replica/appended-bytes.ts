@@ -5,7 +5,7 @@ const DROPPED_AT_ONCE = 1024
 
 export class AppendedBytes {
   /** Pairs of an end offset and the total number of appended bytes up to it, for records that are not on disk yet. */
-  readonly #entries: number[] = []
+  #entries: number[] = []
   #head = 0
   #total = 0
   #taken = 0
@@ -30,7 +30,7 @@ export class AppendedBytes {
     }
 
     if (head === entries.length) {
-      entries.length = 0
+      this.#entries = []
       head = 0
     } else if (head > DROPPED_AT_ONCE) {
       entries.splice(0, head)

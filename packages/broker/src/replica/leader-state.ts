@@ -153,11 +153,11 @@ export class LeaderState {
    * The offset that all required replicas have reached; `ownEndOffset` is the leader's own end. A replica that has
    * caught up and is about to join counts too: otherwise the high watermark would always stay ahead of it.
    */
-  committedEnd(ownEndOffset: number, rules: CommitRules): number {
+  committedEnd(ownEndOffset: number, rules: () => CommitRules): number {
     let end = ownEndOffset
     for (const [id, progress] of this.#progress) {
       if (progress.endOffset >= end) continue
-      if (this.isRequired(id) || this.#isAboutToJoin(id, progress, ownEndOffset, rules)) end = progress.endOffset
+      if (this.isRequired(id) || this.#isAboutToJoin(id, progress, ownEndOffset, rules())) end = progress.endOffset
     }
     return end
   }

@@ -741,7 +741,7 @@ export class Partition implements RestingSource {
     if (this.#leader === undefined || this.isUnderMinIsr) return
     const { ackOffset } = this.log
     const isAlone = this.#state.replicas.length === 1
-    this.#moveHighWatermark(isAlone ? ackOffset : this.#leader.committedEnd(ackOffset, this.#rules()))
+    this.#moveHighWatermark(isAlone ? ackOffset : this.#leader.committedEnd(ackOffset, () => this.#rules()))
   }
 
   #rules(): CommitRules {

@@ -22,7 +22,7 @@ import {
 } from '@odradek/protocol'
 import { RecordsLoan } from '@odradek/storage'
 import { FetchSession, type SendOptions, type SessionPartition, type SessionRequest } from '@odradek/transport'
-import { exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
+import { atEndOfTurn, exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
 import type { Traffic } from '../metrics/traffic.ts'
 import { appendFailure, type FetchFailure, leaderFailure, restoreFailure, truncationFailure } from './fetch-failures.ts'
 import type { FetchTimes } from './missed-removals.ts'
@@ -321,7 +321,10 @@ export class ReplicaFetcher {
     const taken = this.#takeResponse(response, { requestedMs, nowMs: world.clock.now() }, loan)
     // The logs have copied or borrowed their records, except for logs that must be truncated first.
     if (!taken.some(({ isBusy }) => isBusy)) loan.release()
-    await this.#whenWritten(taken)
+    if (!taken.some(isWriting)) return
+    // The logs have already deferred their writes. Small ones complete synchronously, and then need no timer.
+    await new Promise<void>((resolve) => atEndOfTurn(world.timers, resolve))
+    if (taken.some(isWriting)) await this.#whenWritten(taken)
   }
 
   #logSessionError(errorCode: number): void {
@@ -594,14 +597,9 @@ export class ReplicaFetcher {
 
   /** Waits until the logs have written the records, but only for a time: a stalled disk must not delay the others. */
   async #whenWritten(taken: readonly FollowedPartition[]): Promise<void> {
-    if (!taken.some(isWriting)) return
-    // The logs have already deferred their writes. Small ones complete synchronously, and then need no timer.
-    await new Promise<void>((resolve) => this.#options.world.timers.defer(resolve))
-
     const unwritten = taken
       .filter(isWriting)
       .map(({ partition }) => new Promise((resolve) => partition.whenWritten(partition.log.logEndOffset, resolve)))
-    if (unwritten.length === 0) return
 
     let timer: TimerHandle | undefined
     const tooLong = new Promise<void>((resolve) => {
@@ -654,6 +652,7 @@ function isCurrent(wanted: SessionPartition | undefined, partition: Partition, p
 }
 
 function byTopic<T>(partitions: readonly SessionPartition[], entry: (partition: SessionPartition) => T) {
+  if (partitions.length === 0) return []
   const topics = new Map<Uuid, { topicId: Uuid; partitions: T[] }>()
   for (const partition of partitions) {
     const topicId = partition.topicId as Uuid

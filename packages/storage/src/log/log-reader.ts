@@ -72,10 +72,9 @@ export class LogReader {
     if (lent !== undefined) return lent
     log.tail.onRead(log.node.world.clock.monotonicMs())
     if (!isInTail) return this.#readFile(offset, endOffset, options)
-    return {
-      errorCode: ErrorCode.NONE,
-      ...log.tail.collect(offset, options.maxBytes, endOffset, options.minOneBatch ?? false)
-    }
+    const range = log.tail.collect(offset, options.maxBytes, endOffset, options.minOneBatch ?? false)
+    const { buffers, sizeInBytes, nextOffset, release } = range
+    return { errorCode: ErrorCode.NONE, buffers, sizeInBytes, nextOffset, release }
   }
 
   /** The protocol has no way to report a bad CRC, but a reader that hits one requests the same offset again. */

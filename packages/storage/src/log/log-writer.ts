@@ -2,7 +2,7 @@
 // write is running, becomes one vectored positional write. Each log has one write in flight, so that the file is always
 // a prefix of the appended data. A failed write is never retried: the owner decides which records are lost.
 
-import { type Timers, WRITTEN } from '@odradek/world'
+import { atEndOfTurn, type Timers, WRITTEN } from '@odradek/world'
 import type { Segment } from '../segment/segment.ts'
 import type { RecordsLoan } from './records-loan.ts'
 import { addBuffer } from './tail-cache.ts'
@@ -62,7 +62,7 @@ export class LogWriter {
     }
     if (this.#inFlight === undefined && !this.#isScheduled) {
       this.#isScheduled = true
-      this.#timers.defer(this.#onTurn)
+      atEndOfTurn(this.#timers, this.#onTurn)
     }
   }
 
