@@ -84,6 +84,8 @@ export interface ReadLimits {
 const READS_AT_ONCE = 4
 /** Checking a cursor that has no records costs less than reading the clock. */
 const CHECKS_AT_ONCE = 64
+/** The share of a response's size limit that is not worth filling. */
+const SLACK_SHARE = 1 / 64
 const NO_RECORDS = Buffer.alloc(0)
 /** The end offset of an epoch that the log does not know. */
 const UNDEFINED_OFFSET = -1
@@ -174,12 +176,18 @@ function addRead(broker: ReadSources, progress: Progress, read: PartitionRead | 
     progress.reads.push(read)
     progress.remaining = Math.max(0, progress.remaining - read.sizeInBytes)
     if (read.sizeInBytes > 0) progress.hasData = true
+    if (hasFilledResponse(read, progress)) progress.remaining = 0
   }
 
   progress.next++
   const { softLimit, next, limits, remaining } = progress
   if (softLimit === undefined || next < softLimit.fromIndex) return
   if (limits.maxBytes - remaining >= softLimit.bytes) progress.remaining = 0
+}
+
+/** Searching for a batch that fits into the last few bytes would read the file of every remaining partition. */
+function hasFilledResponse({ hasMore, entry }: PartitionRead, { remaining, limits }: Progress): boolean {
+  return hasMore && remaining < Math.min(entry.maxBytes, limits.maxBytes * SLACK_SHARE)
 }
 
 /** As in Apache Kafka, only two errors count as failed fetches. */

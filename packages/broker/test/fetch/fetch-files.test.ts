@@ -14,7 +14,7 @@ const OFFSETS = [0, 1, 2, 3]
 
 let broker: TestBroker
 let client: RawClient
-const reads = { running: 0, most: 0 }
+const reads = { running: 0, most: 0, total: 0 }
 
 before(async () => {
   const disk = createMemoryDisk()
@@ -35,6 +35,7 @@ before(async () => {
       // Earlier partitions take longer, so reads end in another order than they began.
       for (let turn = Number(/cold-(\d+)/.exec(path)?.[1]); turn < PARTITIONS + 10; turn++) await setImmediate()
       reads.running--
+      reads.total++
       return read(...range)
     }
     return file
@@ -91,4 +92,13 @@ test('partitions that are read at once share the limits of the response as if th
         expected(maxBytes, partitionMaxBytes),
         `${maxBytes}, ${partitionMaxBytes}`
       )
+})
+
+test('the last few bytes of a response do not cause a read of every remaining partition', async () => {
+  // After this, no log remembers the size of its first batch.
+  await fetchAll(1 << 26, 1 << 20)
+  reads.total = 0
+  const maxBytes = batchOf(valueAt(0, 0)).length + 10
+  assert.deepEqual(await fetchAll(maxBytes, 1 << 20), expected(maxBytes, 1 << 20))
+  assert.equal(reads.total, 1)
 })
