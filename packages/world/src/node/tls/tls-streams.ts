@@ -2,8 +2,9 @@
 // that it reads, and joins all buffers of a write into one more before it encrypts them at once.
 import { setImmediate } from 'node:timers'
 import type { TLSSocket } from 'node:tls'
-import { LOOP } from '@odradek/base'
+import { realImmediate, realTimeout } from '../real-time.ts'
 import type { ReadBuffers, ReadHook } from '../socket.ts'
+import { WritePacer } from './write-pacer.ts'
 
 /** A slice stays in the processor's cache, and the peer decrypts it while the next one is encrypted. */
 const SLICE_BYTES = 256 * 1024
@@ -91,24 +92,26 @@ export function writeInSlices(socket: TLSSocket): void {
   if (writev === undefined) return
   socket._writev = (chunks, done) => {
     const slices = sliceBuffers(chunks.map(({ chunk }) => chunk))
-    let yieldAtMs = performance.now() + LOOP.waiterMs
+    const pacer = new WritePacer(chunks.reduce((bytes, { chunk }) => bytes + chunk.length, 0))
 
     const writeNext = (error?: Error | null): void => {
       const slice = error || socket.destroyed ? undefined : slices.shift()
       const parts = slice?.map((chunk) => ({ chunk, encoding: 'buffer' as BufferEncoding }))
+      const beganMs = performance.now()
       if (parts === undefined) done(error)
       else writev(parts, onWritten)
+      pacer.charge(performance.now() - beganMs)
     }
     const onWritten = (error?: Error | null): void => {
+      const sleepMs = error || socket.destroyed || slices.length === 0 ? undefined : pacer.pause()
       const nowMs = performance.now()
-      if (error || socket.destroyed || slices.length === 0 || nowMs < yieldAtMs) writeNext(error)
+      if (sleepMs === undefined) writeNext(error)
+      else if (sleepMs > 0) realTimeout(() => resume(nowMs + sleepMs), sleepMs)
       // This callback runs just before the immediates, so only a second immediate comes after a poll.
-      else setImmediate(() => setImmediate(resume, nowMs))
+      else realImmediate(() => realImmediate(() => resume(nowMs)))
     }
-    // The write gets as much time as other work took meanwhile, so that producers cannot starve a follower.
-    const resume = (yieldedMs: number): void => {
-      const nowMs = performance.now()
-      yieldAtMs = nowMs + Math.min(Math.max(nowMs - yieldedMs, LOOP.waiterMs), LOOP.turnMs)
+    const resume = (dueMs: number): void => {
+      pacer.resume(performance.now() - dueMs)
       writeNext()
     }
     writeNext()
