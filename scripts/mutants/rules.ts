@@ -3,6 +3,48 @@ import type { Mutant } from './mutant.ts'
 
 export const ruleMutants: readonly Mutant[] = [
   {
+    name: 'fetch: a parked fetch is decoded again',
+    breaks: 'the work per record',
+    file: 'packages/broker/src/fetch/fetch-scope.ts',
+    edits: [['partitions.length > KEPT_PARTITIONS_MAX', 'true']],
+    killedBy: { file: 'test/cluster/fetch-work.sim.ts', title: 'each fetch is decoded once' }
+  },
+  {
+    name: 'fetch: a new high watermark wakes the cursors of followers',
+    breaks: 'the work per record',
+    file: 'packages/broker/src/fetch/cursor.ts',
+    edits: [['of this.followers) cursor.checkOffsets()', 'of [...this.followers]) cursor.wake()']],
+    killedBy: { file: 'test/cluster/fetch-work.sim.ts', title: 'each fetch is decoded once' }
+  },
+  {
+    name: 'fetch: small records wait for an import',
+    breaks: 'latency',
+    file: 'packages/broker/src/fetch/bulk-limit.ts',
+    edits: [['const isLimited = !isLagging', 'const isLimited = false']],
+    killedBy: { file: 'test/cluster/fetch-work.sim.ts', title: 'small records pass an import' }
+  },
+  {
+    name: 'fetch: an oversized batch starves behind small records',
+    breaks: 'X3',
+    file: 'packages/broker/src/fetch/bulk-limit.ts',
+    edits: [['isBulk && !isFirst', 'isBulk']],
+    killedBy: { file: 'packages/broker/test/fetch/follower-turns.test.ts', title: 'no partition starves' }
+  },
+  {
+    name: 'fetch: a lagging follower gets small responses',
+    breaks: 'X3',
+    file: 'packages/broker/src/fetch/bulk-limit.ts',
+    edits: [['const isLimited = !isLagging', 'const isLimited = true']],
+    killedBy: { file: 'test/cluster/fetch-work.sim.ts', title: 'a lagging follower gets full responses' }
+  },
+  {
+    name: 'fetch: a parked fetch does not report a revoked ACL',
+    breaks: 'ACLs',
+    file: 'packages/broker/src/handlers/01-fetch.ts',
+    edits: [['session?.partitions.reviewMetadata(broker.image)', '']],
+    killedBy: { file: 'packages/broker/test/fetch/fetch-failures.test.ts', title: 'a parked fetch meets a revoked ACL' }
+  },
+  {
     name: 'rules: one later backup is enough to prune a backup',
     breaks: '--keep',
     file: 'packages/backup/src/prune/plan.ts',
