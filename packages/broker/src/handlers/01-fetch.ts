@@ -345,7 +345,12 @@ class Fetch {
     const throttleTimeMs = quotas.fetchDelayMs(this.#context.identity, this.#context.clientId, used)
     if (throttleTimeMs === 0) return this.#respondWith(reads)
 
-    const withoutRecords = reads.map((read) => ({ ...read, records: [], sizeInBytes: 0 }))
+    const withoutRecords = reads.map((read) => ({
+      ...read,
+      records: [],
+      sizeInBytes: 0,
+      hasMore: read.hasMore || read.sizeInBytes > 0
+    }))
     return { ...this.#respondWith(withoutRecords), throttleTimeMs }
   }
 

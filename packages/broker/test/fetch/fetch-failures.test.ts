@@ -528,6 +528,19 @@ test('a parked fetch meets a revoked ACL, a lost leadership or a deleted topic, 
   }
 })
 
+test('a partition whose records a quota has withheld keeps its turn before a backlog', async () => {
+  const { broker, fetch } = await openFetching()
+  await broker.addReplica({ partitionId: 1, records: 5 })
+  const partitions = [0, 1].map((partition) => ({ partition, fetchOffset: 1, partitionMaxBytes: 1000 }))
+  const next = (sessionEpoch: number, topics: object[] = []) =>
+    fetch({ sessionId: 7, sessionEpoch, topics, maxBytes: 1 })
+  await next(0, [{ topicId: TOPIC_ID, partitions }])
+  const delaysMs = [100, 0]
+  Object.assign(broker, { quotas: { isActive: true, fetchBytesMax: () => 1e6, fetchDelayMs: () => delaysMs.shift() } })
+  assertFields(await next(1), { offsets: [] })
+  assertFields(await next(2), { partitionIndex: 0, offsets: [1] })
+})
+
 test('the new leader is named although another partition of the fetch has no error', async () => {
   const { broker, fetch } = await openFetching()
   await broker.addReplica({ partitionId: 1 })
