@@ -113,6 +113,17 @@ test('stores are deleted once, after their delay, and not while they are open', 
   assert.equal(calls.count('release'), 1)
 })
 
+test('stores that are still closing when their delay ends are deleted afterwards', async (t) => {
+  const { calls, folder, changes } = createFolder(t, { stateCleanupDelayMs: 0 })
+  const storage = await calls.complete(folder.openTask('0_0', []))
+  const finishClosing = calls.hold('storage.close')
+  const closing = folder.closeTask('0_0', storage)
+  await calls.complete(folder.deleteUnused())
+  finishClosing()
+  await calls.complete(closing)
+  assert.deepEqual(await changes(() => folder.deleteUnused()), DELETION)
+})
+
 test('global stores stay in memory without their lock or lmdb, but not after another failure', async (t) => {
   const { calls, folder } = createFolder(t)
   for (const [call, code] of [

@@ -140,6 +140,8 @@ export class StateFolder {
 
   async deleteUnused(): Promise<void> {
     for (const [id, { sinceMs }] of this.#unused) {
+      // A task that is still closing holds the folder's lock.
+      if (this.#inUse.has(id)) continue
       if (this.#world.clock.monotonicMs() - sinceMs >= this.#settings['state.cleanup.delay.ms']) await this.#delete(id)
     }
   }
