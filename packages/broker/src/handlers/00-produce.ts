@@ -16,13 +16,14 @@ import {
   type RestoringUser
 } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
-import { type AppendResult, findStoredBatch, RecordsLoan } from '@odradek/storage'
+import { type AppendResult, RecordsLoan } from '@odradek/storage'
 import type { Pause } from '@odradek/world'
 import { ALTER, CLUSTER, forEachItem, inOrder, needs, TRANSACTIONAL_ID, topicCode, WRITE } from '../access/access.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
+import { findOriginal } from '../produce/late-retries.ts'
 import { ProduceAcks } from '../produce/produce-acks.ts'
 import { isCheap, type ValidatedBatches, validateBatchesAhead } from '../produce/produce-ahead.ts'
 import { checkProduceRecords, isTransactional, type RecordsRefusal } from '../produce/produce-records.ts'
@@ -408,8 +409,10 @@ function acknowledgeIfStored(
   const wanted = partition.log.state.producers.locateForgotten(batch)
   if (wanted === undefined) return
 
+  // The request's memory is reused before the search runs.
+  const retry = new RecordBatch(Buffer.from(batch.bytes()), 0)
   const search = async (): Promise<void> => {
-    const stored = await findStoredBatch(partition.log, wanted)
+    const stored = await findOriginal(partition.log, retry, wanted)
     if (stored === undefined) {
       // If the log has failed or was closed during the search, the next leader decides.
       setAckResult(response, partition.checkLeader() || response.errorCode)
@@ -417,7 +420,7 @@ function acknowledgeIfStored(
     }
     response.errorCode = ErrorCode.NONE
     response.baseOffset = stored.baseOffset
-    response.logAppendTimeMs = stored.timestamp
+    response.logAppendTimeMs = stored.maxTimestamp
   }
   const onResult = (errorCode: number): void => {
     if (errorCode === ErrorCode.NONE) searches.push(search)

@@ -146,8 +146,8 @@ export class SchemaValidation {
     if (batch === undefined || batch.producerId < 0) return refusal
 
     const { producers } = partition.log.state
-    // The log has these records already, whatever the registry says now.
-    if (producers.findDuplicate(batch) !== undefined) return undefined
+    // The log never appends these sequence numbers again, whatever the registry says now.
+    if ((producers.findDuplicate(batch) ?? producers.locateForgotten(batch)) !== undefined) return undefined
 
     const key = `${partition.log.name} ${batch.producerId} ${batch.producerEpoch}`
     const nowMs = this.#world.clock.monotonicMs()

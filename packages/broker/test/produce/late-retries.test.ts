@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ErrorCode, encodeBatch, type ProduceResponse } from '@odradek/protocol'
+import { DELIVER_AT_HEADER, ErrorCode, encodeBatch, type ProduceResponse } from '@odradek/protocol'
 import { parseProducerSnapshot } from '@odradek/storage'
+import { PartitionDelivery } from '../../src/delivery/partition-delivery.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { callHandler } from '../support/virtual-handlers.ts'
 import { TOPIC_ID, VirtualNode } from '../support/virtual-node.ts'
@@ -14,11 +15,17 @@ async function openLeader(replicas: number[], settings: Record<string, string> =
   const partition = await node.addReplica({ records: 0, replicas })
   const broker = Object.assign(node, { metadata: { isIsolated: false }, ownEndpoint: () => undefined })
 
+  const startMs = node.world.clock.now()
+
   /** Returns the error code and the base offset. */
   async function produce(sequence: number, { producerId = 7, producerEpoch = 0, count = 2, acks = -1 } = {}) {
     const producer = { producerId, producerEpoch, baseSequence: sequence % SEQUENCES }
     const values = Array.from({ length: count }, () => ({ value: 'v'.repeat(10_000) }))
-    const records = encodeBatch({ ...producer, timestamp: node.world.clock.now(), records: values })
+    const records = encodeBatch({ ...producer, timestamp: startMs, records: values })
+    return send(records, acks)
+  }
+
+  async function send(records: Buffer, acks = -1) {
     const topicData = [{ topicId: TOPIC_ID, partitionData: [{ index: 0, records }] }]
     const response = callHandler<ProduceResponse>(produceHandler, broker, {
       acks,
@@ -30,7 +37,7 @@ async function openLeader(replicas: number[], settings: Record<string, string> =
     const { errorCode, baseOffset } = (await response).responses[0].partitionResponses[0]
     return [errorCode, baseOffset]
   }
-  return { broker, partition, log: partition.log, produce }
+  return { broker, partition, log: partition.log, produce, send, startMs }
 }
 
 for (const first of [0, 40, SEQUENCES - 7]) {
@@ -56,6 +63,64 @@ for (const first of [0, 40, SEQUENCES - 7]) {
     assert.deepEqual(await produce(first, { producerEpoch: 1 }), refused, 'stored in an earlier epoch')
     assert.deepEqual(await produce(first), [INVALID_PRODUCER_EPOCH, -1])
   })
+}
+
+/** The ways in which a broker changes a batch before it stores it. */
+const REWRITES = {
+  'stores them unchanged': {},
+  'sets the log append time': { config: { timestampType: 'LogAppendTime' } },
+  'compresses them': { config: { compressionType: 'gzip' } },
+  'compresses them and sets the time': { config: { compressionType: 'zstd', timestampType: 'LogAppendTime' } },
+  'holds one record back': { delaysMs: [0, 1e7] },
+  'holds all records back': { delaysMs: [2e7, 1e7] },
+  'holds a record back and sets the time': { delaysMs: [1e7, 0], config: { timestampType: 'LogAppendTime' } }
+}
+
+for (const [rewrite, { config, delaysMs = [0, 0] }] of Object.entries(REWRITES)) {
+  for (const hasNewLeader of [false, true]) {
+    test(`other records with old sequence numbers are refused if the broker ${rewrite} (new leader: ${hasNewLeader})`, async () => {
+      const { broker, partition, log, send, startMs } = await openLeader([1])
+      log.updateConfig({ ...log.config, ...config })
+      const delivery = new PartitionDelivery(broker.world, partition)
+      partition.clientLog = delivery
+      const batch = (index, { last = 'b', key = 'k', timestamp = startMs } = {}) => {
+        const records = ['a', last].map((value, at) => {
+          const headers = delaysMs[at] ? [{ key: DELIVER_AT_HEADER, value: String(startMs + delaysMs[at]) }] : []
+          return { key, value, headers }
+        })
+        return encodeBatch({ producerId: 7, producerEpoch: 0, baseSequence: 2 * index, timestamp, records })
+      }
+
+      const results = []
+      for (let index = 0; index < 10; index++) {
+        if (index === 4 && hasNewLeader) {
+          const { leaderId: leader, leaderEpoch, partitionEpoch, isr, replicas } = partition
+          partition.setState({
+            leader,
+            isr,
+            replicas,
+            leaderEpoch: leaderEpoch + 1,
+            partitionEpoch: partitionEpoch + 1
+          })
+        }
+        results.push(await send(batch(index)))
+      }
+
+      const refused = [OUT_OF_ORDER_SEQUENCE_NUMBER, -1]
+      for (let index = 0; index < 4; index++) {
+        assert.deepEqual(await send(batch(index, { last: 'c' })), refused, 'another value')
+        assert.deepEqual(await send(batch(index, { key: 'l' })), refused, 'another key')
+        if (!config?.timestampType || !delaysMs[0])
+          assert.deepEqual(
+            await send(batch(index, { timestamp: startMs + 1 })),
+            refused,
+            'the same content, sent later'
+          )
+        assert.deepEqual(await send(batch(index)), [NONE, results[index][1]], 'a true retry')
+      }
+      delivery.close()
+    })
+  }
 }
 
 test('a late retry is acknowledged only when it is committed', async () => {

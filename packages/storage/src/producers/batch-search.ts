@@ -1,8 +1,8 @@
-// Searches a log for the original of a retried batch that the producer state no longer has, as after a restart.
+// Searches a log for the batch with a producer's sequence numbers, if the producer state no longer has it.
 // A low sequence number alone does not prove that a batch is stored, because a log accepts any first sequence from an
 // unknown producer. The search reads backwards in windows that double, and gives up after SEARCH_BYTES_MAX.
 
-import { iterateBatches } from '@odradek/protocol'
+import { iterateBatches, type RecordBatch } from '@odradek/protocol'
 import type { ReadOptions, ReadResult } from '../log/read-types.ts'
 import { type ForgottenBatch, RETRY_DISTANCE_MAX } from './producer-state.ts'
 
@@ -14,13 +14,8 @@ interface SearchedLog {
   read(offset: number, options: ReadOptions): ReadResult | Promise<ReadResult>
 }
 
-interface StoredBatch {
-  readonly baseOffset: number
-  readonly timestamp: number
-}
-
 /** The log must be committed up to `wanted.endOffset`, so that no truncation can invalidate the result. */
-export async function findStoredBatch(log: SearchedLog, wanted: ForgottenBatch): Promise<StoredBatch | undefined> {
+export async function findStoredBatch(log: SearchedLog, wanted: ForgottenBatch): Promise<RecordBatch | undefined> {
   const { endOffset } = wanted
   const startOffset = Math.max(log.localLogStartOffset, endOffset - RETRY_DISTANCE_MAX)
   let bytesLeft = SEARCH_BYTES_MAX
@@ -38,13 +33,10 @@ export async function findStoredBatch(log: SearchedLog, wanted: ForgottenBatch):
   return undefined
 }
 
-function findInRecords(records: Buffer, wanted: ForgottenBatch): StoredBatch | undefined {
-  for (const batch of iterateBatches(records)) {
+function findInRecords(records: Buffer, wanted: ForgottenBatch): RecordBatch | undefined {
+  return iterateBatches(records).find((batch) => {
     const isSameProducer = batch.producerId === wanted.producerId && batch.producerEpoch === wanted.producerEpoch
     const isSameRange = batch.baseSequence === wanted.baseSequence && batch.lastSequence === wanted.lastSequence
-    if (isSameProducer && isSameRange && !batch.isControl) {
-      return { baseOffset: batch.baseOffset, timestamp: batch.maxTimestamp }
-    }
-  }
-  return undefined
+    return isSameProducer && isSameRange && !batch.isControl
+  })
 }

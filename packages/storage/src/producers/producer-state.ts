@@ -41,17 +41,17 @@ export interface VerificationState {
 /** A batch whose sequence numbers precede its producer's latest batches. Only the log can show whether it is stored. */
 export interface ForgottenBatch
   extends Pick<RecordBatch, 'producerId' | 'producerEpoch' | 'baseSequence' | 'lastSequence'> {
-  /** Its last offset if no other producer has written since. */
+  /** Its last offset, if that is known or no other producer has written since. */
   readonly lastOffsetMax: number
-  /** The end of a later batch of the producer. */
+  /** The end of this or a later batch of the producer. */
   readonly endOffset: number
 }
 
 export class ProducerState {
   #producers = new Map<number, ProducerStateEntry>()
   /**
-   * A producer's last batches under previous leaders. Java's client limits its requests per connection: while five wait
-   * for the old leader, it sends any number to the new one, and only then retries those five.
+   * Where a producer's last batches under previous leaders are stored. Java's client limits its requests per connection:
+   * while five wait for the old leader, it sends any number to the new one, and only then retries those five.
    */
   #inherited: WeakMap<ProducerStateEntry, BatchMetadata[]> | undefined = new WeakMap()
   /** The leader epoch of the latest batch, and the first offset that was applied in that epoch. */
@@ -98,33 +98,29 @@ export class ProducerState {
     return this.#producers.get(producerId)
   }
 
-  /** The stored batch that `batch` duplicates; its offsets are the response. */
+  /** The one of the producer's last five batches that `batch` duplicates; its offsets are the response. */
   findDuplicate(batch: RecordBatch): BatchMetadata | undefined {
     const entry = this.#producers.get(batch.producerId)
     if (entry === undefined || entry.producerEpoch !== batch.producerEpoch) return undefined
-    const { lastSequence, baseSequence } = batch
-    const isSame = (known: BatchMetadata): boolean =>
-      known.lastSequence === lastSequence && decrementSequence(known.lastSequence, known.offsetDelta) === baseSequence
-    const recent = entry.batches.find(isSame)
-    if (recent !== undefined) return recent
-
-    // Offsets advance at least as fast as sequence numbers, and do not wrap around.
-    const inherited = this.#inherited?.get(entry)?.findLast(isSame)
-    if (inherited === undefined) return undefined
-    const distance = entry.batches[entry.batches.length - 1].lastOffset - inherited.lastOffset
-    return distance < RETRY_DISTANCE_MAX ? inherited : undefined
+    return entry.batches.find((known) => hasSameSequences(known, batch))
   }
 
   /** Where to search for a batch that is out of sequence; undefined if it cannot be a retry of a stored batch. */
-  locateForgotten({ producerId, producerEpoch, baseSequence, lastSequence }: RecordBatch): ForgottenBatch | undefined {
+  locateForgotten(batch: RecordBatch): ForgottenBatch | undefined {
+    const { producerId, producerEpoch, baseSequence, lastSequence } = batch
     const entry = this.#producers.get(producerId)
     if (entry?.producerEpoch !== producerEpoch || entry.batches.length === 0) return undefined
 
     const [oldest] = entry.batches
     const distance = decrementSequence(oldest.lastSequence, lastSequence)
     if (distance <= oldest.offsetDelta || distance >= RETRY_DISTANCE_MAX) return undefined
-    const lastOffsetMax = oldest.lastOffset - distance
-    return { producerId, producerEpoch, baseSequence, lastSequence, lastOffsetMax, endOffset: oldest.lastOffset + 1 }
+
+    const inherited = this.#inherited?.get(entry)?.findLast((known) => hasSameSequences(known, batch))
+    // Offsets advance at least as fast as sequence numbers, and do not wrap around.
+    const isKnown = inherited !== undefined && oldest.lastOffset - inherited.lastOffset < RETRY_DISTANCE_MAX
+    const lastOffsetMax = isKnown ? inherited.lastOffset : oldest.lastOffset - distance
+    const endOffset = (isKnown ? inherited : oldest).lastOffset + 1
+    return { producerId, producerEpoch, baseSequence, lastSequence, lastOffsetMax, endOffset }
   }
 
   /** The reason to refuse a client's batch; undefined when it may be appended. */
@@ -287,7 +283,7 @@ export class ProducerState {
     this.markLoaded()
   }
 
-  /** Without the batches of previous leaders, their retries need a search of the log. */
+  /** Without the batches of previous leaders, their retries need a longer search of the log. */
   set keepsInherited(isKept: boolean) {
     this.#inherited = isKept ? (this.#inherited ?? new WeakMap()) : undefined
   }
@@ -352,6 +348,10 @@ export class ProducerState {
     this.mapEndOffset = offset
     this.snapshotOffset = offset
   }
+}
+
+function hasSameSequences(known: BatchMetadata, { baseSequence, lastSequence }: RecordBatch): boolean {
+  return known.lastSequence === lastSequence && decrementSequence(lastSequence, known.offsetDelta) === baseSequence
 }
 
 function checkBatchSequence(

@@ -230,7 +230,7 @@ test('with transaction version 2 a producer that has only a marker here must beg
   assert.deepEqual(codes, [undefined, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER])
 })
 
-test('the last five batches under each of the two previous leaders are recognized, however many follow', () => {
+test('the last five batches under each of the two previous leaders are located, however many follow', () => {
   const loaded = new ProducerState()
   const sequences = Array.from({ length: 80 }, (_, sequence) => sequence)
   for (const sequence of sequences) {
@@ -241,11 +241,16 @@ test('the last five batches under each of the two previous leaders are recognize
   const state = new ProducerState()
   state.replace(loaded)
   const findOffsets = (options: BatchOptions) =>
-    sequences.flatMap((sequence) => state.findDuplicate(batch(0, sequence, options))?.lastOffset ?? [])
-  assert.deepEqual(findOffsets({}), [71, 73, 75, 77, 79, 111, 113, 115, 117, 119, 151, 153, 155, 157, 159])
+    sequences.flatMap((sequence) => {
+      const location = state.locateForgotten(batch(0, sequence, options))
+      return location !== undefined && location.endOffset === location.lastOffsetMax + 1 ? location.lastOffsetMax : []
+    })
+  assert.deepEqual(findOffsets({}), [71, 73, 75, 77, 79, 111, 113, 115, 117, 119])
+  assert.equal(state.findDuplicate(batch(0, 55)), undefined, 'only the log can show that it is the same batch')
 
-  state.apply(batch(160, 0, { partitionLeaderEpoch: 3, producerId: 2, producerEpoch: 1 }))
-  assert.deepEqual(findOffsets({ producerId: 2, producerEpoch: 1 }), [160], 'a new epoch reuses the sequences')
-  state.apply(batch(2 ** 31 + 160, 54, { partitionLeaderEpoch: 3 }))
-  assert.equal(state.findDuplicate(batch(0, 55)), undefined, 'so does a wraparound')
+  state.apply(batch(160, 0, { partitionLeaderEpoch: 3, producerId: 2, producerEpoch: 1, count: 70 }))
+  state.apply(batch(230, 70, { partitionLeaderEpoch: 3, producerId: 2, producerEpoch: 1 }))
+  assert.deepEqual(findOffsets({ producerId: 2, producerEpoch: 1 }), [], 'a new epoch reuses the sequences')
+  for (const at of [0, 1, 2, 3, 4]) state.apply(batch(2 ** 31 + 160 + at, 80 + at, { partitionLeaderEpoch: 3 }))
+  assert.deepEqual(findOffsets({}), [], 'so does a wraparound')
 })
