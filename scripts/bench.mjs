@@ -14,6 +14,7 @@ const files = {
   warm: 'warm.ts',
   company: 'company.ts',
   scale: 'scale.ts',
+  'large-cluster': 'large-cluster.ts',
   soak: 'soak.ts',
   steady: 'steady.ts',
   streams: 'streams.ts',

@@ -1,0 +1,52 @@
+// The table of the sweep, and its verdicts.
+import { show } from '../report.ts'
+import type { Figures, Row } from './row.ts'
+
+const STALL_MS_MAX = 150
+/** By the growth of a row. */
+const RATIO_MAX = { 1: 2, 10: 15, 100: 150 }
+
+/** A row's figures in one cluster, the reason why it failed, or nothing if it did not run. */
+export type Outcome = Figures | Error | undefined
+
+export interface Line extends Pick<Row, 'name' | 'growth' | 'isStartup'> {
+  readonly small: Outcome
+  readonly large: Outcome
+  readonly apache: Outcome
+}
+
+const HEADS = [
+  'work',
+  'stall, ms',
+  'GC, ms',
+  'CPU, ms',
+  '× small',
+  "tool's CPU, ms",
+  '× small',
+  'heap, MB',
+  "other's wait, ms",
+  'missed'
+]
+
+const whole = (value: number | undefined): string => (value === undefined ? '' : String(Math.round(value)))
+
+function toCells({ name, growth, isStartup, small, large, apache }: Line): string[] {
+  if (small instanceof Error || large instanceof Error || apache instanceof Error || large === undefined) {
+    const failure = [small, large, apache].find((outcome) => outcome instanceof Error)
+    return [name, ...HEADS.slice(2).map(() => ''), `failed: ${failure?.message.split('\n')[0]}`]
+  }
+
+  const [ratio, toolRatio] = (['cpuMs', 'toolCpuMs'] as const).map(
+    (each) => Number(large[each]) / Number(small?.[each])
+  )
+  const missed = [
+    ...(large.stallMs > STALL_MS_MAX && !isStartup ? ['stall'] : []),
+    ...(ratio > RATIO_MAX[growth] || toolRatio > RATIO_MAX[growth] ? [`ratio of ${RATIO_MAX[growth]}`] : [])
+  ]
+  const wait = whole(large.waitMs) + (apache === undefined ? '' : ` (Apache Kafka: ${whole(apache.waitMs)})`)
+  const node = [whole(large.stallMs), whole(large.collectionMs), whole(large.cpuMs), show(ratio)]
+  return [name, ...node, whole(large.toolCpuMs), show(toolRatio), whole(large.heapMegabytes), wait, missed.join(', ')]
+}
+
+export const toTable = (lines: readonly Line[]): string =>
+  [HEADS, HEADS.map(() => '---'), ...lines.map(toCells)].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
