@@ -68,6 +68,15 @@ const TOPIC = 'events.tenant-00000'
 
 export const TOOL_ROWS: readonly Row[] = [
   ...['doctor', 'cluster balance --dry-run --measure 0 --without 102', 'topic list', 'group list'].map(command),
-  ...['/', '/brokers/1', '/nodes', '/checkup', '/topics', `/topics/${TOPIC}`, `/topics/${TOPIC}/groups`].map(page),
+  ...[
+    '/',
+    '/brokers/1',
+    '/nodes',
+    '/checkup',
+    '/topics',
+    '/topics?sort=-bytes',
+    `/topics/${TOPIC}`,
+    `/topics/${TOPIC}/groups`
+  ].map(page),
   ...['/groups', '/groups/application-0', '/access', '/transactions', '/queues', '/reassignments'].map(page)
 ]
