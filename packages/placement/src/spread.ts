@@ -17,13 +17,15 @@ export class Spread {
   /** False if the rule treats all brokers alike: each is on a separate machine, and there is at most one rack. */
   readonly hasDomains: boolean
   readonly #racks = new Map<number, string>()
+  readonly #rackCount: number
 
   /** Include brokers that are down, because their replicas still occupy their racks. */
   constructor(brokers: readonly LocatedBroker[]) {
     for (const { id, rack } of brokers) {
       if (rack) this.#racks.set(id, rack)
     }
-    this.hasDomains = new Set(this.#racks.values()).size > 1 || brokers.some(({ id }) => machineId(id) !== id)
+    this.#rackCount = new Set(this.#racks.values()).size
+    this.hasDomains = this.#rackCount > 1 || brokers.some(({ id }) => machineId(id) !== id)
   }
 
   /** Rates a broker for a replica beside the `others` of its partition. The lowest is the best. */
@@ -57,9 +59,22 @@ export class Spread {
     return gains.includes('machine') ? 'machine' : gains.at(0)
   }
 
-  /** The replicas that share their machine or rack with another one. */
+  /**
+   * The replicas that share their machine, or whose rack has more replicas than it must. Three replicas in two racks
+   * always share one, and searching all brokers for each such partition would find nothing.
+   */
   findSharing(replicas: readonly number[]): number[] {
     if (!this.hasDomains) return []
-    return replicas.filter((id, index) => this.crowding(id, replicas.toSpliced(index, 1)) > 0)
+    return replicas.filter((id, index) => {
+      const others = replicas.toSpliced(index, 1)
+      const inRack = this.countInRack(id, others)
+      return countBeside(id, others) > 0 || (inRack > 0 && inRack > this.#countInEmptiestRack(others))
+    })
+  }
+
+  #countInEmptiestRack(replicas: readonly number[]): number {
+    const located = replicas.filter((id) => this.#racks.has(id))
+    const racks = new Set(located.map((id) => this.#racks.get(id)))
+    return racks.size < this.#rackCount ? 0 : Math.min(...located.map((id) => this.countInRack(id, located)))
   }
 }

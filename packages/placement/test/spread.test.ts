@@ -73,3 +73,20 @@ test('the first brokers to be given a rack attract no replicas', () => {
   const brokers = [{ id: 1, rack: 'a' }, { id: 2, rack: 'b' }, { id: 3 }, { id: 4 }]
   assert.equal(new Spread(brokers).findNeedlessSharing([3, 4], brokers), undefined)
 })
+
+test('three replicas in two racks are judged without a look at each broker', () => {
+  function countReads(size: number): number {
+    let reads = 0
+    const brokers = Array.from({ length: size }, (_, id) => ({ id, rack: `rack-${id % 2}` }))
+    const candidates = new Proxy(brokers, {
+      get(target, key) {
+        reads++
+        return Reflect.get(target, key)
+      }
+    })
+    assert.equal(new Spread(brokers).findNeedlessSharing([0, 1, 2], candidates), undefined)
+    assert.equal(new Spread(brokers).findNeedlessSharing([0, 2, 4], brokers), 'rack')
+    return reads
+  }
+  assert.equal(countReads(100), countReads(10))
+})
