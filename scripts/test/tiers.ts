@@ -57,6 +57,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/odradek/test/declared/start-kafka.slow.test.ts',
   'packages/operations/test/checkup/partial-visibility.sim.ts',
   'packages/operations/test/checkup/remedies.sim.ts',
+  'packages/operations/test/checkup/work.sim.ts',
   'packages/operations/test/console/forms.sim.ts',
   'packages/operations/test/console/reads.sim.ts',
   'packages/operations/test/tasks/balance.sim.ts',

@@ -125,9 +125,9 @@ function groupPage(
   { partitions, lags, late, hasOnlyMarkers, query, nowMs }: GroupDetails
 ): Page {
   const lag = totalLag(partitions)
+  const lateKeys = new Set(late.map(topicPartitionKey))
   const lateTag = (topic: string, partition: number) =>
-    late.some((one) => one.topic === topic && one.partition === partition) &&
-    html` <span class="tag warning">over 5 minutes</span>`
+    lateKeys.has(topicPartitionKey({ topic, partition })) && html` <span class="tag warning">over 5 minutes</span>`
   const rows = partitions.map(({ topic, partition, offset, end, lag: behind, member }) => [
     html`<a href="${rooted(address('topics', topic))}">${topic}</a>`,
     partition,
@@ -138,7 +138,8 @@ function groupPage(
     html`<span class="${(behind ?? 0) > 0 && member === undefined && 'bad'}">${number(behind)}</span>${lateTag(topic, partition)}`,
     member ?? ''
   ])
-  const topics = [...new Set(partitions.map(({ topic }) => topic))]
+  const byTopic = Map.groupBy(partitions, ({ topic }) => topic)
+  const topics = [...byTopic.keys()]
   const move = html`<form action="${rooted(address('groups', name, 'reset'))}"><label>Topic<input name="topic" list="topics" value="${topics[0]}" required></label>
 <label>Partition<input name="partition" inputmode="numeric" size="5" placeholder="all"></label>
 <label>To<input name="to" list="places" placeholder="start" data-time required></label>
@@ -171,7 +172,7 @@ ${
   topics.length > 1 &&
   html`<h2>Lag by topic</h2>${table(
     ['Topic', '#Lag'],
-    topics.map((topic) => [topic, number(totalLag(partitions.filter((one) => one.topic === topic)))])
+    Array.from(byTopic, ([topic, own]) => [topic, number(totalLag(own))])
   )}`
 }
 <h2>Offsets</h2>

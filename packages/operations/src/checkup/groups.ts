@@ -83,10 +83,9 @@ export async function groupFindings(
     })),
     ...(only === undefined
       ? []
-      : transientFindings(
-          behind.filter(isRebalancing),
-          behind.flatMap(({ waiting }) => waiting).filter((one) => !blocked.includes(one))
-        ))
+      : transientFindings(behind.filter(isRebalancing), [
+          ...new Set(behind.flatMap(({ waiting }) => waiting)).difference(new Set(blocked))
+        ]))
   ]
 }
 
@@ -256,10 +255,13 @@ async function findStalledPartitions(clients: Clients, groups: readonly GroupSta
   await new Promise<void>((resolve) => world.timers.schedule(COMMIT_MS, resolve))
   const groupIds = [...new Set(old.map(({ group }) => group))]
   const now = new Map(
-    await inBatches(groupIds, async (id) => [id, await describeGroup(admin, id).catch(() => undefined)] as const)
+    await inBatches(groupIds, async (id) => {
+      const group = await describeGroup(admin, id).catch(() => undefined)
+      return [id, new Map(group?.offsets.map((one) => [topicPartitionKey(one), one]))] as const
+    })
   )
   const stopped = old.filter((one) => {
-    const position = now.get(one.group)?.offsets.find((each) => topicPartitionKey(each) === topicPartitionKey(one))
+    const position = now.get(one.group)?.get(topicPartitionKey(one))
     // A share group, which reports its lag here, can finish later records while one long job holds back its offset.
     const hasLessLag = position?.lag !== undefined && position.lag < (one.lag ?? 0)
     return position?.offset === one.offset && !hasLessLag

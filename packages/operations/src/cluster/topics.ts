@@ -57,6 +57,8 @@ type SummaryPage = Paging & { readonly items: readonly TopicSummary[]; readonly 
 
 /** The longest name of a topic. */
 const NAME_LENGTH_MAX = 249
+/** Each broker gets the whole list of partitions. A longer list costs more than asking each for all its replicas. */
+const NAMED_PARTITIONS_MAX = 5000
 const SORTED = ['name', 'partitions', 'replicas', 'records', 'bytes'] as const
 
 /** An Odradek broker paginates the list itself. Other clusters have to be listed in full. */
@@ -113,7 +115,8 @@ async function describeSizes(
   topicPartitions: readonly Partition[]
 ): Promise<Map<string, number>> {
   const brokers = (await admin.describeCluster()).nodes.map(({ id }) => id)
-  const { values } = await admin.describeLogDirs(brokers, { topicPartitions, ...BRIEFLY }).outcomes()
+  const filter = topicPartitions.length > NAMED_PARTITIONS_MAX ? {} : { topicPartitions }
+  const { values } = await admin.describeLogDirs(brokers, { ...filter, ...BRIEFLY }).outcomes()
   const sizes = new Map<string, number>()
   for (const { replicas } of [...values.values()].flat()) {
     for (const [key, { size }] of replicas) sizes.set(key, Math.max(size, sizes.get(key) ?? 0))
