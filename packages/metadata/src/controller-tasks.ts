@@ -125,6 +125,7 @@ export class ControllerTasks {
   #once(name: string, delayMs: number, run: () => void): void {
     const timer = this.#options.world.timers.schedule(delayMs, () => {
       this.#timers.delete(name)
+      this.#options.world.stalls?.begin(`controller task: ${name}`)
       if (this.#isRunning) run()
     })
     this.#timers.set(name, timer)

@@ -41,8 +41,10 @@ export {
   hasUncordonedDirectory,
   isActive
 } from './image/cluster.ts'
+export { countAclCandidates, findAcls } from './image/find-acls.ts'
 export type { Publication } from './image/image-chain.ts'
-export { deltaFromEmpty, imageHash, imageToRecords } from './image/image-writer.ts'
+export { deltaFromEmpty } from './image/image-difference.ts'
+export { imageHash, imageToRecords } from './image/image-writer.ts'
 export { MetadataDelta, type TopicDelta } from './image/metadata-delta.ts'
 export {
   type AccessControlEntry,
@@ -57,6 +59,7 @@ export {
   type DelegationToken,
   MetadataImage,
   type MetadataProvenance,
+  quotaNameKey,
   type ScramCredential,
   scramCredentialKey,
   type TopicImage
@@ -80,6 +83,6 @@ export type { Peer, PeerAddress, QuorumListener, QuorumMember } from './quorum-m
 export { decodeMetadataRecord, encodeMetadataRecord, type MetadataRecord, metadataRecord } from './records.ts'
 export { epochGeneration, firstId, imageGeneration, predatesRecovery } from './recovery/generation.ts'
 export { checkRecoveryFiles } from './recovery/recovery-files.ts'
-export { scramKeys } from './scram-credentials.ts'
+export { scramKeys, scramMechanisms } from './scram-credentials.ts'
 export { hasCollisionCharacters, topicNameProblem, unifyCollisionCharacters } from './topic-name.ts'
 export { checkStoredData, checkTieredTopics, hasRemoteStorageEnabled, isTiered } from './unsupported-data.ts'

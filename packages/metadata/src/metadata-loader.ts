@@ -2,10 +2,11 @@
 // up to the end of the log, still uncommitted, and the voters in the log.
 
 import { DecodeError, OdradekError, type Uuid } from '@odradek/base'
+import { runAtOnce, runInSlices, type Steps } from '@odradek/placement'
 import { decodeRecords, iterateBatches, type RecordBatch } from '@odradek/protocol'
 import {
   BOOTSTRAP_SNAPSHOT_ID,
-  decodeSnapshot,
+  decodeSnapshotInSteps,
   isReplacedBy,
   MembershipHistory,
   type QuorumMembership,
@@ -14,7 +15,7 @@ import {
   type SnapshotId,
   type SnapshotStore
 } from '@odradek/raft'
-import type { Logger } from '@odradek/world'
+import type { Logger, Pause } from '@odradek/world'
 import { ImageChain, type MetadataBatch } from './image/image-chain.ts'
 import { MetadataDelta } from './image/metadata-delta.ts'
 import { MetadataImage } from './image/metadata-image.ts'
@@ -24,6 +25,8 @@ import { generationAt } from './recovery/generation.ts'
 const LOGGER = 'org.apache.kafka.image.loader.MetadataLoader'
 
 const READ_BYTES = 1024 * 1024
+
+const RECORDS_PER_STEP = 256
 
 const COPY_AGAIN =
   'If other controllers have a leader, move the folder __cluster_metadata-0 away instead, and this node copies the metadata from them.'
@@ -42,14 +45,18 @@ export interface LoadedMetadata {
   readonly endOffset: number
 }
 
-/** `configured` are the voters of a static quorum, which neither log nor snapshot defines. */
+/**
+ * `configured` are the voters of a static quorum, which neither log nor snapshot defines. With `pause`, the work is done
+ * in slices. The log must not change meanwhile.
+ */
 export async function loadMetadata(
   store: SnapshotStore,
   log: RaftLog,
   configured: QuorumMembership,
-  logger: Logger
+  logger: Logger,
+  pause: Pause = () => undefined
 ): Promise<LoadedMetadata> {
-  const { id, snapshot } = await newestSnapshot(store, log, logger)
+  const { id, snapshot } = await newestSnapshot(store, log, logger, pause)
   if (id !== undefined && isReplacedBy(log, id)) {
     const end = log.logEndOffset < id.offset ? `at offset ${log.logEndOffset}` : `in epoch ${log.lastEpoch}`
     const ends = `The metadata log ends ${end}, before its newest snapshot`
@@ -95,6 +102,7 @@ export async function loadMetadata(
       memberships.read(batch)
       bytesSinceSnapshot += batch.sizeInBytes
       offset = batch.nextOffset
+      await pause()
     }
   }
 
@@ -126,14 +134,15 @@ interface LoadedSnapshot {
 async function newestSnapshot(
   store: SnapshotStore,
   log: RaftLog,
-  logger: Logger
+  logger: Logger,
+  pause: Pause
 ): Promise<{ id: SnapshotId | undefined; snapshot: LoadedSnapshot | undefined }> {
   for (let id = store.latest; id !== undefined; id = store.latest) {
     const path = store.path(id)
     const bytes = await store.read(id)
     let contents: SnapshotContents
     try {
-      contents = decodeSnapshot(bytes, path)
+      contents = await runInSlices(decodeSnapshotInSteps(bytes, path), pause)
     } catch (cause) {
       if (!(cause instanceof DecodeError)) throw cause
       const before = store.ids.at(-2)?.offset ?? 0
@@ -155,7 +164,7 @@ async function newestSnapshot(
     const { membership, lastContainedLogTimestamp } = contents
     const isBootstrap = id.offset === BOOTSTRAP_SNAPSHOT_ID.offset && contents.records.length > 0
     const records = isBootstrap && !(await lacksBootstrapRecords(log)) ? [] : contents.records
-    const image = imageFromSnapshot(records, id, lastContainedLogTimestamp)
+    const image = await runInSlices(replaySnapshot(records, id, lastContainedLogTimestamp), pause)
     return { id, snapshot: { image, membership } }
   }
   return { id: undefined, snapshot: undefined }
@@ -178,13 +187,20 @@ async function lacksBootstrapRecords(log: RaftLog): Promise<boolean> {
   return false
 }
 
-export function imageFromSnapshot(
+export function imageFromSnapshot(records: readonly Buffer[], id: SnapshotId, timestampMs: number): MetadataImage {
+  return runAtOnce(replaySnapshot(records, id, timestampMs))
+}
+
+function* replaySnapshot(
   records: readonly Buffer[],
   { offset, epoch }: SnapshotId,
   timestampMs: number
-): MetadataImage {
+): Steps<MetadataImage> {
   const delta = new MetadataDelta(MetadataImage.EMPTY)
-  for (const value of records) delta.replay(decodeMetadataRecord(value))
+  for (const [index, value] of records.entries()) {
+    delta.replay(decodeMetadataRecord(value))
+    if (index % RECORDS_PER_STEP === 0) yield
+  }
   return delta.apply({ offset: offset - 1, epoch, timestampMs })
 }
 

@@ -133,7 +133,8 @@ export class MetadataNode {
     await world.disk.makePrivate?.(options.log.path)
 
     const store = await SnapshotStore.open(world.disk, options.log.path)
-    const load = (): Promise<LoadedMetadata> => loadMetadata(store, log, staticMembership(config), world.logger)
+    const load = (): Promise<LoadedMetadata> =>
+      loadMetadata(store, log, staticMembership(config), world.logger, world.scheduler.slices('metadata load'))
     const loaded = await load()
     requireControllerRole(config, loaded)
     const bootstrapRecords = loaded.isEmpty ? await readBootstrapRecords(world.disk, config.metadataLogDir) : []
@@ -543,6 +544,7 @@ export class MetadataNode {
   #onHighWatermark(offset: number): void {
     if (this.#isClosed) return
     this.#hasCommitted = true
+    this.#world.stalls?.begin('metadata')
     const { publishTimes, publishedRecords } = this.stats
     const startMs = publishTimes && this.#world.clock.monotonicMs()
     const before = this.image.provenance.offset

@@ -80,7 +80,12 @@ export class MetadataSnapshots {
     const file = await store.create(id)
     try {
       const membership = this.#options.membershipBefore(id.offset)
-      for (const batch of encodeSnapshot(image, membership, world.clock.now())) await file.append(batch)
+      // A write may complete without a turn of the event loop.
+      const pause = world.scheduler.slices('metadata snapshot')
+      for (const batch of encodeSnapshot(image, membership, world.clock.now())) {
+        await file.append(batch)
+        await pause()
+      }
       await file.finish()
     } catch (error) {
       await file.abandon()

@@ -11,6 +11,7 @@ export type { QuorumRequestContext } from './served-requests.ts'
 export {
   BOOTSTRAP_SNAPSHOT_ID,
   decodeSnapshot,
+  decodeSnapshotInSteps,
   parseSnapshotFileName,
   SnapshotBatches,
   type SnapshotContents,

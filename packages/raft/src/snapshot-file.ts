@@ -94,6 +94,14 @@ export interface SnapshotContents {
 
 /** Throws {@link DecodeError} on a snapshot that is truncated or damaged. `bootstrap.checkpoint` has the same form. */
 export function decodeSnapshot(bytes: Buffer, path: string): SnapshotContents {
+  const steps = decodeSnapshotInSteps(bytes, path)
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done) return step.value
+  }
+}
+
+/** Like `decodeSnapshot`, but yields before each batch, so that the caller can serve others in between. */
+export function* decodeSnapshotInSteps(bytes: Buffer, path: string): Generator<undefined, SnapshotContents> {
   const batches = iterateBatches(bytes)
   const last = batches.at(-1)
   if (last === undefined || last.end !== bytes.length)
@@ -105,6 +113,7 @@ export function decodeSnapshot(bytes: Buffer, path: string): SnapshotContents {
   let membership: QuorumMembership | undefined
   const records: Buffer[] = []
   for (const batch of batches) {
+    yield
     batch.ensureValid()
     if (!batch.isControl) {
       records.push(...values(batch))

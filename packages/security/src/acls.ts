@@ -81,14 +81,22 @@ function coversHost(pattern: string, host: string): boolean {
   return subnet !== undefined && isInSubnet(host, subnet)
 }
 
+/** Entries by principal. */
+type ByPrincipal = Map<string, Set<AclEntry>>
+
 interface OfType {
-  readonly literal: Map<string, Set<AclEntry>>
-  readonly prefixed: Map<string, Set<AclEntry>>
+  readonly literal: Map<string, ByPrincipal>
+  readonly prefixed: Map<string, ByPrincipal>
   /** The lengths of the prefixes, with the number of entries for each. */
   readonly lengths: Map<number, number>
+  /** The entries of all resources. */
+  readonly all: ByPrincipal
 }
 
-/** ACL entries by id. A lookup by resource takes one step for each distinct prefix length. */
+/**
+ * ACL entries by id. A lookup by resource takes one step for each distinct prefix length, and never visits the entries
+ * of other principals.
+ */
 export class AclIndex {
   readonly #byId = new Map<string, AclEntry>()
   readonly #byType = new Map<number, OfType>()
@@ -109,52 +117,73 @@ export class AclIndex {
     this.#byId.set(id, own)
     const ofType = this.#ofType(own.resourceType)
     const named = own.patternType === PatternType.PREFIXED ? ofType.prefixed : ofType.literal
-    const entries = named.get(own.resourceName)
-    if (entries !== undefined) {
-      entries.add(own)
-      return
-    }
-    named.set(own.resourceName, new Set([own]))
-    if (named === ofType.prefixed) count(ofType.lengths, own.resourceName.length, 1)
+    const entries = named.get(own.resourceName) ?? new Map()
+    if (entries.size === 0 && named === ofType.prefixed) count(ofType.lengths, own.resourceName.length, 1)
+    named.set(own.resourceName, entries)
+    addEntry(entries, own)
+    addEntry(ofType.all, own)
   }
 
-  /** All entries for resources of the type. */
-  *ofType(resourceType: number): Generator<AclEntry> {
+  /** The entries of the principal and of everyone, for all resources of the type. */
+  ofType(resourceType: number, principal: string): AclEntry[] {
     const ofType = this.#byType.get(resourceType)
-    if (ofType === undefined) return
-    for (const entries of ofType.literal.values()) yield* entries
-    for (const entries of ofType.prefixed.values()) yield* entries
+    return ofType === undefined ? [] : entriesFor([ofType.all], principal)
   }
 
-  /** The entries whose pattern matches the name: exact ones, prefixes, and those for all names. */
-  *matching(resourceType: number, name: string): Generator<AclEntry> {
+  /**
+   * The entries of the principal and of everyone whose pattern matches the name: exact ones, prefixes, and those for all
+   * names. Undefined if no entry of any principal matches the name.
+   */
+  matching(resourceType: number, name: string, principal: string): AclEntry[] | undefined {
     const ofType = this.#byType.get(resourceType)
-    if (ofType === undefined) return
-    yield* ofType.literal.get(name) ?? []
+    if (ofType === undefined) return undefined
+    const patterns = [ofType.literal.get(name)]
     for (const length of ofType.lengths.keys()) {
-      if (length <= name.length) yield* ofType.prefixed.get(name.slice(0, length)) ?? []
+      if (length <= name.length) patterns.push(ofType.prefixed.get(name.slice(0, length)))
     }
-    if (name !== WILDCARD) yield* ofType.literal.get(WILDCARD) ?? []
+    if (name !== WILDCARD) patterns.push(ofType.literal.get(WILDCARD))
+    const found = patterns.filter((entries) => entries !== undefined)
+    return found.length === 0 ? undefined : entriesFor(found, principal)
   }
 
   #ofType(resourceType: number): OfType {
     let ofType = this.#byType.get(resourceType)
     if (ofType === undefined) {
-      ofType = { literal: new Map(), prefixed: new Map(), lengths: new Map() }
+      ofType = { literal: new Map(), prefixed: new Map(), lengths: new Map(), all: new Map() }
       this.#byType.set(resourceType, ofType)
     }
     return ofType
   }
 
   #remove(entry: AclEntry): void {
-    const { literal, prefixed, lengths } = this.#ofType(entry.resourceType)
+    const { literal, prefixed, lengths, all } = this.#ofType(entry.resourceType)
     const named = entry.patternType === PatternType.PREFIXED ? prefixed : literal
-    const entries = named.get(entry.resourceName)
-    entries?.delete(entry)
-    if (entries === undefined || entries.size > 0) return
+    const entries = named.get(entry.resourceName) as ByPrincipal
+    removeEntry(all, entry)
+    removeEntry(entries, entry)
+    if (entries.size > 0) return
     named.delete(entry.resourceName)
     if (named === prefixed) count(lengths, entry.resourceName.length, -1)
   }
+}
+
+function addEntry(entries: ByPrincipal, entry: AclEntry): void {
+  entries.set(entry.principal, (entries.get(entry.principal) ?? new Set<AclEntry>()).add(entry))
+}
+
+function removeEntry(entries: ByPrincipal, entry: AclEntry): void {
+  const own = entries.get(entry.principal)
+  own?.delete(entry)
+  if (own?.size === 0) entries.delete(entry.principal)
+}
+
+function entriesFor(patterns: readonly ByPrincipal[], principal: string): AclEntry[] {
+  const found: AclEntry[] = []
+  for (const entries of patterns) {
+    for (const entry of entries.get(principal) ?? []) found.push(entry)
+    for (const entry of entries.get(EVERYONE) ?? []) found.push(entry)
+  }
+  return found
 }
 
 function count(counts: Map<number, number>, key: number, change: number): void {

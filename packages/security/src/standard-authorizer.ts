@@ -94,10 +94,13 @@ export class StandardAuthorizer {
   allowsSome(client: Identity, operation: number, resourceType: number): boolean {
     // No resource has this name, so the result shows the rules for super users and the default.
     if (this.#decide(client, operation, resourceType, 'hardcode').isAllowed) return true
-    const own = [...this.#acls.ofType(resourceType)].filter(
-      (entry) =>
-        aclApplies(entry, client, operation) && (entry.operation === operation || entry.operation === AclOperation.ALL)
-    )
+    const own = this.#acls
+      .ofType(resourceType, client.name)
+      .filter(
+        (entry) =>
+          aclApplies(entry, client, operation) &&
+          (entry.operation === operation || entry.operation === AclOperation.ALL)
+      )
     const denied = own.filter(({ permissionType }) => permissionType === AclPermissionType.DENY)
     const isDenied = ({ patternType, resourceName }: AclEntry): boolean =>
       denied.some((deny) => {
@@ -146,15 +149,14 @@ export class StandardAuthorizer {
 
   #decide(client: Identity, operation: number, resourceType: number, name: string): Decision {
     if (this.#settings.superUsers.has(client.name)) return SUPER_USER
-    let hasAcls = false
+    const entries = this.#acls.matching(resourceType, name, client.name)
+    if (entries === undefined) return this.#settings.allowsWithoutAcl ? ALLOWED : DENIED
     let allowing: AclEntry | undefined
-    for (const entry of this.#acls.matching(resourceType, name)) {
-      hasAcls = true
+    for (const entry of entries) {
       if (!aclApplies(entry, client, operation)) continue
       if (entry.permissionType === AclPermissionType.DENY) return { isAllowed: false, rule: entry }
       allowing ??= entry
     }
-    if (allowing !== undefined) return { isAllowed: true, rule: allowing }
-    return !hasAcls && this.#settings.allowsWithoutAcl ? ALLOWED : DENIED
+    return allowing === undefined ? DENIED : { isAllowed: true, rule: allowing }
   }
 }

@@ -26,7 +26,8 @@ import {
   createRuntimeMetrics,
   makeFolder,
   nextSignal,
-  nodeDisk
+  nodeDisk,
+  StallWatch
 } from '@odradek/world/node'
 import { type ConsoleAddress, type ConsolePlan, type NodeConsole, planConsole } from './console/node-console.ts'
 import type { CoreNode } from './cores/core-node.ts'
@@ -108,7 +109,8 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     copy: options.writeLog
   })
   const watchesDisk = config.get('odradek.disk.stall.ms') > 0
-  const world = createServerWorld({ logger, disk: options.disk, usesMachineFiles: true, watchesDisk })
+  const stalls = new StallWatch(createServerWorld({ logger, disk: options.disk, usesMachineFiles: true, watchesDisk }))
+  const { world } = stalls
 
   // On a node with several cores, the supervisor logs these once for all of its brokers.
   if (options.supervision === undefined) {
@@ -158,8 +160,10 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     const isReady =
       (await declared?.complete({ plan: planConsole(server), registry: services?.registry, logger, stopped })) ?? true
     if (isReady) options.onServing?.({ address, config, cores: 1, services })
+    stalls.start()
     await stopped
   } finally {
+    stalls.stop()
     stopSaturationWatch?.()
     await Promise.all([
       declared?.close(),

@@ -44,6 +44,12 @@ export interface Scheduler {
   turn(lane: string, options?: { readonly rests?: boolean }): Promise<void>
 }
 
+/** Reports a turn of the event loop that took too long. */
+export interface Stalls {
+  /** Names the work that runs from now until the next call, for example `MetadataRequest`. */
+  begin(work: string): void
+}
+
 export interface Random {
   /** `size` random bytes; cryptographically strong in the Node world. */
   bytes(size: number): Buffer
@@ -499,6 +505,8 @@ export interface World {
   readonly codecThreads?: CodecThreads
   /** Without it, a blocked event loop sends no heartbeats. */
   readonly heartbeatThread?: HeartbeatThread
+  /** Only a node with its own process has it. */
+  readonly stalls?: Stalls
   /** Absent in a simulation. */
   readonly kerberos?: Kerberos
   /** Java's property `sun.security.krb5.principal`, which replaces the principal of each login module. */

@@ -6,7 +6,7 @@
 // more connections, and a lightly loaded lane never waits behind them. Steps are not preempted, so a lane may exceed
 // its share by one step. Each connection or task has at most one waiting step, so their limits also bound the lanes.
 import { LOOP } from '@odradek/base'
-import type { Clock, Pause, Scheduler, Timers } from './ports.ts'
+import type { Clock, Pause, Scheduler, Stalls, Timers } from './ports.ts'
 
 const IDLE_LANES_MAX = 10_000
 
@@ -18,6 +18,16 @@ interface Lane {
   /** The end of the lane's share of the current turn. */
   endMs: number
   rests: boolean
+}
+
+/** Returns a pause that names the work again whenever it resumes. */
+export function namedPause(stalls: Stalls | undefined, work: string, pause: Pause): Pause {
+  if (stalls === undefined) return pause
+  return () => {
+    const turn = pause()
+    void turn?.then(() => stalls.begin(work))
+    return turn
+  }
 }
 
 export class LaneScheduler implements Scheduler {

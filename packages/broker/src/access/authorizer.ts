@@ -48,9 +48,9 @@ export class Authorizer {
     this.#audit = audit
   }
 
-  /** Reloads all ACLs, unless `delta` is based on the previous image. */
+  /** Applies the ACLs that differ from the previous image. */
   onImage(image: MetadataImage, delta?: MetadataDelta): void {
-    const ids = delta?.base === this.#image ? delta.changedAcls : [...this.#image.acls.keys(), ...image.acls.keys()]
+    const ids = delta?.base === this.#image ? delta.changedAcls : image.acls.changedKeys(this.#image.acls)
     for (const id of ids) this.#rules.setAcl(id, image.acls.get(id))
     this.#image = image
   }

@@ -20,7 +20,8 @@ const NONE: readonly number[] = []
 const descriptions = new WeakMap<MetadataImage['brokers'], Map<string, WeakMap<TopicImage, TopicDescription>>>()
 
 export class TopicDescriptions {
-  readonly #broker: Endpoints
+  /** The image at the start of the response, which may take several turns of the event loop. */
+  readonly #view: Pick<Endpoints, 'image'>
   /** The error code of a partition by its leader, for the brokers that are not fenced. */
   readonly #leaderCodes: ReadonlyMap<number, number>
   /** Version 0 has no list of offline replicas. */
@@ -29,7 +30,7 @@ export class TopicDescriptions {
 
   /** Create one instance per response. */
   constructor(broker: Endpoints, context: RequestContext) {
-    this.#broker = broker
+    this.#view = { image: broker.image }
     this.#leaderCodes = findLeaderCodes(broker, context)
     this.#hasOfflineList = context.apiVersion > 0
 
@@ -62,7 +63,7 @@ export class TopicDescriptions {
     const isAlive = (id: number): boolean => this.#leaderCodes.has(id)
     const leaderCode = this.#leaderCodes.get(leader) ?? ErrorCode.LEADER_NOT_AVAILABLE
     const hasLeader = leaderCode === ErrorCode.NONE
-    const offline = offlineReplicas(this.#broker, partition)
+    const offline = offlineReplicas(this.#view, partition)
 
     // Version 0 has no list of offline replicas, so they are omitted, and the error code indicates that.
     const omitsOffline = !this.#hasOfflineList && !replicas.every(isAlive)

@@ -1,25 +1,18 @@
 // Metadata: brokers, and topics with their leaders; creates missing topics where the broker and the client allow it.
 import { ZERO_UUID } from '@odradek/base'
 import { type TopicImage, topicNameProblem } from '@odradek/metadata'
+import type { Steps } from '@odradek/placement'
 import { ErrorCode, type Input, MetadataRequest, MetadataResponse } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
-import {
-  type AccessContext,
-  CLUSTER,
-  CREATE,
-  DESCRIBE,
-  filterAuthorized,
-  forEachItem,
-  TOPIC,
-  type Verdict
-} from '../access/access.ts'
-import { authorizedClusterOperations, authorizedOperations, type Gate, OPERATIONS_NOT_ASKED } from '../access/gate.ts'
+import { type AccessContext, CLUSTER, CREATE, DESCRIBE, forEachItem, TOPIC, type Verdict } from '../access/access.ts'
+import { authorizedClusterOperations, authorizedOperations, createGate, OPERATIONS_NOT_ASKED } from '../access/gate.ts'
 import { aliveBrokers } from '../cluster/endpoints.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
 import { type TopicDescription as Topic, TopicDescriptions } from '../cluster/topic-descriptions.ts'
 import { unlessMetadataHangs } from '../lifecycle/stale-metadata.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
+import { buildResponse, SLICE_ITEMS } from '../request/sliced-requests.ts'
 
 type MetadataRequestTopic = NonNullable<MetadataRequest['topics']>[number]
 type Response = Input<MetadataResponse>
@@ -35,6 +28,7 @@ export const metadataHandler = defineHandler<BrokerContext, MetadataRequest, Met
   unlessMetadataHangs<BrokerContext, MetadataRequest, MetadataResponse>(handleMetadata),
   {
     access: accessMetadata,
+    responseElements: countDescribed,
     failure: (request, errorCode, context) => ({
       topics: (request.topics ?? []).map((topic) => unknownTopic(topic, errorCode, context)),
       errorCode
@@ -42,16 +36,13 @@ export const metadataHandler = defineHandler<BrokerContext, MetadataRequest, Met
   }
 )
 
-/**
- * A request for all topics omits topics that the client may not describe; a request with names gets an error for them.
- */
+/** A request with names gets an error for topics that the client may not describe. See also `visibleTopics`. */
 function accessMetadata(
   request: MetadataRequest,
   asked: AccessContext<BrokerContext>
 ): Verdict<MetadataRequest, Response> | undefined {
   const { gate, node, context } = asked
-  if (request.topics === null || isForAll(request, context))
-    return filterAuthorized<BrokerContext, MetadataRequest, Response, 'topics'>('topics', isDescribed)(request, asked)
+  if (isForAll(request, context)) return undefined
   const isNew = (name: string | null): boolean =>
     name !== null &&
     topicsToAutoCreate(node, { ...request, topics: [{ name, topicId: ZERO_UUID }] }, context).length > 0
@@ -65,10 +56,21 @@ function accessMetadata(
   return { ...verdict, rest: { ...request, topics: [] }, filter: (response) => ({ ...response, topics: [] }) }
 }
 
-const isDescribed = ({ name }: { readonly name?: string | null }, gate: Gate): boolean =>
-  gate.shows(DESCRIBE, TOPIC, name)
+/** A request for all topics omits those that the client may not describe. */
+function visibleTopics(broker: BrokerContext, context: RequestContext): TopicImage[] {
+  const gate = createGate(broker, context)
+  return broker.image.topicsById.valuesWhere(({ name }) => gate?.shows(DESCRIBE, TOPIC, name) ?? true)
+}
 
-function isForAll({ topics }: MetadataRequest, { apiVersion }: RequestContext): boolean {
+function countDescribed({ image }: BrokerContext, request: MetadataRequest, apiVersion: number): number {
+  if (isForAll(request, { apiVersion })) return image.partitionCount
+  let count = 0
+  for (const { name, topicId } of request.topics ?? [])
+    count += (topicId === ZERO_UUID ? image.topic(name ?? '') : image.topicById(topicId))?.partitions.size ?? 0
+  return count
+}
+
+function isForAll({ topics }: MetadataRequest, { apiVersion }: { readonly apiVersion: number }): boolean {
   return topics === null || (apiVersion === 0 && topics.length === 0)
 }
 
@@ -87,7 +89,7 @@ function handleMetadata(
     return { topics: topics.map((topic) => unknownTopic(topic, ErrorCode.INVALID_REQUEST, context)) }
   }
   if (topics === null || isForAll(request, context))
-    return respond(broker, request, context, [...broker.image.topics()])
+    return respond(broker, request, context, visibleTopics(broker, context))
   const found = requested(broker, topics, context)
   // the creation is not awaited: a client that deletes a topic and requests it again expects that it no longer exists
   const names = topicsToAutoCreate(broker, request, context)
@@ -148,7 +150,7 @@ function respond(
   request: MetadataRequest,
   context: RequestContext,
   topics: readonly (TopicImage | Topic)[]
-): Response {
+): Response | Promise<Response> {
   const descriptions = new TopicDescriptions(broker, context)
   const describe = (topic: TopicImage): Topic => {
     const description = descriptions.describe(topic)
@@ -159,11 +161,28 @@ function respond(
   const response: Response = {
     brokers: aliveBrokers(broker, context),
     clusterId: broker.clusterId,
-    controllerId: broker.controllerId(),
-    topics: topics.map((topic) => (isImage(topic) ? describe(topic) : topic))
+    controllerId: broker.controllerId()
   }
   const isAsked = context.apiVersion >= 8 && context.apiVersion <= 10 && request.includeClusterAuthorizedOperations
   if (isAsked) response.clusterAuthorizedOperations = authorizedClusterOperations(broker, context)
+  return buildResponse(broker.world, context, withTopics(response, topics, describe))
+}
+
+function* withTopics(
+  response: Response,
+  topics: readonly (TopicImage | Topic)[],
+  describe: (topic: TopicImage) => Topic
+): Steps<Response> {
+  const described: Topic[] = []
+  let elements = 0
+  for (const topic of topics) {
+    described.push(isImage(topic) ? describe(topic) : topic)
+    elements += isImage(topic) ? topic.partitions.size : 1
+    if (elements < SLICE_ITEMS) continue
+    elements = 0
+    yield
+  }
+  response.topics = described
   return response
 }
 

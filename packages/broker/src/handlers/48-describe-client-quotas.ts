@@ -1,4 +1,4 @@
-import type { ClientQuotaImage } from '@odradek/metadata'
+import { type ClientQuotaImage, type MetadataImage, quotaNameKey } from '@odradek/metadata'
 import { DescribeClientQuotasRequest, DescribeClientQuotasResponse, ErrorCode, type Input } from '@odradek/protocol'
 import { DESCRIBE_CONFIGS, needsCluster } from '../access/access.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
@@ -26,13 +26,32 @@ export const describeClientQuotasHandler = defineHandler<
     return {
       errorCode: ErrorCode.NONE,
       errorMessage: null,
-      entries: [...broker.image.clientQuotas.values()].filter(isAsked).map(describe)
+      entries: candidates(broker.image, components).filter(isAsked).map(describe)
     }
   },
   {
-    access: needsCluster(DESCRIBE_CONFIGS)
+    access: needsCluster(DESCRIBE_CONFIGS),
+    responseElements: ({ image }, { components }) => {
+      const name = rarestName(image, components)
+      return name === undefined ? image.clientQuotas.size : image.quotasByName.count(name)
+    }
   }
 )
+
+/** Of the names in the filter, the one with the fewest entities. */
+function rarestName({ quotasByName }: MetadataImage, components: readonly Component[]): string | undefined {
+  return components
+    .filter(({ matchType }) => matchType !== SPECIFIED)
+    .map(({ entityType, match }) => quotaNameKey(entityType, match))
+    .sort((a, b) => quotasByName.count(a) - quotasByName.count(b))
+    .at(0)
+}
+
+function candidates(image: MetadataImage, components: readonly Component[]): ClientQuotaImage[] {
+  const name = rarestName(image, components)
+  if (name === undefined) return [...image.clientQuotas.values()]
+  return image.quotasByName.keys(name).map((key) => image.clientQuotas.get(key) as ClientQuotaImage)
+}
 
 function matches({ entityType, matchType, match }: Component, entity: ClientQuotaImage['entity']): boolean {
   if (!entity.has(entityType)) return false

@@ -1,4 +1,5 @@
 // DescribeUserScramCredentials returns mechanisms and iterations, and nothing that helps to log in.
+import { type MetadataImage, scramCredentialKey, scramMechanisms } from '@odradek/metadata'
 import { DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse, ErrorCode } from '@odradek/protocol'
 import { DESCRIBE, needsCluster } from '../access/access.ts'
 import type { NodeContext } from '../node/node-context.ts'
@@ -12,25 +13,33 @@ export const describeUserScramCredentialsHandler = defineHandler<
   DescribeUserScramCredentialsRequest,
   DescribeUserScramCredentialsResponse,
   ({ image }, { users }) => {
-    const credentials = Map.groupBy(image.scramCredentials.values(), ({ user }) => user)
-    const asked = users === null || users.length === 0 ? [...credentials.keys()] : users.map(({ name }) => name)
+    const asked = users?.length
+      ? users.map(({ name }) => name)
+      : new Set(image.scramCredentials.values().map(({ user }) => user))
     const results = Array.from(
       Map.groupBy(asked, (user) => user),
-      ([user, mentions]) => {
-        const own = credentials.get(user)
-        if (mentions.length > 1) {
-          const errorMessage = `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`
-          return { user, errorCode: ErrorCode.DUPLICATE_RESOURCE, errorMessage, credentialInfos: [] }
-        }
-        if (own === undefined) {
-          const errorMessage = `Attempt to describe a user credential that does not exist: ${user}`
-          return { user, errorCode: ErrorCode.RESOURCE_NOT_FOUND, errorMessage, credentialInfos: [] }
-        }
-        const credentialInfos = own.map(({ mechanism, iterations }) => ({ mechanism, iterations }))
-        return { user, errorCode: ErrorCode.NONE, errorMessage: null, credentialInfos }
-      }
+      ([user, mentions]) => describeUser(image, user, mentions.length)
     )
     return { errorCode: ErrorCode.NONE, errorMessage: null, results }
   },
-  { access: needsCluster(DESCRIBE) }
+  {
+    access: needsCluster(DESCRIBE),
+    responseElements: ({ image }, { users }) => users?.length || image.scramCredentials.size
+  }
 )
+
+function describeUser({ scramCredentials }: MetadataImage, user: string, mentions: number) {
+  if (mentions > 1) {
+    const errorMessage = `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`
+    return { user, errorCode: ErrorCode.DUPLICATE_RESOURCE, errorMessage, credentialInfos: [] }
+  }
+  const credentialInfos = scramMechanisms
+    .map(({ type }) => scramCredentials.get(scramCredentialKey(type, user)))
+    .filter((credential) => credential !== undefined)
+    .map(({ mechanism, iterations }) => ({ mechanism, iterations }))
+  if (credentialInfos.length === 0) {
+    const errorMessage = `Attempt to describe a user credential that does not exist: ${user}`
+    return { user, errorCode: ErrorCode.RESOURCE_NOT_FOUND, errorMessage, credentialInfos }
+  }
+  return { user, errorCode: ErrorCode.NONE, errorMessage: null, credentialInfos }
+}

@@ -1,6 +1,6 @@
 // DescribeTopicPartitions (KIP-966): topics in the order of their names, page by page.
 
-import type { PartitionRegistration, TopicImage } from '@odradek/metadata'
+import type { MetadataImage, PartitionRegistration, TopicImage } from '@odradek/metadata'
 import { topicNameProblem } from '@odradek/metadata'
 import {
   DescribeTopicPartitionsRequest,
@@ -23,6 +23,9 @@ type Response = Input<DescribeTopicPartitionsResponse>
 const NO_LEADER = -1
 /** Missing topics do not count towards the page size, and each costs eight authorization checks for its operations. */
 const MISSING_WITH_OPERATIONS_MAX = 1_000
+
+/** All pages share one sorted list, until a topic is created or deleted. */
+const sortedNames = new WeakMap<MetadataImage['topicIds'], readonly string[]>()
 
 export const describeTopicPartitionsHandler = defineHandler<
   BrokerContext,
@@ -83,12 +86,22 @@ function isCursorWrong(
 }
 
 /** Returns the sorted topic names, starting at the cursor's topic. A request without names selects all topics. */
-function wantedNames(broker: BrokerContext, request: DescribeTopicPartitionsRequest): string[] {
-  const { topics, cursor } = request
-  const names =
-    topics.length > 0 ? topics.map(({ name }) => name) : Array.from(broker.image.topics(), ({ name }) => name)
+function* wantedNames({ image }: BrokerContext, { topics, cursor }: DescribeTopicPartitionsRequest): Generator<string> {
+  const names = topics.length > 0 ? [...new Set(topics.map(({ name }) => name))].sort() : allNames(image)
   const start = cursor?.topicName ?? ''
-  return [...new Set(names)].filter((name) => name >= start).sort((a, b) => (a < b ? -1 : 1))
+  let low = 0
+  for (let high = names.length; low < high; ) {
+    const middle = (low + high) >>> 1
+    if (names[middle] < start) low = middle + 1
+    else high = middle
+  }
+  for (let index = low; index < names.length; index++) yield names[index]
+}
+
+function allNames({ topicIds }: MetadataImage): readonly string[] {
+  const names = sortedNames.get(topicIds) ?? [...topicIds.keys()].sort()
+  sortedNames.set(topicIds, names)
+  return names
 }
 
 /** A request for all topics omits topics that the client may not describe. */

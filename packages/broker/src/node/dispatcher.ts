@@ -17,7 +17,7 @@ import {
   encodeResponseFrame
 } from '@odradek/protocol'
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection } from '@odradek/transport'
-import { atEndOfTurn, type FileRegion, type Pause, sleep, type World } from '@odradek/world'
+import { atEndOfTurn, type FileRegion, namedPause, type Pause, sleep, type World } from '@odradek/world'
 import { handleAdmitted } from '../access/access.ts'
 import type { SaslSession } from '../authentication/sasl-session.ts'
 import { clientSoftware } from '../handlers/18-api-versions.ts'
@@ -27,7 +27,7 @@ import type { ApiMetrics, RequestMetrics } from '../metrics/request-metrics.ts'
 import { countProduced, type Served, throttleMs } from '../quotas/throttle.ts'
 import { CLOSE_CONNECTION, type Handler, type HandlerTable, NO_RESPONSE } from '../request/handler.ts'
 import type { RequestInterceptor } from '../request/interceptor.ts'
-import { LargeRequests } from '../request/large-requests.ts'
+import { LARGE_RESPONSE_ELEMENTS, LargeRequests } from '../request/large-requests.ts'
 import { PARKED, Parking } from '../request/parking.ts'
 import { isSaslRequest, RequestContext } from '../request/request-context.ts'
 import { decodeLargeRequest, decodeWithin, isFromFollower, smallRequestLimits } from '../request/request-limits.ts'
@@ -131,20 +131,25 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
       throw new DecodeError(`API key ${apiKey} is not served on listener ${connection.listenerName}`)
     if (version < handler.api.min || version > handler.maxVersion) return this.#refuseVersion(handler, frame, version)
 
+    this.#world.stalls?.begin(handler.request.name)
     const header = decodeRequestHeader(frame)
     const incoming = { handler, header, frame, connection, release }
     const encoded = { frame, bodyOffset: header.bodyOffset, apiVersion: version }
     const request = decodeWithin(handler, encoded, smallRequestLimits(apiKey))
-    if (request !== undefined) return this.#serve(incoming, request)
+    if (request !== undefined) {
+      const responseElements = handler.responseElements?.(this.#broker, request, version) ?? 0
+      if (responseElements <= LARGE_RESPONSE_ELEMENTS) return this.#serve(incoming, request)
+    }
 
     // Large requests wait in a queue, except those of followers.
     if (identity === undefined)
       throw new DecodeError(`${handler.api.name} is too large for a client that has not authenticated`)
-    const decode = () => decodeLargeRequest(this.#broker, identity, handler, encoded)
+    const decode = () => request ?? decodeLargeRequest(this.#broker, identity, handler, encoded)
     if (isFromFollower(this.#broker, identity, header)) return this.#serve(incoming, decode())
-    return this.#largeRequests.run(identity.owner, apiKey, (pause) =>
-      connection.isClosed ? 'close' : this.#serve(incoming, decode(), pause)
-    )
+    return this.#largeRequests.run(identity.owner, apiKey, (pause) => {
+      this.#world.stalls?.begin(handler.request.name)
+      return connection.isClosed ? 'close' : this.#serve(incoming, decode(), pause)
+    })
   }
 
   #serve(incoming: Incoming<B>, request: unknown, pause?: Pause): FrameResult | Promise<FrameResult> {
@@ -154,7 +159,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const context = this.#context(incoming, parking, false)
     if (this.#isolation?.refuses(context, request)) return this.#encode(handler, context, CLOSE_CONNECTION)
 
-    if (pause !== undefined) context.sliceWith(pause)
+    if (pause !== undefined) context.sliceWith(namedPause(this.#world.stalls, handler.request.name, pause))
     if (header.apiKey === ApiKey.API_VERSIONS) connection.software ??= clientSoftware(request as ApiVersionsRequest)
     const result =
       this.#interceptor === undefined
@@ -188,6 +193,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const { frame } = parking
     const header = parking.header as DecodedRequestHeader
     const handler = this.#handlers.get(header.apiKey) as Handler<B>
+    this.#world.stalls?.begin(handler.request.name)
     const request = parking.request ?? handler.request.decodeAt(frame, header.bodyOffset, header.apiVersion).value
     const context = this.#context({ header, frame, connection, release: () => {} }, parking, true)
     const result = this.#handle(handler, request, context)

@@ -3,7 +3,7 @@
 // In Apache Kafka: ClientQuotaManager.
 import { shorten } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
-import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
+import type { ClientQuotaImage, MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { type Identity, javaAddress } from '@odradek/security'
 import { FairCache } from './fair-cache.ts'
 import { MutationTokens, Rate, type RateWindows } from './rates.ts'
@@ -28,6 +28,8 @@ interface Quota {
   readonly key: string
 }
 
+type Limits = Map<string, Map<string, number>>
+
 /** The memory for the rates of about 20,000 clients. */
 const RATES_BYTES_MAX = 10 * 1024 ** 2
 const RATE_BYTES = 400
@@ -38,8 +40,9 @@ export class ClientQuotas {
    * Limits by kind and entity. In an entity key, names are quoted, `*` is the default, and an empty part is not used by
    * the quota.
    */
-  #limits = new Map<string, Map<string, number>>()
-  #addresses = new Map<string, number>()
+  readonly #limits: Limits = new Map()
+  /** Limits by address and entity, because several entities may spell one IPv6 address. The lowest applies. */
+  readonly #addresses: Limits = new Map()
   readonly #rates = new FairCache<string, Rate>(() => RATES_BYTES_MAX)
   readonly #mutations = new FairCache<string, MutationTokens>(() => RATES_BYTES_MAX)
   #exemptTime: Rate | undefined
@@ -54,26 +57,33 @@ export class ClientQuotas {
   }
 
   onImage(delta: MetadataDelta, image: MetadataImage): void {
-    if (delta.changedClientQuotas.size === 0) return
-    const limits = new Map<string, Map<string, number>>()
-    const addresses = new Map<string, number>()
-    for (const { entity, quotas } of image.clientQuotas.values()) {
-      for (const [kind, limit] of quotas) {
-        if (entity.has('ip')) {
-          addresses.set(javaAddress(entity.get('ip') ?? '*'), limit)
-          continue
-        }
-        const ofKind = limits.get(kind) ?? new Map<string, number>()
-        limits.set(kind, ofKind.set(`${part(entity.get('user'))}/${part(entity.get('client-id'))}`, limit))
+    for (const key of delta.changedClientQuotas) {
+      const before = delta.base.clientQuotas.get(key)
+      const after = image.clientQuotas.get(key)
+      for (const [limits, group, name] of this.#entries(key, before)) {
+        limits.get(group)?.delete(name)
+        if (limits.get(group)?.size === 0) limits.delete(group)
       }
+      for (const [limits, group, name, limit] of this.#entries(key, after))
+        limits.set(group, (limits.get(group) ?? new Map<string, number>()).set(name, limit))
     }
-    this.#limits = limits
-    this.#addresses = addresses
+  }
+
+  /** Where the limits of an entity are stored. */
+  #entries(key: string, stored: ClientQuotaImage | undefined): [Limits, group: string, name: string, limit: number][] {
+    if (stored === undefined) return []
+    const { entity, quotas } = stored
+    return Array.from(quotas, ([kind, limit]) =>
+      entity.has('ip')
+        ? [this.#addresses, javaAddress(entity.get('ip') ?? '*'), key, limit]
+        : [this.#limits, kind, `${part(entity.get('user'))}/${part(entity.get('client-id'))}`, limit]
+    )
   }
 
   /** connection_creation_rate of an address; undefined without a quota. */
   connectionRate(address: string): number | undefined {
-    return this.#addresses.get(javaAddress(address)) ?? this.#addresses.get('*')
+    const limits = this.#addresses.get(javaAddress(address)) ?? this.#addresses.get('*')
+    return limits && Math.min(...limits.values())
   }
 
   /** Records the client's usage, and returns the throttle time. */

@@ -37,6 +37,11 @@ export interface HandlerOptions<B, Q, R> {
   readonly mayOverlap?: boolean
   /** True when the handler may return PARKED. Such a request does not overlap, and `access` refuses no part of it. */
   readonly mayPark?: boolean
+  /**
+   * A cheap estimate of the list elements in the response, for an API where a small request can get a large response.
+   * Above LARGE_RESPONSE_ELEMENTS, the request is treated as a large one: it waits for its turn, and runs in slices.
+   */
+  readonly responseElements?: (broker: B, request: Q, apiVersion: number) => number
   /** False for requests that are served but not advertised by ApiVersions. */
   readonly isAdvertised?: boolean | ((broker: B) => boolean)
   /** The response to an unsupported version, encoded as version 0. Without it the connection is closed. */
@@ -54,6 +59,7 @@ export interface Handler<B> {
   readonly access: Access<B, unknown, unknown>
   readonly failure: (request: unknown, errorCode: number, context: RequestContext) => object | undefined
   readonly unsupportedVersion: (() => object) | undefined
+  readonly responseElements: ((broker: B, request: unknown, apiVersion: number) => number) | undefined
   readonly mayOverlap: boolean
   readonly mayPark: boolean
   readonly isAdvertised: (broker: B) => boolean
@@ -76,6 +82,7 @@ export function defineHandler<B, Q, R>(
     access: options.access as Access<B, unknown, unknown>,
     failure: (options.failure ?? ((_, errorCode) => topLevelError(response, errorCode))) as Handler<B>['failure'],
     unsupportedVersion: options.unsupportedVersion as Handler<B>['unsupportedVersion'],
+    responseElements: options.responseElements as Handler<B>['responseElements'],
     mayOverlap: options.mayOverlap ?? false,
     mayPark: options.mayPark ?? false,
     isAdvertised:

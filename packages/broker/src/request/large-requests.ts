@@ -1,6 +1,7 @@
 // Admission control for large requests. Each step of a large request gets its own event loop turn, and owners are
-// served round-robin. A queued request is still undecoded, and counts towards the request memory budget. A connection
-// has at most one queued request.
+// served round-robin. A request is large if it has many elements, or if its response will have. A queued request with
+// many elements is still undecoded, and counts towards the request memory budget. A connection has at most one queued
+// request.
 import { LARGE_REQUESTS, LOOP, Semaphore, SerialQueue } from '@odradek/base'
 import { ApiKey } from '@odradek/protocol'
 import type { Pause, World } from '@odradek/world'
@@ -16,6 +17,9 @@ const WAITING_APIS: readonly number[] = [
   ApiKey.JOIN_GROUP,
   ApiKey.SYNC_GROUP
 ]
+
+/** A response with more elements takes longer than a turn of the event loop should. */
+export const LARGE_RESPONSE_ELEMENTS = 5_000
 
 export function isCountedRequest(apiKey: number): boolean {
   return !WAITING_APIS.includes(apiKey)

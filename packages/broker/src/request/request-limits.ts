@@ -148,7 +148,8 @@ export function limitGroupTopics({ config, image }: Pick<LimitingNode, 'config' 
     throw new DecodeError(`a request names ${topics} topics for one group`)
 }
 
-export function countPartitions(image: MetadataImage, isCounted: (topic: TopicImage) => boolean = () => true): number {
+export function countPartitions(image: MetadataImage, isCounted?: (topic: TopicImage) => boolean): number {
+  if (isCounted === undefined) return image.partitionCount
   let count = 0
   for (const topic of image.topics()) {
     if (isCounted(topic)) count += topic.partitions.size

@@ -1,6 +1,7 @@
 // Handles and encodes a large request in slices, so that other connections are served in between. Only requests that
 // name independent resources are handled in slices; every response is encoded in slices of its longest list.
 
+import { runAtOnce, type Steps } from '@odradek/placement'
 import {
   ApiKey,
   ConfigResourceType,
@@ -9,12 +10,37 @@ import {
   type MessageCodec,
   type OffsetFetchRequest
 } from '@odradek/protocol'
-import type { Pause } from '@odradek/world'
+import type { Pause, World } from '@odradek/world'
+import type { RequestContext } from './request-context.ts'
 import { limitRepeats, SLICED_LISTS } from './request-limits.ts'
 
 type Message = Readonly<Record<string, unknown>>
 
 export const SLICE_ITEMS = 200
+const SLICE_INNER_ELEMENTS = 2_000
+
+/**
+ * Runs the steps of a handler: in slices for a large request, otherwise at once. The steps must read only immutable
+ * state, such as one metadata image.
+ */
+export function buildResponse<R>(
+  { clock }: Pick<World, 'clock'>,
+  context: RequestContext,
+  steps: Steps<R>
+): R | Promise<R> {
+  const pause = context.betweenSlices
+  if (pause === undefined) return runAtOnce(steps)
+  const run = async (): Promise<R> => {
+    for (;;) {
+      await pause()
+      const startMs = clock.monotonicMs()
+      const step = steps.next()
+      context.addLaterWork(clock.monotonicMs() - startMs)
+      if (step.done) return step.value
+    }
+  }
+  return run()
+}
 
 /** `handle` gets the request or its slices, and the lists of its responses are joined. */
 export async function handleInSlices(
@@ -57,8 +83,10 @@ export async function encodeInSlices(
 ): Promise<Buffer[]> {
   await pause()
   const lists = Object.entries(response).filter((entry): entry is [string, unknown[]] => Array.isArray(entry[1]))
-  const [key, items = []] = lists.sort(([, a], [, b]) => b.length - a.length).at(0) ?? []
-  if (key === undefined || items.length <= SLICE_ITEMS) return encodeResponseFrame(codec, header, response)
+  const sliced = lists.map(([key, items]) => ({ key, items, slices: toSlices(items) }))
+  const longest = sliced.sort((a, b) => b.slices.length - a.slices.length).at(0)
+  if (longest === undefined || longest.slices.length <= 1) return encodeResponseFrame(codec, header, response)
+  const { key, items, slices } = longest
   const encode = (slice: unknown[]) => Buffer.concat(encodeResponseFrame(codec, header, { ...response, [key]: slice }))
   const isCompact = codec.isFlexible(header.apiVersion)
   const [empty, single] = [encode([]), encode(items.slice(0, 1))]
@@ -69,15 +97,40 @@ export async function encodeInSlices(
   const head = empty.subarray(0, itemsStart - encodeLength(0, isCompact).length)
   const tail = empty.subarray(itemsStart)
   const buffers = [head, encodeLength(items.length, isCompact)]
-  for (let begin = 0; begin < items.length; begin += SLICE_ITEMS) {
+  for (const slice of slices) {
     await pause()
-    const slice = items.slice(begin, begin + SLICE_ITEMS)
     const bytes = encode(slice)
     buffers.push(bytes.subarray(head.length + encodeLength(slice.length, isCompact).length, bytes.length - tail.length))
   }
   buffers.push(tail)
   head.writeInt32BE(buffers.reduce((size, { length }) => size + length, -4))
   return buffers.filter(({ length }) => length > 0)
+}
+
+/** A slice ends after SLICE_ITEMS items, or earlier if the lists inside its items are long. */
+function toSlices(items: readonly unknown[]): unknown[][] {
+  const slices: unknown[][] = []
+  let slice: unknown[] = []
+  let elements = 0
+  for (const item of items) {
+    if (slice.length === 0) slices.push(slice)
+    slice.push(item)
+    elements += countInnerElements(item)
+    if (slice.length < SLICE_ITEMS && elements < SLICE_INNER_ELEMENTS) continue
+    slice = []
+    elements = 0
+  }
+  return slices
+}
+
+function countInnerElements(item: unknown): number {
+  if (typeof item !== 'object') return 0
+  let count = 0
+  for (const name in item) {
+    const value = (item as Message)[name]
+    if (Array.isArray(value)) count += value.length
+  }
+  return count
 }
 
 function encodeLength(length: number, isCompact: boolean): Buffer {

@@ -64,9 +64,8 @@ const EXPANSION_MAX = 10
 export function matchSubscription(image: MetadataImage, instanceId: Uuid, context: Context): Subscription {
   const metrics = new Set<string>()
   let intervalMs = INTERVAL_MS
-  for (const { type, values } of image.configResources.values()) {
-    if (type !== CONFIG_RESOURCE_CLIENT_METRICS || !matchesClient(splitList(values.get('match')), instanceId, context))
-      continue
+  for (const { values } of image.configsOfType(CONFIG_RESOURCE_CLIENT_METRICS)) {
+    if (!matchesClient(splitList(values.get('match')), instanceId, context)) continue
     for (const prefix of splitList(values.get('metrics'))) metrics.add(prefix)
     intervalMs = Math.min(intervalMs, Number(values.get('interval.ms') ?? INTERVAL_MS))
   }

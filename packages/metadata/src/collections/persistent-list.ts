@@ -47,6 +47,14 @@ export class PersistentList<V> implements Iterable<V> {
     return converted
   }
 
+  /** Much faster than the iterators, like `map`. */
+  forEach(visit: (value: V, index: number) => void): void {
+    let index = 0
+    for (const chunk of this.#chunks) {
+      for (const value of chunk) visit(value, index++)
+    }
+  }
+
   *[Symbol.iterator](): Generator<V> {
     for (const chunk of this.#chunks) yield* chunk
   }

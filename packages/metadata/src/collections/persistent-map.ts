@@ -55,9 +55,10 @@ export class PersistentMap<K extends PersistentKey, V> implements Iterable<[K, V
 
   /** Returns the map with `key` → `value`; the same object when it already contains that value. */
   set(key: K, value: V): PersistentMap<K, V> {
-    const existing = this.#leaf(key)
+    const hash = hashKey(key)
+    const existing = this.#leaf(key, hash)
     if (existing !== undefined && existing.value === value) return this
-    const leaf = { hash: hashKey(key), key, value }
+    const leaf = { hash, key, value }
     return PersistentMap.#make(withLeaf(this.#root, 0, leaf), existing === undefined ? this.size + 1 : this.size)
   }
 
@@ -79,8 +80,43 @@ export class PersistentMap<K extends PersistentKey, V> implements Iterable<[K, V
     for (const leaf of leaves(this.#root)) yield leaf.value
   }
 
-  #leaf(key: K): Leaf<K, V> | undefined {
-    const hash = hashKey(key)
+  /** Much faster than filtering an iterator. */
+  valuesWhere(matches: (value: V) => boolean): V[] {
+    const found: V[] = []
+    forEachLeaf(this.#root, ({ value }) => {
+      if (matches(value)) found.push(value)
+    })
+    return found
+  }
+
+  /**
+   * The keys that were added, removed or changed since `before`. Shared branches are skipped, so comparing two versions
+   * of one map costs as much as their difference.
+   */
+  changedKeys(before: PersistentMap<K, V>, isSame: (a: V, b: V) => boolean = Object.is): K[] {
+    const keys: K[] = []
+    const compare = (old: Slot<K, V> | undefined, now: Slot<K, V> | undefined): void => {
+      if (old === now) return
+      if (old !== undefined && now !== undefined && 'slots' in old && 'slots' in now) {
+        for (let bits = old.bitmap | now.bitmap; bits !== 0; bits &= bits - 1)
+          compare(slotAt(old, bits & -bits), slotAt(now, bits & -bits))
+      } else if (old !== undefined && now !== undefined && 'key' in old && 'key' in now && old.key === now.key) {
+        if (!isSame(old.value, now.value)) keys.push(now.key)
+      } else {
+        forEachLeaf(old, ({ key }) => {
+          if (!this.has(key)) keys.push(key)
+        })
+        forEachLeaf(now, ({ key, value }) => {
+          const known = old && before.#leaf(key)
+          if (known === undefined || !isSame(known.value, value)) keys.push(key)
+        })
+      }
+    }
+    compare(before.#root, this.#root)
+    return keys
+  }
+
+  #leaf(key: K, hash = hashKey(key)): Leaf<K, V> | undefined {
     let branch = this.#root
     for (let shift = 0; ; shift += 5) {
       const bit = 1 << ((hash >>> shift) & 31)
@@ -110,6 +146,16 @@ function countBits(bits: number): number {
   const pairs = bits - ((bits >>> 1) & 0x55555555)
   const nibbles = (pairs & 0x33333333) + ((pairs >>> 2) & 0x33333333)
   return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24
+}
+
+function slotAt<K, V>({ bitmap, slots }: Branch<K, V>, bit: number): Slot<K, V> | undefined {
+  return (bitmap & bit) === 0 ? undefined : slots[countBits(bitmap & (bit - 1))]
+}
+
+function forEachLeaf<K, V>(slot: Slot<K, V> | undefined, visit: (leaf: Leaf<K, V>) => void): void {
+  if (slot === undefined) return
+  if ('key' in slot) visit(slot)
+  else for (const child of 'slots' in slot ? slot.slots : slot.leaves) forEachLeaf(child, visit)
 }
 
 function withLeaf<K, V>(branch: Branch<K, V>, shift: number, leaf: Leaf<K, V>): Branch<K, V> {

@@ -10,8 +10,9 @@ import {
   PatternType,
   ResourceType
 } from '@odradek/protocol'
-import { type AclEntry, aclMatches, CLUSTER_NAME, parseSubnet } from '@odradek/security'
+import { type AclEntry, type AclFilter, CLUSTER_NAME, parseSubnet } from '@odradek/security'
 import { CIDR_ACL_LEVEL } from '../features.ts'
+import { findAcls } from '../image/find-acls.ts'
 import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
@@ -21,7 +22,7 @@ type Filter = DeleteAclsRequest['filters'][number]
 type FilterResult = DeleteAclsResponse['filterResults'][number]
 
 export function createAcls(state: ControllerState, request: CreateAclsRequest): ControllerOutcome<CreateAclsResponse> {
-  const known = new Set(Array.from(state.image.acls.values(), aclKey))
+  const requested = new Set<string>()
   const records: MetadataRecord[] = []
   const results = request.creations.map((creation) => {
     const problem = validateAcl(creation) ?? hostProblem(state, creation.host)
@@ -29,8 +30,9 @@ export function createAcls(state: ControllerState, request: CreateAclsRequest): 
     const { resourcePatternType: patternType, unknownTaggedFields: _, ...fields } = creation
     const entry = { ...fields, patternType }
     const key = aclKey(entry)
-    if (!known.has(key)) records.push(metadataRecord('AccessControlEntryRecord', 0, { id: newId(state), ...entry }))
-    known.add(key)
+    const isNew = !requested.has(key) && findAcls(state.image, exactFilter(entry)).length === 0
+    if (isNew) records.push(metadataRecord('AccessControlEntryRecord', 0, { id: newId(state), ...entry }))
+    requested.add(key)
     return NO_ERROR
   })
   if (records.length > MAX_RECORDS_PER_OPERATION) return tooMany()
@@ -47,8 +49,9 @@ export function deleteAcls(state: ControllerState, request: DeleteAclsRequest): 
     const problem = filterProblem(filter)
     if (problem !== undefined) return { ...problem, matchingAcls: [] }
     const matchingAcls: FilterResult['matchingAcls'] = []
-    for (const [id, { id: _, ...entry }] of state.image.acls) {
-      if (!aclMatches(filter, entry)) continue
+    // A request that is refused anyway needs no further search.
+    if (ids.size > MAX_RECORDS_PER_OPERATION) return { ...NO_ERROR, matchingAcls }
+    for (const { id, ...entry } of findAcls(state.image, filter)) {
       ids.add(id)
       matchingAcls.push({ ...NO_ERROR, ...entry })
     }
@@ -76,6 +79,18 @@ function newId(state: ControllerState): Uuid {
   do id = randomUuid((size) => state.randomBytes(size))
   while (state.image.acls.has(id))
   return id
+}
+
+function exactFilter(entry: AclEntry): AclFilter {
+  return {
+    resourceTypeFilter: entry.resourceType,
+    resourceNameFilter: entry.resourceName,
+    patternTypeFilter: entry.patternType,
+    principalFilter: entry.principal,
+    hostFilter: entry.host,
+    operation: entry.operation,
+    permissionType: entry.permissionType
+  }
 }
 
 /** A map key that is equal for equal ACLs. */

@@ -24,7 +24,13 @@ import { type ApiError, apiError } from './api-error.ts'
 import { CORDONED_LOG_DIRS, configRecord } from './configs.ts'
 import type { ControllerOutcome, ControllerState } from './controller-state.ts'
 import { decodeDiskDecisions } from './healing/load-reports.ts'
-import { isElrEnabled, leaderAndIsrRecords, type PartitionAt, partitionsWhere } from './leadership.ts'
+import {
+  isElrEnabled,
+  leaderAndIsrRecords,
+  leaderlessPartitions,
+  type PartitionAt,
+  partitionsWhere
+} from './leadership.ts'
 import { decodeLogEnds } from './log-ends.ts'
 import { decodeUsedDirectories } from './used-directories.ts'
 
@@ -331,7 +337,7 @@ function controlStateRecords(
   next: BrokerControlState
 ): MetadataRecord[] {
   if (next === 'unfenced') {
-    const leaderless = partitionsWhere(state.image, (partition) => partition.leader === NO_LEADER)
+    const leaderless = leaderlessPartitions(state.image)
     return [
       registrationChange(broker, 0, { fenced: -1 }),
       ...leaderAndIsrRecords(state, leaderless, { added: broker.id })

@@ -107,16 +107,15 @@ function keptElrRecords(image: MetadataImage, records: readonly MetadataRecord[]
     records.flatMap((record) => (record.type === 'ClearElrRecord' ? [record.data.topicName] : []))
   )
   if (cleared.size === 0) return []
-  return [...partitionsWhere(image, ({ isr }) => isr.length === 0)]
-    .filter(({ topic }) => cleared.has('') || cleared.has(topic.name))
-    .map(({ topic, partitionId, partition }) =>
-      metadataRecord('PartitionChangeRecord', image.metadataVersion.partitionChangeRecord, {
-        topicId: topic.id,
-        partitionId,
-        eligibleLeaderReplicas: partition.elr,
-        lastKnownElr: partition.lastKnownElr
-      })
-    )
+  const topics = cleared.has('') ? image.topics() : [...cleared].flatMap((name) => image.topic(name) ?? [])
+  return [...partitionsWhere(image, ({ isr }) => isr.length === 0, topics)].map(({ topic, partitionId, partition }) =>
+    metadataRecord('PartitionChangeRecord', image.metadataVersion.partitionChangeRecord, {
+      topicId: topic.id,
+      partitionId,
+      eligibleLeaderReplicas: partition.elr,
+      lastKnownElr: partition.lastKnownElr
+    })
+  )
 }
 
 function alterOne<Change>(
@@ -269,9 +268,8 @@ export function elrSafetyRecords(state: ControllerState): MetadataRecord[] {
   if (!state.image.configs(CONFIG_RESOURCE_BROKER, '').has(MIN_IN_SYNC_REPLICAS)) {
     records.push(config('', String(state.options.configRules.staticMinInSyncReplicas)))
   }
-  for (const resource of state.image.configResources.values()) {
-    const isBroker = resource.type === CONFIG_RESOURCE_BROKER && resource.name !== ''
-    if (isBroker && resource.values.has(MIN_IN_SYNC_REPLICAS)) records.push(config(resource.name, null))
+  for (const resource of state.image.configsOfType(CONFIG_RESOURCE_BROKER)) {
+    if (resource.name !== '' && resource.values.has(MIN_IN_SYNC_REPLICAS)) records.push(config(resource.name, null))
   }
   return records
 }
@@ -297,9 +295,7 @@ export function listConfigResources(
         ? [...image.topicIds.keys()]
         : resourceType === CONFIG_RESOURCE_BROKER || resourceType === CONFIG_RESOURCE_BROKER_LOGGER
           ? Array.from(image.brokers.keys(), String)
-          : Array.from(image.configResources.values())
-              .filter((resource) => resource.type === resourceType)
-              .map((resource) => resource.name)
+          : image.configsOfType(resourceType).map((resource) => resource.name)
     for (const resourceName of names) resources.push({ resourceName, resourceType })
   }
   return resources

@@ -1,6 +1,6 @@
 // Delegation tokens (KIP-48): an authenticated user gets a temporary secret, with which other programs can authenticate
 // as that user. The secret is derived from the token's id with a key that all nodes have; no record contains it.
-import { createHmac, timingSafeEqual } from 'node:crypto'
+import { createHmac, hash } from 'node:crypto'
 import { LONG_MAX } from '@odradek/base'
 import {
   type CreateDelegationTokenRequest,
@@ -12,7 +12,7 @@ import {
   type RenewDelegationTokenResponse
 } from '@odradek/protocol'
 import { type Principal, principalName } from '@odradek/security'
-import type { DelegationToken } from '../image/metadata-image.ts'
+import { type DelegationToken, MetadataImage } from '../image/metadata-image.ts'
 import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { type ApiError, apiError } from './api-error.ts'
 import type { ControllerOutcome, ControllerState } from './controller-state.ts'
@@ -71,9 +71,8 @@ export function createDelegationToken(
     renewers: renewers.map(({ principalType: type, principalName: name }) => principalName({ type, name }))
   }
   let bytes = tokenBytes(parties)
-  for (const token of state.image.delegationTokens.values()) {
-    if (token.requester === parties.requester) bytes += tokenBytes(token)
-  }
+  for (const id of state.image.tokensByRequester.keys(parties.requester))
+    bytes += tokenBytes(state.image.delegationTokens.get(id) as DelegationToken)
   if (bytes > REQUESTER_BYTES_MAX) return apiError('POLICY_VIOLATION', 'The user has too many tokens: expire some.')
   const issueTimestamp = state.wallClockMs
   const lifetimeMs = maxLifetimeMs > 0 ? Math.min(tokens.maxLifetimeMs, maxLifetimeMs) : tokens.maxLifetimeMs
@@ -153,7 +152,7 @@ export function refusedRenewal(_: unknown, { errorCode }: ApiError): RenewDelega
 
 /** Runs periodically in the active controller. */
 export function removeExpiredTokens({ image, wallClockMs }: ControllerState): ControllerOutcome<undefined> {
-  const expired = [...image.delegationTokens.values()].filter((token) => isExpired(token, wallClockMs))
+  const expired = image.delegationTokens.valuesWhere((token) => isExpired(token, wallClockMs))
   return { records: expired.slice(0, SWEPT_MAX).map(removal), response: undefined }
 }
 
@@ -173,14 +172,35 @@ function findToken(
 ): DelegationToken | ApiError {
   const refusal = unavailable(state)
   if (refusal !== undefined) return refusal
-  const isMeant = ({ tokenId }: DelegationToken): boolean => {
-    const secret = tokenSecret(state.options.tokens.secretKey ?? '', tokenId)
-    return secret.length === hmac.length && timingSafeEqual(secret, hmac)
-  }
-  const token = [...state.image.delegationTokens.values()].find(isMeant)
+  const token = tokenWithSecret(state, hmac)
   if (token === undefined) return apiError('DELEGATION_TOKEN_NOT_FOUND')
   const isAllowed = [token.owner, ...token.renewers].includes(principalName(requester.principal))
   return isAllowed ? token : apiError('DELEGATION_TOKEN_OWNER_MISMATCH')
+}
+
+interface SecretIndex {
+  tokens: MetadataImage['delegationTokens']
+  /** Token ids by a digest of the secret, so that the duration of a lookup reveals nothing about any secret. */
+  readonly ids: Map<string, string>
+}
+
+/** A cache for each controller. The image cannot hold this index, because secrets depend on the controller's key. */
+const secretIndexes = new WeakMap<TokenOptions, SecretIndex>()
+
+function tokenWithSecret({ image, options }: ControllerState, secret: Buffer): DelegationToken | undefined {
+  const digest = (bytes: Buffer): string => hash('sha256', bytes, 'base64')
+  const tokens = image.delegationTokens
+  const index = secretIndexes.get(options.tokens) ?? { tokens: MetadataImage.EMPTY.delegationTokens, ids: new Map() }
+  for (const id of tokens.changedKeys(index.tokens, () => true)) {
+    const key = digest(tokenSecret(options.tokens.secretKey ?? '', id))
+    if (tokens.has(id)) index.ids.set(key, id)
+    else index.ids.delete(key)
+  }
+  index.tokens = tokens
+  secretIndexes.set(options.tokens, index)
+
+  const id = index.ids.get(digest(secret))
+  return id === undefined ? undefined : tokens.get(id)
 }
 
 function lasting({ wallClockMs }: ControllerState, token: DelegationToken, periodMs: number) {

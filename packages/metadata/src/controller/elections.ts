@@ -2,11 +2,17 @@
 
 import type { ElectLeadersRequest, ElectLeadersResponse } from '@odradek/protocol'
 import { ErrorCode } from '@odradek/protocol'
-import { hasPreferredLeader, NO_LEADER } from '../image/partition-registration.ts'
+import { hasPreferredLeader, NO_LEADER, type PartitionRegistration } from '../image/partition-registration.ts'
 import type { MetadataRecord } from '../records.ts'
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
-import { isUncleanElectionEnabled, type PartitionAt, partitionChange, partitionsWhere } from './leadership.ts'
+import {
+  isUncleanElectionEnabled,
+  leaderlessPartitions,
+  type PartitionAt,
+  partitionChange,
+  partitionsWhere
+} from './leadership.ts'
 import { partitionChangeRecord } from './partition-change.ts'
 
 const PREFERRED = 0
@@ -52,14 +58,22 @@ function electAll(
   electionType: number,
   records: MetadataRecord[]
 ): ElectLeadersResponse['replicaElectionResults'] {
-  const notNeeded = apiError('ELECTION_NOT_NEEDED').errorCode
-  return Array.from(state.image.topics(), ({ name, partitions }) => ({
-    topic: name,
-    partitionResult: Array.from(partitions.entries(), ([partitionId]) => ({
-      partitionId,
-      ...elect(state, name, partitionId, electionType, records)
-    })).filter((result) => result.errorCode !== notNeeded)
+  const isNeeded = (partition: PartitionRegistration): boolean => needsElection(partition, electionType)
+  return Array.from(state.image.topics(), (topic) => ({
+    topic: topic.name,
+    // A request with too many records is refused, so the remaining topics need no results.
+    partitionResult:
+      records.length > MAX_RECORDS_PER_OPERATION
+        ? []
+        : Array.from(partitionsWhere(state.image, isNeeded, [topic]), ({ partitionId }) => ({
+            partitionId,
+            ...elect(state, topic.name, partitionId, electionType, records)
+          }))
   }))
+}
+
+function needsElection(partition: PartitionRegistration, electionType: number): boolean {
+  return electionType === PREFERRED ? !hasPreferredLeader(partition) : partition.leader === NO_LEADER
 }
 
 function elect(
@@ -74,8 +88,7 @@ function elect(
   const partition = topic.partitions.get(partitionId)
   if (partition === undefined)
     return apiError('UNKNOWN_TOPIC_OR_PARTITION', `No such partition as ${name}-${partitionId}`)
-  const isNeeded = electionType === PREFERRED ? !hasPreferredLeader(partition) : partition.leader === NO_LEADER
-  if (!isNeeded) return apiError('ELECTION_NOT_NEEDED')
+  if (!needsElection(partition, electionType)) return apiError('ELECTION_NOT_NEEDED')
   const record = electionRecord(
     state,
     { topic, partitionId, partition },
@@ -98,25 +111,27 @@ function electionRecord(
 
 /** Moves leadership back to the preferred replica if it can lead (auto.leader.rebalance.enable). */
 export function balanceLeaders(state: ControllerState): ControllerOutcome<undefined> {
-  return { records: electWhere(state, (at) => !hasPreferredLeader(at.partition), 'preferred'), response: undefined }
+  // While a broker is down, none of its partitions can return to it. Skip them without planning an election.
+  const isDue = (partition: PartitionRegistration): boolean =>
+    !hasPreferredLeader(partition) && (partition.leader === NO_LEADER || partition.isr.includes(partition.replicas[0]))
+  return { records: electEach(state, partitionsWhere(state.image, isDue), 'preferred'), response: undefined }
 }
 
 /** Elects any live replica for partitions without a leader whose topic prefers availability. */
 export function electUncleanLeaders(state: ControllerState): ControllerOutcome<undefined> {
-  const isDue = (at: PartitionAt): boolean =>
-    at.partition.leader === NO_LEADER && isUncleanElectionEnabled(state, at.topic.name)
-  return { records: electWhere(state, isDue, 'unclean'), response: undefined }
+  const due = leaderlessPartitions(state.image).filter(({ topic }) => isUncleanElectionEnabled(state, topic.name))
+  return { records: electEach(state, due, 'unclean'), response: undefined }
 }
 
-function electWhere(
+function electEach(
   state: ControllerState,
-  isDue: (at: PartitionAt) => boolean,
+  partitions: Iterable<PartitionAt>,
   election: 'preferred' | 'unclean'
 ): MetadataRecord[] {
   const records: MetadataRecord[] = []
-  for (const at of partitionsWhere(state.image, () => true)) {
+  for (const at of partitions) {
     if (records.length >= MAX_ELECTIONS) break
-    const record = isDue(at) ? electionRecord(state, at, election) : undefined
+    const record = electionRecord(state, at, election)
     if (record !== undefined) records.push(record)
   }
   return records

@@ -67,15 +67,27 @@ export function partitionChange(view: LeadershipView, at: PartitionAt): Partitio
   }
 }
 
+/** Visits all partitions of `topics`, by default those of the whole cluster. */
 export function* partitionsWhere(
   image: MetadataImage,
-  matches: (partition: PartitionRegistration) => boolean
+  matches: (partition: PartitionRegistration) => boolean,
+  topics: Iterable<TopicImage> = image.topics()
 ): Generator<PartitionAt> {
-  for (const topic of image.topics()) {
-    for (const [partitionId, partition] of topic.partitions.entries()) {
-      if (matches(partition)) yield { topic, partitionId, partition }
-    }
-  }
+  for (const topic of topics) yield* matchingPartitions(topic, matches)
+}
+
+function matchingPartitions(topic: TopicImage, matches: (partition: PartitionRegistration) => boolean): PartitionAt[] {
+  const found: PartitionAt[] = []
+  topic.partitions.forEach((partition, partitionId) => {
+    if (matches(partition)) found.push({ topic, partitionId, partition })
+  })
+  return found
+}
+
+/** Visits only the topics that have such a partition. */
+export function leaderlessPartitions(image: MetadataImage): Generator<PartitionAt> {
+  const topics = image.leaderlessTopics.keys().map((id) => image.topicById(id) as TopicImage)
+  return partitionsWhere(image, ({ leader }) => leader === NO_LEADER, topics)
 }
 
 export interface BrokerChange {

@@ -5,6 +5,7 @@ import type { Uuid } from '@odradek/base'
 import type { Input, MetadataVersionLevel, PartitionChangeRecord } from '@odradek/protocol'
 import {
   isReassigning,
+  isSameList,
   NO_LEADER,
   type PartitionRegistration,
   RECOVERING,
@@ -82,7 +83,7 @@ export function partitionChangeRecord(change: PartitionChange): MetadataRecord |
   setElr(change, targets, fields)
   // Without an ELR, the last member stays in the ISR, so that it can be elected again.
   const mayStoreIsr = targets.isr.length > 0 || change.isElrEnabled || change.isDirectoryLost === true
-  if (fields.isr === undefined && mayStoreIsr && !isSame(targets.isr, partition.isr)) fields.isr = targets.isr
+  if (fields.isr === undefined && mayStoreIsr && !isSameList(targets.isr, partition.isr)) fields.isr = targets.isr
   if (change.metadataVersion.leaderEpochBumpOnIsrShrink && fields.leader === undefined && fields.isr !== undefined) {
     const shrinksIsr = !includesAll(fields.isr as readonly number[], partition.isr)
     if (shrinksIsr) fields.leader = partition.leader
@@ -184,7 +185,7 @@ function uncleanCandidates(
 
 function setElr(change: PartitionChange, targets: Targets, fields: ChangeFields): void {
   if (fields.isr !== undefined || !change.isElrEnabled) targets.elr = []
-  if (!isSame(targets.elr, change.partition.elr)) fields.eligibleLeaderReplicas = targets.elr
+  if (!isSameList(targets.elr, change.partition.elr)) fields.eligibleLeaderReplicas = targets.elr
 }
 
 /** Remembers the last leader of a partition without one, because it has every committed record that was synced. */
@@ -212,12 +213,12 @@ function setAssignment(change: PartitionChange, targets: Targets, fields: Change
           ? change.assignedDirectory.directory
           : (replicaDirectory(partition, replica) ?? change.defaultDirectory(replica))
       )
-      if (!isSame(directories, partition.directories)) fields.directories = directories
+      if (!isSameList(directories, partition.directories)) fields.directories = directories
     }
-    if (!isSame(targets.replicas, partition.replicas)) fields.replicas = targets.replicas
+    if (!isSameList(targets.replicas, partition.replicas)) fields.replicas = targets.replicas
   }
-  if (!isSame(targets.removing, partition.removingReplicas)) fields.removingReplicas = targets.removing
-  if (!isSame(targets.adding, partition.addingReplicas)) fields.addingReplicas = targets.adding
+  if (!isSameList(targets.removing, partition.removingReplicas)) fields.removingReplicas = targets.removing
+  if (!isSameList(targets.adding, partition.addingReplicas)) fields.addingReplicas = targets.adding
 }
 
 /**
@@ -247,10 +248,6 @@ export function reassignmentReverted(partition: PartitionRegistration): {
     : partition.replicas
   const isr = partition.isr.filter((replica) => !partition.addingReplicas.includes(replica))
   return isr.length > 0 ? { replicas, isr, isUnclean: false } : { replicas, isr: replicas.slice(0, 1), isUnclean: true }
-}
-
-function isSame<T>(a: readonly T[], b: readonly T[]): boolean {
-  return a.length === b.length && a.every((value, index) => value === b[index])
 }
 
 function includesAll(list: readonly number[], values: readonly number[]): boolean {

@@ -114,7 +114,7 @@ export function listPartitionReassignments(
 }
 
 function allOngoing(image: MetadataImage): ListPartitionReassignmentsResponse['topics'] {
-  return [...image.topics()].flatMap((topic) => ongoing(topic))
+  return [...image.reassigningTopics.keys()].flatMap((id) => ongoing(image.topicById(id)))
 }
 
 function ongoing(

@@ -10,12 +10,12 @@
 
 import { partitionKey, type Uuid } from '@odradek/base'
 import { hasOnlineDirectory } from '../image/cluster.ts'
-import type { MetadataImage, TopicImage } from '../image/metadata-image.ts'
+import type { MetadataImage } from '../image/metadata-image.ts'
 import { DIRECTORY_LOST, NO_LEADER, replicaDirectory } from '../image/partition-registration.ts'
 import type { MetadataRecord } from '../records.ts'
 import { awaitsLostNodes, isGivenUp } from '../recovery/generation.ts'
 import type { ControllerState } from './controller-state.ts'
-import { type PartitionAt, partitionChange } from './leadership.ts'
+import { leaderlessPartitions, type PartitionAt, partitionChange } from './leadership.ts'
 import { continues, isMoreComplete, LOG_END_PENDING, type LogEnd, type LogExtent } from './log-ends.ts'
 import { partitionChangeRecord } from './partition-change.ts'
 
@@ -90,7 +90,6 @@ export class UncleanRecovery {
   readonly #reports = new Map<number, Report>()
   /** The partitions without a leader in `topics`, so that a heartbeat in a healthy cluster looks at no partition. */
   #leaderless: { readonly topics: MetadataImage['topicsById']; readonly partitions: PartitionAt[] } | undefined
-  readonly #leaderlessByTopic = new WeakMap<TopicImage, PartitionAt[]>()
 
   get hasOutages(): boolean {
     return this.#outages.size > 0
@@ -147,7 +146,7 @@ export class UncleanRecovery {
     const { image, now, options } = state
     // List the partitions without a leader again, and forget the returns that later changes have outdated.
     if (this.#leaderless?.topics !== image.topicsById) {
-      const partitions = Array.from(image.topics(), (topic) => this.#leaderlessIn(topic)).flat()
+      const partitions = [...leaderlessPartitions(image)]
       this.#leaderless = { topics: image.topicsById, partitions }
       for (const [key, { topicId, partitionId, partitionEpoch }] of this.#earlyReturns) {
         const current = image.topicById(topicId)?.partitions.get(partitionId)?.partitionEpoch ?? Infinity
@@ -203,17 +202,6 @@ export class UncleanRecovery {
     if (knownLogs.lastLeader !== undefined && unknown.includes(knownLogs.lastLeader)) return knownLogs.lastLeader
     if (logs.get(best)?.endOffset) return best
     return unknown.find(knownLogs.wasEligible) ?? unknown.at(0) ?? best
-  }
-
-  #leaderlessIn(topic: TopicImage): PartitionAt[] {
-    const known = this.#leaderlessByTopic.get(topic)
-    if (known !== undefined) return known
-    const found: PartitionAt[] = []
-    for (const [partitionId, partition] of topic.partitions.entries()) {
-      if (partition.leader === NO_LEADER) found.push({ topic, partitionId, partition })
-    }
-    this.#leaderlessByTopic.set(topic, found)
-    return found
   }
 
   #outage(at: PartitionAt, leaderEpoch = at.partition.leaderEpoch): Outage {

@@ -1,72 +1,65 @@
-// The delta between two images without the records in between: after a snapshot of the leader, or after the log was
-// read again. Publishers get it like any other change.
-import { encodeMetadataRecord, metadataRecord } from '../records.ts'
-import { imageToRecords } from './image-writer.ts'
+// The delta between two images without the records in between: for a new publisher, after a snapshot of the leader, or
+// after the log was read again. Publishers get it like any other change. Parts that the images share are not visited.
+import { isDeepStrictEqual } from 'node:util'
+import type { PersistentKey, PersistentMap } from '../collections/persistent-map.ts'
 import { MetadataDelta } from './metadata-delta.ts'
-import type { MetadataImage } from './metadata-image.ts'
+import { type ConfigResource, MetadataImage, type TopicImage } from './metadata-image.ts'
+import { isSamePartition } from './partition-registration.ts'
 
 export function deltaBetween(base: MetadataImage, image: MetadataImage): MetadataDelta {
-  const delta = new MetadataDelta(base)
-  remove(delta, base, image)
-  // A deletion may remove more than its resource, for example a topic's settings. Records are therefore compared after
-  // the deletions.
-  const known = new Set<string>()
-  for (const record of imageToRecords(delta.apply(base.provenance)))
-    known.add(encodeMetadataRecord(record).toString('latin1'))
-  for (const record of imageToRecords(image)) {
-    if (!known.has(encodeMetadataRecord(record).toString('latin1'))) delta.replay(record)
+  const delta = new MetadataDelta(base, image)
+  for (const id of image.topicsById.changedKeys(base.topicsById))
+    compareTopic(delta, base.topicsById.get(id), image.topicsById.get(id))
+  for (const key of differentKeys(base.configResources, image.configResources)) {
+    const { type, name } = (image.configResources.get(key) ?? base.configResources.get(key)) as ConfigResource
+    delta.changedConfigs.set(key, { type, name })
   }
+
+  const compare = <K extends PersistentKey>(
+    changed: Set<K>,
+    part: (of: MetadataImage) => PersistentMap<K, unknown>
+  ) => {
+    for (const key of differentKeys(part(base), part(image))) changed.add(key)
+  }
+  compare(delta.changedFeatures, ({ featureLevels }) => featureLevels)
+  compare(delta.changedBrokers, ({ brokers }) => brokers)
+  compare(delta.changedControllers, ({ controllers }) => controllers)
+  compare(delta.changedClientQuotas, ({ clientQuotas }) => clientQuotas)
+  compare(delta.changedAcls, ({ acls }) => acls)
+  compare(delta.changedScramCredentials, ({ scramCredentials }) => scramCredentials)
+  compare(delta.changedDelegationTokens, ({ delegationTokens }) => delegationTokens)
   return delta
 }
 
-function remove(delta: MetadataDelta, base: MetadataImage, image: MetadataImage): void {
-  for (const topic of base.topicsById.values()) {
-    if (!image.topicsById.has(topic.id)) delta.replay(metadataRecord('RemoveTopicRecord', 0, { topicId: topic.id }))
-  }
-  for (const { id, epoch } of base.brokers.values()) {
-    if (!image.brokers.has(id))
-      delta.replay(metadataRecord('UnregisterBrokerRecord', 0, { brokerId: id, brokerEpoch: epoch }))
-  }
-  for (const { id } of base.controllers.values()) {
-    if (!image.controllers.has(id)) delta.replay(metadataRecord('UnregisterControllerRecord', 0, { controllerId: id }))
-  }
-  for (const name of base.featureLevels.keys()) {
-    if (!image.featureLevels.has(name)) delta.replay(metadataRecord('FeatureLevelRecord', 0, { name, featureLevel: 0 }))
-  }
-  removeConfigs(delta, base, image)
-  removeSecurity(delta, base, image)
+/** The delta from an empty image, which a new publisher receives first. */
+export function deltaFromEmpty(image: MetadataImage): MetadataDelta {
+  return deltaBetween(MetadataImage.EMPTY, image)
 }
 
-function removeConfigs(delta: MetadataDelta, base: MetadataImage, image: MetadataImage): void {
-  for (const { type, name, values } of base.configResources.values()) {
-    const left = image.configs(type, name)
-    for (const key of values.keys()) {
-      if (left.has(key)) continue
-      delta.replay(
-        metadataRecord('ConfigRecord', 0, { resourceType: type, resourceName: name, name: key, value: null })
-      )
-    }
-  }
-  for (const [key, { entity, quotas }] of base.clientQuotas) {
-    const left = image.clientQuotas.get(key)?.quotas
-    for (const name of quotas.keys()) {
-      if (left?.has(name) === true) continue
-      const entityData = Array.from(entity, ([entityType, entityName]) => ({ entityType, entityName }))
-      delta.replay(metadataRecord('ClientQuotaRecord', 0, { entity: entityData, key: name, value: 0, remove: true }))
-    }
-  }
+function differentKeys<K extends PersistentKey, V>(before: PersistentMap<K, V>, after: PersistentMap<K, V>): K[] {
+  return after.changedKeys(before, hasSameContent)
 }
 
-function removeSecurity(delta: MetadataDelta, base: MetadataImage, image: MetadataImage): void {
-  for (const id of base.acls.keys()) {
-    if (!image.acls.has(id)) delta.replay(metadataRecord('RemoveAccessControlEntryRecord', 0, { id }))
+/** Compares flat values such as ACLs directly, because the general comparison is several times slower. */
+function hasSameContent(a: unknown, b: unknown): boolean {
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return a === b
+  const [left, right] = [a, b] as Record<string, unknown>[]
+  for (const name in left) {
+    if (left[name] !== right[name] && !isDeepStrictEqual(left[name], right[name])) return false
   }
-  for (const [key, { user, mechanism }] of base.scramCredentials) {
-    if (!image.scramCredentials.has(key))
-      delta.replay(metadataRecord('RemoveUserScramCredentialRecord', 0, { name: user, mechanism }))
+  return Object.keys(a).length === Object.keys(b).length
+}
+
+function compareTopic(delta: MetadataDelta, before: TopicImage | undefined, after: TopicImage | undefined): void {
+  if (after === undefined) {
+    if (before !== undefined) delta.deletedTopics.set(before.id, before)
+    return
   }
-  for (const tokenId of base.delegationTokens.keys()) {
-    if (!image.delegationTokens.has(tokenId))
-      delta.replay(metadataRecord('RemoveDelegationTokenRecord', 0, { tokenId }))
-  }
+  const changedPartitions = new Set<number>()
+  after.partitions.forEach((partition, index) => {
+    const old = before?.partitions.get(index)
+    if (old === undefined || !isSamePartition(old, partition)) changedPartitions.add(index)
+  })
+  if (before === undefined || changedPartitions.size > 0)
+    delta.changedTopics.set(after.id, { id: after.id, name: after.name, before, changedPartitions })
 }

@@ -6,12 +6,17 @@ import { METADATA_VERSION_FEATURE } from '@odradek/protocol'
 import { ELR_FEATURE } from '../features.ts'
 import { encodeMetadataRecord, type MetadataRecord, metadataRecord } from '../records.ts'
 import { brokerToRecord, controllerToRecord } from './cluster.ts'
-import { MetadataDelta } from './metadata-delta.ts'
-import { MetadataImage, type TopicImage } from './metadata-image.ts'
+import type { MetadataImage, TopicImage } from './metadata-image.ts'
 import { type PartitionRegistration, partitionToRecord } from './partition-registration.ts'
 
-function sorted<K extends string | number, V>(entries: Iterable<[K, V]>): [K, V][] {
-  return [...entries].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0))
+function* sorted<K extends string | number, V>(map: {
+  keys(): Iterable<K>
+  get(key: K): V | undefined
+}): Generator<[K, V]> {
+  const keys = [...map.keys()]
+  // Strings sort much faster without a comparison function.
+  keys.sort(typeof keys[0] === 'number' ? (a, b) => Number(a) - Number(b) : undefined)
+  for (const key of keys) yield [key, map.get(key) as V]
 }
 
 export function* imageToRecords(image: MetadataImage): Generator<MetadataRecord> {
@@ -25,7 +30,7 @@ export function* imageToRecords(image: MetadataImage): Generator<MetadataRecord>
     }
   }
   for (const [, { entity, quotas }] of sorted(image.clientQuotas)) {
-    const entityData = sorted(entity).map(([entityType, entityName]) => ({ entityType, entityName }))
+    const entityData = Array.from(sorted(entity), ([entityType, entityName]) => ({ entityType, entityName }))
     for (const [key, value] of sorted(quotas))
       yield metadataRecord('ClientQuotaRecord', 0, { entity: entityData, key, value })
   }
@@ -85,11 +90,4 @@ export function imageHash(image: MetadataImage): string {
     hash.update(size).update(bytes)
   }
   return hash.digest('hex')
-}
-
-/** The delta from an empty image, which a new publisher receives first. */
-export function deltaFromEmpty(image: MetadataImage): MetadataDelta {
-  const delta = new MetadataDelta(MetadataImage.EMPTY)
-  for (const record of imageToRecords(image)) delta.replay(record)
-  return delta
 }

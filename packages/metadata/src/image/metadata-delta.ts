@@ -5,23 +5,33 @@
 import { OdradekError, type Uuid } from '@odradek/base'
 import { METADATA_VERSION_FEATURE, metadataVersionByLevel } from '@odradek/protocol'
 import { PersistentList } from '../collections/persistent-list.ts'
+import type { PersistentMap } from '../collections/persistent-map.ts'
 import type { ClusterEvent } from '../events/cluster-event.ts'
 import { readNotes } from '../events/notes.ts'
 import type { MetadataRecord, MetadataRecordData, MetadataRecordType } from '../records.ts'
 import { hasCollisionCharacters, unifyCollisionCharacters } from '../topic-name.ts'
 import { type BrokerRegistration, brokerFromRecord, controllerFromRecord, mergeBrokerChange } from './cluster.ts'
 import {
+  type AccessControlEntry,
   CONFIG_RESOURCE_TOPIC,
   type ConfigResource,
   configResourceKey,
+  type DelegationToken,
   MetadataImage,
   type MetadataParts,
   type MetadataProvenance,
   quotaEntityKey,
+  quotaNameKey,
   scramCredentialKey,
   type TopicImage
 } from './metadata-image.ts'
-import { mergePartitionChange, type PartitionRegistration, partitionFromRecord } from './partition-registration.ts'
+import {
+  isReassigning,
+  mergePartitionChange,
+  NO_LEADER,
+  type PartitionRegistration,
+  partitionFromRecord
+} from './partition-registration.ts'
 
 export interface TopicDelta {
   readonly id: Uuid
@@ -36,6 +46,13 @@ type Data<K extends MetadataRecordType> = MetadataRecordData<K>
 
 function invalid(message: string): OdradekError {
   return new OdradekError('METADATA_RECORD_INVALID', message)
+}
+
+/** Adds to the count of a topic. A count of zero is not stored. */
+function withCount(counts: PersistentMap<Uuid, number>, id: Uuid, change: number): PersistentMap<Uuid, number> {
+  if (change === 0) return counts
+  const count = (counts.get(id) ?? 0) + change
+  return count === 0 ? counts.delete(id) : counts.set(id, count)
 }
 
 export class MetadataDelta {
@@ -58,9 +75,10 @@ export class MetadataDelta {
   readonly notes: ClusterEvent[] = []
   readonly #next: Mutable<MetadataParts>
 
-  constructor(base: MetadataImage) {
+  /** With `next`, the caller lists the changes that lead to that image. */
+  constructor(base: MetadataImage, next = base) {
     this.base = base
-    this.#next = { ...base }
+    this.#next = { ...next }
   }
 
   /** The image after the replayed records. The delta can be continued from there. */
@@ -158,10 +176,20 @@ export class MetadataDelta {
       this.changedTopics.set(topic.id, delta)
     }
     delta.changedPartitions.add(partitionId)
+    this.#indexPartition(topic.id, topic.partitions.get(partitionId), partition)
     this.#next.topicsById = this.#next.topicsById.set(topic.id, {
       ...topic,
       partitions: topic.partitions.with(partitionId, partition)
     })
+  }
+
+  #indexPartition(topicId: Uuid, before: PartitionRegistration | undefined, after: PartitionRegistration): void {
+    const next = this.#next
+    if (before === undefined) next.partitionCount++
+    const leaderless = Number(after.leader === NO_LEADER) - Number(before?.leader === NO_LEADER)
+    const reassigning = Number(isReassigning(after)) - Number(before !== undefined && isReassigning(before))
+    next.leaderlessTopics = withCount(next.leaderlessTopics, topicId, leaderless)
+    next.reassigningTopics = withCount(next.reassigningTopics, topicId, reassigning)
   }
 
   #removeTopic(record: Data<'RemoveTopicRecord'>): void {
@@ -171,6 +199,9 @@ export class MetadataDelta {
     if (before !== undefined) this.deletedTopics.set(topic.id, before)
     this.#next.topicIds = this.#next.topicIds.delete(topic.name)
     this.#next.topicsById = this.#next.topicsById.delete(topic.id)
+    this.#next.partitionCount -= topic.partitions.size
+    this.#next.leaderlessTopics = this.#next.leaderlessTopics.delete(topic.id)
+    this.#next.reassigningTopics = this.#next.reassigningTopics.delete(topic.id)
     if (hasCollisionCharacters(topic.name))
       this.#setColliding(topic.name, (names) => names.filter((name) => name !== topic.name))
     // The records for a deleted topic do not include the removal of its configuration.
@@ -179,6 +210,7 @@ export class MetadataDelta {
     if (this.#next.configResources.has(key)) {
       this.changedConfigs.set(key, resource)
       this.#next.configResources = this.#next.configResources.delete(key)
+      this.#next.configsByType = this.#next.configsByType.delete(String(resource.type), key)
     }
   }
 
@@ -230,6 +262,10 @@ export class MetadataDelta {
       values.size === 0
         ? this.#next.configResources.delete(key)
         : this.#next.configResources.set(key, { ...resource, values })
+    this.#next.configsByType = this.#next.configsByType[values.size === 0 ? 'delete' : 'add'](
+      String(resource.type),
+      key
+    )
   }
 
   #setBroker(broker: BrokerRegistration): void {
@@ -280,6 +316,11 @@ export class MetadataDelta {
     this.changedClientQuotas.add(key)
     this.#next.clientQuotas =
       quotas.size === 0 ? this.#next.clientQuotas.delete(key) : this.#next.clientQuotas.set(key, { entity, quotas })
+    for (const [type, name] of entity)
+      this.#next.quotasByName = this.#next.quotasByName[quotas.size === 0 ? 'delete' : 'add'](
+        quotaNameKey(type, name),
+        key
+      )
   }
 
   #producerIds(record: Data<'ProducerIdsRecord'>): void {
@@ -294,13 +335,22 @@ export class MetadataDelta {
   #accessControlEntry(record: Data<'AccessControlEntryRecord'>): void {
     const { unknownTaggedFields: _, ...entry } = record
     this.changedAcls.add(record.id)
+    this.#indexAcl('delete', this.#next.acls.get(record.id))
+    this.#indexAcl('add', entry)
     this.#next.acls = this.#next.acls.set(record.id, entry)
+  }
+
+  #indexAcl(change: 'add' | 'delete', entry: AccessControlEntry | undefined): void {
+    if (entry === undefined) return
+    this.#next.aclsByName = this.#next.aclsByName[change](entry.resourceName, entry.id)
+    this.#next.aclsByPrincipal = this.#next.aclsByPrincipal[change](entry.principal, entry.id)
   }
 
   #removeAccessControlEntry(record: Data<'RemoveAccessControlEntryRecord'>): void {
     if (!this.#next.acls.has(record.id))
       throw invalid(`A RemoveAccessControlEntryRecord for ID ${record.id}, which does not exist.`)
     this.changedAcls.add(record.id)
+    this.#indexAcl('delete', this.#next.acls.get(record.id))
     this.#next.acls = this.#next.acls.delete(record.id)
   }
 
@@ -333,11 +383,19 @@ export class MetadataDelta {
   #delegationToken(record: Data<'DelegationTokenRecord'>): void {
     const { unknownTaggedFields: _, ...token } = record
     this.changedDelegationTokens.add(token.tokenId)
+    this.#indexToken('delete', this.#next.delegationTokens.get(token.tokenId))
+    this.#indexToken('add', token)
     this.#next.delegationTokens = this.#next.delegationTokens.set(token.tokenId, token)
+  }
+
+  #indexToken(change: 'add' | 'delete', token: DelegationToken | undefined): void {
+    if (token !== undefined)
+      this.#next.tokensByRequester = this.#next.tokensByRequester[change](token.requester, token.tokenId)
   }
 
   #removeDelegationToken(record: Data<'RemoveDelegationTokenRecord'>): void {
     this.changedDelegationTokens.add(record.tokenId)
+    this.#indexToken('delete', this.#next.delegationTokens.get(record.tokenId))
     this.#next.delegationTokens = this.#next.delegationTokens.delete(record.tokenId)
   }
 }

@@ -10,6 +10,7 @@ import {
   metadataVersionByLevel,
   minimumMetadataVersion
 } from '@odradek/protocol'
+import { PersistentIndex } from '../collections/persistent-index.ts'
 import type { PersistentList } from '../collections/persistent-list.ts'
 import { PersistentMap } from '../collections/persistent-map.ts'
 import type { BrokerRegistration, ControllerRegistration } from './cluster.ts'
@@ -87,6 +88,20 @@ export interface MetadataParts {
   readonly acls: PersistentMap<Uuid, AccessControlEntry>
   readonly scramCredentials: PersistentMap<string, ScramCredential>
   readonly delegationTokens: PersistentMap<string, DelegationToken>
+
+  // Indexes of the parts above. Replay maintains them, and snapshots omit them.
+  /** The partitions of all topics. */
+  readonly partitionCount: number
+  /** The number of partitions without a leader, for the topics that have any. */
+  readonly leaderlessTopics: PersistentMap<Uuid, number>
+  /** The number of partitions that are being reassigned, for the topics that have any. */
+  readonly reassigningTopics: PersistentMap<Uuid, number>
+  readonly configsByType: PersistentIndex
+  /** Grouped by the `quotaNameKey` of each part of the entity. */
+  readonly quotasByName: PersistentIndex
+  readonly aclsByName: PersistentIndex
+  readonly aclsByPrincipal: PersistentIndex
+  readonly tokensByRequester: PersistentIndex
 }
 
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
@@ -106,6 +121,14 @@ export class MetadataImage implements MetadataParts {
   readonly acls: PersistentMap<Uuid, AccessControlEntry>
   readonly scramCredentials: PersistentMap<string, ScramCredential>
   readonly delegationTokens: PersistentMap<string, DelegationToken>
+  readonly partitionCount: number
+  readonly leaderlessTopics: PersistentMap<Uuid, number>
+  readonly reassigningTopics: PersistentMap<Uuid, number>
+  readonly configsByType: PersistentIndex
+  readonly quotasByName: PersistentIndex
+  readonly aclsByName: PersistentIndex
+  readonly aclsByPrincipal: PersistentIndex
+  readonly tokensByRequester: PersistentIndex
 
   constructor(parts: MetadataParts) {
     this.provenance = parts.provenance
@@ -121,6 +144,14 @@ export class MetadataImage implements MetadataParts {
     this.acls = parts.acls
     this.scramCredentials = parts.scramCredentials
     this.delegationTokens = parts.delegationTokens
+    this.partitionCount = parts.partitionCount
+    this.leaderlessTopics = parts.leaderlessTopics
+    this.reassigningTopics = parts.reassigningTopics
+    this.configsByType = parts.configsByType
+    this.quotasByName = parts.quotasByName
+    this.aclsByName = parts.aclsByName
+    this.aclsByPrincipal = parts.aclsByPrincipal
+    this.tokensByRequester = parts.tokensByRequester
   }
 
   static readonly EMPTY = new MetadataImage({
@@ -136,7 +167,15 @@ export class MetadataImage implements MetadataParts {
     nextProducerId: 0,
     acls: PersistentMap.empty(),
     scramCredentials: PersistentMap.empty(),
-    delegationTokens: PersistentMap.empty()
+    delegationTokens: PersistentMap.empty(),
+    partitionCount: 0,
+    leaderlessTopics: PersistentMap.empty(),
+    reassigningTopics: PersistentMap.empty(),
+    configsByType: PersistentIndex.EMPTY,
+    quotasByName: PersistentIndex.EMPTY,
+    aclsByName: PersistentIndex.EMPTY,
+    aclsByPrincipal: PersistentIndex.EMPTY,
+    tokensByRequester: PersistentIndex.EMPTY
   })
 
   /** The finalized metadata.version; the oldest one before any record has set it. */
@@ -170,6 +209,11 @@ export class MetadataImage implements MetadataParts {
   configs(type: number, name: string): ReadonlyMap<string, string> {
     return this.configResources.get(configResourceKey({ type, name }))?.values ?? NO_CONFIGS
   }
+
+  /** The resources of a type that have overrides. */
+  configsOfType(type: number): ConfigResourceImage[] {
+    return this.configsByType.keys(String(type)).map((key) => this.configResources.get(key) as ConfigResourceImage)
+  }
 }
 
 export function configResourceKey(resource: ConfigResource): string {
@@ -179,6 +223,10 @@ export function configResourceKey(resource: ConfigResource): string {
 /** The same key for the same entity, whatever the order of its parts. */
 export function quotaEntityKey(entity: QuotaEntity): string {
   return JSON.stringify([...entity].sort(([a], [b]) => (a < b ? -1 : 1)))
+}
+
+export function quotaNameKey(entityType: string, entityName: string | null): string {
+  return JSON.stringify([entityType, entityName])
 }
 
 export function scramCredentialKey(mechanism: number, user: string): string {

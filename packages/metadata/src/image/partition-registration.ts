@@ -130,3 +130,23 @@ export function isReassigning(partition: PartitionRegistration): boolean {
 export function hasPreferredLeader(partition: PartitionRegistration): boolean {
   return partition.leader === partition.replicas[0]
 }
+
+export function isSamePartition(a: PartitionRegistration, b: PartitionRegistration): boolean {
+  return (
+    a.leader === b.leader &&
+    a.leaderEpoch === b.leaderEpoch &&
+    a.partitionEpoch === b.partitionEpoch &&
+    a.leaderRecoveryState === b.leaderRecoveryState &&
+    isSameList(a.replicas, b.replicas) &&
+    isSameList(a.directories, b.directories) &&
+    isSameList(a.isr, b.isr) &&
+    isSameList(a.removingReplicas, b.removingReplicas) &&
+    isSameList(a.addingReplicas, b.addingReplicas) &&
+    isSameList(a.elr, b.elr) &&
+    isSameList(a.lastKnownElr, b.lastKnownElr)
+  )
+}
+
+export function isSameList<T>(a: readonly T[], b: readonly T[]): boolean {
+  return a === b || (a.length === b.length && a.every((value, index) => value === b[index]))
+}

@@ -51,6 +51,7 @@ export class HealingLoop {
     const startMs = clock.monotonicMs()
     this.#timer = undefined
     this.#isDue = false
+    this.#world.stalls?.begin('healing')
     try {
       const round = await runInSlices(this.healer.plan(this.#controller.state()), scheduler.slices('healing'))
       if (round !== undefined && !this.#isStopped) this.#controller.propose((state) => this.healer.decide(state, round))

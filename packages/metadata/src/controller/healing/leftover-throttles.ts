@@ -4,7 +4,6 @@ import { CommandSetting } from '@odradek/protocol'
 import { info } from '../../events/cluster-event.ts'
 import { noteRecord } from '../../events/notes.ts'
 import { CONFIG_RESOURCE_BROKER, CONFIG_RESOURCE_TOPIC, type MetadataImage } from '../../image/metadata-image.ts'
-import { isReassigning } from '../../image/partition-registration.ts'
 import type { MetadataRecord } from '../../records.ts'
 import { configRecord } from '../configs.ts'
 
@@ -31,8 +30,7 @@ export class LeftoverThrottles {
 function findUnused(image: MetadataImage): { records: MetadataRecord[]; lists: string[] } {
   const records: MetadataRecord[] = []
   const lists: string[] = []
-  const resources = [...image.configResources.values()]
-  for (const broker of resources.filter(({ type }) => type === CONFIG_RESOURCE_BROKER)) {
+  for (const broker of image.configsOfType(CONFIG_RESOURCE_BROKER)) {
     const rates = broker.values.get(CommandSetting.EARLIER_RATES)?.split(',')
     if (rates === undefined) continue
     for (const [index, side] of SIDES.entries()) {
@@ -42,13 +40,11 @@ function findUnused(image: MetadataImage): { records: MetadataRecord[]; lists: s
     records.push(configRecord(broker, { name: CommandSetting.EARLIER_RATES, value: null }))
   }
   if (records.length === 0) return { records, lists }
-  for (const topic of resources.filter(({ type }) => type === CONFIG_RESOURCE_TOPIC)) {
+  for (const topic of image.configsOfType(CONFIG_RESOURCE_TOPIC)) {
     for (const name of SIDES.map((side) => `${side}.replication.throttled.replicas`)) {
       const list = topic.values.get(name)
       if (!list) continue
-      for (const [, partition] of image.topic(topic.name)?.partitions.entries() ?? []) {
-        if (isReassigning(partition)) return { records: [], lists: [] }
-      }
+      if (image.reassigningTopics.has(image.topicIds.get(topic.name) ?? '')) return { records: [], lists: [] }
       lists.push(list)
       if (list.trim() !== '*') records.push(configRecord(topic, { name, value: null }))
     }

@@ -1,0 +1,51 @@
+// Finds the ACLs that match a filter. A filter with a resource name or a principal visits only the entries of that name
+// or principal, whichever are fewer. Other filters visit all entries.
+import { PatternType } from '@odradek/protocol'
+import { type AclFilter, aclMatches, WILDCARD } from '@odradek/security'
+import type { PersistentIndex } from '../collections/persistent-index.ts'
+import type { AccessControlEntry, MetadataImage } from './metadata-image.ts'
+
+/** A lookup of every prefix is quadratic in the length of the name, so a longer name is compared with all entries. */
+const PREFIX_LOOKUPS_MAX = 255
+
+interface Lookup {
+  readonly index: PersistentIndex
+  readonly groups: readonly string[]
+  readonly count: number
+}
+
+export function findAcls(image: MetadataImage, filter: AclFilter): AccessControlEntry[] {
+  const lookup = cheapestLookup(image, filter)
+  if (lookup === undefined) return image.acls.valuesWhere((entry) => aclMatches(filter, entry))
+  return lookup.groups
+    .flatMap((group) => lookup.index.keys(group))
+    .map((id) => image.acls.get(id) as AccessControlEntry)
+    .filter((entry) => aclMatches(filter, entry))
+}
+
+/** The number of entries that `findAcls` visits. */
+export function countAclCandidates(image: MetadataImage, filter: AclFilter): number {
+  return cheapestLookup(image, filter)?.count ?? image.acls.size
+}
+
+function cheapestLookup(image: MetadataImage, filter: AclFilter): Lookup | undefined {
+  const { principalFilter: principal } = filter
+  const names = candidateNames(filter)
+  const byName = names && createLookup(image.aclsByName, names)
+  if (principal === null) return byName
+  const byPrincipal = createLookup(image.aclsByPrincipal, [principal])
+  return byName !== undefined && byName.count < byPrincipal.count ? byName : byPrincipal
+}
+
+function createLookup(index: PersistentIndex, groups: readonly string[]): Lookup {
+  return { index, groups, count: groups.reduce((sum, group) => sum + index.count(group), 0) }
+}
+
+/** The resource names that a matching entry may have; undefined for any name. */
+function candidateNames({ resourceNameFilter: name, patternTypeFilter }: AclFilter): string[] | undefined {
+  if (name === null) return undefined
+  if (patternTypeFilter !== PatternType.MATCH) return [name]
+  if (name.length > PREFIX_LOOKUPS_MAX) return undefined
+  const prefixes = Array.from({ length: name.length + 1 }, (_, length) => name.slice(0, length))
+  return [...new Set([...prefixes, WILDCARD])]
+}
