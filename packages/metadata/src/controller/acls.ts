@@ -12,7 +12,7 @@ import {
 } from '@odradek/protocol'
 import { type AclEntry, type AclFilter, CLUSTER_NAME, parseSubnet } from '@odradek/security'
 import { CIDR_ACL_LEVEL } from '../features.ts'
-import { findAcls } from '../image/find-acls.ts'
+import { createAclSearch, findAcls } from '../image/find-acls.ts'
 import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
@@ -45,13 +45,14 @@ export function refusedCreations(request: CreateAclsRequest, error: ApiError): C
 
 export function deleteAcls(state: ControllerState, request: DeleteAclsRequest): ControllerOutcome<DeleteAclsResponse> {
   const ids = new Set<Uuid>()
+  const search = createAclSearch(state.image)
   const filterResults = request.filters.map((filter): FilterResult => {
     const problem = filterProblem(filter)
     if (problem !== undefined) return { ...problem, matchingAcls: [] }
     const matchingAcls: FilterResult['matchingAcls'] = []
     // A request that is refused anyway needs no further search.
     if (ids.size > MAX_RECORDS_PER_OPERATION) return { ...NO_ERROR, matchingAcls }
-    for (const { id, ...entry } of findAcls(state.image, filter)) {
+    for (const { id, ...entry } of search(filter)) {
       ids.add(id)
       matchingAcls.push({ ...NO_ERROR, ...entry })
     }

@@ -25,11 +25,11 @@ import { CORDONED_LOG_DIRS, configRecord } from './configs.ts'
 import type { ControllerOutcome, ControllerState } from './controller-state.ts'
 import { decodeDiskDecisions } from './healing/load-reports.ts'
 import {
+  hostedPartitions,
   isElrEnabled,
   leaderAndIsrRecords,
   leaderlessPartitions,
-  type PartitionAt,
-  partitionsWhere
+  type PartitionAt
 } from './leadership.ts'
 import { decodeLogEnds } from './log-ends.ts'
 import { decodeUsedDirectories } from './used-directories.ts'
@@ -169,7 +169,7 @@ function shutdownRecords(
   const { image, recovery } = state
   const { brokerId, logDirs } = request
   const before = image.brokers.get(brokerId)?.directories ?? []
-  const hosted = [...partitionsWhere(image, ({ replicas }) => replicas.includes(brokerId))]
+  const hosted = hostedPartitions(image, brokerId)
 
   // A directory that already has assigned replicas is a returning directory, not a replacement.
   const known = new Set([...before, ...hosted.map(({ partition }) => replicaDirectory(partition, brokerId))])
@@ -244,7 +244,11 @@ export function unregisterBroker(
   const broker = state.image.brokers.get(request.brokerId)
   if (broker === undefined)
     return apiError('BROKER_ID_NOT_REGISTERED', `Broker ID ${request.brokerId} is not currently registered`)
-  const holds = partitionsWhere(state.image, ({ isr, elr }) => isr.includes(broker.id) || elr.includes(broker.id))
+  const holds = hostedPartitions(
+    state.image,
+    broker.id,
+    ({ isr, elr }) => isr.includes(broker.id) || elr.includes(broker.id)
+  )
   const records = leaderAndIsrRecords(state, holds, { removed: broker.id })
   const resource = { type: CONFIG_RESOURCE_BROKER, name: String(broker.id) }
   // Remove the cordon that was set for the broker's removal, because it would block a later node with the same id.
@@ -318,7 +322,7 @@ function nextControlState(
   isCaughtUp: boolean
 ): BrokerControlState {
   const isLeading = (): boolean =>
-    !partitionsWhere(state.image, (partition) => partition.leader === request.brokerId).next().done
+    hostedPartitions(state.image, request.brokerId, ({ leader }) => leader === request.brokerId).length > 0
   if (current === 'fenced') {
     if (request.wantShutDown) return 'shutdownNow'
     return !request.wantFence && isCaughtUp ? 'unfenced' : 'fenced'
@@ -328,7 +332,7 @@ function nextControlState(
     if (!request.wantShutDown) return 'unfenced'
     return isLeading() ? 'controlledShutdown' : 'shutdownNow'
   }
-  return !isLeading() && state.sessions.areOthersPastShutdownOf(request.brokerId) ? 'shutdownNow' : 'controlledShutdown'
+  return state.sessions.areOthersPastShutdownOf(request.brokerId) && !isLeading() ? 'shutdownNow' : 'controlledShutdown'
 }
 
 function controlStateRecords(
@@ -344,7 +348,7 @@ function controlStateRecords(
     ]
   }
   if (next === 'controlledShutdown') {
-    const inIsr = partitionsWhere(state.image, (partition) => partition.isr.includes(broker.id))
+    const inIsr = hostedPartitions(state.image, broker.id, (partition) => partition.isr.includes(broker.id))
     return [
       registrationChange(broker, 1, { inControlledShutdown: 1 }),
       ...leaderAndIsrRecords(state, inIsr, { removed: broker.id })
@@ -371,7 +375,7 @@ function registrationChange(
 }
 
 export function fenceRecords(state: ControllerState, broker: BrokerRegistration): MetadataRecord[] {
-  const inIsr = partitionsWhere(state.image, (partition) => partition.isr.includes(broker.id))
+  const inIsr = hostedPartitions(state.image, broker.id, (partition) => partition.isr.includes(broker.id))
   return [...leaderAndIsrRecords(state, inIsr, { removed: broker.id }), registrationChange(broker, 0, { fenced: 1 })]
 }
 
@@ -439,9 +443,9 @@ function directoryRecords(
 ): MetadataRecord[] {
   let records: MetadataRecord[] = []
   if (failed.length > 0) {
-    const held = partitionsWhere(state.image, ({ isr, replicas, directories }) => {
+    const held = hostedPartitions(state.image, broker.id, ({ isr, replicas, directories }) => {
       const index = replicas.indexOf(broker.id)
-      return isr.includes(broker.id) && index >= 0 && failed.includes(directories[index])
+      return isr.includes(broker.id) && failed.includes(directories[index])
     })
     records = leaderAndIsrRecords(state, held, { removed: broker.id })
     records.push(

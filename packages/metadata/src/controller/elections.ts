@@ -7,6 +7,7 @@ import type { MetadataRecord } from '../records.ts'
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
 import {
+  indexedTopics,
   isUncleanElectionEnabled,
   leaderlessPartitions,
   type PartitionAt,
@@ -59,11 +60,12 @@ function electAll(
   records: MetadataRecord[]
 ): ElectLeadersResponse['replicaElectionResults'] {
   const isNeeded = (partition: PartitionRegistration): boolean => needsElection(partition, electionType)
+  const needing = electionType === PREFERRED ? state.image.imbalancedTopics : state.image.leaderlessTopics
   return Array.from(state.image.topics(), (topic) => ({
     topic: topic.name,
     // A request with too many records is refused, so the remaining topics need no results.
     partitionResult:
-      records.length > MAX_RECORDS_PER_OPERATION
+      !needing.has(topic.id) || records.length > MAX_RECORDS_PER_OPERATION
         ? []
         : Array.from(partitionsWhere(state.image, isNeeded, [topic]), ({ partitionId }) => ({
             partitionId,
@@ -114,7 +116,8 @@ export function balanceLeaders(state: ControllerState): ControllerOutcome<undefi
   // While a broker is down, none of its partitions can return to it. Skip them without planning an election.
   const isDue = (partition: PartitionRegistration): boolean =>
     !hasPreferredLeader(partition) && (partition.leader === NO_LEADER || partition.isr.includes(partition.replicas[0]))
-  return { records: electEach(state, partitionsWhere(state.image, isDue), 'preferred'), response: undefined }
+  const due = partitionsWhere(state.image, isDue, indexedTopics(state.image, state.image.imbalancedTopics))
+  return { records: electEach(state, due, 'preferred'), response: undefined }
 }
 
 /** Elects any live replica for partitions without a leader whose topic prefers availability. */

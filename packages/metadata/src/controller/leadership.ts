@@ -3,7 +3,7 @@ import type { Uuid } from '@odradek/base'
 import type { TopicConfig } from '@odradek/config'
 import { ELR_FEATURE } from '../features.ts'
 import { hasOnlineDirectory, isActive } from '../image/cluster.ts'
-import { CONFIG_RESOURCE_TOPIC, type MetadataImage, type TopicImage } from '../image/metadata-image.ts'
+import { CONFIG_RESOURCE_TOPIC, type MetadataImage, replicaMask, type TopicImage } from '../image/metadata-image.ts'
 import {
   DIRECTORY_MIGRATING,
   DIRECTORY_UNASSIGNED,
@@ -84,10 +84,31 @@ function matchingPartitions(topic: TopicImage, matches: (partition: PartitionReg
   return found
 }
 
+/** The partitions with a replica on the broker that match. */
+export function hostedPartitions(
+  image: MetadataImage,
+  brokerId: number,
+  matches: (partition: PartitionRegistration) => boolean = () => true
+): PartitionAt[] {
+  const bit = replicaMask([brokerId])
+  const found: PartitionAt[] = []
+  for (const topic of image.topics()) {
+    topic.replicaMasks.forEach((mask, partitionId) => {
+      if ((mask & bit) === 0) return
+      const partition = topic.partitions.get(partitionId) as PartitionRegistration
+      if (matches(partition) && partition.replicas.includes(brokerId)) found.push({ topic, partitionId, partition })
+    })
+  }
+  return found
+}
+
 /** Visits only the topics that have such a partition. */
 export function leaderlessPartitions(image: MetadataImage): Generator<PartitionAt> {
-  const topics = image.leaderlessTopics.keys().map((id) => image.topicById(id) as TopicImage)
-  return partitionsWhere(image, ({ leader }) => leader === NO_LEADER, topics)
+  return partitionsWhere(image, ({ leader }) => leader === NO_LEADER, indexedTopics(image, image.leaderlessTopics))
+}
+
+export function indexedTopics(image: MetadataImage, index: MetadataImage['leaderlessTopics']): Iterable<TopicImage> {
+  return index.keys().map((id) => image.topicById(id) as TopicImage)
 }
 
 export interface BrokerChange {
@@ -109,20 +130,29 @@ export function leaderAndIsrRecords(
 ): MetadataRecord[] {
   const { removed = NO_LEADER, added = NO_LEADER, uncleanShutdown = NO_LEADER, isDirectoryLost } = change
   const records: MetadataRecord[] = []
+  const addedBroker = view.image.brokers.get(added)
+  const stays = (replica: number): boolean => replica !== removed && replica !== uncleanShutdown
   for (const at of partitions) {
     const plan = partitionChange(view, at)
+    // Object spread would double the cost of this loop, which may have thousands of partitions.
     const record = partitionChangeRecord({
-      ...plan,
+      topicId: plan.topicId,
+      partitionId: plan.partitionId,
+      partition: plan.partition,
+      metadataVersion: plan.metadataVersion,
+      isElrEnabled: plan.isElrEnabled,
+      minIsr: plan.minIsr,
+      defaultDirectory: plan.defaultDirectory,
       isAcceptableLeader: (brokerId) => {
-        if (brokerId === removed || brokerId === uncleanShutdown) return false
+        if (!stays(brokerId)) return false
         if (brokerId !== added) return plan.isAcceptableLeader(brokerId)
-        const broker = view.image.brokers.get(brokerId)
-        if (broker === undefined || broker.inControlledShutdown) return false
-        return hasOnlineDirectory(broker, replicaDirectory(at.partition, brokerId) ?? DIRECTORY_UNASSIGNED)
+        if (addedBroker === undefined || addedBroker.inControlledShutdown) return false
+        return hasOnlineDirectory(addedBroker, replicaDirectory(at.partition, brokerId) ?? DIRECTORY_UNASSIGNED)
       },
       election: isUncleanElectionEnabled(view, at.topic.name) ? 'unclean' : 'online',
-      targetIsr: at.partition.isr.filter((replica) => replica !== removed && replica !== uncleanShutdown),
-      ...(uncleanShutdown === NO_LEADER ? {} : { uncleanShutdownReplica: uncleanShutdown, isDirectoryLost })
+      targetIsr: at.partition.isr.filter(stays),
+      uncleanShutdownReplica: uncleanShutdown === NO_LEADER ? undefined : uncleanShutdown,
+      isDirectoryLost: uncleanShutdown === NO_LEADER ? undefined : isDirectoryLost
     })
     if (record !== undefined) records.push(record)
   }

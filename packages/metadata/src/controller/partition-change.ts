@@ -95,11 +95,9 @@ export function partitionChangeRecord(change: PartitionChange): MetadataRecord |
   if (recoveryState !== partition.leaderRecoveryState) fields.leaderRecoveryState = recoveryState
 
   if (Object.keys(fields).length === 0) return undefined
-  return metadataRecord('PartitionChangeRecord', change.metadataVersion.partitionChangeRecord, {
-    topicId: change.topicId,
-    partitionId: change.partitionId,
-    ...fields
-  })
+  fields.topicId = change.topicId
+  fields.partitionId = change.partitionId
+  return metadataRecord('PartitionChangeRecord', change.metadataVersion.partitionChangeRecord, fields)
 }
 
 /**

@@ -3,7 +3,13 @@
 // affects thousands of partitions.
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'
-import { isReassigning, NO_LEADER, type PartitionRegistration, RECOVERING } from '../image/partition-registration.ts'
+import {
+  isReassigning,
+  isSameList,
+  NO_LEADER,
+  type PartitionRegistration,
+  RECOVERING
+} from '../image/partition-registration.ts'
 import { abbreviatePartitions, type ClusterEvent, info, warning, without } from './cluster-event.ts'
 
 /** Each unclean election may have lost records, so an event lists many more of these partitions. */
@@ -22,9 +28,10 @@ export function partitionEvents(delta: MetadataDelta, image: MetadataImage): Clu
   const cause = (brokerId: number) => brokerCause(delta, image, brokerId)
   const isStopping = (brokerId: number) => image.brokers.get(brokerId)?.inControlledShutdown === true
   for (const { id, name, before: topicBefore, changedPartitions } of delta.changedTopics.values()) {
+    const partitions = image.topicById(id)?.partitions
     for (const index of changedPartitions) {
       const before = topicBefore?.partitions.get(index)
-      const after = image.topicById(id)?.partitions.get(index)
+      const after = partitions?.get(index)
       if (before === undefined || after === undefined) continue
       const change = { before, after, cause, isStopping }
       for (const event of [reassignmentEvent(change), leaderEvent(change), isrEvent(change)]) {
@@ -101,8 +108,8 @@ function reassignmentEvent({ before, after }: Change): ClusterEvent | undefined 
     const source = without(after.replicas, after.addingReplicas).join()
     return info('reassignment-started', `Reassignment from brokers ${source} to ${target} started`)
   }
+  if (!isReassigning(before) && isSameList(after.replicas, before.replicas)) return undefined
   const replicas = after.replicas.join()
-  if (!isReassigning(before) && replicas === before.replicas.join()) return undefined
   return without(before.addingReplicas, after.replicas).length > 0
     ? info('reassignment-cancelled', `Reassignment cancelled, back to brokers ${replicas}`)
     : info('reassignment-completed', `Reassignment to brokers ${replicas} completed`)

@@ -9,8 +9,13 @@ const TEXT_LENGTH_MAX = 200
 
 const shortened = (text: string): string =>
   text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text
-const enumName = (values: object, value: number): string =>
-  Object.entries(values).find(([, one]) => one === value)?.[0] ?? String(value)
+
+function enumName(values: Readonly<Record<string, number>>, value: number): string {
+  for (const name in values) {
+    if (values[name] === value) return name
+  }
+  return String(value)
+}
 
 export function* settingEvents(delta: MetadataDelta, image: MetadataImage): Iterable<ClusterEvent> {
   const { base } = delta

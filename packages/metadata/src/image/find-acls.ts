@@ -23,6 +23,36 @@ export function findAcls(image: MetadataImage, filter: AclFilter): AccessControl
     .filter((entry) => aclMatches(filter, entry))
 }
 
+/**
+ * Like `findAcls`, for a request with many filters. Those without a name or principal share one pass over the entries,
+ * which groups them by host or by their remaining fields.
+ */
+export function createAclSearch(image: MetadataImage): (filter: AclFilter) => AccessControlEntry[] {
+  let byHost: Map<string, AccessControlEntry[]> | undefined
+  let byKind: AccessControlEntry[][] | undefined
+  return (filter) => {
+    if (cheapestLookup(image, filter) !== undefined) return findAcls(image, filter)
+    const { hostFilter } = filter
+    if (hostFilter !== null && hostFilter !== WILDCARD) {
+      byHost ??= Map.groupBy(image.acls.values(), ({ host }) => host)
+      return (byHost.get(hostFilter) ?? []).filter((entry) => aclMatches(filter, entry))
+    }
+    byKind ??= [...Map.groupBy(image.acls.values(), packKind).values()]
+    const kindFilter = { ...filter, resourceNameFilter: null }
+    return byKind
+      .filter(([first]) => aclMatches(kindFilter, first))
+      .flatMap((entries) => entries.filter((entry) => aclMatches(filter, entry)))
+  }
+}
+
+/** Equal for entries that differ only in their name, their principal, or a host that is not the wildcard. */
+function packKind({ resourceType, patternType, operation, permissionType, host }: AccessControlEntry): number {
+  return [resourceType, patternType, operation, permissionType].reduce(
+    (kind, field) => kind * 256 + (field & 0xff),
+    Number(host === WILDCARD)
+  )
+}
+
 /** The number of entries that `findAcls` visits. */
 export function countAclCandidates(image: MetadataImage, filter: AclFilter): number {
   return cheapestLookup(image, filter)?.count ?? image.acls.size

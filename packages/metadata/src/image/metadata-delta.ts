@@ -22,10 +22,12 @@ import {
   type MetadataProvenance,
   quotaEntityKey,
   quotaNameKey,
+  replicaMask,
   scramCredentialKey,
   type TopicImage
 } from './metadata-image.ts'
 import {
+  hasPreferredLeader,
   isReassigning,
   mergePartitionChange,
   NO_LEADER,
@@ -142,7 +144,8 @@ export class MetadataDelta {
     this.#next.topicsById = this.#next.topicsById.set(record.topicId, {
       name: record.name,
       id: record.topicId,
-      partitions: PersistentList.empty()
+      partitions: PersistentList.empty(),
+      replicaMasks: PersistentList.empty()
     })
   }
 
@@ -177,9 +180,13 @@ export class MetadataDelta {
     }
     delta.changedPartitions.add(partitionId)
     this.#indexPartition(topic.id, topic.partitions.get(partitionId), partition)
-    this.#next.topicsById = this.#next.topicsById.set(topic.id, {
-      ...topic,
-      partitions: topic.partitions.with(partitionId, partition)
+    const { name, id, partitions, replicaMasks } = topic
+    const mask = replicaMask(partition.replicas)
+    this.#next.topicsById = this.#next.topicsById.set(id, {
+      name,
+      id,
+      partitions: partitions.with(partitionId, partition),
+      replicaMasks: replicaMasks.get(partitionId) === mask ? replicaMasks : replicaMasks.with(partitionId, mask)
     })
   }
 
@@ -188,6 +195,8 @@ export class MetadataDelta {
     if (before === undefined) next.partitionCount++
     const leaderless = Number(after.leader === NO_LEADER) - Number(before?.leader === NO_LEADER)
     const reassigning = Number(isReassigning(after)) - Number(before !== undefined && isReassigning(before))
+    const imbalanced = Number(!hasPreferredLeader(after)) - Number(before !== undefined && !hasPreferredLeader(before))
+    next.imbalancedTopics = withCount(next.imbalancedTopics, topicId, imbalanced)
     next.leaderlessTopics = withCount(next.leaderlessTopics, topicId, leaderless)
     next.reassigningTopics = withCount(next.reassigningTopics, topicId, reassigning)
   }
@@ -201,6 +210,7 @@ export class MetadataDelta {
     this.#next.topicsById = this.#next.topicsById.delete(topic.id)
     this.#next.partitionCount -= topic.partitions.size
     this.#next.leaderlessTopics = this.#next.leaderlessTopics.delete(topic.id)
+    this.#next.imbalancedTopics = this.#next.imbalancedTopics.delete(topic.id)
     this.#next.reassigningTopics = this.#next.reassigningTopics.delete(topic.id)
     if (hasCollisionCharacters(topic.name))
       this.#setColliding(topic.name, (names) => names.filter((name) => name !== topic.name))

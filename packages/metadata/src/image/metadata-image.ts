@@ -22,6 +22,11 @@ export interface TopicImage {
   readonly name: string
   readonly id: Uuid
   readonly partitions: PersistentList<PartitionRegistration>
+  /**
+   * For each partition, the `replicaMask` of its replicas. A search for a broker's partitions reads these packed numbers,
+   * and skips most partitions without loading them from memory.
+   */
+  readonly replicaMasks: PersistentList<number>
 }
 
 /** The last record that an image holds. Offset -1: none. */
@@ -96,6 +101,8 @@ export interface MetadataParts {
   readonly leaderlessTopics: PersistentMap<Uuid, number>
   /** The number of partitions that are being reassigned, for the topics that have any. */
   readonly reassigningTopics: PersistentMap<Uuid, number>
+  /** The number of partitions that their preferred replica does not lead, for the topics that have any. */
+  readonly imbalancedTopics: PersistentMap<Uuid, number>
   readonly configsByType: PersistentIndex
   /** Grouped by the `quotaNameKey` of each part of the entity. */
   readonly quotasByName: PersistentIndex
@@ -124,6 +131,7 @@ export class MetadataImage implements MetadataParts {
   readonly partitionCount: number
   readonly leaderlessTopics: PersistentMap<Uuid, number>
   readonly reassigningTopics: PersistentMap<Uuid, number>
+  readonly imbalancedTopics: PersistentMap<Uuid, number>
   readonly configsByType: PersistentIndex
   readonly quotasByName: PersistentIndex
   readonly aclsByName: PersistentIndex
@@ -147,6 +155,7 @@ export class MetadataImage implements MetadataParts {
     this.partitionCount = parts.partitionCount
     this.leaderlessTopics = parts.leaderlessTopics
     this.reassigningTopics = parts.reassigningTopics
+    this.imbalancedTopics = parts.imbalancedTopics
     this.configsByType = parts.configsByType
     this.quotasByName = parts.quotasByName
     this.aclsByName = parts.aclsByName
@@ -171,6 +180,7 @@ export class MetadataImage implements MetadataParts {
     partitionCount: 0,
     leaderlessTopics: PersistentMap.empty(),
     reassigningTopics: PersistentMap.empty(),
+    imbalancedTopics: PersistentMap.empty(),
     configsByType: PersistentIndex.EMPTY,
     quotasByName: PersistentIndex.EMPTY,
     aclsByName: PersistentIndex.EMPTY,
@@ -214,6 +224,11 @@ export class MetadataImage implements MetadataParts {
   configsOfType(type: number): ConfigResourceImage[] {
     return this.configsByType.keys(String(type)).map((key) => this.configResources.get(key) as ConfigResourceImage)
   }
+}
+
+/** One bit for each broker. Several brokers share a bit, so only a missing bit is conclusive. */
+export function replicaMask(brokerIds: readonly number[]): number {
+  return brokerIds.reduce((mask, id) => mask | (1 << (id % 31)), 0)
 }
 
 export function configResourceKey(resource: ConfigResource): string {
