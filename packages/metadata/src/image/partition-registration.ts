@@ -39,6 +39,13 @@ export interface PartitionRegistration {
   readonly partitionEpoch: number
 }
 
+const NO_BROKERS: readonly number[] = []
+
+/** Nearly all partitions have four empty lists, which share one array to save memory. */
+function sharedIfEmpty(brokerIds: readonly number[] | null): readonly number[] {
+  return brokerIds === null || brokerIds.length === 0 ? NO_BROKERS : brokerIds
+}
+
 export function partitionFromRecord(record: PartitionRecord): PartitionRegistration {
   const directories =
     record.directories.length === 0 ? record.replicas.map(() => DIRECTORY_MIGRATING) : record.directories
@@ -52,10 +59,10 @@ export function partitionFromRecord(record: PartitionRecord): PartitionRegistrat
     replicas: record.replicas,
     directories,
     isr: record.isr,
-    removingReplicas: record.removingReplicas,
-    addingReplicas: record.addingReplicas,
-    elr: record.eligibleLeaderReplicas ?? [],
-    lastKnownElr: record.lastKnownElr ?? [],
+    removingReplicas: sharedIfEmpty(record.removingReplicas),
+    addingReplicas: sharedIfEmpty(record.addingReplicas),
+    elr: sharedIfEmpty(record.eligibleLeaderReplicas),
+    lastKnownElr: sharedIfEmpty(record.lastKnownElr),
     leader: record.leader,
     leaderRecoveryState: record.leaderRecoveryState,
     leaderEpoch: record.leaderEpoch,

@@ -2,13 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { deltaBetween } from '../../src/image/image-difference.ts'
-import {
-  decodeMetadataRecord,
-  encodeMetadataRecord,
-  imageToRecords,
-  MetadataImage,
-  metadataRecord
-} from '../../src/index.ts'
+import { decodeMetadataRecord, encodeMetadataRecord, imageToRecords, metadataRecord } from '../../src/index.ts'
 import { imageFromSnapshot } from '../../src/metadata-loader.ts'
 import { incarnation } from '../support.ts'
 
@@ -95,12 +89,18 @@ test('a snapshot has every field of every kind of record', () => {
   )
 })
 
-test('the difference to an image with only its version removes everything else but the used producer ids', () => {
-  const left = deltaBetween(restore(), restore(1)).apply(MetadataImage.EMPTY.provenance)
+test('the difference to an image with only its version lists everything else as changed', () => {
+  const full = restore()
+  const delta = deltaBetween(full, restore(1))
+  assert.deepEqual([...delta.deletedTopics.keys()], [...full.topicsById.keys()])
+  assert.deepEqual([...delta.changedBrokers], [...full.brokers.keys()])
+  assert.deepEqual([...delta.changedControllers], [...full.controllers.keys()])
+  assert.deepEqual([...delta.changedScramCredentials], [...full.scramCredentials.keys()])
   assert.deepEqual(
-    Array.from(imageToRecords(left), ({ type }) => type),
-    ['FeatureLevelRecord', 'ProducerIdsRecord']
+    [...delta.changedFeatures],
+    [...full.featureLevels.keys().filter((name) => name !== 'metadata.version')]
   )
+  assert.equal(deltaBetween(full, restore()).changedBrokers.size, 0)
 })
 
 test('the difference between two images removes single values, changes others, and replaces a topic of the same name', () => {
@@ -128,7 +128,8 @@ test('the difference between two images removes single values, changes others, a
   assert.equal(images[0].scramCredentials.size, 2)
   for (const [from, to] of [images, images.toReversed()]) {
     const delta = deltaBetween(from, to)
-    assert.deepEqual([...imageToRecords(delta.apply(to.provenance))], [...imageToRecords(to)])
+    assert.deepEqual([delta.changedConfigs.size, delta.changedClientQuotas.size], [2, 3])
+    assert.equal(delta.changedScramCredentials.size, 2)
     assert.deepEqual([...delta.deletedTopics.keys()], [from.topicIds.get('x')])
     assert.deepEqual([...delta.changedTopics.keys()], [to.topicIds.get('x')])
   }
