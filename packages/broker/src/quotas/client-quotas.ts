@@ -3,7 +3,7 @@
 // In Apache Kafka: ClientQuotaManager.
 import { shorten } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
-import type { ClientQuotaImage, MetadataDelta, MetadataImage } from '@odradek/metadata'
+import { type ClientQuotaImage, type MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { type Identity, javaAddress } from '@odradek/security'
 import { FairCache } from './fair-cache.ts'
 import { MutationTokens, Rate, type RateWindows } from './rates.ts'
@@ -45,6 +45,7 @@ export class ClientQuotas {
   readonly #addresses: Limits = new Map()
   readonly #rates = new FairCache<string, Rate>(() => RATES_BYTES_MAX)
   readonly #mutations = new FairCache<string, MutationTokens>(() => RATES_BYTES_MAX)
+  #applied = MetadataImage.EMPTY.clientQuotas
   #exemptTime: Rate | undefined
 
   constructor(config: BrokerConfig) {
@@ -57,8 +58,11 @@ export class ClientQuotas {
   }
 
   onImage(delta: MetadataDelta, image: MetadataImage): void {
-    for (const key of delta.changedClientQuotas) {
-      const before = delta.base.clientQuotas.get(key)
+    if (delta.changedClientQuotas.size === 0) return
+    const previous = this.#applied
+    this.#applied = image.clientQuotas
+    for (const key of image.clientQuotas.changedKeys(previous)) {
+      const before = previous.get(key)
       const after = image.clientQuotas.get(key)
       for (const [limits, group, name] of this.#entries(key, before)) {
         limits.get(group)?.delete(name)
