@@ -85,6 +85,8 @@ export interface DiskFile {
    * end of the file.
    */
   read(position: number, target: Buffer, offset: number, length: number): Promise<number>
+  /** Fills `target` if that is cheap and needs no wait. After false, its content is undefined and `read` must follow. */
+  readCached?(position: number, target: Buffer): boolean
   /**
    * Writes all of `buffers` at `position` in one vectored write. Nothing is copied, so the caller must not modify the
    * buffers until the promise resolves. A write that has already succeeded may return `WRITTEN`.

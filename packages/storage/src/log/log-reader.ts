@@ -4,8 +4,9 @@
 // large batch is read with just the header of the next one, and a range that turns out too short is extended, so that
 // such batches are read once. Segments are not read through mmap, because a failing disk would then end the process.
 
-import { ErrorCode, iterateBatches } from '@odradek/protocol'
-import { batchNextOffset, batchSize, readInt64, WALK_BYTES } from '../segment/batch-walk.ts'
+import { crc32c } from '@odradek/base'
+import { BatchLayout, ErrorCode, iterateBatches } from '@odradek/protocol'
+import { batchNextOffset, batchSize, HEADER_BYTES, readInt32, readInt64, WALK_BYTES } from '../segment/batch-walk.ts'
 import type { Segment } from '../segment/segment.ts'
 import { withIndexes } from '../segment/segment-files.ts'
 import { lendRegion, mayLend, REGION_BYTES_MIN } from './log-region.ts'
@@ -19,6 +20,9 @@ class CorruptLogError extends Error {}
 
 /** The smallest read from a file, because a smaller one is not faster. */
 const READ_BYTES_MIN = 16 * 1024
+
+/** A longer copy would delay other requests. */
+const SMALL_REST_BYTES = 64 * 1024
 
 const EMPTY: Buffer[] = []
 
@@ -67,11 +71,12 @@ export class LogReader {
     const endOffset = Math.min(options.endOffset ?? log.state.writtenOffset, log.state.writtenOffset)
     if (offset >= endOffset) return emptyRead(offset)
     const isInTail = offset >= log.tail.firstOffset
-    if (!isInTail && this.#isStuckAt(offset)) return this.#readFile(offset, endOffset, { ...options, checksCrcs: true })
+    if (!isInTail && this.#isStuckAt(offset))
+      return this.#readOlder(offset, endOffset, { ...options, checksCrcs: true })
     const lent = !isInTail && options.takesRegion === true ? this.#lend(offset, endOffset, options) : undefined
     if (lent !== undefined) return lent
     log.tail.onRead(log.node.world.clock.monotonicMs())
-    if (!isInTail) return this.#readFile(offset, endOffset, options)
+    if (!isInTail) return this.#readOlder(offset, endOffset, options)
     const range = log.tail.collect(offset, options.maxBytes, endOffset, options.minOneBatch ?? false)
     const { buffers, sizeInBytes, nextOffset, release } = range
     return { errorCode: ErrorCode.NONE, buffers, sizeInBytes, nextOffset, release }
@@ -80,9 +85,11 @@ export class LogReader {
   /** The protocol has no way to report a bad CRC, but a reader that hits one requests the same offset again. */
   #isStuckAt(offset: number): boolean {
     if (this.#log.node.onSuspect === undefined || this.#positions.some((known) => known.offset === offset)) return false
-    const others = this.#seeks.filter((seek) => seek !== offset)
-    const isStuck = this.#seeks.length - others.length >= REPEATS_MAX
-    this.#seeks = isStuck ? others : [...this.#seeks.slice(-POSITIONS_MAX), offset]
+    let repeats = 0
+    for (const seek of this.#seeks) if (seek === offset) repeats++
+    const isStuck = repeats >= REPEATS_MAX
+    if (isStuck) this.#seeks = this.#seeks.filter((seek) => seek !== offset)
+    else if (this.#seeks.push(offset) > POSITIONS_MAX + 1) this.#seeks.shift()
     return isStuck
   }
 
@@ -107,7 +114,7 @@ export class LogReader {
     const minBytes = this.#regionBytesMin
     if (maxBytes < minBytes) return undefined
     const segment = state.segments[Math.max(state.segmentIndexFor(offset), 0)]
-    const known = this.#positions.find((remembered) => remembered.offset === offset && remembered.segment === segment)
+    const known = this.#findPosition(segment, offset)
     if (known?.ahead !== undefined) return undefined
     const wanted = { offset, endOffset: Math.min(endOffset, highWatermark), minBytes, maxBytes, minOneBatch }
     const lent = lendRegion(segment, wanted, known?.position)
@@ -123,6 +130,44 @@ export class LogReader {
       nextOffset,
       release: () => region.release()
     }
+  }
+
+  #readOlder(offset: number, endOffset: number, options: ReadOptions): ReadResult | Promise<ReadResult> {
+    return this.#readSmallRest(offset, endOffset, options) ?? this.#readFile(offset, endOffset, options)
+  }
+
+  /**
+   * Reads the rest of the log synchronously, if it is small and in the page cache. For a consumer of thousands of such
+   * logs, the promises of `#readFile` cost more than the bytes. Undefined for anything unusual, which `#readFile` handles.
+   */
+  #readSmallRest(offset: number, endOffset: number, { maxBytes, checksCrcs }: ReadOptions): ReadResult | undefined {
+    const { state, node } = this.#log
+    const segment = state.segments[state.segments.length - 1]
+    if (offset < segment.baseOffset || endOffset < state.writtenOffset || !mayLend(segment)) return undefined
+
+    const known = this.#findPosition(segment, offset)
+    const position = known?.position ?? segment.offsets.lookup(offset)
+    const length = segment.writtenSize - position
+    const isSmall = length >= WALK_BYTES && length <= Math.min(maxBytes, SMALL_REST_BYTES)
+    if (!isSmall || known?.ahead !== undefined) return undefined
+
+    const buffer = node.buffers.take(length)
+    const bytes = buffer.subarray(0, length)
+    const start = segment.file.readCached(position, bytes)
+      ? findIntactStart(bytes, { offset, endOffset, checksCrcs })
+      : -1
+    if (start < 0) {
+      node.buffers.release(buffer)
+      return undefined
+    }
+
+    if (known !== undefined) this.#positions.splice(this.#positions.indexOf(known), 1)
+    this.#remember({ offset: endOffset, segment, position: segment.writtenSize, batchBytes: 0, ahead: undefined })
+    return this.#pooledResult(buffer, start === 0 ? bytes : bytes.subarray(start), endOffset)
+  }
+
+  #findPosition(segment: Segment, offset: number): ReadPosition | undefined {
+    return this.#positions.find((remembered) => remembered.offset === offset && remembered.segment === segment)
   }
 
   async #readFile(offset: number, endOffset: number, options: ReadOptions): Promise<ReadResult> {
@@ -193,14 +238,12 @@ export class LogReader {
   ): Promise<ReadResult | undefined> {
     const log = this.#log
     const { maxBytes, minOneBatch = false } = options
-    const findPosition = () =>
-      this.#positions.find((remembered) => remembered.offset === offset && remembered.segment === segment)
 
     // A sequential reader needs no index, but regions do.
-    if (!mayLend(segment) && this.#isLendable(segment, findPosition()?.position ?? -1, options))
+    if (!mayLend(segment) && this.#isLendable(segment, this.#findPosition(segment, offset)?.position ?? -1, options))
       await withIndexes(log, segment, () => undefined)
 
-    const known = findPosition()
+    const known = this.#findPosition(segment, offset)
     // A fetch whose response is nearly full reads each of its other partitions with the small remaining budget.
     if (known !== undefined && known.batchBytes > maxBytes && !minOneBatch) return emptyRead(offset)
     if (known !== undefined) this.#positions.splice(this.#positions.indexOf(known), 1)
@@ -357,19 +400,18 @@ export class LogReader {
       return emptyRead(limits.offset)
     }
 
+    return this.#pooledResult(buffer, bytes.subarray(start, end), next)
+  }
+
+  /** `records` is a view of `buffer`, which returns to the pool when the result is released. */
+  #pooledResult(buffer: Buffer, records: Buffer, nextOffset: number): ReadResult {
     let isReleased = false
     const release = (): void => {
       if (isReleased) return
       isReleased = true
-      buffers.release(buffer)
+      this.#log.node.buffers.release(buffer)
     }
-    return {
-      errorCode: ErrorCode.NONE,
-      buffers: [bytes.subarray(start, end)],
-      sizeInBytes: end - start,
-      nextOffset: next,
-      release
-    }
+    return { errorCode: ErrorCode.NONE, buffers: [records], sizeInBytes: records.length, nextOffset, release }
   }
 
   #remember(remembered: ReadPosition): void {
@@ -431,6 +473,32 @@ function checkOrder(bytes: Buffer, baseOffset: number, endOffset: number): void 
     offset = nextOffset
     at += size
   }
+}
+
+/**
+ * The position of the batch that contains `offset`. -1 unless `bytes` consists of complete batches with consecutive
+ * offsets up to `endOffset`.
+ */
+function findIntactStart(
+  bytes: Buffer,
+  { offset, endOffset, checksCrcs }: { offset: number; endOffset: number; checksCrcs: boolean | undefined }
+): number {
+  let at = 0
+  let start = -1
+  let expected = readInt64(bytes, 0)
+  while (at + HEADER_BYTES <= bytes.length) {
+    const end = at + batchSize(bytes, at)
+    const nextOffset = batchNextOffset(bytes, at)
+    const isComplete = bytes[at + BatchLayout.magic] === 2 && end >= at + HEADER_BYTES && end <= bytes.length
+    if (!isComplete || readInt64(bytes, at) !== expected || nextOffset <= expected) return -1
+    if (checksCrcs && crc32c(bytes, at + BatchLayout.attributes, end) !== readInt32(bytes, at + BatchLayout.crc) >>> 0)
+      return -1
+
+    if (expected <= offset && offset < nextOffset) start = at
+    expected = nextOffset
+    at = end
+  }
+  return at === bytes.length && expected === endOffset ? start : -1
 }
 
 /** The position of the batch that contains `offset`; without one, -1 and the number of skipped bytes. */

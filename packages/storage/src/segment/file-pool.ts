@@ -167,6 +167,11 @@ export class LogFile {
     return this.#withHandle((file) => file.read(position, target, offset, length), 'write')
   }
 
+  /** False unless the file is open, and fills `target` without a wait. */
+  readCached(position: number, target: Buffer): boolean {
+    return this.#handle !== undefined && this.#ready(this.#handle).readCached?.(position, target) === true
+  }
+
   write(position: number, buffers: readonly Buffer[]): Promise<void> {
     return this.#withHandle((file) => file.write(position, buffers))
   }

@@ -57,6 +57,13 @@ export class NodeFile implements DiskFile {
     })
   }
 
+  readCached(position: number, target: Buffer): boolean {
+    if (this.#closing !== undefined || !this.#readCached(position, target)) return false
+    this.#usedBytes = Math.max(this.#usedBytes, position + target.length)
+    this.#options.watch?.onCompleted()
+    return true
+  }
+
   /** Fills `target` from the page cache without a thread, if that is possible without waiting. */
   #readCached(position: number, target: Buffer): boolean {
     if (!readsInLoop(target.length, this.#options)) return false

@@ -213,13 +213,20 @@ test('a busy node reads cached bytes without a thread, and the others with one',
   assert.equal(await reading, 10)
   assert.deepEqual(cached.subarray(2), CONTENT.subarray(100, 110))
 
+  assert.equal(file.readCached(200, cached), true)
+  assert.deepEqual(cached, CONTENT.subarray(200, 212))
+
   // The kernel has only the first three bytes at hand.
   kernel.readAtOnce = () => 3
   const partly = Buffer.alloc(10)
+  assert.equal(file.readCached(100, partly), false)
   const waiting = file.read(100, partly, 0, 10)
   await kernel.finish()
   assert.equal(await waiting, 10)
   assert.deepEqual(partly, CONTENT.subarray(100, 110))
+
+  await file.close()
+  assert.equal(file.readCached(100, Buffer.alloc(3)), false, 'the descriptor may belong to another file')
 })
 
 test('pages are dropped only after a cold read, and never through a closed descriptor', async (t) => {
