@@ -21,7 +21,7 @@ Measures the sources, or the package in ODRADEK_PACKAGE. It needs Linux, 8 GB of
 
   --only REGEXP     the rows whose name matches, and those that build the cluster
   --size SIZE       only the small or the large cluster, without ratios
-  --apache          only the rows that are compared with Apache Kafka, on both; needs Java 17 and Maven
+  --apache          only the rows that are compared with Apache Kafka, on both and without ratios; needs Java 17 and Maven
   --profile FOLDER  writes a CPU profile of the node for each row
   --list            prints the names of the rows`
 
@@ -70,8 +70,9 @@ async function sweep(kind: BrokerKind, size: string): Promise<Map<Row, Outcome>>
 
 if (options.profile !== undefined) mkdirSync(options.profile, { recursive: true })
 const size = options.size ?? 'large'
-const small = options.size === undefined ? await sweep('odradek', 'small') : undefined
-const large = await sweep('odradek', size)
+// Both sizes can run at once, because CPU time is measured. Only the waits that are compared need an idle machine.
+const hasRatios = options.size === undefined && !options.apache
+const [large, small] = await Promise.all([sweep('odradek', size), hasRatios ? sweep('odradek', 'small') : undefined])
 const apache = options.apache ? await sweep('apache', size) : undefined
 
 const lines = rows.map((row) => ({

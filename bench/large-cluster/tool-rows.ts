@@ -1,7 +1,6 @@
 // Commands and the console's pages. Each runs in its own process, whose CPU time is reported beside the node's.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { freePort } from '@odradek/testkit/ports'
@@ -10,31 +9,25 @@ import { type Cluster, retry } from './cluster.ts'
 import { type Row, row, ToolTime } from './row.ts'
 
 const TOOL_TIMEOUT_MS = 300_000
+const REPORT_CPU = 'data:text/javascript,process.on("exit", () => console.error(JSON.stringify(process.cpuUsage())))'
 
 function startTool({ ports }: Cluster, words: readonly string[]) {
   const built = process.env.ODRADEK_PACKAGE
   const bin = built === undefined ? join(import.meta.dirname, '../../packages/odradek/bin') : join(built, 'lib/bin')
-  const args = [join(bin, 'odradek.mjs'), ...words, '--brokers', `127.0.0.1:${ports.broker}`]
+  const args = ['--import', REPORT_CPU, join(bin, 'odradek.mjs'), ...words, '--brokers', `127.0.0.1:${ports.broker}`]
   return spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] })
-}
-
-/** The CPU time of the children of this process that have exited. */
-function exitedChildrenCpuMs(): number {
-  const stat = readFileSync('/proc/self/stat', 'utf8')
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  return 10 * (Number(fields[13]) + Number(fields[14]))
 }
 
 const command = (line: string): Row =>
   row(`odradek ${line}`, 10, async (cluster) => {
-    const beforeMs = exitedChildrenCpuMs()
     const child = startTool(cluster, line.split(' '))
     const timer = setTimeout(() => child.kill('SIGKILL'), TOOL_TIMEOUT_MS)
     const [output, errors, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'exit')])
     clearTimeout(timer)
     // The exit code of doctor reports its findings.
     if (output === '' && code !== 0) throw new Error(`exit code ${code}: ${errors.slice(-300)}`)
-    return new ToolTime(exitedChildrenCpuMs() - beforeMs)
+    const { user, system } = JSON.parse(errors.slice(errors.lastIndexOf('{')))
+    return new ToolTime((user + system) / 1000)
   })
 
 /** Each page gets a new console, so that it finds nothing in a cache and leaves no background work. */
