@@ -213,8 +213,8 @@ test('a busy node reads cached bytes without a thread, and the others with one',
   assert.equal(await reading, 10)
   assert.deepEqual(cached.subarray(2), CONTENT.subarray(100, 110))
 
-  assert.equal(file.readCached(200, cached), true)
-  assert.deepEqual(cached, CONTENT.subarray(200, 212))
+  assert.equal(file.readCached(200_000, cached), true)
+  assert.deepEqual(cached, CONTENT.subarray(200_000, 200_012))
 
   // The kernel has only the first three bytes at hand.
   kernel.readAtOnce = () => 3
