@@ -13,7 +13,10 @@ export const describeLogDirsHandler = defineHandler<BrokerContext, DescribeLogDi
   async (broker, request) => {
     const isAsked = createLogFilter(request)
     const futures = new Set(broker.logs.futures())
-    const logs = Map.groupBy([...broker.logs.logs(), ...futures].filter(isAsked), (log) => log.directory.path)
+    const logs = Map.groupBy(
+      [...requestedLogs(broker, request), ...futures.values().filter(isAsked)],
+      (log) => log.directory.path
+    )
     const directories = broker.logs.directories()
     return {
       errorCode: ErrorCode.NONE,
@@ -24,6 +27,13 @@ export const describeLogDirsHandler = defineHandler<BrokerContext, DescribeLogDi
   },
   { access: needsCluster(DESCRIBE) }
 )
+
+function requestedLogs({ logs }: BrokerContext, { topics }: DescribeLogDirsRequest): Iterable<PartitionLog> {
+  if (topics === null) return logs.logs()
+  return new Set(
+    topics.flatMap(({ topic, partitions }) => partitions.flatMap((partition) => logs.get({ topic, partition }) ?? []))
+  )
+}
 
 function createLogFilter({ topics }: DescribeLogDirsRequest): (log: PartitionLog) => boolean {
   if (topics === null) return () => true

@@ -182,3 +182,24 @@ test('each missing broker has its own wait', () => {
   }
   assert.deepEqual(cluster.replicas, ['1,4', '1,3'])
 })
+
+test('a received report finds each replica by its topic and partition, and no others', () => {
+  const bytesOf = (topic: number) => Buffer.from(incarnation(topic), 'base64url')
+  const replicas = Array.from({ length: 400 }, (_, at) => ({
+    topicId: incarnation(at % 20),
+    partition: Math.floor(at / 20),
+    bytes: at,
+    writeRate: -1,
+    readRate: 2 * at
+  }))
+  const field = encodeLoadReport({ disks: [], replicas })
+  const report = decodeLoadReport(BrokerHeartbeatRequest.create({ unknownTaggedFields: [field] }), 0)
+  field.data.fill(0)
+  for (let topic = 0; topic < 30; topic++) {
+    for (let partition = 0; partition < 30; partition++) {
+      const bytes = 20 * partition + topic
+      const expected = topic < 20 && partition < 20 ? { bytes, writeRate: -1, readRate: 2 * bytes } : undefined
+      assert.deepEqual(report?.replica(bytesOf(topic), partition), expected)
+    }
+  }
+})

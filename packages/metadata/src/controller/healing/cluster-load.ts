@@ -15,7 +15,7 @@ import { hasOnlineDirectory, hasUncordonedDirectory, isActive } from '../../imag
 import type { MetadataImage } from '../../image/metadata-image.ts'
 import { DIRECTORY_UNASSIGNED, isReassigning, NO_LEADER, replicaDirectory } from '../../image/partition-registration.ts'
 import { type PartitionAt, partitionsWhere } from '../leadership.ts'
-import { REPORT_INTERVAL_MS, REST_MS, type ReceivedReport, type ReplicaLoad, SHEDDING_MS } from './load-reports.ts'
+import { type MeasuredLoad, REPORT_INTERVAL_MS, REST_MS, type ReceivedReport, SHEDDING_MS } from './load-reports.ts'
 
 /** The maximum number of concurrent replica copies to one broker. */
 export const SLOTS = 4
@@ -41,7 +41,7 @@ export interface PartitionLoad extends BalancedPartition {
  */
 export class Observations {
   readonly missingSinceMs = new Map<string, number>()
-  readonly traffic = new Map<string, ReplicaLoad>()
+  readonly traffic = new Map<string, MeasuredLoad>()
   /** The sizes of partitions that move. The last report of a new replica may be from the middle of its copy. */
   readonly sizes = new Map<string, { readonly bytes: number; readonly atMs: number }>()
   readonly movedAtMs = new Map<string, number>()
@@ -93,9 +93,13 @@ export class ClusterLoad {
   }
 
   *read(): Steps {
-    for (const at of partitionsWhere(this.#options.image, () => true)) {
-      this.partitions.push(this.#readPartition(at))
-      if (this.partitions.length % 128 === 0) yield
+    const { image } = this.#options
+    for (const topic of image.topics()) {
+      const topicId = Buffer.from(topic.id, 'base64url')
+      for (const at of partitionsWhere(image, () => true, [topic])) {
+        this.partitions.push(this.#readPartition(at, topicId))
+        if (this.partitions.length % 128 === 0) yield
+      }
     }
 
     for (const { of, brokerId, bytesLeft } of this.copies) {
@@ -131,11 +135,11 @@ export class ClusterLoad {
     })
   }
 
-  #readPartition(at: PartitionAt): PartitionLoad {
+  #readPartition(at: PartitionAt, topicId: Buffer): PartitionLoad {
     const { now, before } = this.#options
     const { replicas, isr, leader, removingReplicas } = at.partition
     const key = partitionKey(at.topic.id, at.partitionId)
-    const loads = replicas.map((id) => this.#reports.get(id)?.replicas.get(key))
+    const loads = replicas.map((id) => this.#reports.get(id)?.replica(topicId, at.partitionId))
     const traffic = loads.find((load) => load !== undefined && load.writeRate >= 0) ?? before.traffic.get(key)
     if (traffic !== undefined && traffic.writeRate + traffic.readRate > 0) this.observed.traffic.set(key, traffic)
     const movedAtMs = before.movedAtMs.get(key) ?? -Infinity
@@ -167,7 +171,7 @@ export class ClusterLoad {
   #size(
     { topic, partitionId, partition }: PartitionAt,
     key: string,
-    loads: readonly (ReplicaLoad | undefined)[]
+    loads: readonly (MeasuredLoad | undefined)[]
   ): number {
     const { now, before } = this.#options
     const bytes = Math.max(0, ...loads.map((load) => load?.bytes ?? 0))
@@ -178,7 +182,7 @@ export class ClusterLoad {
     return Math.max(bytes, known.bytes)
   }
 
-  #readReplica(partitionLoad: PartitionLoad, id: number, load: ReplicaLoad | undefined): void {
+  #readReplica(partitionLoad: PartitionLoad, id: number, load: MeasuredLoad | undefined): void {
     const { image, now, before } = this.#options
     const { at, bytes } = partitionLoad
     const { isr, leader, addingReplicas } = at.partition

@@ -1,6 +1,6 @@
 // The sizes and the traffic of a broker's replicas, and the space on its disks. They travel in a tagged field of some
 // heartbeats while healing or balancing is on, and stay in the controller's memory. Apache Kafka skips the field.
-import { partitionKey, readUuid, type Uuid, writeUuid } from '@odradek/base'
+import { readUuid, type Uuid, writeUuid } from '@odradek/base'
 import type { Disk } from '@odradek/placement'
 import { type BrokerHeartbeatRequest, ExtensionTag, type UnknownTaggedField } from '@odradek/protocol'
 
@@ -40,32 +40,69 @@ export function encodeLoadReport({ disks, replicas }: LoadReport): UnknownTagged
   return { tag: ExtensionTag.LOAD_REPORT, data }
 }
 
-export interface ReceivedReport {
+export type MeasuredLoad = Pick<ReplicaLoad, 'bytes' | 'writeRate' | 'readRate'>
+
+/**
+ * Keeps the entries of replicas encoded, with a hash table of their positions. Objects for all replicas of a large
+ * cluster, replaced at every report, would take hundreds of megabytes and keep the garbage collector busy.
+ */
+export class ReceivedReport {
   readonly atMs: number
-  readonly disks: Disk[]
-  readonly replicas: Map<string, ReplicaLoad>
+  readonly disks: Disk[] = []
+  readonly #data: Buffer
+  /** Open addressing, at most half full. A free slot is -1. */
+  readonly #positions: Int32Array
+
+  constructor(data: Buffer, atMs: number) {
+    this.atMs = atMs
+    this.#data = data
+    this.#positions = new Int32Array((2 * data.length) / ENTRY_BYTES + 1).fill(-1)
+    for (let position = 0; position < data.length; position += ENTRY_BYTES) {
+      const partition = data.readDoubleBE(position + 16)
+      const { bytes, writeRate, readRate } = this.#load(position)
+      if (!Number.isFinite(partition + bytes + writeRate + readRate) || bytes < 0) continue
+      if (partition < 0) this.disks.push({ id: readUuid(data, position), totalBytes: bytes, freeBytes: writeRate })
+      else this.#positions[this.#findSlot(data.subarray(position, position + 16), partition)] = position
+    }
+  }
+
+  /** `topicId` has the 16 bytes of the id. */
+  replica(topicId: Buffer, partition: number): MeasuredLoad | undefined {
+    const position = this.#positions[this.#findSlot(topicId, partition)]
+    return position < 0 ? undefined : this.#load(position)
+  }
+
+  /** The slot of the replica, or the free slot where it belongs. */
+  #findSlot(topicId: Buffer, partition: number): number {
+    const data = this.#data
+    const positions = this.#positions
+    let hash = partition
+    for (let at = 0; at < 16; at += 4) hash = Math.imul(hash ^ (hash >>> 15) ^ topicId.readInt32BE(at), 0x9e3779b1)
+    for (let slot = (hash >>> 1) % positions.length; ; slot = (slot + 1) % positions.length) {
+      const position = positions[slot]
+      if (position < 0) return slot
+      let isSame = data.readDoubleBE(position + 16) === partition
+      for (let at = 0; at < 16 && isSame; at += 4) isSame = data.readInt32BE(position + at) === topicId.readInt32BE(at)
+      if (isSame) return slot
+    }
+  }
+
+  #load(position: number): MeasuredLoad {
+    const data = this.#data
+    return {
+      bytes: data.readDoubleBE(position + 24),
+      writeRate: data.readDoubleBE(position + 32),
+      readRate: data.readDoubleBE(position + 40)
+    }
+  }
 }
 
 /** A malformed field counts as a missing one. */
 export function decodeLoadReport(request: BrokerHeartbeatRequest, atMs: number): ReceivedReport | undefined {
   const data = request.unknownTaggedFields?.find(({ tag }) => tag === ExtensionTag.LOAD_REPORT)?.data
   if (data === undefined || data.length % ENTRY_BYTES !== 0) return undefined
-  const report: ReceivedReport = { atMs, disks: [], replicas: new Map() }
-  for (let position = 0; position < data.length; position += ENTRY_BYTES) {
-    const id = readUuid(data, position)
-    const [partition, bytes, second, third] = [16, 24, 32, 40].map((at) => data.readDoubleBE(position + at))
-    if (!Number.isFinite(partition + bytes + second + third) || bytes < 0) continue
-    if (partition < 0) report.disks.push({ id, totalBytes: bytes, freeBytes: second })
-    else
-      report.replicas.set(partitionKey(id, partition), {
-        topicId: id,
-        partition,
-        bytes,
-        writeRate: second,
-        readRate: third
-      })
-  }
-  return report
+  // Copies the bytes, because the request's buffer may be reused.
+  return new ReceivedReport(Buffer.from(data), atMs)
 }
 
 export const DISK_DECISIONS_MAX = 100
