@@ -169,7 +169,7 @@ function shutdownRecords(
   const { image, recovery } = state
   const { brokerId, logDirs } = request
   const before = image.brokers.get(brokerId)?.directories ?? []
-  const hosted = hostedPartitions(image, brokerId)
+  const hosted = [...hostedPartitions(image, brokerId)]
 
   // A directory that already has assigned replicas is a returning directory, not a replacement.
   const known = new Set([...before, ...hosted.map(({ partition }) => replicaDirectory(partition, brokerId))])
@@ -322,7 +322,7 @@ function nextControlState(
   isCaughtUp: boolean
 ): BrokerControlState {
   const isLeading = (): boolean =>
-    hostedPartitions(state.image, request.brokerId, ({ leader }) => leader === request.brokerId).length > 0
+    !hostedPartitions(state.image, request.brokerId, ({ leader }) => leader === request.brokerId).next().done
   if (current === 'fenced') {
     if (request.wantShutDown) return 'shutdownNow'
     return !request.wantFence && isCaughtUp ? 'unfenced' : 'fenced'

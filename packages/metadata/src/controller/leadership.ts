@@ -48,7 +48,11 @@ export function defaultDirectory(image: MetadataImage, brokerId: number): Uuid {
 }
 
 /** The basis for the record of a changed partition; the caller adds its targets. */
-export function partitionChange(view: LeadershipView, at: PartitionAt): PartitionChange {
+export function partitionChange(
+  view: LeadershipView,
+  at: PartitionAt,
+  config = topicConfig(view, at.topic.name)
+): PartitionChange {
   const { image } = view
   return {
     topicId: at.topic.id,
@@ -56,7 +60,7 @@ export function partitionChange(view: LeadershipView, at: PartitionAt): Partitio
     partition: at.partition,
     metadataVersion: image.metadataVersion,
     isElrEnabled: isElrEnabled(image),
-    minIsr: topicConfig(view, at.topic.name).get('min.insync.replicas'),
+    minIsr: config.get('min.insync.replicas'),
     isAcceptableLeader: (brokerId) => {
       const broker = image.brokers.get(brokerId)
       return (
@@ -85,21 +89,19 @@ function matchingPartitions(topic: TopicImage, matches: (partition: PartitionReg
 }
 
 /** The partitions with a replica on the broker that match. */
-export function hostedPartitions(
+export function* hostedPartitions(
   image: MetadataImage,
   brokerId: number,
   matches: (partition: PartitionRegistration) => boolean = () => true
-): PartitionAt[] {
+): Generator<PartitionAt> {
   const bit = replicaMask([brokerId])
-  const found: PartitionAt[] = []
-  for (const topic of image.topics()) {
-    topic.replicaMasks.forEach((mask, partitionId) => {
-      if ((mask & bit) === 0) return
+  for (const topic of image.topicsById.valuesWhere(() => true)) {
+    for (let partitionId = 0; partitionId < topic.replicaMasks.size; partitionId++) {
+      if (((topic.replicaMasks.get(partitionId) as number) & bit) === 0) continue
       const partition = topic.partitions.get(partitionId) as PartitionRegistration
-      if (matches(partition) && partition.replicas.includes(brokerId)) found.push({ topic, partitionId, partition })
-    })
+      if (matches(partition) && partition.replicas.includes(brokerId)) yield { topic, partitionId, partition }
+    }
   }
-  return found
 }
 
 /** Visits only the topics that have such a partition. */
@@ -133,8 +135,9 @@ export function leaderAndIsrRecords(
   const addedBroker = view.image.brokers.get(added)
   const stays = (replica: number): boolean => replica !== removed && replica !== uncleanShutdown
   for (const at of partitions) {
-    const plan = partitionChange(view, at)
-    // Object spread would double the cost of this loop, which may have thousands of partitions.
+    const config = topicConfig(view, at.topic.name)
+    const plan = partitionChange(view, at, config)
+    // The fields are listed, because object spread is slow, and this loop may have thousands of partitions.
     const record = partitionChangeRecord({
       topicId: plan.topicId,
       partitionId: plan.partitionId,
@@ -149,7 +152,7 @@ export function leaderAndIsrRecords(
         if (addedBroker === undefined || addedBroker.inControlledShutdown) return false
         return hasOnlineDirectory(addedBroker, replicaDirectory(at.partition, brokerId) ?? DIRECTORY_UNASSIGNED)
       },
-      election: isUncleanElectionEnabled(view, at.topic.name) ? 'unclean' : 'online',
+      election: config.get('unclean.leader.election.enable') ? 'unclean' : 'online',
       targetIsr: at.partition.isr.filter(stays),
       uncleanShutdownReplica: uncleanShutdown === NO_LEADER ? undefined : uncleanShutdown,
       isDirectoryLost: uncleanShutdown === NO_LEADER ? undefined : isDirectoryLost

@@ -173,7 +173,8 @@ export class MetadataDelta {
       delta = {
         id: topic.id,
         name: topic.name,
-        before: this.base.topicsById.get(topic.id),
+        // This is the topic's first change, so it is still the one of the base image.
+        before: topic,
         changedPartitions: new Set()
       }
       this.changedTopics.set(topic.id, delta)
@@ -243,8 +244,8 @@ export class MetadataDelta {
   }
 
   #clearTopicElr(topic: TopicImage): void {
-    for (const [partitionId, partition] of topic.partitions.entries()) {
-      if (partition.elr.length === 0 && partition.lastKnownElr.length === 0) continue
+    topic.partitions.forEach((partition, partitionId) => {
+      if (partition.elr.length === 0 && partition.lastKnownElr.length === 0) return
       const current = this.#existingTopic(topic.id, 'ClearElrRecord')
       this.#setPartition(current, partitionId, {
         ...partition,
@@ -252,7 +253,7 @@ export class MetadataDelta {
         lastKnownElr: [],
         partitionEpoch: partition.partitionEpoch + 1
       })
-    }
+    })
   }
 
   #existingTopic(id: Uuid, recordType: string): TopicImage {

@@ -98,7 +98,10 @@ function checkPartitionIndexes(image: MetadataImage): void {
     count(({ leader, replicas }) => leader !== replicas[0])
   )
   for (const id of BROKERS)
-    assert.deepEqual(hostedPartitions(image, id), [...partitionsWhere(image, ({ replicas }) => replicas.includes(id))])
+    assert.deepEqual(
+      [...hostedPartitions(image, id)],
+      [...partitionsWhere(image, ({ replicas }) => replicas.includes(id))]
+    )
 }
 
 function checkOtherIndexes(image: MetadataImage, pick: Pick): void {
