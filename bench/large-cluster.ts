@@ -4,14 +4,13 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import type { BrokerKind } from '../test/interop/support/brokers.ts'
 import { BUILD_ROWS } from './large-cluster/build-rows.ts'
 import { Cluster } from './large-cluster/cluster.ts'
 import { EVENT_ROWS } from './large-cluster/event-rows.ts'
 import { JOIN_ROWS, LEAVE_ROWS } from './large-cluster/group-rows.ts'
 import { REQUEST_ROWS } from './large-cluster/request-rows.ts'
 import { liveHeapMegabytes, measure, type Row } from './large-cluster/row.ts'
-import { type Outcome, toTable } from './large-cluster/table.ts'
+import { type Outcome, toTable, toWaitTable } from './large-cluster/table.ts'
 import { TOOL_ROWS } from './large-cluster/tool-rows.ts'
 import { show } from './report.ts'
 
@@ -21,7 +20,7 @@ Measures the sources, or the package in ODRADEK_PACKAGE. It needs Linux, 8 GB of
 
   --only REGEXP     the rows whose name matches, and those that build the cluster
   --size SIZE       only the small or the large cluster, without ratios
-  --apache          only the rows that are compared with Apache Kafka, on both and without ratios; needs Java 17 and Maven
+  --apache          measures Apache Kafka instead, in the rows with another client's wait; needs Java 17 and Maven
   --profile FOLDER  writes a CPU profile of the node for each row
   --list            prints the names of the rows`
 
@@ -45,9 +44,10 @@ if (options.help || options.list || ![undefined, 'small', 'large'].includes(opti
   process.exit(options.help || options.list ? 0 : 2)
 }
 
+const kind = options.apache ? 'apache' : 'odradek'
 const heaps: string[] = []
 
-async function sweep(kind: BrokerKind, size: string): Promise<Map<Row, Outcome>> {
+async function sweep(size: string): Promise<Map<Row, Outcome>> {
   await using cluster = await Cluster.start(kind, size === 'small' ? 0.1 : 1)
   const outcomes = new Map<Row, Outcome>()
   for (const row of rows) {
@@ -70,23 +70,18 @@ async function sweep(kind: BrokerKind, size: string): Promise<Map<Row, Outcome>>
 
 if (options.profile !== undefined) mkdirSync(options.profile, { recursive: true })
 const size = options.size ?? 'large'
-// Both sizes can run at once, because CPU time is measured. Only the waits that are compared need an idle machine.
 const hasRatios = options.size === undefined && !options.apache
-const [large, small] = await Promise.all([sweep('odradek', size), hasRatios ? sweep('odradek', 'small') : undefined])
-const apache = options.apache ? await sweep('apache', size) : undefined
+// Both sizes can run at once, because CPU time is measured.
+const [large, small] = await Promise.all([sweep(size), hasRatios ? sweep('small') : undefined])
 
-const lines = rows.map((row) => ({
-  ...row,
-  small: small?.get(row),
-  large: large.get(row),
-  apache: row.isCompared ? apache?.get(row) : undefined
-}))
-const report = `# The ${size} cluster
+const lines = rows.map((row) => ({ ...row, small: small?.get(row), large: large.get(row) }))
+const heap = heaps.length === 0 ? '' : ` Heap after a full collection: ${heaps.join(', ')}.`
+const report = `# The ${size} cluster on ${options.apache ? 'Apache Kafka 4.3' : 'Odradek'}
 
-${cpus()[0].model}, Node ${process.versions.node}. Heap after a full collection: ${heaps.join(', ')}.
+${cpus()[0].model}, Node ${process.versions.node}.${heap}
 
-${toTable(lines)}
+${options.apache ? toWaitTable(lines) : toTable(lines)}
 `
 mkdirSync(join(import.meta.dirname, 'results'), { recursive: true })
-writeFileSync(join(import.meta.dirname, 'results/large-cluster.md'), report)
+writeFileSync(join(import.meta.dirname, `results/large-cluster-${kind}.md`), report)
 console.log(report)

@@ -14,6 +14,15 @@ export const randomUuid = (): Uuid => `A${randomBytes(16).toString('base64url').
 export const REPLICA_BYTES = 1e8
 export const DISK = { totalBytes: 1e13, freeBytes: 9e12 }
 
+/** The node would reject an ApiVersions request that names another broker. */
+function withoutAddressee(frame: Buffer): Buffer {
+  const header = protocol.decodeRequestHeader(frame)
+  if (header.apiKey !== protocol.ApiKey.API_VERSIONS) return frame
+  const { value } = protocol.ApiVersionsRequest.decodeAt(frame, header.bodyOffset, header.apiVersion)
+  const request = { ...value, clusterId: null, nodeId: -1 }
+  return Buffer.concat(protocol.encodeRequestFrame(protocol.ApiVersionsRequest, header, request)).subarray(4)
+}
+
 export class StandIn implements Disposable {
   readonly id: number
   readonly directory = randomUuid()
@@ -66,7 +75,7 @@ export class StandIn implements Disposable {
         client.send(...own)
         continue
       }
-      node.sendFrame(frame)
+      node.sendFrame(withoutAddressee(frame))
       const response = await node.nextFrame()
       if (response === undefined) break
       client.sendFrame(response)

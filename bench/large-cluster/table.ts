@@ -12,7 +12,6 @@ export type Outcome = Figures | Error | undefined
 export interface Line extends Pick<Row, 'name' | 'growth' | 'isStartup'> {
   readonly small: Outcome
   readonly large: Outcome
-  readonly apache: Outcome
 }
 
 const HEADS = [
@@ -30,11 +29,13 @@ const HEADS = [
 
 const whole = (value: number | undefined): string => (value === undefined ? '' : String(Math.round(value)))
 
-function toCells({ name, growth, isStartup, small, large, apache }: Line): string[] {
-  if (small instanceof Error || large instanceof Error || apache instanceof Error || large === undefined) {
-    const failure = [small, large, apache].find((outcome) => outcome instanceof Error)
-    return [name, ...HEADS.slice(2).map(() => ''), `failed: ${failure?.message.split('\n')[0]}`]
-  }
+const describe = ({ message }: Error): string => `failed: ${message.split('\n')[0]}`
+
+function toCells({ name, growth, isStartup, small, large }: Line): string[] {
+  const withoutFigures = (note: string) => [name, ...HEADS.slice(2).map(() => ''), note]
+  if (large instanceof Error) return withoutFigures(describe(large))
+  if (small instanceof Error) return withoutFigures(describe(small))
+  if (large === undefined) return withoutFigures('')
 
   const [ratio, toolRatio] = (['cpuMs', 'toolCpuMs'] as const).map(
     (each) => Number(large[each]) / Number(small?.[each])
@@ -43,10 +44,21 @@ function toCells({ name, growth, isStartup, small, large, apache }: Line): strin
     ...(large.stallMs > STALL_MS_MAX && !isStartup ? ['stall'] : []),
     ...(ratio > RATIO_MAX[growth] || toolRatio > RATIO_MAX[growth] ? [`ratio of ${RATIO_MAX[growth]}`] : [])
   ]
-  const wait = whole(large.waitMs) + (apache === undefined ? '' : ` (Apache Kafka: ${whole(apache.waitMs)})`)
+  const wait = whole(large.waitMs)
   const node = [whole(large.stallMs), whole(large.collectionMs), whole(large.cpuMs), show(ratio)]
   return [name, ...node, whole(large.toolCpuMs), show(toolRatio), whole(large.heapMegabytes), wait, missed.join(', ')]
 }
 
-export const toTable = (lines: readonly Line[]): string =>
-  [HEADS, HEADS.map(() => '---'), ...lines.map(toCells)].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
+const format = (heads: readonly string[], rows: readonly string[][]): string =>
+  [heads, heads.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
+
+export const toTable = (lines: readonly Line[]): string => format(HEADS, lines.map(toCells))
+
+/** For Apache Kafka, which has no meter. */
+export function toWaitTable(lines: readonly Line[]): string {
+  const rows = lines.map(({ name, large }) => [name, large instanceof Error ? describe(large) : whole(large?.waitMs)])
+  return format(
+    ['work', "other's wait, ms"],
+    rows.filter(([, wait]) => wait !== '')
+  )
+}

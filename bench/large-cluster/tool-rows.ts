@@ -25,7 +25,7 @@ const command = (line: string): Row =>
     const [output, errors, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'exit')])
     clearTimeout(timer)
     // The exit code of doctor reports its findings.
-    if (output === '' && code !== 0) throw new Error(`exit code ${code}: ${errors.slice(-300)}`)
+    if (output === '' && code !== 0) throw new Error(`exit code ${code}: ${errors.slice(0, 300)}`)
     const { user, system } = JSON.parse(errors.slice(errors.lastIndexOf('{')))
     return new ToolTime((user + system) / 1000)
   })
