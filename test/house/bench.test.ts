@@ -1,6 +1,7 @@
 // The command line and the table of the benchmark, without its loads.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { toTable } from '../../bench/large-cluster/table.ts'
 import { rowsOf, tablesOf } from '../../bench/report.ts'
 import { parseOptions } from '../../bench/scenarios/options.ts'
 import { linesOf, type Party, table } from '../../bench/warm/report.ts'
@@ -57,4 +58,26 @@ test('a warm-up ends when the costs have stopped falling, whatever single passes
   )
   assert.equal(isSteady([1.07, 1.06, 1.05, 1.04, 1.03, 1.02, 1.01, 1]), false)
   assert.equal(isSteady([1.1, 1, 1.2, 1.1, 1.2, 0.8, 1.1, 1.15]), true)
+})
+
+test('a row of the large cluster misses by its stall or by the ratio that its growth allows, or shows its failure', () => {
+  const figures = (cpuMs: number, stallMs = 1) => ({
+    cpuMs,
+    stallMs,
+    collectionMs: 400,
+    heapMegabytes: 1,
+    toolCpuMs: undefined,
+    waitMs: undefined
+  })
+  const verdict = (line: Partial<Parameters<typeof toTable>[0][number]>) =>
+    toTable([{ name: 'work', growth: 10, small: figures(100), large: figures(1500, 150), ...line }])
+      .split('|')
+      .at(-2)
+      ?.trim()
+
+  assert.equal(verdict({}), '')
+  assert.equal(verdict({ large: figures(1501, 151) }), 'stall, ratio of 15')
+  assert.equal(verdict({ large: figures(1500, 151), isStartup: true }), '')
+  assert.equal(verdict({ growth: 1, large: figures(201) }), 'ratio of 2')
+  assert.equal(verdict({ small: new Error('no response') }), 'failed: no response')
 })
