@@ -14,7 +14,7 @@ import {
 } from '@odradek/protocol'
 import { estimateBytes } from '../group/group-store.ts'
 import type { JoinedMember } from '../types.ts'
-import { CONSUMER_PROTOCOL_TYPE, decodeSubscribedTopics } from './consumer-protocol.ts'
+import { CONSUMER_PROTOCOL_TYPE, unionOfSubscriptions } from './consumer-protocol.ts'
 
 export type ClassicGroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead'
 
@@ -378,13 +378,7 @@ export class ClassicGroup {
 
   #computeSubscribedTopics(): ReadonlySet<string> | undefined {
     if (!this.usesConsumerProtocol) return undefined
-    const topics = new Set<string>()
-    for (const member of this.members.values()) {
-      const subscribed = decodeSubscribedTopics(this.memberMetadata(member))
-      if (subscribed === undefined) return undefined
-      for (const topic of subscribed) topics.add(topic)
-    }
-    return topics
+    return unionOfSubscriptions(Array.from(this.members.values(), (member) => this.memberMetadata(member)))
   }
 }
 

@@ -2,6 +2,7 @@
 // the topics have changed, and moves the member one step towards its target assignment.
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
+import { isSameList } from '../group/topic-lists.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 import { beginEpoch, resolveTopics, scheduleRevocation, unusedRegexes } from './epochs.ts'
 import { type ConsumerMember, type Partitions, progressValue, subscriptionValue } from './member.ts'
@@ -41,11 +42,7 @@ export function advance(state: GroupState, group: ConsumerGroup, step: Step): Co
 
   const isHeldByOther = (topicId: string, partition: number): boolean =>
     group.isHeldByOther(replaces ?? memberId, topicId, partition)
-  let topicIds: ReadonlySet<string> | undefined
-  const isSubscribed = (topicId: string): boolean => {
-    topicIds ??= new Set(topics.subscribedIds(subscribed))
-    return topicIds.has(topicId)
-  }
+  const isSubscribed = (topicId: string): boolean => topics.isSubscribed(subscribed, topicId)
   const member = reconcile(subscribed, { targetEpoch, target, isHeldByOther, owned, isSubscribed, hasNewTopics })
 
   if (member === subscribed) return member
@@ -59,8 +56,4 @@ function changesAssignor(state: GroupState, group: ConsumerGroup, { before, subs
   const { assignors } = state.consumerSettings(group.groupId)
   const others = [...group.members.values()].filter(({ memberId }) => memberId !== (replaces ?? subscribed.memberId))
   return chosenAssignor([...others, before], assignors) !== chosenAssignor([...others, subscribed], assignors)
-}
-
-export function isSameList(a: readonly string[], b: readonly string[]): boolean {
-  return a === b || (a.length === b.length && a.every((item, index) => item === b[index]))
 }

@@ -5,6 +5,7 @@
 import type { SnapshotRegistry, Uuid } from '@odradek/base'
 import { TimelineCell, TimelineMap } from '@odradek/base'
 import { AssignedGroup } from '../group/assigned-group.ts'
+import { TopicLists } from '../group/topic-lists.ts'
 import type { ConsumerMember, HeldPartitions, Partitions } from './member.ts'
 import { isReconciled, NEW_PROGRESS, newMember, progressFrom, subscriptionFrom } from './member.ts'
 import { type ConsumerGroupRecord, consumerRecord } from './records.ts'
@@ -31,6 +32,7 @@ export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
   readonly #staticMembers: TimelineMap<string, string>
   readonly #owners: TimelineMap<string, Owner>
   readonly #hasTopicsRecord: TimelineCell<boolean>
+  readonly #topicLists: TopicLists
 
   constructor(registry: SnapshotRegistry, groupId: string) {
     super(registry, groupId)
@@ -38,6 +40,7 @@ export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
     this.#staticMembers = new TimelineMap(registry)
     this.#owners = new TimelineMap(registry)
     this.#hasTopicsRecord = new TimelineCell(registry, false)
+    this.#topicLists = new TopicLists(registry)
   }
 
   stateAt(offset?: number): ConsumerGroupState {
@@ -120,11 +123,13 @@ export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
 
   #setMember(member: ConsumerMember): void {
     const before = this.members.get(member.memberId)
+    const topics = this.#topicLists.acquire(member.topics)
+    this.#topicLists.release(before?.topics)
     if (before?.instanceId !== member.instanceId) {
       if (before !== undefined) this.#forgetInstance(before)
       if (member.instanceId !== null) this.#staticMembers.set(member.instanceId, member.memberId)
     }
-    this.members.set(member.memberId, member)
+    this.members.set(member.memberId, { ...member, topics })
   }
 
   #forget(memberId: string): void {
@@ -132,6 +137,7 @@ export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
     if (member === undefined) return
     this.#release(member)
     this.#forgetInstance(member)
+    this.#topicLists.release(member.topics)
     this.members.delete(memberId)
   }
 

@@ -6,6 +6,7 @@ import { type Committer, type Group, isNonMemberTransaction } from '../group/gro
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { staleCode } from '../group/result.ts'
+import type { TopicUnion } from '../group/topic-union.ts'
 import type { CommittedOffset } from '../offsets/offset-store.ts'
 import { cancelTimers } from './cancel-timers.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
@@ -21,6 +22,7 @@ export class ConsumerView implements Group {
   readonly #state: GroupState
   readonly #group: ConsumerGroup
   readonly #offset: number | undefined
+  #subscribed: TopicUnion | undefined
 
   constructor(state: GroupState, group: ConsumerGroup, offset: number | undefined) {
     this.#state = state
@@ -78,11 +80,11 @@ export class ConsumerView implements Group {
   }
 
   isSubscribedTo(topic: string): boolean {
-    const topics = new SubscribedTopics(this.#state.image(), (regex) => this.#group.regexes.get(regex)?.topics)
-    for (const member of this.#group.members.values()) {
-      if (topics.subscribedNames(member).includes(topic)) return true
-    }
-    return false
+    const group = this.#group
+    this.#subscribed ??= new SubscribedTopics(this.#state, group, (regex) => group.regexes.get(regex)?.topics).union(
+      group.members.values()
+    )
+    return this.#subscribed.has(topic)
   }
 
   retentionStart({ commitTimestampMs }: CommittedOffset): number {

@@ -8,6 +8,7 @@ import type { GroupState } from '../group/group-state.ts'
 import { revocationTimer, sessionTimer } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { DONE, type GroupStep } from '../group/result.ts'
+import { isSameList } from '../group/topic-lists.ts'
 import { cancelTimers } from './cancel-timers.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 import { downgrade } from './downgrade.ts'
@@ -50,7 +51,7 @@ export function beginEpoch(
   const isChanged = change.hasNewTopics || change.hasNewAssignor
   const isCurrent = !isChanged && state.metadataCache.isCurrent(group, image)
   // Most heartbeats return here, so their cost does not depend on the number of members.
-  if (isCurrent && group.epoch === group.targetEpoch)
+  if (isCurrent && (group.epoch === group.targetEpoch || !mayAssign(state, group)))
     return { targetEpoch: group.targetEpoch, target: targetAssignment(member.memberId) }
 
   const members = [...group.members.values()].filter(
@@ -66,7 +67,7 @@ export function beginEpoch(
       records.push(groupRecord(group.groupId, epoch, metadataHash))
       state.metrics.rebalances.consumer++
     }
-    state.metadataCache.note(group, image, epoch)
+    state.metadataCache.note(group, image, { epoch, metadataHash })
   }
 
   const { assignors } = state.consumerSettings(group.groupId)
@@ -101,18 +102,18 @@ export function resolveTopics(
   const isWanted = regex !== '' && (isNew || isDue(state, group, image, regex))
   // A match in progress is not restarted, or a slow match would never finish.
   if (!isWanted || state.environment.timers.has(matchTimer(group.groupId, regex)))
-    return new SubscribedTopics(image, known)
+    return new SubscribedTopics(state, group, known)
   const match = new RegexMatch(regex, image, maySee)
   state.metadataCache.recordRegexMatch(group, regex, image, state.environment.monotonicMs())
   if (!match.advance()) {
     continueMatch(state, group.groupId, match)
-    return new SubscribedTopics(image, known)
+    return new SubscribedTopics(state, group, known)
   }
-  if (!isSame(known(regex), match.topics)) {
-    records.push(match.record(group.groupId, state.now))
-    state.metadataCache.forget(group)
-  }
-  return new SubscribedTopics(image, (of) => (of === regex ? match.topics : known(of)))
+  const stored = known(regex)
+  if (stored !== undefined && isSameList(stored, match.topics)) return new SubscribedTopics(state, group, known)
+  records.push(match.record(group.groupId, state.now))
+  state.metadataCache.forget(group)
+  return new SubscribedTopics(state, group, (of) => (of === regex ? match.topics : known(of)))
 }
 
 function isDue(state: GroupState, group: ConsumerGroup, image: MetadataImage, regex: string): boolean {
@@ -141,10 +142,6 @@ function continueMatch(state: GroupState, groupId: string, match: RegexMatch): v
     state.metadataCache.forget(group)
     return { records: [match.record(groupId, state.now)], response: undefined }
   })
-}
-
-function isSame(a: readonly string[] | undefined, b: readonly string[]): boolean {
-  return a !== undefined && a.length === b.length && a.every((name, index) => name === b[index])
 }
 
 /**
@@ -176,7 +173,7 @@ export function removeMembers(state: GroupState, group: ConsumerGroup, leaving: 
 
   const records: GroupRecord[] = leaving.flatMap(({ memberId }) => memberTombstones(groupId, memberId))
   records.push(...unusedRegexes(group, others))
-  const topics = new SubscribedTopics(state.image(), (regex) => group.regexes.get(regex)?.topics)
+  const topics = new SubscribedTopics(state, group, (regex) => group.regexes.get(regex)?.topics)
   records.push(groupRecord(groupId, group.epoch + 1, topics.hash(others)))
   // An empty group has nothing to assign, and its next member does not wait for the assignment interval.
   if (others.length === 0 && topics.image.hasKafka44Rules) records.push(targetEpochRecord(groupId, group.epoch + 1, 0))

@@ -5,6 +5,7 @@ import {
   ConsumerGroupMemberMetadataValue,
   type messages
 } from '@odradek/protocol'
+import { NO_TOPICS } from '../group/topic-lists.ts'
 
 type HeldTopic = messages.ConsumerGroupCurrentMemberAssignmentValueTopicPartitions
 export type ClassicMetadata = messages.ConsumerGroupMemberMetadataValueClassicMemberMetadata
@@ -66,7 +67,7 @@ export function newMember(memberId: string): ConsumerMember {
     rackId: null,
     clientId: '',
     clientHost: '',
-    topics: [],
+    topics: NO_TOPICS,
     regex: '',
     assignor: null,
     classic: null

@@ -58,23 +58,12 @@ export function assignTarget(options: {
 }): NewTarget {
   const { group, members, targetAssignment, epoch, assignor, topics, now } = options
 
-  // Members with the same subscription share one list, so that assignors can compare lists by identity.
-  const lists = new Map<string, readonly Uuid[]>()
-  const topicIds = (member: ConsumerMember): readonly Uuid[] => {
-    const key = JSON.stringify([member.regex, member.topics])
-    let ids = lists.get(key)
-    if (ids === undefined) {
-      ids = topics.subscribedIds(member)
-      lists.set(key, ids)
-    }
-    return ids
-  }
-
+  const topicIds = topics.subscribedIds(members)
   const assigned = members.map(
-    (member): AssignedMember => ({
+    (member, index): AssignedMember => ({
       memberId: member.memberId,
       instanceId: member.instanceId,
-      topicIds: topicIds(member),
+      topicIds: topicIds[index],
       current: targetAssignment(member.memberId)
     })
   )

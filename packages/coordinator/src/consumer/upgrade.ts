@@ -64,9 +64,9 @@ export function upgrade(state: GroupState, groupId: string): Upgrade | string {
     )
   }
   const target = ConsumerGroupTargetAssignmentMetadataValue.create({ assignmentEpoch: epoch, assignmentTimestamp: 0 })
-  const metadataHash = new SubscribedTopics(state.image(), () => undefined).hash(members)
-  records.push(consumerRecord('targetEpoch', groupId, '', target), groupRecord(groupId, epoch, metadataHash))
   const group = new ConsumerGroup(new SnapshotRegistry(), groupId)
+  const metadataHash = new SubscribedTopics(state, group).hash(members)
+  records.push(consumerRecord('targetEpoch', groupId, '', target), groupRecord(groupId, epoch, metadataHash))
   for (const record of records) group.replay(record)
   const onAccepted = (): void => {
     state.log('INFO', groupId, `becomes a consumer group with ${members.length} members of the classic protocol`)

@@ -21,6 +21,12 @@ export function listGroups(
   return listed
 }
 
+export function countMembers(state: GroupState, groupId: string, committedOffset: number): number | undefined {
+  const stored = state.groups.get(groupId, committedOffset)
+  if (stored?.type !== 'classic') return stored?.members.sizeAt(committedOffset)
+  return state.activeGroup(groupId)?.members.size ?? stored.value.members.length
+}
+
 export function describeGroup(
   state: GroupState,
   groupId: string,

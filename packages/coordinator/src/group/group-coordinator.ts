@@ -42,10 +42,12 @@ import { leaveGroup } from '../classic/leave.ts'
 import { syncGroup } from '../classic/sync.ts'
 import { consumerGroupError, type DescribedConsumerGroup, describeConsumerGroup } from '../consumer/describe.ts'
 import { consumerGroupHeartbeat, refused } from '../consumer/heartbeat.ts'
+import { BulkDeletions } from '../offsets/bulk-deletions.ts'
 import { commitError, commitOffsets, commitTransactionalOffsets, transactionalCommitError } from '../offsets/commit.ts'
 import type { DeletedTopic } from '../offsets/delete.ts'
-import { deleteGroups, deleteOffsets, onTopicsDeleted } from '../offsets/delete.ts'
-import { fetchError, fetchOffsets, isOfPresentTopic } from '../offsets/fetch.ts'
+import { deleteOffsets } from '../offsets/delete.ts'
+import { fetchError, fetchOffsets } from '../offsets/fetch.ts'
+import { type GroupOffset, listOffsets } from '../offsets/list.ts'
 import type { EndTransactionMarker } from '../runtime/end-transaction-marker.ts'
 import type { LoadError } from '../runtime/loader.ts'
 import type { CoordinatorLog } from '../runtime/log.ts'
@@ -54,7 +56,6 @@ import { CoordinatorRuntime } from '../runtime/runtime.ts'
 import type { CoordinatorWorld } from '../runtime/shard.ts'
 import { NodeMemory } from '../runtime/state-memory.ts'
 import type { CountLag } from '../share/lag.ts'
-import { forgetTopics } from '../share/offsets.ts'
 import { type EndOffset, ShareGroups } from '../share/share-groups.ts'
 import { NO_SHARE_STATE, type ShareStateStore } from '../share-state/share-coordinator.ts'
 import { type DescribedStreamsGroup, describeStreamsGroup, streamsGroupError } from '../streams/describe.ts'
@@ -67,7 +68,7 @@ import type {
 } from '../types.ts'
 import type { GroupCoordinatorConfig } from './config.ts'
 import type { GroupRequestContext } from './context.ts'
-import { describedError, describeGroup, listGroups } from './describe.ts'
+import { countMembers, describedError, describeGroup, listGroups } from './describe.ts'
 import { GroupShard } from './group-shard.ts'
 import type { GroupMetrics } from './metrics.ts'
 import { createGroupMetrics } from './metrics.ts'
@@ -90,17 +91,12 @@ export interface GroupCoordinatorOptions {
   readonly countLag?: CountLag
 }
 
-export interface GroupOffset {
-  readonly groupId: string
-  readonly topic: string
-  readonly partition: number
-  readonly offset: number
-}
-
 /** Null protocol names were not in the protocol before this version. */
 const NULLABLE_PROTOCOL_NAME_VERSION = 7
 const PROTOCOL_FIELDS_VERSION = 5
 const MANY_MEMBERS_VERSION = 3
+/** The runtime rejects requests for this partition with NOT_COORDINATOR, which every client retries. */
+const NO_PARTITION = -1
 
 export class GroupCoordinator {
   readonly metrics: GroupMetrics = createGroupMetrics()
@@ -108,6 +104,7 @@ export class GroupCoordinator {
   readonly #config: GroupCoordinatorConfig
   readonly #partitions: () => number
   readonly #runtime: CoordinatorRuntime<GroupShard, GroupRecord>
+  readonly #deletions: BulkDeletions
 
   constructor(options: GroupCoordinatorOptions) {
     const { world, config, log, partitions, image = () => MetadataImage.EMPTY, shareState = NO_SHARE_STATE } = options
@@ -133,6 +130,7 @@ export class GroupCoordinator {
         })
     })
 
+    this.#deletions = new BulkDeletions(this.#runtime, world.scheduler)
     this.share = new ShareGroups({
       runtime: this.#runtime,
       partitionFor: (groupId) => this.partitionFor(groupId),
@@ -150,6 +148,11 @@ export class GroupCoordinator {
   /** The partition of `__consumer_offsets` whose leader coordinates the group. */
   partitionFor(groupId: string): number {
     return coordinatorPartition(groupId, this.#partitions())
+  }
+
+  /** The partition for a request that joins the group or uses its offsets. */
+  #route(groupId: string): number {
+    return this.#deletions.isDeleting(groupId) ? NO_PARTITION : this.partitionFor(groupId)
   }
 
   /** This node became leader of a partition of `__consumer_offsets`. */
@@ -191,7 +194,7 @@ export class GroupCoordinator {
       const joining = context.apiVersion === 0 ? { ...request, rebalanceTimeoutMs: sessionTimeoutMs } : request
       void this.#runtime.write(
         'JoinGroup',
-        this.partitionFor(groupId),
+        this.#route(groupId),
         ({ state }) => joinGroup(state.actingFor(context), context, joining, respond),
         (errorCode) => refuse(clientError(errorCode))
       )
@@ -271,7 +274,7 @@ export class GroupCoordinator {
   ): ConsumerGroupHeartbeatResponse | Promise<ConsumerGroupHeartbeatResponse> {
     return this.#runtime.write(
       'ConsumerGroupHeartbeat',
-      this.partitionFor(request.groupId),
+      this.#route(request.groupId),
       ({ state }) => consumerGroupHeartbeat(state.actingFor(context), context, request),
       (errorCode) => refused({ errorCode: clientError(errorCode), errorMessage: null })
     )
@@ -293,7 +296,7 @@ export class GroupCoordinator {
   ): StreamsHeartbeat | Promise<StreamsHeartbeat> {
     return this.#runtime.write(
       'StreamsGroupHeartbeat',
-      this.partitionFor(request.groupId),
+      this.#route(request.groupId),
       ({ state }) => streamsGroupHeartbeat(state.actingFor(context), context, request),
       (errorCode) => refusedStreams({ errorCode: clientError(errorCode), errorMessage: null })
     )
@@ -315,7 +318,7 @@ export class GroupCoordinator {
   ): OffsetCommitResponse | Promise<OffsetCommitResponse> {
     return this.#runtime.write(
       'OffsetCommit',
-      this.partitionFor(request.groupId),
+      this.#route(request.groupId),
       ({ state }) => commitOffsets(state.actingFor(context), context.apiVersion, request),
       (errorCode) => commitError(request, clientError(errorCode))
     )
@@ -329,7 +332,7 @@ export class GroupCoordinator {
     if (request.groupId === '') return transactionalCommitError(request, ErrorCode.INVALID_GROUP_ID)
     return this.#runtime.writeTransactional(
       'TxnOffsetCommit',
-      this.partitionFor(request.groupId),
+      this.#route(request.groupId),
       request,
       ({ state }) => commitTransactionalOffsets(state.actingFor(context), request, context.apiVersion),
       (errorCode) => transactionalCommitError(request, clientError(errorCode))
@@ -353,7 +356,7 @@ export class GroupCoordinator {
     request: OffsetFetchRequestGroup,
     requireStable: boolean
   ): OffsetFetchResponseGroup | Promise<OffsetFetchResponseGroup> {
-    const partition = this.partitionFor(request.groupId)
+    const partition = this.#route(request.groupId)
     const fail = (errorCode: number): OffsetFetchResponseGroup => {
       const code = clientError(errorCode)
       // Consumers before 3.9 do not retry COORDINATOR_NOT_AVAILABLE here.
@@ -430,16 +433,11 @@ export class GroupCoordinator {
     }
     const keptIds = new Set(kept.map(({ groupId }) => groupId))
     const rest = groupIds.filter((id) => !keptIds.has(id))
-    const byPartition = Map.groupBy(rest, (groupId) => this.partitionFor(groupId))
-    const results = Array.from(byPartition, ([partition, ids]) =>
-      this.#runtime.write(
-        'DeleteGroups',
-        partition,
-        ({ state }) => deleteGroups(state, ids),
-        (errorCode) => ids.map((groupId) => ({ groupId, errorCode: clientError(errorCode) }))
-      )
+    const byPartition = Map.groupBy(new Set(rest), (groupId) => this.partitionFor(groupId))
+    const results = [...byPartition].flatMap(([partition, ids]) =>
+      ids.map(async (groupId) => ({ groupId, errorCode: await this.#deletions.deleteGroup(partition, groupId) }))
     )
-    return [kept, ...(await Promise.all(results))].flat()
+    return [...kept, ...(await Promise.all(results))]
   }
 
   #memberBytes(): number {
@@ -459,45 +457,21 @@ export class GroupCoordinator {
    */
   async onTopicsDeleted(topics: readonly DeletedTopic[]): Promise<void> {
     if (topics.length === 0) return
-    await Promise.all(
-      this.#runtime.partitions().map((partition) =>
-        this.#runtime.write<void>(
-          'onTopicsDeleted',
-          partition,
-          ({ state }) => {
-            const offsets = onTopicsDeleted(state, topics)
-            return {
-              ...offsets,
-              records: [
-                ...offsets.records,
-                ...forgetTopics(state, new Set(topics.map(({ topicId }) => topicId))).records
-              ]
-            }
-          },
-          () => undefined
-        )
-      )
-    )
+    await Promise.all(this.#runtime.partitions().map((partition) => this.#deletions.deleteTopics(partition, topics)))
   }
 
-  /** Committed offsets of all groups served here, one list for each partition of `__consumer_offsets`. */
+  /** Committed offsets of all groups served here, in parts of limited size (see `listOffsets`). */
   *committedOffsets(): Generator<readonly GroupOffset[]> {
-    for (const partition of this.#runtime.partitions()) {
-      yield this.#runtime.read<readonly GroupOffset[]>(
-        partition,
-        ({ state }) => {
-          const list: GroupOffset[] = []
-          for (const [groupId, offsets] of state.offsets.groups()) {
-            for (const committed of offsets.values()) {
-              const { topic, partition: index, offset } = committed
-              if (isOfPresentTopic(state, committed)) list.push({ groupId, topic, partition: index, offset })
-            }
-          }
-          return list
-        },
-        () => []
-      )
-    }
+    for (const { state } of this.#runtime.shards()) yield* listOffsets(state)
+  }
+
+  /** The number of members of a group that is served here, without the cost of describing them. */
+  countMembers(groupId: string): number | undefined {
+    return this.#runtime.read(
+      this.partitionFor(groupId),
+      ({ state }, committedOffset) => countMembers(state, groupId, committedOffset),
+      () => undefined
+    )
   }
 
   /** True while a partition that this node leads is not loaded, so that `committedOffsets` is incomplete. */

@@ -1,18 +1,22 @@
-// Remembers when each group last checked the metadata. This is only a cache: without an entry the group checks again.
+// What each group has derived from the metadata and from its subscriptions. This is only a cache: without an entry the
+// group derives it again. An entry depends on the image's topics alone, so other metadata records leave it valid.
 import type { MetadataImage } from '@odradek/metadata'
 import type { ConsumerGroup } from '../consumer/consumer-group.ts'
+import type { TopicList } from './topic-lists.ts'
+import { TopicUnion } from './topic-union.ts'
 
 type TopicIds = MetadataImage['topicIds']
-
-interface MetadataSnapshot {
-  readonly image: MetadataImage
-  /** The group's epoch for this image. If the current epoch is lower, the epoch's record was rolled back. */
-  readonly epoch: number
-}
+type Topics = MetadataImage['topicsById']
 
 /** A group of any kind. */
-interface CachedGroup {
+export interface CachedGroup {
   readonly epoch: number
+  readonly metadataHash: bigint
+}
+
+/** The group's epoch and hash for these topics. A lower epoch or another hash indicates a rollback or a change. */
+interface MetadataSnapshot extends CachedGroup {
+  readonly topics: Topics
 }
 
 interface Match {
@@ -24,14 +28,42 @@ interface Match {
 export class GroupMetadataCache {
   readonly #snapshots = new WeakMap<CachedGroup, MetadataSnapshot>()
   readonly #matches = new WeakMap<ConsumerGroup, Map<string, Match>>()
+  readonly #unions = new WeakMap<CachedGroup, TopicUnion>()
+  readonly #nameSets = new WeakMap<TopicList, ReadonlySet<string>>()
+  readonly #settled = new WeakMap<object, Topics>()
 
-  isCurrent(group: CachedGroup, image: MetadataImage): boolean {
+  isCurrent(group: CachedGroup, { topicsById }: MetadataImage): boolean {
     const snapshot = this.#snapshots.get(group)
-    return snapshot !== undefined && snapshot.image === image && snapshot.epoch <= group.epoch
+    return (
+      snapshot?.topics === topicsById && snapshot.epoch <= group.epoch && snapshot.metadataHash === group.metadataHash
+    )
   }
 
-  note(group: CachedGroup, image: MetadataImage, epoch: number): void {
-    this.#snapshots.set(group, { image, epoch })
+  note(group: CachedGroup, { topicsById }: MetadataImage, { epoch, metadataHash }: CachedGroup): void {
+    this.#snapshots.set(group, { topics: topicsById, epoch, metadataHash })
+  }
+
+  /** True if a share group in this revision has nothing to initialize or to assign. */
+  isSettled(revision: object, { topicsById }: MetadataImage): boolean {
+    return this.#settled.get(revision) === topicsById
+  }
+
+  noteSettled(revision: object, { topicsById }: MetadataImage): void {
+    this.#settled.set(revision, topicsById)
+  }
+
+  union(group: CachedGroup): TopicUnion {
+    const union = this.#unions.get(group) ?? new TopicUnion()
+    this.#unions.set(group, union)
+    return union
+  }
+
+  nameSet(list: TopicList): ReadonlySet<string> {
+    const known = this.#nameSets.get(list)
+    if (known !== undefined) return known
+    const names = new Set(list)
+    this.#nameSets.set(list, names)
+    return names
   }
 
   forget(group: CachedGroup): void {

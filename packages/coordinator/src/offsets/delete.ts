@@ -6,9 +6,9 @@ import { ErrorCode, OffsetDeleteResponse as OffsetDeleteResponseCodec } from '@o
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { offsetTombstone } from '../group/records.ts'
-import type { GroupResult, GroupStep } from '../group/result.ts'
+import type { GroupResult } from '../group/result.ts'
 import { respondWith } from '../group/result.ts'
-import type { DeletableGroupResult } from '../types.ts'
+import { SLICE_OFFSETS } from './offset-store.ts'
 
 export function deleteOffsets(state: GroupState, request: OffsetDeleteRequest): GroupResult<OffsetDeleteResponse> {
   const { groupId } = request
@@ -32,19 +32,27 @@ export function deleteOffsets(state: GroupState, request: OffsetDeleteRequest): 
   return { records, response: OffsetDeleteResponseCodec.create({ topics }) }
 }
 
-export function deleteGroups(state: GroupState, groupIds: readonly string[]): GroupResult<DeletableGroupResult[]> {
-  const records: GroupRecord[] = []
-  const results = [...new Set(groupIds)].map((groupId) => {
-    const group = state.group(groupId)
-    const errorCode = group?.checkDeletion() ?? ErrorCode.GROUP_ID_NOT_FOUND
-    if (group !== undefined && errorCode === ErrorCode.NONE) {
-      const offsets = offsetTombstones(state, groupId)
-      state.metrics.offsetDeletions += offsets.length
-      records.push(...offsets, ...group.remove())
-    }
-    return { groupId, errorCode }
-  })
-  return { records, response: results }
+/** The response is the error code. */
+export function deleteGroup(state: GroupState, groupId: string): GroupResult<number> {
+  const group = state.group(groupId)
+  const errorCode = group?.checkDeletion() ?? ErrorCode.GROUP_ID_NOT_FOUND
+  if (group === undefined || errorCode !== ErrorCode.NONE) return respondWith(errorCode)
+  const offsets = offsetTombstones(state, groupId)
+  state.metrics.offsetDeletions += offsets.length
+  return { records: [...offsets, ...group.remove()], response: errorCode }
+}
+
+/** Deletes some offsets of a group that is being deleted. The response is the error code. */
+export function deleteOffsetsOfGroup(state: GroupState, groupId: string, keys: readonly string[]): GroupResult<number> {
+  // Another coordinator may have admitted members since the previous slice.
+  const errorCode = state.group(groupId)?.checkDeletion() ?? ErrorCode.NONE
+  if (errorCode !== ErrorCode.NONE) return respondWith(errorCode)
+  const offsets = state.offsets.ofGroup(groupId)
+  const records = keys
+    .flatMap((key) => offsets?.get(key) ?? [])
+    .map(({ topic, partition }) => offsetTombstone(groupId, topic, partition))
+  state.metrics.offsetDeletions += records.length
+  return { records, response: errorCode, isSplittable: true }
 }
 
 function offsetTombstones(state: GroupState, groupId: string): GroupRecord[] {
@@ -60,21 +68,34 @@ export interface DeletedTopic {
   readonly name: string
 }
 
-/** Deletes the offsets of deleted topics, because they would be invalid for a new topic with the same name. */
-export function onTopicsDeleted(state: GroupState, topics: readonly DeletedTopic[]): GroupStep {
-  const idByName = new Map(topics.map(({ name, topicId }) => [name, topicId]))
-  const records = new Map<string, GroupRecord>()
-  const remove = (
-    groupId: string,
-    { topic, partition, topicId }: { topic: string; partition: number; topicId: Uuid }
-  ): void => {
-    const deletedId = idByName.get(topic)
-    if (deletedId === undefined || (topicId !== ZERO_UUID && topicId !== deletedId)) return
-    records.set(`${partition}:${topic.length}:${topic}${groupId}`, offsetTombstone(groupId, topic, partition))
+/** The offsets that one group has for a deleted topic. */
+export interface OffsetsOfTopic extends DeletedTopic {
+  readonly groupId: string
+}
+
+export function findOffsetsOfTopics(state: GroupState, topics: readonly DeletedTopic[]): OffsetsOfTopic[] {
+  const pending = Map.groupBy(state.offsets.pendingCommits(), ({ topic }) => topic)
+  return topics.flatMap(({ name, topicId }) => {
+    const groupIds = [...state.offsets.groupIds(name), ...(pending.get(name) ?? []).map(({ groupId }) => groupId)]
+    return Array.from(new Set(groupIds), (groupId) => ({ name, topicId, groupId }))
+  })
+}
+
+/**
+ * Takes one slice from `remaining`, and returns its tombstones. The offsets of a deleted topic would be invalid for a
+ * new topic with the same name.
+ */
+export function deleteOffsetsOfTopics(state: GroupState, remaining: OffsetsOfTopic[]): GroupRecord[] {
+  const records: GroupRecord[] = []
+  for (let visited = 0; visited < SLICE_OFFSETS; ) {
+    const next = remaining.pop()
+    if (next === undefined) break
+    const { groupId, name, topicId } = next
+    const offsets = [...state.offsets.ofTopic(groupId, name), ...state.offsets.pendingOfTopic(groupId, name)]
+    const deleted = offsets.filter((each) => each.topicId === ZERO_UUID || each.topicId === topicId)
+    for (const partition of new Set(deleted.map((each) => each.partition)))
+      records.push(offsetTombstone(groupId, name, partition))
+    visited += 1 + offsets.length
   }
-  for (const [groupId, offsets] of state.offsets.groups()) {
-    for (const committed of offsets.values()) remove(groupId, committed)
-  }
-  for (const pending of state.offsets.pendingCommits()) remove(pending.groupId, pending)
-  return { records: [...records.values()], response: undefined, isSplittable: true }
+  return records
 }

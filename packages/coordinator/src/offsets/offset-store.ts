@@ -28,6 +28,9 @@ export type GroupOffsets = TimelineMap<string, CommittedOffset>
 
 type PendingCommit = CommittedOffset & { readonly groupId: string }
 
+/** The number of offsets that one step of sliced work visits. */
+export const SLICE_OFFSETS = 2_000
+
 const NO_PRODUCER_ID = -1
 const OFFSET_BYTES = 250
 /** A pending commit is stored in three more collections. */
@@ -40,6 +43,8 @@ export function offsetKey(topic: string, partition: number): string {
 export class OffsetStore {
   readonly #registry: SnapshotRegistry
   readonly #byGroup: TimelineMap<string, GroupOffsets>
+  /** The number of committed offsets by topic, then by group. */
+  readonly #byTopic: TimelineMap<string, TimelineMap<string, number>>
   /** Pending commits by producer id, then by group and partition. */
   readonly #pending: TimelineMap<number, TimelineMap<string, PendingCommit>>
   /** Producers with a pending commit, by group, then by partition. */
@@ -53,6 +58,7 @@ export class OffsetStore {
     this.#count = count
     this.#registry = registry
     this.#byGroup = new TimelineMap(registry)
+    this.#byTopic = new TimelineMap(registry)
     this.#pending = new TimelineMap(registry)
     this.#openTransactions = new TimelineMap(registry)
     this.#size = new TimelineCell(registry, 0)
@@ -71,13 +77,39 @@ export class OffsetStore {
     return this.#byGroup.get(groupId, epoch)
   }
 
-  groups(): IterableIterator<[string, GroupOffsets]> {
-    return this.#byGroup.entries()
+  /** The groups with committed offsets, of any topic or of one. */
+  groupIds(topic?: string): string[] {
+    return [...((topic === undefined ? this.#byGroup : this.#byTopic.get(topic))?.keys() ?? [])]
+  }
+
+  ofTopic(groupId: string, topic: string): CommittedOffset[] {
+    const count = this.#byTopic.get(topic)?.get(groupId) ?? 0
+    const found: CommittedOffset[] = []
+    const offsets = this.#byGroup.get(groupId)
+    // Partitions are numbered from 0, so looking them up usually ends long before a scan of the group would.
+    for (let partition = 0; offsets !== undefined && found.length < count; partition++) {
+      if (partition > offsets.size) return [...offsets.values()].filter((committed) => committed.topic === topic)
+      const committed = offsets.get(offsetKey(topic, partition))
+      if (committed !== undefined) found.push(committed)
+    }
+    return found
   }
 
   /** Commits of open transactions, of all producers. */
   *pendingCommits(): IterableIterator<PendingCommit> {
     for (const commits of this.#pending.values()) yield* commits.values()
+  }
+
+  pendingOfTopic(groupId: string, topic: string): CommittedOffset[] {
+    const found: CommittedOffset[] = []
+    for (const [key, producers] of this.#openTransactions.get(groupId) ?? []) {
+      if (!key.endsWith(topic)) continue
+      for (const producerId of producers) {
+        const commit = this.#pending.get(producerId)?.get(pendingKey(groupId, key))
+        if (commit?.topic === topic) found.push(commit)
+      }
+    }
+    return found
   }
 
   hasOpenTransactions(groupId: string): boolean {
@@ -139,9 +171,22 @@ export class OffsetStore {
       this.#byGroup.set(groupId, offsets)
     }
     const before = offsets.set(offsetKey(committed.topic, committed.partition), committed)
-    if (before === undefined) this.#size.set(this.#size.get() + 1)
+    if (before === undefined) this.#countOffset(groupId, committed.topic, 1)
     const change = offsetBytes(groupId, committed) - offsetBytes(groupId, before)
     if (change !== 0) this.#count(groupId, change)
+  }
+
+  #countOffset(groupId: string, topic: string, change: 1 | -1): void {
+    this.#size.set(this.#size.get() + change)
+    let groups = this.#byTopic.get(topic)
+    if (groups === undefined) {
+      groups = new TimelineMap(this.#registry)
+      this.#byTopic.set(topic, groups)
+    }
+    const count = (groups.get(groupId) ?? 0) + change
+    if (count > 0) groups.set(groupId, count)
+    else groups.delete(groupId)
+    if (groups.size === 0) this.#byTopic.delete(topic)
   }
 
   #putPending(producerId: number, commit: PendingCommit): void {
@@ -173,9 +218,9 @@ export class OffsetStore {
   #remove(groupId: string, key: string): void {
     const offsets = this.#byGroup.get(groupId)
     const committed = offsets?.get(key)
-    if (offsets?.delete(key)) {
+    if (committed !== undefined && offsets?.delete(key)) {
       this.#count(groupId, -offsetBytes(groupId, committed))
-      this.#size.set(this.#size.get() - 1)
+      this.#countOffset(groupId, committed.topic, -1)
       if (offsets.size === 0) this.#byGroup.delete(groupId)
     }
     for (const producerId of [...(this.#openTransactions.get(groupId)?.get(key) ?? [])]) {

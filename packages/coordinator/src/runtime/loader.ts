@@ -1,5 +1,5 @@
-// Replays a partition of the coordinator's topic into a shard. It reads the whole log in slices, one per event loop
-// iteration, so that a large partition does not block the node. A transaction marker commits or aborts its producer's
+// Replays a partition of the coordinator's topic into a shard. It reads the whole log in slices, and all loads share
+// one lane of the scheduler, so that they do not block the node. A transaction marker commits or aborts its producer's
 // pending writes. An unknown record type is skipped with a warning; bytes that cannot be decoded fail the load.
 import { OdradekError } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
@@ -37,7 +37,8 @@ export interface LoaderOptions<Rec> {
   readonly onBatch: (nextOffset: number, highWatermark: number) => void
 }
 
-/** The maximum number of bytes replayed in one event loop iteration, regardless of offsets.load.buffer.size. */
+const LANE = 'coordinator load'
+/** The maximum number of bytes replayed in one step, regardless of offsets.load.buffer.size. */
 const SLICE_BYTES_MAX = 512 * 1024
 
 export class PartitionLoader<Rec> {
@@ -83,7 +84,7 @@ export class PartitionLoader<Rec> {
       finish(offsets === undefined ? new LoadError('this node no longer leads the partition') : undefined)
       return
     }
-    const onRead = (result: CoordinatorReadResult): void => {
+    const replay = (result: CoordinatorReadResult): void => {
       if (this.#isStopped) return
       try {
         if (this.#replay(result, offsets.highWatermark)) world.timers.schedule(0, () => this.#step(finish))
@@ -92,6 +93,7 @@ export class PartitionLoader<Rec> {
         finish(error)
       }
     }
+    const onRead = (result: CoordinatorReadResult): void => void world.scheduler.run(LANE, () => replay(result))
     const result = log.read(partition, this.#summary.nextOffset, Math.min(bufferBytes, SLICE_BYTES_MAX))
     if (result instanceof Promise) result.then(onRead, finish)
     else onRead(result)

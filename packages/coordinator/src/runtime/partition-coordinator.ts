@@ -572,19 +572,25 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
     const handle = timers.schedule(Math.max(0, next - clock.monotonicMs()), () => {
       this.#timerAlarm = undefined
       this.#runTimers()
-      this.#armTimers()
     })
     this.#timerAlarm = { atMs: next, handle }
   }
 
-  #runTimers(): void {
-    const now = this.#parts.world.clock.monotonicMs()
-    for (;;) {
-      const operation = this.#timers.takeDue(now)
-      if (operation === undefined || this.#state !== 'active') return
+  /** Runs the due timers while their lane has budget. All partitions of the topic share that lane. */
+  readonly #runTimers = (): void => {
+    const { clock, scheduler } = this.#parts.world
+    const { topic: lane } = this.#parts
+    const dueMs = clock.monotonicMs()
+    while (this.#state === 'active') {
+      if (!scheduler.mayRun(lane, this.#runTimers)) return
+      const beganMs = clock.monotonicMs()
+      const operation = this.#timers.takeDue(dueMs)
+      if (operation === undefined) break
       // The outcome of a timer goes to its onAppended, so the response is not needed.
       void this.#run('timer', operation, () => undefined)
+      scheduler.charge(lane, clock.monotonicMs() - beganMs)
     }
+    this.#armTimers()
   }
 
   #startTask<T>(

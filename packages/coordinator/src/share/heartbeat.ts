@@ -1,7 +1,6 @@
 // ShareGroupHeartbeat (KIP-932), the only request that a member sends to the coordinator. A new partition's state is
 // first created at the share coordinator, and a later heartbeat assigns the partition.
 import { SnapshotRegistry, type Uuid } from '@odradek/base'
-import type { MetadataImage } from '@odradek/metadata'
 import {
   ErrorCode,
   ExtensionTag,
@@ -12,14 +11,14 @@ import {
   ShareGroupTargetAssignmentMemberValue,
   ShareGroupTargetAssignmentMetadataValue
 } from '@odradek/protocol'
-import { isSameList } from '../consumer/advance.ts'
 import { holdsSame, type Partitions } from '../consumer/member.ts'
 import { SubscribedTopics } from '../consumer/topics.ts'
 import type { GroupRequestContext } from '../group/context.ts'
 import { type GroupState, sessionTimer } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { DONE, type GroupFailure, type GroupResult, type GroupStep, invalid, respondWith } from '../group/result.ts'
-import { initializePartitions } from './initialize.ts'
+import { isSameList } from '../group/topic-lists.ts'
+import { initializePartitions, missingPartitions } from './initialize.ts'
 import { shareRecord } from './records.ts'
 import {
   heldRecord,
@@ -119,20 +118,12 @@ function beat(
   const isNew = !group.members.has(memberId)
   if (isNew || subscribed !== before) records.push(memberRecord(groupId, subscribed))
 
-  // Begin a new epoch if the group has changed, and compute its target assignment.
-  const image = state.image()
-  const members = [...group.members.values()].filter((other) => other.memberId !== memberId)
-  members.push(subscribed)
-  const epoch = beginEpoch(state, group, image, {
-    members,
-    hasNewTopics: !isSameList(subscribed.topics, before.topics),
-    records
-  })
-  const { targetEpoch, target } = assign(state, group, image, { members, member: subscribed, epoch, records })
+  const topics = new SubscribedTopics(state, group)
+  const { epoch, targetEpoch, target, missing } = advanceGroup(state, group, topics, { before, subscribed, records })
 
   const isWorker = hasExtension(request, ExtensionTag.SHARE_WORKER)
-  const reconciled = reconcile(subscribed, targetEpoch, target, image)
-  const member = isWorker ? assignToWorker(group, reconciled, image) : reconciled
+  const reconciled = reconcile(subscribed, targetEpoch, target, topics)
+  const member = isWorker ? assignToWorker(group, reconciled, topics) : reconciled
   if (member !== subscribed) records.push(heldRecord(groupId, member))
   scheduleSession(state, groupId, memberId)
 
@@ -151,7 +142,7 @@ function beat(
         : null
   })
 
-  const initialize = initializePartitions(state, group, image, { members, epoch, records })
+  const initialize = initializePartitions(state, group, topics.image, { missing, epoch, records })
   return { records, response, onAppended: (errorCode) => (errorCode === ErrorCode.NONE ? initialize?.() : undefined) }
 }
 
@@ -175,30 +166,54 @@ interface Change {
   readonly records: GroupRecord[]
 }
 
+const NOTHING_MISSING: Partitions = new Map()
+
+/** Begins a new epoch if the group has changed, computes its target assignment, and finds partitions without state. */
+function advanceGroup(
+  state: GroupState,
+  group: ShareGroup,
+  topics: SubscribedTopics,
+  { before, subscribed, records }: Pick<Change, 'records'> & Record<'before' | 'subscribed', ShareMember>
+): { epoch: number; targetEpoch: number; target: Partitions; missing: Partitions } {
+  const { memberId } = subscribed
+  // Most heartbeats return here, so their cost depends neither on the other members nor on their topics.
+  if (records.length === 0 && state.metadataCache.isSettled(group.revision, topics.image)) {
+    const { epoch, targetEpoch } = group
+    return { epoch, targetEpoch, target: group.targetAssignment(memberId), missing: NOTHING_MISSING }
+  }
+
+  const members = [...group.members.values()].filter((other) => other.memberId !== memberId)
+  members.push(subscribed)
+  const hasNewTopics = !isSameList(subscribed.topics, before.topics)
+  const epoch = beginEpoch(state, group, topics, { members, hasNewTopics, records })
+  const { targetEpoch, target } = assign(state, group, topics, { members, member: subscribed, epoch, records })
+  const missing = missingPartitions(group, topics, members)
+  if (records.length === 0 && epoch === targetEpoch && missing.size === 0)
+    state.metadataCache.noteSettled(group.revision, topics.image)
+  return { epoch, targetEpoch, target, missing }
+}
+
 function beginEpoch(
   state: GroupState,
   group: ShareGroup,
-  image: MetadataImage,
+  topics: SubscribedTopics,
   { members, hasNewTopics, records }: Change & { readonly hasNewTopics: boolean }
 ): number {
-  const isPending = group.targetEpoch >= group.epoch && isAssignmentPending(group, members, image)
-  if (!hasNewTopics && !isPending && state.metadataCache.isCurrent(group, image)) return group.epoch
-  const metadataHash = new SubscribedTopics(image, () => undefined).hash(members)
-  const isChanged = hasNewTopics || isPending || metadataHash !== group.metadataHash
+  const metadataHash = topics.hash(members)
+  const isChanged = hasNewTopics || metadataHash !== group.metadataHash || isAssignmentPending(group, members, topics)
   const epoch = isChanged ? group.epoch + 1 : group.epoch
   if (isChanged) {
     records.push(groupRecord(group.groupId, epoch, metadataHash))
     state.metrics.rebalances.share++
   }
-  state.metadataCache.note(group, image, epoch)
   return epoch
 }
 
 /** True when partitions were initialized after the last assignment. */
-function isAssignmentPending(group: ShareGroup, members: readonly ShareMember[], image: MetadataImage): boolean {
+function isAssignmentPending(group: ShareGroup, members: readonly ShareMember[], topics: SubscribedTopics): boolean {
   const { initialized } = group.shared
-  if (initialized.size === 0 || group.members.size === 0) return false
-  const names = new Set(members.flatMap(({ topics }) => topics))
+  if (group.targetEpoch < group.epoch || initialized.size === 0 || group.members.size === 0) return false
+  const names = topics.union(members)
   const assigned = new Map<Uuid, Set<number>>()
   for (const target of group.targets.values()) {
     for (const [topicId, partitions] of target) {
@@ -208,7 +223,7 @@ function isAssignmentPending(group: ShareGroup, members: readonly ShareMember[],
     }
   }
   for (const [topicId, partitions] of initialized) {
-    const name = image.topicById(topicId)?.name
+    const name = topics.image.topicById(topicId)?.name
     if (name !== undefined && names.has(name) && (assigned.get(topicId)?.size ?? 0) < partitions.size) return true
   }
   return false
@@ -217,7 +232,7 @@ function isAssignmentPending(group: ShareGroup, members: readonly ShareMember[],
 function assign(
   state: GroupState,
   group: ShareGroup,
-  image: MetadataImage,
+  topics: SubscribedTopics,
   { members, member, epoch, records }: Change & { readonly member: ShareMember; readonly epoch: number }
 ): { targetEpoch: number; target: Partitions } {
   const { groupId } = group
@@ -226,15 +241,15 @@ function assign(
     return { targetEpoch: group.targetEpoch, target: group.targetAssignment(member.memberId) }
 
   const { initialized } = group.shared
-  const topics = new SubscribedTopics(image, () => undefined)
+  const topicIds = topics.subscribedIds(members)
   const assignment = simpleAssignor.assign({
-    members: members.map((each) => ({
+    members: members.map((each, index) => ({
       memberId: each.memberId,
       instanceId: null,
-      topicIds: topics.subscribedIds(each),
+      topicIds: topicIds[index],
       current: group.targetAssignment(each.memberId)
     })),
-    partitionCount: (topicId) => image.topicById(topicId)?.partitions.size ?? 0,
+    partitionCount: (topicId) => topics.image.topicById(topicId)?.partitions.size ?? 0,
     isAssignable: (topicId, partition) => initialized.get(topicId)?.has(partition) === true
   })
 
@@ -254,11 +269,15 @@ function assign(
 }
 
 /** A member gets its new assignment immediately, because several members may read the same partitions. */
-function reconcile(member: ShareMember, targetEpoch: number, target: Partitions, image: MetadataImage): ShareMember {
+function reconcile(
+  member: ShareMember,
+  targetEpoch: number,
+  target: Partitions,
+  topics: SubscribedTopics
+): ShareMember {
   if (member.epoch !== targetEpoch)
     return { ...member, epoch: targetEpoch, previousEpoch: member.epoch, assigned: target }
-  const isSubscribed = (topicId: Uuid): boolean => member.topics.includes(image.topicById(topicId)?.name ?? '')
-  const assigned = new Map([...member.assigned].filter(([topicId]) => isSubscribed(topicId)))
+  const assigned = new Map([...member.assigned].filter(([topicId]) => topics.isSubscribed(member, topicId)))
   return assigned.size === member.assigned.size ? member : { ...member, assigned }
 }
 
@@ -272,7 +291,7 @@ function groupRecord(groupId: string, epoch: number, metadataHash: bigint): Grou
 function removeMember(state: GroupState, group: ShareGroup, memberId: string): GroupStep {
   const { groupId } = group
   const others = [...group.members.values()].filter((member) => member.memberId !== memberId)
-  const metadataHash = new SubscribedTopics(state.image(), () => undefined).hash(others)
+  const metadataHash = new SubscribedTopics(state, group).hash(others)
   const records = [...memberTombstones(groupId, memberId), groupRecord(groupId, group.epoch + 1, metadataHash)]
   // An empty group has nothing to assign, and its next member does not wait for the assignment interval.
   if (others.length === 0 && state.image().hasKafka44Rules) {

@@ -3,7 +3,7 @@ import type { Uuid } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import type { Partitions } from '../consumer/member.ts'
-import { SubscribedTopics } from '../consumer/topics.ts'
+import type { SubscribedTopics } from '../consumer/topics.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { DONE, type GroupStep } from '../group/result.ts'
@@ -15,24 +15,37 @@ import { sharedRecord, union, without } from './shared-partitions.ts'
 /** The sentinel start offset that lets the partition leader apply `share.auto.offset.reset`. */
 const UNSET_START_OFFSET = -1
 
-/** Returns the callback to run once the records are committed; undefined if no partition is new. */
+/** The subscribed partitions that have no state yet. */
+export function missingPartitions(
+  { shared }: ShareGroup,
+  topics: SubscribedTopics,
+  members: readonly ShareMember[]
+): Partitions {
+  const missing = new Map<Uuid, Set<number>>()
+  for (const topicIds of new Set(topics.subscribedIds(members))) {
+    for (const topicId of topicIds) {
+      if (!missing.has(topicId)) missing.set(topicId, new Set())
+    }
+  }
+  for (const [topicId, partitions] of missing) {
+    const initialized = shared.initialized.get(topicId)
+    const count = topics.image.topicById(topicId)?.partitions.size ?? 0
+    for (let partition = 0; partition < count; partition++) {
+      if (!initialized?.has(partition)) partitions.add(partition)
+    }
+    if (partitions.size === 0) missing.delete(topicId)
+  }
+  return missing
+}
+
+/** Returns the callback to run once the records are committed; undefined if there is nothing to start. */
 export function initializePartitions(
   state: GroupState,
   group: ShareGroup,
   image: MetadataImage,
-  {
-    members,
-    epoch,
-    records
-  }: { readonly members: readonly ShareMember[]; readonly epoch: number; readonly records: GroupRecord[] }
+  { missing, epoch, records }: { readonly missing: Partitions; readonly epoch: number; readonly records: GroupRecord[] }
 ): (() => void) | undefined {
   const { groupId, shared } = group
-  const topics = new SubscribedTopics(image, () => undefined)
-  const ids = new Set(members.flatMap((member) => topics.subscribedIds(member)))
-  const all = new Map<Uuid, ReadonlySet<number>>()
-  for (const id of ids)
-    all.set(id, new Set(Array.from({ length: image.topicById(id)?.partitions.size ?? 0 }, (_, index) => index)))
-  const missing = without(all, shared.initialized)
   if (
     missing.size === 0 ||
     state.environment.tasks.has(initializeTaskName(groupId)) ||

@@ -4,6 +4,7 @@ import { type SnapshotRegistry, TimelineCell, type Uuid } from '@odradek/base'
 import { ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue } from '@odradek/protocol'
 import type { Partitions } from '../consumer/member.ts'
 import { AssignedGroup } from '../group/assigned-group.ts'
+import { NO_TOPICS, TopicLists } from '../group/topic-lists.ts'
 import { type ShareGroupRecord, shareRecord } from './records.ts'
 import { NO_SHARED_PARTITIONS, type SharedPartitions, sharedFrom } from './shared-partitions.ts'
 
@@ -30,7 +31,7 @@ export function newShareMember(memberId: string): ShareMember {
     rackId: null,
     clientId: '',
     clientHost: '',
-    topics: [],
+    topics: NO_TOPICS,
     regex: '',
     epoch: 0,
     previousEpoch: -1,
@@ -41,10 +42,19 @@ export function newShareMember(memberId: string): ShareMember {
 export class ShareGroup extends AssignedGroup<ShareMember, Partitions> {
   readonly type = 'share'
   readonly #shared: TimelineCell<SharedPartitions>
+  readonly #topicLists: TopicLists
+  readonly #revision: TimelineCell<object>
 
   constructor(registry: SnapshotRegistry, groupId: string) {
     super(registry, groupId)
     this.#shared = new TimelineCell(registry, NO_SHARED_PARTITIONS)
+    this.#topicLists = new TopicLists(registry)
+    this.#revision = new TimelineCell<object>(registry, {})
+  }
+
+  /** Another object after each change, except for changes of a member's current assignment. */
+  get revision(): object {
+    return this.#revision.get()
   }
 
   get shared(): SharedPartitions {
@@ -65,14 +75,13 @@ export class ShareGroup extends AssignedGroup<ShareMember, Partitions> {
 
   replay(record: ShareGroupRecord): void {
     const { of } = record
+    if (record.part !== 'held') this.#revision.set({})
     switch (record.part) {
       case 'group':
         if (record.value !== null) this.replayEpoch(record.value)
         break
       case 'member':
-        if (record.value === null) this.members.delete(of)
-        else
-          this.members.set(of, { ...(this.members.get(of) ?? newShareMember(of)), ...subscriptionFrom(record.value) })
+        this.#replayMember(of, record.value)
         break
       case 'targetEpoch':
         this.replayTargetEpoch(record.value)
@@ -90,6 +99,18 @@ export class ShareGroup extends AssignedGroup<ShareMember, Partitions> {
       case 'partitions':
         this.#shared.set(record.value === null ? NO_SHARED_PARTITIONS : sharedFrom(record.value))
     }
+  }
+
+  #replayMember(memberId: string, value: ShareGroupMemberMetadataValue | null): void {
+    const before = this.members.get(memberId) ?? newShareMember(memberId)
+    if (value === null) {
+      this.members.delete(memberId)
+    } else {
+      const { rackId, clientId, clientHost } = value
+      const topics = this.#topicLists.acquire(value.subscribedTopicNames)
+      this.members.set(memberId, { ...before, rackId, clientId, clientHost, topics })
+    }
+    this.#topicLists.release(before.topics)
   }
 
   /** The records that delete the group, with its own record last. */
@@ -144,13 +165,6 @@ export function listPartitions(partitions: Partitions): { topicId: Uuid; partiti
 
 function partitionsFrom(topics: readonly { topicId: Uuid; partitions: readonly number[] }[]): Partitions {
   return new Map(topics.map(({ topicId, partitions }) => [topicId, new Set(partitions)]))
-}
-
-function subscriptionFrom(
-  value: ShareGroupMemberMetadataValue
-): Pick<ShareMember, 'rackId' | 'clientId' | 'clientHost' | 'topics'> {
-  const { rackId, clientId, clientHost, subscribedTopicNames: topics } = value
-  return { rackId, clientId, clientHost, topics }
 }
 
 function progressFrom(

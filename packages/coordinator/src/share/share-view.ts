@@ -1,6 +1,7 @@
 // Adapts a share group to the `Group` interface, for requests that apply to all group types. It shows the latest state,
 // or the state at a committed offset.
 import { ErrorCode } from '@odradek/protocol'
+import { SubscribedTopics } from '../consumer/topics.ts'
 import type { Group } from '../group/group.ts'
 import { type GroupState, sessionTimer } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
@@ -43,10 +44,7 @@ export class ShareView implements Group {
   }
 
   isSubscribedTo(topic: string): boolean {
-    for (const { topics } of this.#group.members.values()) {
-      if (topics.includes(topic)) return true
-    }
-    return false
+    return new SubscribedTopics(this.#state, this.#group).union(this.#group.members.values()).has(topic)
   }
 
   retentionStart(): undefined {

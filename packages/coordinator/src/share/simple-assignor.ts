@@ -3,7 +3,12 @@
 // returns the same assignment as Apache Kafka, which depends on the order of Java's hash maps.
 import { type Uuid, uuidHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
-import { type AssignedMember, type Assignor, isHomogeneous } from '../consumer/assignors/assignor.ts'
+import {
+  type AssignedMember,
+  type Assignor,
+  isHomogeneous,
+  subscribersByTopic
+} from '../consumer/assignors/assignor.ts'
 
 interface TopicIdPartition {
   readonly topicId: Uuid
@@ -41,13 +46,8 @@ export const simpleAssignor: Assignor = {
     if (isHomogeneous(members)) {
       share(members, members[0].topicIds, hashPartition)
     } else {
-      for (const topicId of new Set(members.flatMap((member) => member.topicIds))) {
-        share(
-          members.filter((member) => member.topicIds.includes(topicId)),
-          [topicId],
-          ({ partition }) => partition
-        )
-      }
+      for (const [topicId, readers] of subscribersByTopic(members))
+        share(readers, [topicId], ({ partition }) => partition)
     }
     return assignment
   }
@@ -67,16 +67,14 @@ function distribute(
   const readersMax = Math.ceil(members.length / partitions.length)
   const share = (readersMax * partitions.length) / members.length
   const ordered = inHashOrder(partitions, hash, capacityFor(partitions.length))
+  const findCurrent = currentPartitionFinder(partitions)
   const assignees = members.map((member, index): MemberAssignment => {
     const assignee = {
       part: assignment.get(member.memberId) ?? new Map<Uuid, Set<number>>(),
       size: Math.ceil(share * (index + 1)) - Math.ceil(share * index),
       count: 0
     }
-    const had = inHashOrder(
-      partitions.filter(({ topicId, partition }) => member.current.get(topicId)?.has(partition) === true),
-      hash
-    )
+    const had = inHashOrder(findCurrent(member), hash)
     for (const partition of had.slice(Math.max(0, had.length - assignee.size))) assignPartition(assignee, partition)
     return assignee
   })
@@ -85,7 +83,7 @@ function distribute(
       if (partition.readers.size > readersMax) unassign(assignee, partition)
     }
   }
-  let open = assignees.filter(({ count, size }) => count < size)
+  const open = assignees.filter(({ count, size }) => count < size)
   let next = 0
   for (const partition of ordered) {
     for (let refused = 0; partition.readers.size < readersMax && refused < open.length; ) {
@@ -98,8 +96,28 @@ function distribute(
       }
       assignPartition(assignee, partition)
       if (assignee.count < assignee.size) next++
-      else open = open.filter((each) => each !== assignee)
+      else open.splice(next, 1)
     }
+  }
+}
+
+/** Returns a function that lists the partitions that a member already has, in the order of `partitions`. */
+function currentPartitionFinder(
+  partitions: readonly TopicIdPartition[]
+): (member: AssignedMember) => TopicIdPartition[] {
+  const positions = new Map<Uuid, Map<number, number>>()
+  for (const [position, { topicId, partition }] of partitions.entries())
+    positions.set(topicId, (positions.get(topicId) ?? new Map<number, number>()).set(partition, position))
+
+  return ({ current }) => {
+    const found: number[] = []
+    for (const topicId of (current.size < positions.size ? current : positions).keys()) {
+      for (const partition of current.get(topicId) ?? []) {
+        const position = positions.get(topicId)?.get(partition)
+        if (position !== undefined) found.push(position)
+      }
+    }
+    return found.sort((a, b) => a - b).map((position) => partitions[position])
   }
 }
 

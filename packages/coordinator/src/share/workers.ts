@@ -3,8 +3,8 @@
 //
 // Only the member's current assignment differs from Apache Kafka's. The target assignment is still the assignor's.
 import type { Uuid } from '@odradek/base'
-import type { MetadataImage } from '@odradek/metadata'
 import { holdsSame } from '../consumer/member.ts'
+import type { SubscribedTopics } from '../consumer/topics.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { ShareGroup, ShareMember } from './share-group.ts'
 
@@ -13,11 +13,10 @@ const SHORT_INTERVAL_MS_MIN = 10
 /**
  * Assigns every initialized partition of the member's topics. Returns the same object if the member already has them.
  */
-export function assignToWorker(group: ShareGroup, member: ShareMember, image: MetadataImage): ShareMember {
+export function assignToWorker(group: ShareGroup, member: ShareMember, topics: SubscribedTopics): ShareMember {
   const assigned = new Map<Uuid, ReadonlySet<number>>()
   for (const [topicId, partitions] of group.shared.initialized) {
-    const name = image.topicById(topicId)?.name
-    if (name !== undefined && member.topics.includes(name)) assigned.set(topicId, partitions)
+    if (topics.isSubscribed(member, topicId)) assigned.set(topicId, partitions)
   }
   return holdsSame(assigned, member.assigned) ? member : { ...member, assigned }
 }

@@ -29,13 +29,9 @@ export function servedPartitions(
   })
 }
 
-function toPartitions(
-  tasks: HeldPartitions,
-  kind: TaskKind,
-  { subtopologies = [], partitionCount }: ConfiguredTopology
-) {
+function toPartitions(tasks: HeldPartitions, kind: TaskKind, { byId, partitionCount }: ConfiguredTopology) {
   return listTasks(tasks, kind).flatMap(({ subtopologyId, partitions }) => {
-    const sources = subtopologies.find((subtopology) => subtopology.subtopologyId === subtopologyId)?.sources ?? []
+    const sources = byId.get(subtopologyId)?.sources ?? []
     // The number of tasks of a subtopology is the number of partitions of its largest source.
     return sources.map((topic) => ({
       topic,

@@ -17,7 +17,7 @@ import { type StreamsGroupRecord, streamsRecord } from './records.ts'
 import { type AssignedStreamsMember, assignTasks } from './sticky-assignor.ts'
 import { type AssignmentConfigs, memberTombstones, type StreamsGroup } from './streams-group.ts'
 import { listTasks, NO_TASKS } from './tasks.ts'
-import { type ConfiguredTopology, subtopologyTopics } from './topology.ts'
+import type { ConfiguredTopology } from './topology.ts'
 
 const NOT_VALIDATED = -1
 
@@ -44,8 +44,8 @@ export function beginEpoch(
     validatedTopologyEpoch !== basis.validatedTopologyEpoch ||
     !isSameConfigs(assignmentConfigs, basis.assignmentConfigs)
   if (!isChanged && !isOther && state.metadataCache.isCurrent(group, image)) return group.epoch
-  const topics = topology.subtopologies.flatMap(subtopologyTopics)
-  const metadataHash = new SubscribedTopics(image, () => undefined).hash([{ topics, regex: '' }])
+  const { topics } = state.streams.of(group).topicsOf(topology)
+  const metadataHash = new SubscribedTopics(state, group).hash([{ topics, regex: '' }])
   const hasMoved = isChanged || isOther || metadataHash !== group.metadataHash
   const epoch = hasMoved ? group.epoch + 1 : group.epoch
   if (hasMoved) {
@@ -59,7 +59,7 @@ export function beginEpoch(
     records.push(streamsRecord('group', groupId, '', StreamsGroupMetadataValue.create(value)))
     state.metrics.rebalances.streams++
   }
-  state.metadataCache.note(group, image, epoch)
+  state.metadataCache.note(group, image, { epoch, metadataHash })
   return epoch
 }
 

@@ -174,14 +174,13 @@ function ownedTasks({ activeTasks, standbyTasks, warmupTasks }: Request): Return
 }
 
 /** Rejects a request that reports a task that the topology does not have. */
-function unknownTaskProblem(request: Request, { subtopologies }: ConfiguredTopology): GroupFailure | undefined {
+function unknownTaskProblem(request: Request, { subtopologies, byId }: ConfiguredTopology): GroupFailure | undefined {
   if (subtopologies === undefined) return undefined
-  const counts = new Map(subtopologies.map(({ subtopologyId, taskCount }) => [subtopologyId, taskCount]))
   const lists: readonly TaskIds[] = [request.activeTasks, request.standbyTasks, request.warmupTasks].flatMap(
     (list) => list ?? []
   )
   for (const { subtopologyId, partitions } of lists) {
-    const count = counts.get(subtopologyId) ?? 0
+    const count = byId.get(subtopologyId)?.taskCount ?? 0
     const unknownTask = partitions.find((partition) => partition < 0 || partition >= count)
     if (unknownTask !== undefined) return invalid(`The topology has no task ${subtopologyId}_${unknownTask}.`)
   }

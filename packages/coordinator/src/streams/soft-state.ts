@@ -5,7 +5,7 @@ import type { messages, StreamsGroupTopologyValue } from '@odradek/protocol'
 import type { StreamsMember } from './member.ts'
 import type { StreamsGroup } from './streams-group.ts'
 import { type ReportMemory, TaskOffsets } from './task-offsets.ts'
-import { type ConfiguredTopology, configureTopology } from './topology.ts'
+import { type ConfiguredTopology, configureTopology, indexTopics, type TopologyTopics } from './topology.ts'
 
 export type ServedPartitions = messages.StreamsGroupHeartbeatResponseEndpointToPartitions
 
@@ -15,14 +15,24 @@ export class StreamsSoftState {
   /** The member that requested the shutdown of the whole application. */
   shutdownRequester: string | undefined
   #configured:
-    | { readonly of: StreamsGroupTopologyValue; readonly image: MetadataImage; readonly topology: ConfiguredTopology }
+    | {
+        readonly of: StreamsGroupTopologyValue
+        readonly topics: MetadataImage['topicsById']
+        readonly topology: ConfiguredTopology
+      }
     | undefined
   #served = new WeakMap<StreamsMember, ServedPartitions>()
+  #indexed: { readonly of: StreamsGroupTopologyValue; readonly index: TopologyTopics } | undefined
+
+  topicsOf(of: StreamsGroupTopologyValue): TopologyTopics {
+    if (this.#indexed?.of !== of) this.#indexed = { of, index: indexTopics(of) }
+    return this.#indexed.index
+  }
 
   configure(of: StreamsGroupTopologyValue, image: MetadataImage): ConfiguredTopology {
-    if (this.#configured?.of === of && this.#configured.image === image) return this.#configured.topology
+    if (this.#configured?.of === of && this.#configured.topics === image.topicsById) return this.#configured.topology
     const topology = configureTopology(of, image)
-    this.#configured = { of, image, topology }
+    this.#configured = { of, topics: image.topicsById, topology }
     this.#served = new WeakMap()
     return topology
   }

@@ -10,7 +10,6 @@ import type { CommittedOffset } from '../offsets/offset-store.ts'
 import { delayTimer, forgetMember } from './epochs.ts'
 import type { StreamsGroup } from './streams-group.ts'
 import { taskListKey } from './tasks.ts'
-import { sourceTopics } from './topology.ts'
 
 /** The first version of OffsetCommit whose clients know STALE_MEMBER_EPOCH. */
 const MEMBER_EPOCH_VERSION = 9
@@ -54,10 +53,7 @@ export class StreamsView implements Group {
     const member = this.#group.members.get(memberId)
     if (member === undefined || generationId === member.epoch) return ErrorCode.NONE
     const topic = this.#state.image().topicById(topicId)?.name
-    const subtopology = this.#group.topology?.subtopologies.find(
-      (each) => topic !== undefined && sourceTopics(each).includes(topic)
-    )
-    const key = taskListKey('active', subtopology?.subtopologyId ?? '')
+    const key = taskListKey('active', (topic === undefined ? undefined : this.#findReader(topic)) ?? '')
     const since = member.assigned.get(key)?.get(partition) ?? member.revoking.get(key)?.get(partition)
     return since !== undefined && generationId >= since ? ErrorCode.NONE : staleCode(expectsGeneration)
   }
@@ -77,8 +73,13 @@ export class StreamsView implements Group {
   }
 
   isSubscribedTo(topic: string): boolean {
-    if (this.#group.isEmpty()) return false
-    return this.#group.topology?.subtopologies.some((subtopology) => sourceTopics(subtopology).includes(topic)) === true
+    return !this.#group.isEmpty() && this.#findReader(topic) !== undefined
+  }
+
+  /** The id of the subtopology that reads the topic. */
+  #findReader(topic: string): string | undefined {
+    const { topology } = this.#group
+    return topology && this.#state.streams.of(this.#group).topicsOf(topology).readers.get(topic)
   }
 
   retentionStart({ commitTimestampMs }: CommittedOffset): number {

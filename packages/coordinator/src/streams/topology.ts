@@ -37,6 +37,7 @@ export interface ConfiguredSubtopology {
 export interface ConfiguredTopology {
   /** Sorted by id; undefined while topics are missing or have unsuitable partition counts. */
   readonly subtopologies: readonly ConfiguredSubtopology[] | undefined
+  readonly byId: ReadonlyMap<string, ConfiguredSubtopology>
   readonly newTopics: readonly NewTopic[]
   /** The reason why no tasks are assigned yet. */
   readonly problem: Status | undefined
@@ -141,6 +142,7 @@ export function configureTopology(
   if (excess !== undefined) return unusableTopology(StreamsStatus.INCORRECTLY_PARTITIONED_TOPICS, excess)
   return {
     subtopologies: configured.sort((a, b) => (a.subtopologyId < b.subtopologyId ? -1 : 1)),
+    byId: new Map(configured.map((subtopology) => [subtopology.subtopologyId, subtopology])),
     newTopics: [...newTopics.values()],
     problem:
       newTopics.size === 0
@@ -161,7 +163,13 @@ function sizeProblem(subtopologies: readonly ConfiguredSubtopology[]): string | 
 }
 
 function unusableTopology(statusCode: number, statusDetail: string): ConfiguredTopology {
-  return { subtopologies: undefined, newTopics: [], problem: { statusCode, statusDetail }, partitionCount: () => 0 }
+  return {
+    subtopologies: undefined,
+    byId: new Map(),
+    newTopics: [],
+    problem: { statusCode, statusDetail },
+    partitionCount: () => 0
+  }
 }
 
 /**
@@ -245,12 +253,26 @@ function copartitionGroups({ sourceTopics, repartitionSourceTopics, copartitionG
     .filter(({ length }) => length > 0)
 }
 
-export function sourceTopics({ sourceTopics, repartitionSourceTopics }: Subtopology): string[] {
+export interface TopologyTopics {
+  readonly topics: readonly string[]
+  /** The id of the first subtopology that reads each source topic. */
+  readonly readers: ReadonlyMap<string, string>
+}
+
+export function indexTopics({ subtopologies }: StreamsGroupTopologyValue): TopologyTopics {
+  const readers = new Map<string, string>()
+  for (const subtopology of subtopologies.toReversed()) {
+    for (const topic of sourceTopics(subtopology)) readers.set(topic, subtopology.subtopologyId)
+  }
+  return { topics: subtopologies.flatMap(subtopologyTopics), readers }
+}
+
+function sourceTopics({ sourceTopics, repartitionSourceTopics }: Subtopology): string[] {
   return [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)]
 }
 
 /** All topics of a subtopology. */
-export function subtopologyTopics(subtopology: Subtopology): string[] {
+function subtopologyTopics(subtopology: Subtopology): string[] {
   return [...sourceTopics(subtopology), ...subtopology.stateChangelogTopics.map(({ name }) => name)]
 }
 

@@ -29,8 +29,21 @@ export interface Assignor {
 
 /** True if all members subscribe to the same topics. */
 export function isHomogeneous(members: readonly AssignedMember[]): boolean {
-  const [first, ...others] = members
-  if (others.every(({ topicIds }) => topicIds === first.topicIds)) return true
-  const topics = new Set(first.topicIds)
-  return others.every(({ topicIds }) => topicIds.length === topics.size && topicIds.every((id) => topics.has(id)))
+  const [first, ...others] = new Set(members.map(({ topicIds }) => topicIds))
+  if (others.length === 0) return true
+  const topics = new Set(first)
+  return others.every((topicIds) => topicIds.length === topics.size && topicIds.every((id) => topics.has(id)))
+}
+
+/** The subscribers of each topic, in the order of `members`. */
+export function subscribersByTopic(members: readonly AssignedMember[]): Map<Uuid, AssignedMember[]> {
+  const subscribers = new Map<Uuid, AssignedMember[]>()
+  for (const member of members) {
+    for (const topicId of member.topicIds) {
+      const of = subscribers.get(topicId)
+      if (of === undefined) subscribers.set(topicId, [member])
+      else of.push(member)
+    }
+  }
+  return subscribers
 }

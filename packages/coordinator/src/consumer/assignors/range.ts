@@ -3,19 +3,12 @@
 // identically, which joins rely on. Static members come first, sorted by instance id, so that their ranges do not
 // change when other members join or leave.
 import type { Uuid } from '@odradek/base'
-import type { AssignedMember, Assignor } from './assignor.ts'
+import { type AssignedMember, type Assignor, subscribersByTopic } from './assignor.ts'
 
 export const rangeAssignor: Assignor = {
   name: 'range',
   assign({ members, partitionCount }) {
-    const subscribers = new Map<Uuid, AssignedMember[]>()
-    for (const member of [...members].sort(byInstanceThenId)) {
-      for (const topicId of member.topicIds) {
-        const of = subscribers.get(topicId)
-        if (of === undefined) subscribers.set(topicId, [member])
-        else of.push(member)
-      }
-    }
+    const subscribers = subscribersByTopic(members.toSorted(byInstanceThenId))
     const assignment = new Map(members.map(({ memberId }) => [memberId, new Map<Uuid, Set<number>>()]))
     for (const [topicId, of] of subscribers) {
       const count = partitionCount(topicId)

@@ -26,10 +26,10 @@ export function assignByLoad({ members, partitionCount }: GroupToAssign): Assign
       else topic.subscribers.push(index)
     }
   })
-  members.forEach(({ current, topicIds }, index) => {
-    const subscribed = new Set(topicIds)
+  members.forEach(({ current }, index) => {
     for (const [id, partitions] of current) {
-      const owners = subscribed.has(id) ? topics.get(id)?.owners : undefined
+      const topic = topics.get(id)
+      const owners = topic?.subscribers.includes(index) ? topic.owners : undefined
       for (const partition of partitions) {
         if (owners === undefined || partition >= owners.length || owners[partition] !== FREE) continue
         owners[partition] = index
@@ -125,23 +125,32 @@ function* byLoad(
   direction: 1 | -1,
   canTakeTurn: (member: number) => boolean = () => true
 ): Generator<number, undefined> {
-  const order = members
-    .map((member) => ({ member, level: loads[member] * direction }))
-    .sort((a, b) => a.level - b.level)
-  let { level } = order[0]
-  let width = 0
-  for (;;) {
-    while (width < order.length && order[width].level <= level) width++
+  // Members are admitted level by level instead of being sorted, because most callers stop within the first level.
+  const levels = members.map((member) => loads[member] * direction)
+  const admitted: number[] = []
+  let nextLevel = levels.reduce((least, level) => Math.min(least, level))
+  for (let level = nextLevel; ; ) {
+    if (level === nextLevel) nextLevel = admitLevel(members, levels, level, admitted)
     let turns = 0
-    for (let index = 0; index < width; index++) {
-      if (!canTakeTurn(order[index].member)) continue
+    for (const member of admitted) {
+      if (!canTakeTurn(member)) continue
       turns++
-      yield order[index].member
+      yield member
     }
     if (turns > 0) level++
-    else if (width === order.length) return undefined
-    else level = order[width].level
+    else if (admitted.length === members.length) return undefined
+    else level = nextLevel
   }
+}
+
+/** Appends the members of this level to `admitted`, and returns the next higher level. */
+function admitLevel(members: readonly number[], levels: readonly number[], level: number, admitted: number[]): number {
+  let nextLevel = Number.POSITIVE_INFINITY
+  for (let index = 0; index < members.length; index++) {
+    if (levels[index] === level) admitted.push(members[index])
+    else if (levels[index] > level && levels[index] < nextLevel) nextLevel = levels[index]
+  }
+  return nextLevel
 }
 
 function toAssignment(members: GroupToAssign['members'], topics: readonly Topic[]): Assignment {
