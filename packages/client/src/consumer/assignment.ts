@@ -3,12 +3,39 @@
 import { illegalState } from '../errors.ts'
 import { requirePartitions } from '../partition-checks.ts'
 import { type Named, partitionKey, type TopicPartition, toTopicName } from '../types.ts'
-import { PartitionState } from './fetch/partition-state.ts'
+import { type PartitionOwner, PartitionState } from './fetch/partition-state.ts'
 import type { SkippedOffsets, TopicPartitionOffset } from './types.ts'
 
 export class Assignment {
   readonly #states = new Map<string, PartitionState>()
   readonly #committed = new Map<string, number>()
+  /** The partitions that are not in the phase `fetching`. */
+  readonly #unready = new Set<PartitionState>()
+  /** The only partitions that can have unfinished records. */
+  readonly #delivered = new Set<PartitionState>()
+  /** The only partitions that can have skipped offsets. */
+  readonly #skipping = new Set<PartitionState>()
+  readonly #owner: PartitionOwner
+  #addedCount = 0
+
+  /** `onChange` is called when a partition is added or removed, and when its state reports a change. */
+  constructor(onChange?: (state: PartitionState) => void) {
+    this.#owner = {
+      onChange: (state) => {
+        if (state.phase === 'fetching' || state.isGone) this.#unready.delete(state)
+        else this.#unready.add(state)
+        onChange?.(state)
+      },
+      onUnfinished: (state) => {
+        if (!state.isGone) this.#delivered.add(state)
+      }
+    }
+  }
+
+  /** True when every partition has a valid position. */
+  get isReady(): boolean {
+    return this.#unready.size === 0
+  }
 
   states(): Iterable<PartitionState> {
     return this.#states.values()
@@ -35,8 +62,9 @@ export class Assignment {
     for (const { topic, partition } of partitions) {
       const key = partitionKey(topic, partition)
       if (this.#states.has(key)) continue
-      const state = new PartitionState(topic, partition)
+      const state = new PartitionState(topic, partition, this.#owner, this.#addedCount++)
       this.#states.set(key, state)
+      this.#owner.onChange(state)
       added.push(state)
     }
     return added
@@ -50,6 +78,9 @@ export class Assignment {
       state.isGone = true
       this.#states.delete(key)
       this.#committed.delete(key)
+      this.#delivered.delete(state)
+      this.#skipping.delete(state)
+      this.#owner.onChange(state)
     }
   }
 
@@ -61,14 +92,25 @@ export class Assignment {
     this.add(partitions)
   }
 
+  /** Marks all delivered records as finished. */
+  finishDelivered(): void {
+    for (const state of this.#delivered) state.unfinished.clear()
+    this.#delivered.clear()
+  }
+
+  onSkipped(state: PartitionState): void {
+    this.#skipping.add(state)
+  }
+
   /** Returns the offset ranges without deliverable records that the positions have passed since the last call. */
   takeSkipped(): SkippedOffsets[] {
     const skipped: SkippedOffsets[] = []
-    for (const state of this.#states.values()) {
+    for (const state of [...this.#skipping].sort((a, b) => a.order - b.order)) {
       const { topic, partition, skippedFrom: from, position } = state
       if (from !== undefined && state.hasPosition) skipped.push({ topic, partition, from, to: position.offset })
       state.skippedFrom = undefined
     }
+    this.#skipping.clear()
     return skipped
   }
 

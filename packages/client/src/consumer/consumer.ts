@@ -68,7 +68,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #cluster: Cluster
   readonly #world: World
   readonly #settings: ConsumerSettings
-  readonly #assignment = new Assignment()
+  readonly #assignment = new Assignment((state) => this.#fetcher.onChange(state))
   readonly #fetcher: Fetcher
   readonly #metrics: ConsumerMetrics
   readonly #positions: Positions
@@ -151,6 +151,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       onReset: init.onOffsetReset,
       isReadCommitted,
       states,
+      isReady: () => this.#assignment.isReady,
       onReady,
       refresh,
       onError
@@ -166,6 +167,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       states,
       wake,
       refresh,
+      onSkipped: (state) => this.#assignment.onSkipped(state),
       onLeaders: () => this.#positions.onMetadata(),
       onOutOfRange: (state) => this.#positions.outOfRange(state),
       onError
@@ -256,7 +258,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#beginPoll()
     try {
       // Each poll marks the records of the previous poll as finished.
-      for (const state of this.#assignment.states()) state.unfinished.clear()
+      this.#assignment.finishDelivered()
 
       const records: ConsumerRecord<K, V>[] = []
       const taken = await this.#take(records, { timeoutMs, signal, max: this.#settings['max.poll.records'] })
@@ -397,7 +399,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    */
   caughtUpAgoMs(target: Named<TopicPartition>, isolation: Isolation = this.#isolation): number {
     const state = this.#assignment.require(target)
-    return state.lag(isolation) === 0 ? this.#now() - state.endSeenAtMs : Number.POSITIVE_INFINITY
+    return state.lag(isolation) === 0 ? this.#now() - this.#fetcher.endSeenAtMs(state) : Number.POSITIVE_INFINITY
   }
 
   /** Like `currentLag`, for every assigned partition. */

@@ -8,24 +8,21 @@
 import type { Uuid } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
 import { ErrorCode, FetchRequest, FetchResponse, IsolationLevel } from '@odradek/protocol'
-import { type ClientConnection, FetchSession, type SessionPartition, type SessionRequest } from '@odradek/transport'
+import type { ClientConnection, SessionPartition, SessionRequest } from '@odradek/transport'
 import { KafkaError, toKafkaError } from '../../errors.ts'
-import type { Cluster } from '../../network/cluster.ts'
 import type { LeaderHint } from '../../network/metadata.ts'
 import { backoffMs } from '../../network/retry.ts'
 import { partitionKey } from '../../types.ts'
 import type { ConsumerMetrics } from '../consumer-metrics.ts'
 import type { ConsumerRecord } from '../record.ts'
 import { BackoffTimers } from './backoff-timers.ts'
+import { type FetchPlan, FetchPlanner, type NodeFetch, type PlannerOptions } from './fetch-planner.ts'
 import { type Deserializers, type FetchedPartition, FetchedRecords } from './fetched-records.ts'
 import type { PartitionState } from './partition-state.ts'
 
-export interface FetcherOptions {
-  readonly cluster: Cluster
+export interface FetcherOptions extends PlannerOptions {
   readonly minBytes: number
   readonly maxBytes: number
-  readonly maxWaitMs: number
-  readonly partitionMaxBytes: number
   readonly bufferBytesMax: number
   readonly isReadCommitted: boolean
   readonly checksCrc: boolean
@@ -33,11 +30,10 @@ export interface FetcherOptions {
   readonly rackId: string
   readonly metadataMaxAgeMs: number
   readonly metrics: ConsumerMetrics
-  readonly states: () => Iterable<PartitionState>
+  /** Called when a partition's position has skipped data without records. */
+  readonly onSkipped: (state: PartitionState) => void
   /** Called when records have arrived, or when another change concerns a waiting poll. */
   readonly wake: () => void
-  /** Called when the cached metadata of a topic is stale. */
-  readonly refresh: (topic: string) => void
   /** Called when a response reports new leaders, whose logs may not contain records that were already read. */
   readonly onLeaders: () => void
   readonly onOutOfRange: (state: PartitionState) => void
@@ -72,15 +68,6 @@ type FetcherSetting =
   | 'rackId'
   | 'metadataMaxAgeMs'
 
-interface NodeFetch {
-  readonly session: FetchSession
-  isBusy: boolean
-  failures: number
-  /** The number of consecutive empty responses that the broker returned without waiting. */
-  idleResponses: number
-  retryAtMs: number
-}
-
 /** The records of one partition in one `collect`. */
 interface RecordRange {
   readonly state: PartitionState
@@ -106,29 +93,6 @@ const failedRead: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_SERVER_ERROR
 ])
 
-interface SentPartition {
-  readonly state: PartitionState
-  readonly version: number
-  readonly offset: number
-  readonly topicId: Uuid | undefined
-  hasFailed?: boolean
-}
-
-interface SentFetch {
-  readonly sent: ReadonlyMap<string, SentPartition>
-  readonly atMs: number
-  readonly maxWaitMs: number
-}
-
-/** The next fetch of one broker. */
-interface FetchPlan {
-  readonly states: PartitionState[]
-  maxWaitMs: number
-}
-
-const SHORTEST_WAIT_MS = 2
-/** The maximum fetch wait while a position is being validated on the same broker, so that its partition joins soon. */
-const VALIDATION_WAIT_MS = 50
 /** Broker timers are too imprecise to tell whether a broker has honoured a shorter wait than this. */
 const NOTICEABLE_WAIT_MS = 10
 const IDLE_RESPONSES = 5
@@ -139,7 +103,7 @@ const TOPIC_ID_VERSION = 13
 
 export class Fetcher {
   readonly #options: FetcherOptions
-  readonly #nodes = new Map<number, NodeFetch>()
+  readonly #planner: FetchPlanner
   /** In the order of arrival; a partition may appear twice. */
   #arrived: FetchedRecords[] = []
   #isClosed = false
@@ -149,6 +113,7 @@ export class Fetcher {
 
   constructor(options: FetcherOptions) {
     this.#options = options
+    this.#planner = new FetchPlanner(options)
     this.#backoffTimers = new BackoffTimers(options.cluster.world, () => {
       this.pump()
       options.wake()
@@ -160,6 +125,16 @@ export class Fetcher {
     let bytes = 0
     for (const fetched of this.#arrived) bytes += fetched.sizeInBytes
     return bytes
+  }
+
+  /** Must be called when a partition is added or removed, or when its state reports a change. */
+  onChange(state: PartitionState): void {
+    this.#planner.onChange(state)
+  }
+
+  /** The monotonic time in ms of the last fetch that confirmed the partition's end offsets. */
+  endSeenAtMs(state: PartitionState): number {
+    return this.#planner.endSeenAtMs(state)
   }
 
   /**
@@ -200,6 +175,7 @@ export class Fetcher {
       const count = out.length - from
       left?.set(state, room - count)
       if (count > 0 || fetched.isDrained) advancePosition(fetched, count)
+      if (state.skippedFrom !== undefined) this.#options.onSkipped(state)
       if (count > 0) taken.push({ state, from, to: out.length })
       if (fetched.isDrained) hasDrained = true
       // Later responses must not move the position past the damage, which the next call reports.
@@ -217,9 +193,7 @@ export class Fetcher {
     const room = this.#room()
     if (room <= 0) return
     const now = this.#options.cluster.world.clock.monotonicMs()
-    for (const [nodeId, plan] of this.#planFetches(now)) {
-      if (plan.states.length > 0) this.#send(nodeId, plan, room)
-    }
+    for (const plan of this.#planner.plan(now)) this.#send(plan, room)
   }
 
   /** Closes the fetch sessions, and abandons requests in flight. */
@@ -230,7 +204,7 @@ export class Fetcher {
     this.#arrived = []
 
     const { cluster } = this.#options
-    const ends = [...this.#nodes].map(async ([nodeId, { session }]) => {
+    const ends = [...this.#planner.nodes].map(async ([nodeId, { session }]) => {
       const final = session.final()
       const connection = cluster.peek(nodeId)
       if (final === undefined || connection === undefined) return
@@ -274,72 +248,15 @@ export class Fetcher {
     this.#arrived = left
   }
 
-  /**
-   * Chooses the partitions for the next fetch from each broker that has no fetch in flight.
-   *
-   * A partition that is paused or has a full buffer is omitted. It cannot be fetched again until the fetch for the
-   * other partitions returns, and those may have no records. That fetch therefore has a short maximum wait at first,
-   * which grows with the time that the reader has spent on the omitted partition's last records.
-   */
-  #planFetches(now: number): Map<number, FetchPlan> {
-    const { cluster, partitionMaxBytes, maxWaitMs } = this.#options
-    const byNode = new Map<number, FetchPlan>()
-
-    for (const state of this.#options.states()) {
-      const isValidating = state.phase === 'validating'
-      if (!(state.canFetch || state.isPaused || isValidating) || state.retryAtMs > now) continue
-
-      const isLeftOut = isValidating || state.isPaused || state.bufferedBytes >= partitionMaxBytes
-      const leader = cluster.findLeader(state.topic, state.partition)
-      if (leader === undefined) {
-        if (!isLeftOut) this.#options.refresh(state.topic)
-        continue
-      }
-
-      const nodeId = this.#readReplica(state, leader.nodeId, now)
-      const node = this.#nodes.get(nodeId)
-      if (node !== undefined && (node.isBusy || node.retryAtMs > now)) continue
-
-      const plan = byNode.get(nodeId) ?? { states: [], maxWaitMs }
-      byNode.set(nodeId, plan)
-      if (isValidating) {
-        plan.maxWaitMs = Math.min(plan.maxWaitMs, VALIDATION_WAIT_MS)
-      } else if (isLeftOut) {
-        const shortWaitMs = Math.max(SHORTEST_WAIT_MS, Math.floor((now - state.arrivedAtMs) / 2))
-        plan.maxWaitMs = Math.min(plan.maxWaitMs, shortWaitMs)
-      } else {
-        plan.states.push(state)
-      }
-    }
-    return byNode
-  }
-
-  /**
-   * The follower that the leader recommended (KIP-392), while the recommendation is recent and the follower available.
-   */
-  #readReplica(state: PartitionState, leaderId: number, now: number): number {
-    if (state.preferredReplica < 0) return leaderId
-
-    const { cluster } = this.#options
-    const { topic, partition, preferredReplica } = state
-    const isOffline = cluster.findPartition(topic, partition)?.offlineReplicas.includes(preferredReplica)
-    const isAvailable = cluster.current.nodes.has(preferredReplica) && !isOffline
-    if (isAvailable && now < state.preferredUntilMs) return preferredReplica
-
-    state.preferredReplica = -1
-    return leaderId
-  }
-
   /** Sends the fetch, or connects first and then plans again. */
-  #send(nodeId: number, plan: FetchPlan, room: number): void {
+  #send(plan: FetchPlan, room: number): void {
     const { cluster } = this.#options
-    const node = this.#nodes.get(nodeId) ?? createNodeFetch()
-    this.#nodes.set(nodeId, node)
+    const { node, nodeId } = plan
     node.isBusy = true
 
     const connection = cluster.peek(nodeId)
     if (connection !== undefined) {
-      this.#request(node, nodeId, connection, plan, room)
+      this.#request(connection, plan, room)
       return
     }
 
@@ -349,32 +266,13 @@ export class Fetcher {
         node.failures = 0
         this.pump()
       },
-      (error) => this.#onRequestFailure(node, nodeId, plan.states, error)
+      (error) => this.#onRequestFailure(plan, error)
     )
   }
 
-  #request(
-    node: NodeFetch,
-    nodeId: number,
-    connection: ClientConnection,
-    { states, maxWaitMs }: FetchPlan,
-    room: number
-  ): void {
+  #request(connection: ClientConnection, plan: FetchPlan, room: number): void {
     const { cluster, partitionMaxBytes } = this.#options
-    const wanted = new Map<string, SessionPartition>()
-    const sent = new Map<string, SentPartition>()
-    for (const state of states) {
-      const topicId = cluster.topicId(state.topic)
-      wanted.set(state.key, {
-        topic: state.topic,
-        topicId,
-        partition: state.partition,
-        currentLeaderEpoch: cluster.findLeader(state.topic, state.partition)?.leaderEpoch ?? -1,
-        fetchOffset: state.fetchOffset,
-        partitionMaxBytes
-      })
-      sent.set(state.key, { state, version: state.fetchVersion, offset: state.fetchOffset, topicId })
-    }
+    const { node, maxWaitMs } = plan
 
     // The session reduces the partitions to those that have changed since its last request.
     const now = cluster.world.clock.monotonicMs()
@@ -382,10 +280,10 @@ export class Fetcher {
     let version: number
     try {
       version = connection.versionFor(FetchRequest, { min: 4 })
-      request = node.session.next(wanted)
+      request = node.nextRequest()
       if (!request.usesTopicIds) version = Math.min(version, TOPIC_ID_VERSION - 1)
     } catch (error) {
-      this.#onRequestFailure(node, nodeId, states, error)
+      this.#onRequestFailure(plan, error)
       return
     }
 
@@ -415,10 +313,10 @@ export class Fetcher {
 
     const options = { version, waitMs: maxWaitMs, signal: this.#closing.signal }
     connection.send(FetchRequest, FetchResponse, body, options).then(
-      (response) => this.#onResponse(node, nodeId, { sent, atMs: now, maxWaitMs }, response),
+      (response) => this.#onResponse(plan, now, response),
       (error) => {
         node.session.onFailure()
-        this.#onRequestFailure(node, nodeId, states, error)
+        this.#onRequestFailure(plan, error)
       }
     )
   }
@@ -429,37 +327,39 @@ export class Fetcher {
     return { replicaId: -1, maxWaitMs, minBytes, maxBytes, isolationLevel, rackId }
   }
 
-  #onResponse(node: NodeFetch, nodeId: number, { sent, atMs, maxWaitMs }: SentFetch, response: FetchResponse): void {
-    node.isBusy = false
+  #onResponse({ node, nodeId, maxWaitMs }: FetchPlan, atMs: number, response: FetchResponse): void {
     if (this.#isClosed) return
 
     const now = this.#options.cluster.world.clock.monotonicMs()
     const isAccepted = node.session.onResponse(response.errorCode, response.sessionId)
     if (!isAccepted) {
-      this.#onSessionError(node, sent, response.errorCode)
+      this.#onSessionError(node, response.errorCode)
       return
     }
     node.failures = 0
 
     let isEmpty = true
     const hints: LeaderHint[] = []
-    const topicNames = node.session.topicNames()
+    const topicNames = node.topicNames(
+      response.responses.flatMap(({ topic, topicId }) => (topic === '' ? [topicId as Uuid] : []))
+    )
     for (const { topic, topicId, partitions } of response.responses) {
       // Brokers before 3.1 support topic ids, but respond with names.
       const name = topic === '' ? topicNames.get(topicId as Uuid) : topic
       if (name === undefined) continue
 
       for (const data of partitions) {
-        const asked = sent.get(partitionKey(name, data.partitionIndex))
+        const asked = node.entries.get(partitionKey(name, data.partitionIndex))
         if (asked === undefined) continue
         if (data.errorCode !== ErrorCode.NONE || (data.records?.length ?? 0) > 0) isEmpty = false
 
         // A revocation or a seek has made this response stale.
-        if (asked.state.isGone || asked.state.fetchVersion !== asked.version) continue
+        if (asked.state.isGone || asked.state.fetchVersion !== asked.fetchVersion) continue
 
         if (data.errorCode === ErrorCode.NONE) asked.state.topicId = asked.topicId
-        else asked.hasFailed = true
-        this.#onPartition(asked.state, asked.offset, data, nodeId, now)
+        else node.remove(asked.state)
+        this.#planner.onChange(asked.state)
+        this.#onPartition(asked.state, asked.fetchOffset, data, nodeId, now)
 
         const { leaderId, leaderEpoch } = data.currentLeader
         if (leaderId >= 0 && leaderEpoch >= 0) {
@@ -468,10 +368,8 @@ export class Fetcher {
       }
     }
 
-    // The end offsets of all partitions are now current, because a fetch session omits only unchanged partitions.
-    for (const { state, version, hasFailed } of sent.values()) {
-      if (!hasFailed && state.fetchVersion === version) state.endSeenAtMs = atMs
-    }
+    node.confirm(atMs)
+    node.isBusy = false
 
     if (hints.length > 0) {
       const endpoints = response.nodeEndpoints.map(({ nodeId: id, host, port, rack }) => ({ id, host, port, rack }))
@@ -487,12 +385,13 @@ export class Fetcher {
   }
 
   /** Retries with a new session. The first retry needs no backoff, because brokers evict sessions routinely. */
-  #onSessionError(node: NodeFetch, sent: SentFetch['sent'], errorCode: number): void {
+  #onSessionError(node: NodeFetch, errorCode: number): void {
+    node.isBusy = false
     node.failures++
     if (node.failures > 1) node.retryAtMs = this.#backOff(node.failures - 2)
 
     if (errorCode === ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR) {
-      for (const { state } of sent.values()) this.#options.refresh(state.topic)
+      for (const { state } of node.entries.values()) this.#options.refresh(state.topic)
     }
     this.pump()
   }
@@ -567,13 +466,14 @@ export class Fetcher {
     this.#options.cluster.world.logger.log('WARN', 'odradek.client.Fetcher', message)
   }
 
-  #onRequestFailure(node: NodeFetch, nodeId: number, states: readonly PartitionState[], error: unknown): void {
+  #onRequestFailure({ node, nodeId }: FetchPlan, error: unknown): void {
     node.isBusy = false
     if (this.#isClosed) return
     node.retryAtMs = this.#backOff(node.failures++)
     const { cluster } = this.#options
-    for (const state of states) {
+    for (const { state } of node.entries.values()) {
       if (state.preferredReplica === nodeId) state.preferredReplica = -1
+      this.#planner.onChange(state)
       this.#options.refresh(state.topic)
     }
     cluster.invalidate()
@@ -587,10 +487,6 @@ export class Fetcher {
     const { backoff, world } = this.#options.cluster
     return this.#backoffTimers.after(backoffMs(backoff, failures, world))
   }
-}
-
-function createNodeFetch(): NodeFetch {
-  return { session: new FetchSession(), isBusy: false, failures: 0, idleResponses: 0, retryAtMs: 0 }
 }
 
 /** Moves the position past what was read. Data without records, such as markers, counts as skipped. */

@@ -23,13 +23,22 @@ export type ResetStrategy =
 
 export type PartitionPhase = 'initializing' | 'resetting' | 'validating' | 'fetching'
 
+/** Receives the changes of its partitions, so that nothing has to scan those that are idle. */
+export interface PartitionOwner {
+  /** Reports the changes that decide whether and from where a partition is fetched, except the fetcher's own. */
+  onChange(state: PartitionState): void
+  /** Called when a partition without unfinished records gets one. */
+  onUnfinished(state: PartitionState): void
+}
+
 const WORK_WAIT_MS = 60_000
 
 export class PartitionState {
   readonly topic: string
   readonly partition: number
   readonly key: string
-  phase: PartitionPhase = 'initializing'
+  /** Sorts the partitions in the order in which they were assigned. */
+  readonly order: number
   version = 0
   fetchVersion = 0
   /** The position of the next record to deliver. */
@@ -42,15 +51,12 @@ export class PartitionState {
   /** The monotonic time in ms at which this partition's last records arrived. */
   arrivedAtMs = Number.NEGATIVE_INFINITY
   reset: ResetStrategy | undefined
-  isPaused = false
   /** The first offset of the current range of skipped offsets, such as transaction markers and aborted records. */
   skippedFrom: number | undefined
   /**
    * The position of the first record that has been taken from the buffer, but is still waiting for its deserializer.
    */
   loadingFrom: Position | undefined
-  /** True while a partition of a retry topic waits until its next record is due. */
-  isHeld = false
   /**
    * True if a handler is idle but cannot take this partition's records. A blocked partition, like a paused one, does
    * not use the buffer space of others.
@@ -60,8 +66,6 @@ export class PartitionState {
   waitingCount = 0
   /** True once the partition is no longer assigned. Code that still holds this state must stop using it. */
   isGone = false
-  /** True during a revocation: no more records are delivered. */
-  isLeaving = false
   /** The leader epoch against whose log the position was last validated. */
   validatedEpoch = -1
   /** The monotonic time of the next attempt, ms. */
@@ -70,23 +74,69 @@ export class PartitionState {
   lastStableOffset = -1
   /**
    * The monotonic time in ms of the last fetch that confirmed `highWatermark` and `lastStableOffset`. It is the time of
-   * the request, because a response may be delayed.
+   * the request, because a response may be delayed. `Fetcher.endSeenAtMs` also knows the fetches that changed nothing.
    */
   endSeenAtMs = Number.NEGATIVE_INFINITY
   logStartOffset = -1
   preferredReplica = -1
   preferredUntilMs = 0
   /** The offsets of delivered records that are not finished yet, if records are tracked individually. */
-  readonly unfinished = new UnfinishedOffsets()
+  readonly unfinished: UnfinishedOffsets
   /** Notifies the stream that reads this partition of each `record.ack()`. */
   onAck: ((offset: number) => void) | undefined
   /** The time since which a forced offset reset has been pending. */
   #resetPendingSinceMs: number | undefined
+  #phase: PartitionPhase = 'initializing'
+  #isPaused = false
+  #isHeld = false
+  #isLeaving = false
+  readonly #owner: PartitionOwner | undefined
 
-  constructor(topic: string, partition: number) {
+  constructor(topic: string, partition: number, owner?: PartitionOwner, order = 0) {
+    this.order = order
+    this.#owner = owner
+    this.unfinished = new UnfinishedOffsets(owner && (() => owner.onUnfinished(this)))
     this.topic = topic
     this.partition = partition
     this.key = partitionKey(topic, partition)
+  }
+
+  get phase(): PartitionPhase {
+    return this.#phase
+  }
+
+  set phase(value: PartitionPhase) {
+    this.#phase = value
+    this.#owner?.onChange(this)
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+
+  set isPaused(value: boolean) {
+    this.#isPaused = value
+    this.#owner?.onChange(this)
+  }
+
+  /** True while a partition of a retry topic waits until its next record is due. */
+  get isHeld(): boolean {
+    return this.#isHeld
+  }
+
+  set isHeld(value: boolean) {
+    this.#isHeld = value
+    this.#owner?.onChange(this)
+  }
+
+  /** True during a revocation: no more records are delivered. */
+  get isLeaving(): boolean {
+    return this.#isLeaving
+  }
+
+  set isLeaving(value: boolean) {
+    this.#isLeaving = value
+    this.#owner?.onChange(this)
   }
 
   /** Changes the position and drops buffered records. */
@@ -127,6 +177,7 @@ export class PartitionState {
     this.skippedFrom = undefined
     this.fetchVersion++
     this.#resetPendingSinceMs = undefined
+    this.#owner?.onChange(this)
   }
 
   /**
@@ -179,6 +230,12 @@ interface OffsetRange {
 export class UnfinishedOffsets {
   #ranges = new LinkedQueue<OffsetRange>()
   readonly #done = new Set<number>()
+  readonly #onFirst: (() => void) | undefined
+
+  /** `onFirst` is called when an offset is added while none is unfinished. */
+  constructor(onFirst?: () => void) {
+    this.#onFirst = onFirst
+  }
 
   get first(): number | undefined {
     return this.#ranges.first?.from
@@ -195,6 +252,7 @@ export class UnfinishedOffsets {
 
   add(offset: number): void {
     const { last } = this.#ranges
+    if (this.first === undefined) this.#onFirst?.()
     if (last !== undefined && last.to === offset) last.to++
     else this.#ranges.push({ from: offset, to: offset + 1, next: undefined })
   }
@@ -214,7 +272,8 @@ export class UnfinishedOffsets {
 
   /** Adds an unfinished record before all others. */
   addFirst(offset: number): void {
-    if (this.first !== undefined && offset >= this.first) return
+    if (this.first === undefined) this.#onFirst?.()
+    else if (offset >= this.first) return
     this.#ranges.unshift({ from: offset, to: offset + 1, next: undefined })
   }
 

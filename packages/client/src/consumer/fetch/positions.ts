@@ -21,6 +21,8 @@ export interface PositionsOptions {
   readonly resetStrategyFor: (topic: string) => ResetStrategy | undefined
   readonly isReadCommitted: boolean
   readonly states: () => Iterable<PartitionState>
+  /** True when no partition needs a position. */
+  readonly isReady: () => boolean
   readonly onReady: () => void
   readonly refresh: (topic: string) => void
   readonly onReset?: (position: TopicPartitionOffset) => void
@@ -44,14 +46,6 @@ export class Positions {
     this.#backoffTimers = new BackoffTimers(options.cluster.world, () => this.update())
   }
 
-  /** True when every partition has a position, or currently needs none. */
-  get isReady(): boolean {
-    for (const state of this.#options.states()) {
-      if (state.phase !== 'fetching') return false
-    }
-    return true
-  }
-
   /**
    * Waits briefly for pending offset resets while other partitions already have a position. Returns undefined if there
    * are none. A commit that omits those partitions would let the next consumer start at their end.
@@ -69,7 +63,7 @@ export class Positions {
    * partition without a starting position is now an error.
    */
   update(isPoll = false): void {
-    if (this.#closing.signal.aborted || this.isReady) return
+    if (this.#closing.signal.aborted || this.#options.isReady()) return
 
     const now = this.#options.cluster.world.clock.monotonicMs()
     const due: Record<'initializing' | 'resetting' | 'validating', PartitionState[]> = {

@@ -14,7 +14,11 @@ export function compareMembers(a: MemberSubscription, b: MemberSubscription): nu
 
 /** Topics with subscribers and partitions, in the order of Java's iteration. */
 export function wantedTopics({ partitions, members }: AssignorInput): [string, readonly AssignorPartition[]][] {
-  const wanted = stringsInHashOrder([...members.values()].flatMap(({ topics }) => topics))
+  const names = new Set<string>()
+  for (const { topics } of members.values()) {
+    for (const topic of topics) names.add(topic)
+  }
+  const wanted = stringsInHashOrder(names)
   const existing = wanted.filter((topic) => (partitions.get(topic)?.length ?? 0) > 0)
   return stringsInHashOrder(existing).map((topic) => [topic, partitions.get(topic) ?? []])
 }

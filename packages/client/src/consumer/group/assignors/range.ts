@@ -25,7 +25,10 @@ class TopicRanges {
     this.unassigned = new Set(partitions)
     this.#share = Math.floor(partitions.length / members.length)
     this.#extra = partitions.length % members.length
-    const racks = new Set(members.flatMap(({ rackId }) => rackId ?? []))
+    const racks = new Set<string>()
+    for (const { rackId } of members) {
+      if (rackId !== null && rackId !== undefined) racks.add(rackId)
+    }
     this.needsRacks = needsRacks(racks, partitions)
   }
 
@@ -50,7 +53,12 @@ class TopicRanges {
     may: (member: MemberSubscription, partition: AssignorPartition) => boolean
   ): void {
     for (const member of this.members) {
-      const run = [...this.unassigned].filter((partition) => may(member, partition)).slice(0, this.room(member))
+      if (this.unassigned.size === 0) return
+      const run = this.unassigned
+        .values()
+        .filter((partition) => may(member, partition))
+        .take(this.room(member))
+        .toArray()
       if (run.length > 0) this.give(member, run, out)
     }
   }
@@ -86,13 +94,17 @@ export const rangeAssignor: ConsumerAssignor = {
   assign(input: AssignorInput): Map<string, MemberAssignment> {
     const members = [...input.members.values()].sort(compareMembers)
     const out = new Map<string, TopicPartition[]>([...input.members.keys()].map((memberId) => [memberId, []]))
-    const subscriptions = members.map((member) => new Set(member.topics))
-    const topics = wantedTopics(input).map(([topic, partitions]) => {
-      return new TopicRanges(
-        partitions,
-        members.filter((_, at) => subscriptions[at].has(topic))
-      )
-    })
+    const subscribers = new Map<string, MemberSubscription[]>()
+    for (const member of members) {
+      for (const topic of member.topics) {
+        const known = subscribers.get(topic)
+        if (known === undefined) subscribers.set(topic, [member])
+        else if (known[known.length - 1] !== member) known.push(member)
+      }
+    }
+    const topics = wantedTopics(input).map(
+      ([topic, partitions]) => new TopicRanges(partitions, subscribers.get(topic) ?? [])
+    )
     const usesRacks = topics.some((topic) => topic.needsRacks)
     if (usesRacks) giveByRack(topics, out)
     for (const topic of topics) topic.giveRanges(out, () => true)

@@ -1,7 +1,7 @@
 // Sticky assignment for members with different subscriptions. Members keep the partitions that they own, and each other
 // partition goes to the least loaded member. Partitions then move one at a time while that improves the balance.
 import { compareText, topicPartitionKey } from '@odradek/base'
-import { partitionKey, type TopicPartition } from '../../../types.ts'
+import type { TopicPartition } from '../../../types.ts'
 import { PartitionMoves } from './partition-moves.ts'
 import type { StickyInput, StickyResult } from './sticky-equal.ts'
 
@@ -24,10 +24,16 @@ class GeneralAssignment {
   #owners = new Map<string, string>()
   readonly #takers = new Map<string, string[]>()
   readonly #counts = new Map<string, number>()
+  readonly #wanted = new Map<string, ReadonlySet<string>>()
+  /** The number of partitions in each member's topics. */
+  readonly #partitionsMax = new Map<string, number>()
   readonly #moves = new PartitionMoves()
   /** The least loaded first, then by id. */
   #sorted: string[] = []
   #mustRevoke = false
+  #hasFixed = false
+  /** The result of `#isBalanced` since the last change. */
+  #wasBalanced: boolean | undefined
 
   constructor(input: GeneralInput) {
     this.#input = input
@@ -36,6 +42,11 @@ class GeneralAssignment {
       this.#counts.set(topic, (this.#counts.get(topic) ?? 0) + 1)
     }
     for (const [memberId, topics] of input.wanted) {
+      this.#wanted.set(memberId, new Set(topics))
+      this.#partitionsMax.set(
+        memberId,
+        topics.reduce((sum, topic) => sum + (this.#counts.get(topic) ?? 0), 0)
+      )
       for (const topic of topics) this.#takers.get(topic)?.push(memberId)
     }
   }
@@ -50,7 +61,7 @@ class GeneralAssignment {
     )
     const unassigned = all.filter((each) => !kept.has(topicPartitionKey(each)))
     this.#sorted = [...this.#shares.keys()]
-    this.#sort()
+    this.#sorted.sort((a, b) => this.#compareLoads(a, b))
     this.#balance(all, unassigned)
     return { assignment: this.#shares }
   }
@@ -63,12 +74,31 @@ class GeneralAssignment {
     return this.#shares.get(memberId)?.length ?? 0
   }
 
-  #sort(): void {
-    this.#sorted.sort((a, b) => this.#assignmentSize(a) - this.#assignmentSize(b) || compareText(a, b))
+  #compareLoads(a: string, b: string): number {
+    return this.#assignmentSize(a) - this.#assignmentSize(b) || compareText(a, b)
+  }
+
+  /** Restores the order after the loads of these members have changed. */
+  #reorder(...memberIds: string[]): void {
+    const sorted = this.#sorted
+    const moving = memberIds.filter((memberId) => {
+      const at = sorted.indexOf(memberId)
+      return at >= 0 && sorted.splice(at, 1).length > 0
+    })
+    for (const memberId of moving) {
+      let [low, high] = [0, sorted.length]
+      while (low < high) {
+        const middle = (low + high) >>> 1
+        if (this.#compareLoads(sorted[middle], memberId) < 0) low = middle + 1
+        else high = middle
+      }
+      sorted.splice(low, 0, memberId)
+    }
+    this.#wasBalanced = undefined
   }
 
   #wants(memberId: string, topic: string): boolean {
-    return this.#input.wanted.get(memberId)?.includes(topic) === true
+    return this.#wanted.get(memberId)?.has(topic) === true
   }
 
   #keep(): Set<string> {
@@ -100,6 +130,7 @@ class GeneralAssignment {
       this.#shares.delete(memberId)
       this.#sorted = this.#sorted.filter((each) => each !== memberId)
     }
+    this.#hasFixed = fixed.size > 0
     const before: Shares = new Map([...this.#shares].map(([memberId, mine]) => [memberId, [...mine]]))
     const ownersBefore = new Map(this.#owners)
     if (!this.#mustRevoke) this.#reassign(unassigned.filter(movable))
@@ -123,12 +154,12 @@ class GeneralAssignment {
     if (memberId === undefined) return false
     this.#shares.get(memberId)?.push(each)
     this.#owners.set(topicPartitionKey(each), memberId)
-    this.#sort()
+    this.#reorder(memberId)
     return true
   }
 
   #most(memberId: string): number {
-    return (this.#input.wanted.get(memberId) ?? []).reduce((sum, topic) => sum + (this.#counts.get(topic) ?? 0), 0)
+    return this.#partitionsMax.get(memberId) ?? 0
   }
 
   #canTakePart(memberId: string): boolean {
@@ -141,7 +172,8 @@ class GeneralAssignment {
     for (let isModified = true; isModified; ) {
       isModified = false
       for (const each of partitions) {
-        if (this.#isBalanced()) break
+        this.#wasBalanced ??= this.#isBalanced()
+        if (this.#wasBalanced) break
         if (!this.#improve(each)) continue
         isModified = true
         hasMoved = true
@@ -161,7 +193,9 @@ class GeneralAssignment {
       return true
     }
     const takers = this.#takers.get(each.topic) ?? []
-    if (!takers.some((taker) => size > this.#assignmentSize(taker) + 1)) return false
+    // A member that does not take part has no entry in `#shares`, and counts as empty.
+    const hasLightTaker = this.#hasFixed || size > this.#assignmentSize(this.#sorted[0]) + 1
+    if (!hasLightTaker || !takers.some((taker) => size > this.#assignmentSize(taker) + 1)) return false
     const least = this.#sorted.find((memberId) => this.#wants(memberId, each.topic))
     if (least === undefined) return false
     this.#move(each, owner, least)
@@ -173,11 +207,11 @@ class GeneralAssignment {
     const owner = this.#owners.get(topicPartitionKey(moved)) as string
     this.#moves.record(moved, owner, to)
     const mine = this.#shares.get(owner) as TopicPartition[]
-    const at = mine.findIndex((other) => topicPartitionKey(other) === topicPartitionKey(moved))
+    const at = mine.findIndex((other) => other.partition === moved.partition && other.topic === moved.topic)
     mine.splice(at, 1)
     this.#shares.get(to)?.push(moved)
     this.#owners.set(topicPartitionKey(moved), to)
-    this.#sort()
+    this.#reorder(owner, to)
   }
 
   #isBalanced(): boolean {
@@ -185,23 +219,25 @@ class GeneralAssignment {
     const min = this.#assignmentSize(this.#sorted[0])
     const max = this.#assignmentSize(this.#sorted[this.#sorted.length - 1])
     if (min >= max - 1) return true
-    for (const memberId of this.#sorted) {
+
+    // A member is underloaded if one of its topics has an owner with at least two partitions more.
+    const underloaded = this.#sorted.filter((memberId) => this.#assignmentSize(memberId) + 1 < max)
+    for (const memberId of underloaded) {
       const size = this.#assignmentSize(memberId)
       if (size === this.#most(memberId)) continue
-      for (const topic of this.#input.wanted.get(memberId) ?? []) {
-        for (let partition = 0; partition < (this.#counts.get(topic) ?? 0); partition++) {
-          const owner = this.#owners.get(partitionKey(topic, partition))
-          if (
-            owner !== undefined &&
-            owner !== memberId &&
-            this.#shares.has(owner) &&
-            size + 1 < this.#assignmentSize(owner)
-          )
-            return false
-        }
+      for (const owner of this.#sorted.toReversed()) {
+        if (size + 1 >= this.#assignmentSize(owner)) break
+        if (this.#shares.get(owner)?.some((each) => this.#mayTake(memberId, owner, each))) return false
       }
     }
     return true
+  }
+
+  /** A member may claim a partition that does not exist, or that another member owns. */
+  #mayTake(memberId: string, owner: string, each: TopicPartition): boolean {
+    if (!this.#wants(memberId, each.topic)) return false
+    const exists = each.partition >= 0 && each.partition < (this.#counts.get(each.topic) ?? 0)
+    return exists && this.#owners.get(topicPartitionKey(each)) === owner
   }
 }
 

@@ -43,11 +43,12 @@ export function createCooperativeStickyAssignor(): ConsumerAssignor {
     },
     assign(input) {
       const { assignment, transferring } = assignSticky(input, readSubscriptionClaim)
-      for (const [key, memberId] of new Map([...(transferring ?? []), ...findOwnershipChanges(input, assignment)])) {
+      const moving = new Map([...(transferring ?? []), ...findOwnershipChanges(input, assignment)])
+      for (const memberId of new Set(moving.values())) {
         const mine = assignment.get(memberId) ?? []
         assignment.set(
           memberId,
-          mine.filter(({ topic, partition }) => partitionKey(topic, partition) !== key)
+          mine.filter(({ topic, partition }) => moving.get(partitionKey(topic, partition)) !== memberId)
         )
       }
       return toAssignments(assignment)
@@ -68,9 +69,9 @@ export function assignSticky(input: AssignorInput, claimOf: (member: MemberSubsc
   const plain = partitions.map(({ topic, partition }) => ({ topic, partition }))
   const sticky = { partitions: plain, racks, owned, disputed }
   const [first, ...others] = [...input.members.values()]
+  const firstTopics = new Set(first?.topics)
   const isEqual = others.every(
-    ({ topics: wanted }) =>
-      wanted.length === first.topics.length && wanted.every((topic) => first.topics.includes(topic))
+    ({ topics: wanted }) => wanted.length === first.topics.length && wanted.every((topic) => firstTopics.has(topic))
   )
   if (isEqual) return assignEqual(sticky)
   const wanted = new Map(
