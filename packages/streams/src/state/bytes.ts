@@ -61,3 +61,15 @@ export function longIn(text: string, at: number): number {
   const low = ((code(4) << 24) | (code(5) << 16) | (code(6) << 8) | code(7)) >>> 0
   return high * LOW + low
 }
+
+/** The index of the first of the sorted keys that is not below `key`. */
+export function lowerBound(keys: readonly string[], key: string): number {
+  let low = 0
+  let high = keys.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (keys[middle] < key) low = middle + 1
+    else high = middle
+  }
+  return low
+}

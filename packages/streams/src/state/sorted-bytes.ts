@@ -1,7 +1,8 @@
 // The storage interface of all stores, a sorted map of bytes, and its in-memory implementation. disk-bytes.ts
 // implements it on disk.
 import { compareText } from '@odradek/base'
-import { fromLatin1, toLatin1 } from './bytes.ts'
+import { fromLatin1, lowerBound, toLatin1 } from './bytes.ts'
+import { KeyPage } from './key-page.ts'
 
 export interface Range {
   /** Inclusive. */
@@ -30,65 +31,60 @@ export interface SortedBytes {
   close(): void
 }
 
-/** The size of a chunk, and the number of keys that an iteration copies at once. */
-const CHUNK_KEYS = 512
-const STEP_KEYS = 64
-/**
- * An ordered map sorts its new keys when there are this many, so that no single iteration has to sort a large backlog.
- */
-const UNSORTED_KEYS_MAX = 16_384
+/** A page is split at this size, which bounds the time of rehashing, sorting or splitting it. */
+const PAGE_KEYS = 32_768
+/** The number of keys whose median divides a page. */
+const SAMPLE_KEYS = 64
 /** The size of the slabs from which small buffers are taken. */
 const SHARED_BYTES_MAX = 65_536
 /** Shorter values are kept as strings: a buffer needs about 100 bytes more, and keeps its whole slab in memory. */
 const TEXT_BYTES_MAX = 4096
 
+type Stored = Buffer | string
+
 /**
- * A hash map of the values, plus the sorted keys in chunks that are short enough for fast inserts. Keys are sorted
- * lazily, on the first iteration.
+ * A sorted list of pages, each with the entries of one range of keys. No operation touches more than a page at once,
+ * and the number of entries is limited only by the heap. A small map has one page.
  */
 export class MemoryBytes implements SortedBytes {
-  #values = new Map<string, Buffer | string>()
-  #chunks: string[][] = []
-  /** Keys that are not in a chunk yet. */
-  #unsorted = new Set<string>()
-  /** Most stores are never iterated, and need no order. */
-  #isOrdered = false
-  readonly #isUnbounded: boolean
-
-  /**
-   * Set `isUnbounded` if the map may grow too large to be sorted in one step. It then maintains its key order even
-   * before the first iteration.
-   */
-  constructor({ isUnbounded = false } = {}) {
-    this.#isUnbounded = isUnbounded
-  }
+  #pages = [new KeyPage<Stored>()]
+  /** `#starts[n]` is the lowest key that belongs to page `n + 1`. */
+  #starts: string[] = []
+  #size = 0
 
   get size(): number {
-    return this.#values.size
+    return this.#size
   }
 
   get(key: string): Buffer | undefined {
-    const value = this.#values.get(key)
+    const value = this.#pages[this.#findPage(key)].get(key)
     return typeof value === 'string' ? fromLatin1(value) : value
   }
 
   valueLength(key: string): number | undefined {
-    return this.#values.get(key)?.length
+    return this.#pages[this.#findPage(key)].get(key)?.length
   }
 
   set(key: string, value: Buffer): void {
-    if (this.#isOrdered && !this.#values.has(key)) this.#unsorted.add(key)
-    this.#values.set(key, value.length < TEXT_BYTES_MAX ? toLatin1(value) : ownBytes(value))
-    const unsortedCount = this.#isUnbounded && !this.#isOrdered ? this.#values.size : this.#unsorted.size
-    if (unsortedCount >= UNSORTED_KEYS_MAX) this.#sort()
+    const at = this.#findPage(key)
+    const page = this.#pages[at]
+    if (!page.set(key, value.length < TEXT_BYTES_MAX ? toLatin1(value) : ownBytes(value))) return
+    this.#size++
+    if (page.size < PAGE_KEYS) return
+
+    const start = page.estimateMedian(SAMPLE_KEYS)
+    this.#pages.splice(at + 1, 0, page.splitAt(start))
+    this.#starts.splice(at, 0, start)
   }
 
   delete(key: string): void {
-    if (!this.#values.delete(key) || !this.#isOrdered || this.#unsorted.delete(key)) return
-    const at = this.#findChunk(key)
-    const chunk = this.#chunks[at]
-    chunk.splice(lowerBound(chunk, key), 1)
-    if (chunk.length === 0) this.#chunks.splice(at, 1)
+    const at = this.#findPage(key)
+    if (!this.#pages[at].delete(key)) return
+    this.#size--
+    if (this.#pages[at].size > 0 || this.#pages.length === 1) return
+
+    this.#pages.splice(at, 1)
+    this.#starts.splice(Math.max(0, at - 1), 1)
   }
 
   *entries({ from = '', to, reverse = false }: Range = {}): IterableIterator<[string, Buffer]> {
@@ -106,87 +102,49 @@ export class MemoryBytes implements SortedBytes {
     }
   }
 
-  /** Returns the keys unsorted. */
-  keys(): IterableIterator<string> {
-    return this.#values.keys()
+  /** Returns the keys unsorted. No key may be added or deleted during the iteration. */
+  *keys(): IterableIterator<string> {
+    for (const page of this.#pages) yield* page.keys()
   }
 
   /** Moves all entries to an empty map without copying them, and returns that map. */
   moveTo<T extends MemoryBytes>(target: T): T {
-    target.#values = this.#values
-    target.#chunks = this.#chunks
-    target.#unsorted = this.#unsorted
-    target.#isOrdered = this.#isOrdered
-    this.#values = new Map()
-    this.#chunks = []
-    this.#unsorted = new Set()
+    target.#pages = this.#pages
+    target.#starts = this.#starts
+    target.#size = this.#size
+    this.#empty()
     return target
   }
 
   close(): void {
-    this.#values.clear()
-    this.#isOrdered = false
-    this.#chunks.length = 0
-    this.#unsorted.clear()
+    this.#empty()
+  }
+
+  #empty(): void {
+    this.#pages = [new KeyPage()]
+    this.#starts = []
+    this.#size = 0
   }
 
   /** The next keys from `bound` on. */
   #after(bound: string): string[] {
-    this.#sort()
-    for (let at = this.#findChunk(bound); at < this.#chunks.length; at++) {
-      const chunk = this.#chunks[at]
-      const start = lowerBound(chunk, bound)
-      if (start < chunk.length) return chunk.slice(start, start + STEP_KEYS)
-    }
-    return []
+    const at = this.#findPage(bound)
+    const keys = this.#pages[at].after(bound)
+    return keys.length > 0 ? keys : (this.#pages[at + 1]?.after(bound) ?? keys)
   }
 
   /** The next keys below `bound`, the highest first. */
   #before(bound: string | undefined): string[] {
-    this.#sort()
-    for (let at = bound === undefined ? this.#chunks.length - 1 : this.#findChunk(bound); at >= 0; at--) {
-      const chunk = this.#chunks[at]
-      const end = bound === undefined ? (chunk?.length ?? 0) : lowerBound(chunk ?? [], bound)
-      if (end > 0) return chunk.slice(Math.max(0, end - STEP_KEYS), end).reverse()
-    }
-    return []
+    const at = bound === undefined ? this.#pages.length - 1 : this.#findPage(bound)
+    const keys = this.#pages[at].before(bound)
+    return keys.length > 0 || at === 0 ? keys : this.#pages[at - 1].before(bound)
   }
 
-  #sort(): void {
-    if (this.#isOrdered && this.#unsorted.size === 0) return
-    // With many new keys, all keys are sorted again. A few new keys are inserted into their chunks.
-    if (!this.#isOrdered || (this.#unsorted.size > this.#values.size / 2 && this.#unsorted.size > CHUNK_KEYS)) {
-      this.#isOrdered = true
-      const keys = [...this.#values.keys()].sort()
-      this.#chunks.length = 0
-      for (let at = 0; at < keys.length; at += CHUNK_KEYS / 2) this.#chunks.push(keys.slice(at, at + CHUNK_KEYS / 2))
-    } else {
-      for (const key of this.#unsorted) this.#insert(key)
-    }
-    this.#unsorted.clear()
-  }
-
-  #insert(key: string): void {
-    const at = this.#findChunk(key)
-    const chunk = this.#chunks[at]
-    if (chunk === undefined) {
-      this.#chunks.push([key])
-      return
-    }
-    chunk.splice(lowerBound(chunk, key), 0, key)
-    if (chunk.length > CHUNK_KEYS) this.#chunks.splice(at + 1, 0, chunk.splice(CHUNK_KEYS / 2))
-  }
-
-  /** The last chunk that begins at or before `key`, or the first one. */
-  #findChunk(key: string): number {
-    let low = 0
-    let high = this.#chunks.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#chunks[middle][0] <= key) low = middle + 1
-      else high = middle
-    }
-    return Math.max(0, low - 1)
+  #findPage(key: string): number {
+    const starts = this.#starts
+    if (starts.length === 0) return 0
+    const at = lowerBound(starts, key)
+    return at < starts.length && starts[at] === key ? at + 1 : at
   }
 }
 
@@ -199,16 +157,4 @@ function ownBytes(value: Buffer): Buffer {
 
 export function inOrder(entries: Entry[], reverse: boolean): Entry[] {
   return entries.sort((a, b) => (reverse ? compareText(b[0], a[0]) : compareText(a[0], b[0])))
-}
-
-/** The index of the first of the sorted keys that is not below `key`. */
-export function lowerBound(keys: readonly string[], key: string): number {
-  let low = 0
-  let high = keys.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (keys[middle] < key) low = middle + 1
-    else high = middle
-  }
-  return low
 }

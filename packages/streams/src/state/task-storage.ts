@@ -76,7 +76,7 @@ export class MemoryStorage implements TaskStorage {
 
   open({ name }: StoreBuilder, part?: string): SortedBytes {
     const { maps } = this.#store(name)
-    const map = maps.get(part) ?? new StoreBytes({ isUnbounded: true })
+    const map = maps.get(part) ?? new StoreBytes()
     maps.set(part, map)
     return map
   }
@@ -113,9 +113,7 @@ export class MemoryStorage implements TaskStorage {
       const store = this.#stores.get(name)
       if (store?.checkpoint === undefined || [...store.maps.values()].some(({ isChanged }) => isChanged)) continue
       // An asynchronous call of the closed task may still write to the old maps.
-      const maps = new Map(
-        [...store.maps].map(([part, map]) => [part, map.moveTo(new StoreBytes({ isUnbounded: true }))])
-      )
+      const maps = new Map([...store.maps].map(([part, map]) => [part, map.moveTo(new StoreBytes())]))
       detached.set(name, { ...store, maps })
       this.#stores.delete(name)
     }
