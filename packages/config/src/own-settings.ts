@@ -176,6 +176,13 @@ const ofBrokers = {
     ),
     dynamic: 'cluster-wide' as const
   },
+  'odradek.metrics.group.detail': {
+    ...choice(
+      ['partition', 'topic', 'group'],
+      "The finest series that /metrics has for a group's offsets and lag: one for each partition, a sum for each topic, or one sum for the group."
+    ),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.metrics.listener': text(
     'HOST:PORT that serves GET /metrics in the text format of Prometheus; disabled unless set.'
   ),

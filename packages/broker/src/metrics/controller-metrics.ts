@@ -27,16 +27,33 @@ const ACTIVE = 30
 export const imageLagMs = ({ provenance }: MetadataImage, nowMs: number): number =>
   Math.max(0, nowMs - provenance.timestampMs)
 
-export function* controllerFamilies({ image, world, metadata }: Sources, elections: Elections): Generator<Family> {
-  let [topics, partitions, offline, imbalanced] = [0, 0, 0, 0]
+interface PartitionCounts {
+  readonly topics: number
+  readonly partitions: number
+  readonly offline: number
+  readonly imbalanced: number
+}
+
+/** Counts the partitions of one image, in slices. */
+export async function countPartitions({ image, world }: Sources): Promise<PartitionCounts> {
+  const pause = world.scheduler.slices('metrics')
+  let [partitions, offline, imbalanced] = [0, 0, 0]
   for (const topic of image.topicsById.values()) {
-    topics++
-    for (const [, registration] of topic.partitions.entries()) {
-      partitions++
-      if (registration.leader < 0) offline++
-      if (registration.leader !== registration.replicas[0]) imbalanced++
+    partitions += topic.partitions.size
+    for (const { leader, replicas } of topic.partitions.values()) {
+      if (leader < 0) offline++
+      if (leader !== replicas[0]) imbalanced++
     }
+    await pause()
   }
+  return { topics: image.topicsById.size, partitions, offline, imbalanced }
+}
+
+export function* controllerFamilies(
+  { image, world, metadata }: Sources,
+  elections: Elections,
+  { topics, partitions, offline, imbalanced }: PartitionCounts
+): Generator<Family> {
   const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length
   const prefix = 'kafka_controller_kafkacontroller'
   yield gauge(`${prefix}_activecontrollercount`, metadata.isLeader ? 1 : 0)

@@ -1,5 +1,4 @@
-// The groups that this node coordinates: Kafka's own gauges, and offsets, lag and members with the names of
-// kafka_exporter.
+// The groups that this node coordinates: Kafka's own gauges, and their members with the name of kafka_exporter.
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { ErrorCode, ListGroupsRequest } from '@odradek/protocol'
 import { coordinatorFamilies } from './coordinator-metrics.ts'
@@ -57,63 +56,11 @@ function* listedFamilies(groups: GroupCoordinator): Generator<Family> {
     }))
     yield { name: `${PREFIX}_${type}_group_count`, type: 'gauge', samples }
   }
-  const describers = {
-    classic: (groupId: string) => groups.describeGroups(OWN_REQUEST, [groupId]),
-    consumer: (groupId: string) => groups.describeConsumerGroups([groupId]),
-    streams: (groupId: string) => groups.describeStreamsGroups([groupId])
-  }
   function* members(): Generator<Sample> {
-    for (const [type, describe] of Object.entries(describers)) {
-      for (const { groupId } of ofType(type)) {
-        const [described] = describe(groupId)
-        if (described.errorCode === ErrorCode.NONE)
-          yield { labels: { consumergroup: groupId }, value: described.members.length }
-      }
+    for (const { groupId } of ['classic', 'consumer', 'streams'].flatMap(ofType)) {
+      const value = groups.countMembers(groupId)
+      if (value !== undefined) yield { labels: { consumergroup: groupId }, value }
     }
   }
   yield { name: 'kafka_consumergroup_members', type: 'gauge', samples: members() }
-}
-
-type Reader = (topic: string, partition: number, offset: number) => number | undefined
-
-/** `endOf` is undefined for a partition whose leader has not responded. */
-export function* lagFamilies(
-  groups: GroupCoordinator,
-  endOf: (topic: string, partition: number) => number | undefined
-): Generator<Family> {
-  const readers: Readonly<Record<string, Reader>> = {
-    current_offset: (_, __, offset) => offset,
-    // The committed offset can be beyond the end of a log that has lost records: the lag is then 0.
-    lag: (topic, partition, offset) => {
-      const end = endOf(topic, partition)
-      return end === undefined ? undefined : Math.max(0, end - offset)
-    }
-  }
-  for (const [name, read] of Object.entries(readers)) {
-    yield { name: `kafka_consumergroup_${name}`, type: 'gauge', samples: offsetSamples(groups, read) }
-    yield { name: `kafka_consumergroup_${name}_sum`, type: 'gauge', samples: sumSamples(groups, read) }
-  }
-}
-
-function* offsetSamples(groups: GroupCoordinator, read: Reader): Generator<Sample> {
-  for (const committed of groups.committedOffsets()) {
-    for (const { groupId, topic, partition, offset } of committed) {
-      const value = read(topic, partition, offset)
-      if (value !== undefined) yield { labels: { consumergroup: groupId, topic, partition: String(partition) }, value }
-    }
-  }
-}
-
-/** A sum with an unknown part is left out, because a lower lag would look like progress. */
-function* sumSamples(groups: GroupCoordinator, read: Reader): Generator<Sample> {
-  for (const committed of groups.committedOffsets()) {
-    for (const offsets of Map.groupBy(committed, ({ groupId, topic }) => `${topic} ${groupId}`).values()) {
-      const [{ groupId, topic }] = offsets
-      const value = offsets.reduce(
-        (sum, { partition, offset }) => sum + (read(topic, partition, offset) ?? Number.NaN),
-        0
-      )
-      if (!Number.isNaN(value)) yield { labels: { consumergroup: groupId, topic }, value }
-    }
-  }
 }

@@ -24,8 +24,9 @@ export function serveMetrics(world: World, address: HostPort, { collect, checkRe
       await world.scheduler.turn('metrics')
       if (signal.aborted) return
       for (const chunk of await collect()) {
-        yield chunk
+        if (chunk !== '') yield chunk
         await world.scheduler.turn('metrics')
+        if (signal.aborted) return
       }
     } catch (error) {
       world.logger.log('ERROR', 'kafka.metrics', 'The metrics could not be collected', error)

@@ -22,10 +22,11 @@ import type { Replication } from '../replica/replication.ts'
 import type { Sharing } from '../share/sharing.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import type { Transactions } from '../transactions/transactions.ts'
-import { controllerFamilies, imageLagMs, MetadataMetrics } from './controller-metrics.ts'
+import { controllerFamilies, countPartitions, imageLagMs, MetadataMetrics } from './controller-metrics.ts'
 import { Elections } from './elections.ts'
-import { groupFamilies, lagFamilies } from './group-metrics.ts'
+import { groupFamilies } from './group-metrics.ts'
 import { Histogram } from './histogram.ts'
+import { lagFamilies } from './lag-metrics.ts'
 import { cleanerFamilies, logFamilies } from './log-metrics.ts'
 import { serveMetrics } from './metrics-endpoint.ts'
 import { type MeasuredListeners, networkFamilies } from './network-metrics.ts'
@@ -34,7 +35,7 @@ import { counter, type Family, formatFamilies, gauge, labelled, type Sample } fr
 import { failedJobSamples } from './queue-metrics.ts'
 import { QuorumMetrics } from './quorum-metrics.ts'
 import { quotaFamilies } from './quota-metrics.ts'
-import { remoteEnds } from './remote-ends.ts'
+import { type RemoteEnds, remoteEnds } from './remote-ends.ts'
 import { FetcherMetrics, replicaFamilies, waitFamilies } from './replica-metrics.ts'
 import { requestFamilies } from './request-families.ts'
 import { RequestMetrics } from './request-metrics.ts'
@@ -71,7 +72,9 @@ export interface MetricSources {
 /** The metrics that a scrape must collect asynchronously. */
 interface CollectedMetrics {
   /** The high watermarks of partitions that other brokers lead. */
-  readonly ends: ReadonlyMap<string, number>
+  readonly ends: RemoteEnds
+  /** The value of `odradek.metrics.group.detail`. */
+  readonly detail: string
   readonly shareLags: readonly Sample[]
   readonly failedJobs: readonly Sample[]
   /** The state of each transactional id; undefined while the coordinator loads. */
@@ -110,20 +113,22 @@ export class NodeMetrics {
     const peers = new BrokerPeers(broker, nodeClientId(broker.nodeId, 'metrics'))
     this.#peers = peers
     const text = async (): Promise<Iterable<string>> => {
-      const [ends, shareLags, failedJobs, snapshot] = await Promise.all([
+      const detail = broker.config.get('odradek.metrics.group.detail')
+      const [ends, shareLags, failedJobs, snapshot, counts] = await Promise.all([
         remoteEnds(broker, peers),
-        shareLagSamples(broker),
+        shareLagSamples(broker, detail),
         failedJobSamples(broker),
-        metadata.statSnapshot()
+        metadata.statSnapshot(),
+        config.isController ? countPartitions(broker) : undefined
       ])
-      const asked = { ends, shareLags, failedJobs, transactionStates: await listTransactionStates(broker) }
+      const asked = { ends, detail, shareLags, failedJobs, transactionStates: await listTransactionStates(broker) }
       const ofNode = this.#ofNode(sources)
       const ofBroker = this.#ofBroker(sources, asked)
       // A node has only the metrics of its roles, because dashboards count the brokers by their series.
       function* families(): Generator<Family> {
         yield* ofNode
         yield* metadataMetrics.families(broker, snapshot)
-        if (config.isController) yield* controllerFamilies(broker, elections)
+        if (counts !== undefined) yield* controllerFamilies(broker, elections, counts)
         if (config.isBroker) yield* ofBroker
       }
       return formatFamilies(families())
@@ -155,7 +160,7 @@ export class NodeMetrics {
 
   *#ofBroker(
     { broker, membership }: MetricSources,
-    { ends, shareLags, failedJobs, transactionStates }: CollectedMetrics
+    { ends, detail, shareLags, failedJobs, transactionStates }: CollectedMetrics
   ): Generator<Family> {
     const { replicas, groups, image, telemetry } = broker
     const { replication, assignments, brokerEpoch = -1 } = membership ?? {}
@@ -173,7 +178,11 @@ export class NodeMetrics {
     for (const families of [trafficFamilies, replicaFamilies, waitFamilies, logFamilies, cleanerFamilies])
       yield* families(broker)
     yield* groupFamilies(groups)
-    yield { name: 'kafka_sharegroup_lag', type: 'gauge', samples: shareLags }
+    yield {
+      name: detail === 'partition' ? 'kafka_sharegroup_lag' : 'kafka_sharegroup_lag_sum',
+      type: 'gauge',
+      samples: shareLags
+    }
     yield { name: 'odradek_queue_failed_jobs', type: 'gauge', samples: failedJobs }
     yield* shareFamilies(broker.sharing)
     yield* transactionFamilies(broker, transactionStates)
@@ -189,7 +198,8 @@ export class NodeMetrics {
     yield* partitionFamilies(replicas, image)
     yield* lagFamilies(
       groups,
-      (topic, partition) => ends.get(`${topic}-${partition}`) ?? replicas.get(topic, partition)?.highWatermark
+      (topic, partition) => ends.get(topic)?.get(partition) ?? replicas.get(topic, partition)?.highWatermark,
+      detail
     )
   }
 }

@@ -9,6 +9,9 @@ export interface Sample {
   readonly value: number
 }
 
+/** Takes the place of a sample to end the chunk, after much work that has produced few lines. */
+export const END_OF_CHUNK: Sample = { value: 0 }
+
 export interface Family {
   readonly name: string
   readonly type: 'gauge' | 'counter'
@@ -36,17 +39,21 @@ export function labelled(
 /** Lines per chunk; the event loop runs between two chunks. */
 const LINES_PER_CHUNK = 2_000
 
-/** The text in chunks, without empty families. */
+/** The text in chunks, which may be empty, and without empty families. */
 export function* formatFamilies(families: Iterable<Family>): Generator<string> {
   let chunk = ''
   let lines = 0
   for (const { name, type, samples } of families) {
     let isFirst = true
-    for (const { labels, value } of samples) {
-      if (isFirst) chunk += `# TYPE ${name} ${type}\n`
-      isFirst = false
-      chunk += `${name}${labels === undefined ? '' : labelText(labels)} ${numberText(value)}\n`
-      if (++lines % LINES_PER_CHUNK > 0) continue
+    for (const sample of samples) {
+      if (sample !== END_OF_CHUNK) {
+        const { labels, value } = sample
+        if (isFirst) chunk += `# TYPE ${name} ${type}\n`
+        isFirst = false
+        chunk += `${name}${labels === undefined ? '' : labelText(labels)} ${numberText(value)}\n`
+        if (++lines < LINES_PER_CHUNK) continue
+      }
+      lines = 0
       yield chunk
       chunk = ''
     }
@@ -54,11 +61,16 @@ export function* formatFamilies(families: Iterable<Family>): Generator<string> {
   if (chunk !== '') yield chunk
 }
 
+const SPECIAL = /[\\"\n]/
+const ALL_SPECIAL = new RegExp(SPECIAL, 'g')
+
 function labelText(labels: Labels): string {
-  const pairs = Object.entries(labels).map(
-    ([name, value]) => `${name}="${shorten(value).replace(/[\\"\n]/g, escaped)}"`
-  )
-  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`
+  let pairs = ''
+  for (const name in labels) {
+    const value = shorten(labels[name])
+    pairs += `${pairs === '' ? '{' : ','}${name}="${SPECIAL.test(value) ? value.replace(ALL_SPECIAL, escaped) : value}"`
+  }
+  return pairs === '' ? '' : `${pairs}}`
 }
 
 function escaped(character: string): string {

@@ -8,6 +8,7 @@ import type { SharePartition } from '../share/share-partition.ts'
 import type { Sharing } from '../share/sharing.ts'
 import { coordinatorFamilies } from './coordinator-metrics.ts'
 import { OWN_REQUEST } from './group-metrics.ts'
+import { LagSums } from './lag-metrics.ts'
 import { counter, type Family, gauge, labelled, type Sample } from './prometheus-text.ts'
 
 interface Sources {
@@ -59,7 +60,7 @@ export function* shareFamilies({ partitions, coordinator, deadLetters }: Sharing
   yield counter('kafka_server_share_coordinator_metrics_write_total', coordinator.writeCount)
 }
 
-export async function shareLagSamples({ groups, world }: Sources): Promise<readonly Sample[]> {
+export async function shareLagSamples({ groups, world }: Sources, detail = 'partition'): Promise<readonly Sample[]> {
   const waiting = groups
     .listGroups(OWN_REQUEST, ListGroupsRequest.create({ typesFilter: ['share'] }))
     .groups.map(({ groupId }) => groupId)
@@ -68,13 +69,17 @@ export async function shareLagSamples({ groups, world }: Sources): Promise<reado
   const ask = async (): Promise<void> => {
     for (let groupId = waiting.pop(); groupId !== undefined; groupId = waiting.pop()) {
       const { topics } = await groups.share.describeOffsets({ groupId, topics: null })
+      const sums = new LagSums({ sharegroup: groupId }, detail)
       for (const { topicName: topic, partitions } of topics) {
         for (const { partitionIndex, errorCode, lag } of partitions) {
-          if (errorCode === ErrorCode.NONE && lag >= 0) {
+          // A partition that the group has not started to read has no lag.
+          if (errorCode === ErrorCode.NONE && lag < 0) continue
+          if (detail !== 'partition') sums.add(topic, errorCode === ErrorCode.NONE ? lag : Number.NaN)
+          else if (errorCode === ErrorCode.NONE)
             found.push({ labels: { sharegroup: groupId, topic, partition: String(partitionIndex) }, value: lag })
-          }
         }
       }
+      for (const sample of sums.samples()) found.push(sample)
     }
   }
   const late = Promise.withResolvers<void>()
