@@ -19,8 +19,10 @@ export function inHashOrder<T>(
   hashOf: (item: T) => number,
   size = hashTableSize(items.length)
 ): T[] {
-  const bucket = (item: T): number => spread(hashOf(item)) & (size - 1)
-  return items.toSorted((a, b) => bucket(a) - bucket(b))
+  return items
+    .map((item) => ({ item, bucket: spread(hashOf(item)) & (size - 1) }))
+    .sort((a, b) => a.bucket - b.bucket)
+    .map(({ item }) => item)
 }
 
 export function stringsInHashOrder(strings: Iterable<string>): string[] {

@@ -132,6 +132,6 @@ export function estimateBytes(value: unknown): number {
   if (typeof value !== 'object' || value === null || value instanceof Map) return 0
   if (value instanceof Uint8Array) return value.length
   let sum = 0
-  for (const each of Object.values(value)) sum += estimateBytes(each)
+  for (const each of Array.isArray(value) ? value : Object.values(value)) sum += estimateBytes(each)
   return sum
 }

@@ -30,6 +30,7 @@ export class GroupMetadataCache {
   readonly #matches = new WeakMap<ConsumerGroup, Map<string, Match>>()
   readonly #unions = new WeakMap<CachedGroup, TopicUnion>()
   readonly #nameSets = new WeakMap<TopicList, ReadonlySet<string>>()
+  readonly #initialized = new WeakMap<object, bigint>()
   readonly #settled = new WeakMap<object, Topics>()
 
   isCurrent(group: CachedGroup, { topicsById }: MetadataImage): boolean {
@@ -50,6 +51,15 @@ export class GroupMetadataCache {
 
   noteSettled(revision: object, { topicsById }: MetadataImage): void {
     this.#settled.set(revision, topicsById)
+  }
+
+  /** True if these partitions of a share group include all partitions of the topics with this hash. */
+  isInitialized(shared: object, metadataHash: bigint): boolean {
+    return this.#initialized.get(shared) === metadataHash
+  }
+
+  noteInitialized(shared: object, metadataHash: bigint): void {
+    this.#initialized.set(shared, metadataHash)
   }
 
   union(group: CachedGroup): TopicUnion {

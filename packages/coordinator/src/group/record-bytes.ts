@@ -33,6 +33,6 @@ function valueBytes(value: unknown, numberBytes: number): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return OBJECT_BYTES + value.length
   if (typeof value !== 'object' || value === null) return 0
   let sum = OBJECT_BYTES
-  for (const each of Object.values(value)) sum += valueBytes(each, numberBytes)
+  for (const each of Array.isArray(value) ? value : Object.values(value)) sum += valueBytes(each, numberBytes)
   return sum
 }

@@ -187,7 +187,7 @@ function advanceGroup(
   const hasNewTopics = !isSameList(subscribed.topics, before.topics)
   const epoch = beginEpoch(state, group, topics, { members, hasNewTopics, records })
   const { targetEpoch, target } = assign(state, group, topics, { members, member: subscribed, epoch, records })
-  const missing = missingPartitions(group, topics, members)
+  const missing = missingPartitions(state, group, topics, members)
   if (records.length === 0 && epoch === targetEpoch && missing.size === 0)
     state.metadataCache.noteSettled(group.revision, topics.image)
   return { epoch, targetEpoch, target, missing }

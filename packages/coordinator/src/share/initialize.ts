@@ -17,11 +17,15 @@ const UNSET_START_OFFSET = -1
 
 /** The subscribed partitions that have no state yet. */
 export function missingPartitions(
+  { metadataCache }: GroupState,
   { shared }: ShareGroup,
   topics: SubscribedTopics,
   members: readonly ShareMember[]
 ): Partitions {
   const missing = new Map<Uuid, Set<number>>()
+  const metadataHash = topics.hash(members)
+  if (metadataCache.isInitialized(shared, metadataHash)) return missing
+
   for (const topicIds of new Set(topics.subscribedIds(members))) {
     for (const topicId of topicIds) {
       if (!missing.has(topicId)) missing.set(topicId, new Set())
@@ -35,6 +39,7 @@ export function missingPartitions(
     }
     if (partitions.size === 0) missing.delete(topicId)
   }
+  if (missing.size === 0) metadataCache.noteInitialized(shared, metadataHash)
   return missing
 }
 

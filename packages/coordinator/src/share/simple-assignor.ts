@@ -12,6 +12,7 @@ import {
 
 interface TopicIdPartition {
   readonly topicId: Uuid
+  readonly topicHash: number
   readonly partition: number
   readonly readers: Set<MemberAssignment>
 }
@@ -32,12 +33,13 @@ export const simpleAssignor: Assignor = {
       topicIds: readonly Uuid[],
       hash: (partition: TopicIdPartition) => number
     ): void => {
-      const all = topicIds.flatMap((topicId) =>
-        Array.from(
+      const all = topicIds.flatMap((topicId) => {
+        const topicHash = uuidHash(topicId)
+        return Array.from(
           { length: partitionCount(topicId) },
-          (_, partition): TopicIdPartition => ({ topicId, partition, readers: new Set() })
+          (_, partition): TopicIdPartition => ({ topicId, topicHash, partition, readers: new Set() })
         )
-      )
+      })
       const partitions = all.filter(({ topicId, partition }) => isAssignable?.(topicId, partition) !== false)
       if (partitions.length > 0) distribute(readers, partitions, { assignment, hash })
     }
@@ -138,8 +140,8 @@ function unassign(assignee: MemberAssignment, partition: TopicIdPartition): void
   partition.readers.delete(assignee)
 }
 
-function hashPartition({ topicId, partition }: TopicIdPartition): number {
-  return (Math.imul(31, uuidHash(topicId)) + partition) | 0
+function hashPartition({ topicHash, partition }: TopicIdPartition): number {
+  return (Math.imul(31, topicHash) + partition) | 0
 }
 
 /** The capacity of a Java hash map that is created for this number of entries. */
