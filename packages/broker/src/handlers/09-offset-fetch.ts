@@ -48,8 +48,12 @@ async function handleOffsetFetch(
   const { requireStable } = request
   if (context.apiVersion >= GROUPS_VERSION) {
     limitRepeats(request.groups.map(({ groupId }) => groupId))
+    // Each group is read in one step. The steps share a lane, because one request can ask for every offset of the node.
+    const { scheduler } = broker.world
+    const fetch = (group: OffsetFetchRequestGroup) => fetchGroup(broker, group, requireStable, context)
+    const isSingle = request.groups.length === 1
     return {
-      groups: await Promise.all(request.groups.map((group) => fetchGroup(broker, group, requireStable, context)))
+      groups: await Promise.all(request.groups.map((group) => isSingle ? fetch(group) : scheduler.run('OffsetFetch', () => fetch(group))))
     }
   }
 

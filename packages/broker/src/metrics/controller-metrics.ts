@@ -40,7 +40,7 @@ export async function countPartitions({ image, world }: Sources): Promise<Partit
   let [partitions, offline, imbalanced] = [0, 0, 0]
   for (const topic of image.topicsById.values()) {
     partitions += topic.partitions.size
-    for (const { leader, replicas } of topic.partitions.values()) {
+    for (const [, { leader, replicas }] of topic.partitions.entries()) {
       if (leader < 0) offline++
       if (leader !== replicas[0]) imbalanced++
     }

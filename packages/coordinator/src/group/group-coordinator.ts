@@ -434,10 +434,9 @@ export class GroupCoordinator {
     const keptIds = new Set(kept.map(({ groupId }) => groupId))
     const rest = groupIds.filter((id) => !keptIds.has(id))
     const byPartition = Map.groupBy(new Set(rest), (groupId) => this.partitionFor(groupId))
-    const results = [...byPartition].flatMap(([partition, ids]) =>
-      ids.map(async (groupId) => ({ groupId, errorCode: await this.#deletions.deleteGroup(partition, groupId) }))
-    )
-    return [...kept, ...(await Promise.all(results))]
+    const ids = [...byPartition.values()].flat()
+    const errorCodes = await Promise.all(ids.map((id) => this.#deletions.deleteGroup(this.partitionFor(id), id)))
+    return [...kept, ...ids.map((groupId, index) => ({ groupId, errorCode: errorCodes[index] }))]
   }
 
   #memberBytes(): number {
@@ -463,6 +462,11 @@ export class GroupCoordinator {
   /** Committed offsets of all groups served here, in parts of limited size (see `listOffsets`). */
   *committedOffsets(): Generator<readonly GroupOffset[]> {
     for (const { state } of this.#runtime.shards()) yield* listOffsets(state)
+  }
+
+  /** The number of committed offsets of a group that is served here. */
+  countOffsets(groupId: string): number {
+    return this.#runtime.read(this.partitionFor(groupId), ({ state }) => state.offsets.ofGroup(groupId)?.size ?? 0, () => 0)
   }
 
   /** The number of members of a group that is served here, without the cost of describing them. */

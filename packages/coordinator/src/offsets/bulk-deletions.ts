@@ -6,7 +6,7 @@ import type { Scheduler } from '@odradek/world'
 import type { GroupShard } from '../group/group-shard.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
-import { clientError, type GroupResult, respondWith } from '../group/result.ts'
+import { clientError, type GroupResult } from '../group/result.ts'
 import type { CoordinatorRuntime } from '../runtime/runtime.ts'
 import { forgetTopics } from '../share/offsets.ts'
 import {
@@ -38,36 +38,26 @@ export class BulkDeletions {
     return this.#deleting.has(groupId)
   }
 
-  /** Resolves to the error code for the client. */
-  async deleteGroup(partition: number, groupId: string): Promise<number> {
-    let keys: readonly string[] | undefined
-    const errorCode = await this.#write('DeleteGroups', partition, (state) => {
-      if (this.isDeleting(groupId)) return respondWith(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-      const offsets = state.offsets.ofGroup(groupId)
-      const isLarge = offsets !== undefined && offsets.size > ATOMIC_OFFSETS_MAX
-      if (!isLarge || state.group(groupId)?.checkDeletion() !== ErrorCode.NONE) return deleteGroup(state, groupId)
-      keys = [...offsets.keys()]
+  /** Returns the error code for the client. */
+  deleteGroup(partition: number, groupId: string): number | Promise<number> {
+    return this.#inLane(() => {
+      if (this.isDeleting(groupId)) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+      const keys = this.#runtime.read(partition, ({ state }) => keysOfLargeGroup(state, groupId), () => undefined)
+      if (keys === undefined) return this.#write(partition, (state) => deleteGroup(state, groupId))
       this.#deleting.add(groupId)
-      return respondWith(ErrorCode.NONE)
+      return this.#deleteInSlices(partition, groupId, keys).finally(() => this.#deleting.delete(groupId))
     })
-    if (keys === undefined) return errorCode
-
-    try {
-      return errorCode === ErrorCode.NONE ? await this.#deleteInSlices(partition, groupId, keys) : errorCode
-    } finally {
-      this.#deleting.delete(groupId)
-    }
   }
 
   async #deleteInSlices(partition: number, groupId: string, keys: readonly string[]): Promise<number> {
     for (let from = 0; from < keys.length; from += SLICE_OFFSETS) {
       const slice = keys.slice(from, from + SLICE_OFFSETS)
-      const errorCode = await this.#write('DeleteGroups', partition, (state) =>
-        deleteOffsetsOfGroup(state, groupId, slice)
+      const errorCode = await this.#scheduler.run(LANE, () =>
+        this.#write(partition, (state) => deleteOffsetsOfGroup(state, groupId, slice))
       )
       if (errorCode !== ErrorCode.NONE) return errorCode
     }
-    const errorCode = await this.#write('DeleteGroups', partition, (state) => deleteGroup(state, groupId))
+    const errorCode = await this.#write(partition, (state) => deleteGroup(state, groupId))
     // The group can expire as soon as its last offset is gone.
     return errorCode === ErrorCode.GROUP_ID_NOT_FOUND ? ErrorCode.NONE : errorCode
   }
@@ -94,9 +84,24 @@ export class BulkDeletions {
     await Promise.all(writes)
   }
 
-  async #write(name: string, partition: number, step: (state: GroupState) => GroupResult<number>): Promise<number> {
-    return this.#scheduler.run(LANE, () =>
-      this.#runtime.write(name, partition, ({ state }) => step(state), clientError)
-    )
+  #write(partition: number, step: (state: GroupState) => GroupResult<number>): number | Promise<number> {
+    return this.#runtime.write('DeleteGroups', partition, ({ state }) => step(state), clientError)
   }
+
+  /** Like `Scheduler.run`, but returns the step's own result if the step has run immediately. */
+  #inLane(step: () => number | Promise<number>): number | Promise<number> {
+    let result: number | Promise<number> | undefined
+    const later = this.#scheduler.run(LANE, () => {
+      result = step()
+      return result
+    })
+    return result ?? later.then((errorCode) => errorCode)
+  }
+}
+
+/** The keys of the group's offsets, if it can be deleted but not in one batch. */
+function keysOfLargeGroup(state: GroupState, groupId: string): string[] | undefined {
+  const offsets = state.offsets.ofGroup(groupId)
+  if (offsets === undefined || offsets.size <= ATOMIC_OFFSETS_MAX) return undefined
+  return state.group(groupId)?.checkDeletion() === ErrorCode.NONE ? [...offsets.keys()] : undefined
 }

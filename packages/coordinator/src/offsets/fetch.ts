@@ -36,6 +36,7 @@ export function fetchOffsets(
   }
 
   if (topics === null) return { groupId, topics: fetchAll(state, groupId, committedOffset), errorCode: ErrorCode.NONE }
+  const isOfPresentTopic = presentTopicFilter(state)
   const offsets = stored === undefined ? undefined : state.offsets.ofGroup(groupId, committedOffset)
   return {
     groupId,
@@ -48,7 +49,7 @@ export function fetchOffsets(
           return unstable(partition)
 
         const committed = offsets?.get(offsetKey(name, partition), committedOffset)
-        return committed !== undefined && isOfTopic(committed, topicId) && isOfPresentTopic(state, committed)
+        return committed !== undefined && isOfTopic(committed, topicId) && isOfPresentTopic(committed)
           ? found(committed)
           : missing(partition, ErrorCode.NONE)
       })
@@ -71,11 +72,12 @@ export function fetchError(
 }
 
 function fetchAll(state: GroupState, groupId: string, committedOffset: number | undefined): OffsetFetchResponseTopic[] {
+  const isOfPresentTopic = presentTopicFilter(state)
   const byTopic = new Map<string, OffsetFetchResponsePartition[]>()
   for (const committed of state.offsets.ofGroup(groupId, committedOffset)?.values(committedOffset) ?? []) {
     const { topic, partition } = committed
     const isUnstable = committedOffset === undefined && state.offsets.isUnstable(groupId, topic, partition)
-    if (!isUnstable && !isOfPresentTopic(state, committed)) continue
+    if (!isUnstable && !isOfPresentTopic(committed)) continue
 
     const partitions = byTopic.get(topic)
     const entry = isUnstable ? unstable(partition) : found(committed)
@@ -94,8 +96,16 @@ function isOfTopic(committed: CommittedOffset, topicId: Uuid): boolean {
  * A deleted topic keeps its offsets if their coordinator was loading at the time. Those offsets do not apply to a new
  * topic with the same name.
  */
-export function isOfPresentTopic(state: GroupState, committed: CommittedOffset): boolean {
-  return isOfTopic(committed, state.image().topicIds.get(committed.topic) ?? ZERO_UUID)
+export function presentTopicFilter(state: GroupState): (committed: CommittedOffset) => boolean {
+  const { topicIds } = state.image()
+  // The offsets of a topic are usually adjacent.
+  let topic: string | undefined
+  let topicId = ZERO_UUID
+  return (committed) => {
+    if (committed.topic !== topic) topicId = topicIds.get(committed.topic) ?? ZERO_UUID
+    topic = committed.topic
+    return isOfTopic(committed, topicId)
+  }
 }
 
 function found({ partition, offset, leaderEpoch, metadata }: CommittedOffset): OffsetFetchResponsePartition {

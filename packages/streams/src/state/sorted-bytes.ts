@@ -32,7 +32,7 @@ export interface SortedBytes {
 }
 
 /** A page is split at this size, which bounds the time of rehashing, sorting or splitting it. */
-const PAGE_KEYS = 32_768
+const PAGE_KEYS = 16_384
 /** The number of keys whose median divides a page. */
 const SAMPLE_KEYS = 64
 /** The size of the slabs from which small buffers are taken. */
