@@ -25,9 +25,19 @@ export const offsetFetchHandler = defineHandler<BrokerContext, OffsetFetchReques
   handleOffsetFetch,
   {
     access: byHandler,
-    failure: failAll
+    failure: failAll,
+    responseElements: countUnnamedOffsets
   }
 )
+
+/** The offsets of the groups for which the request names no topics. */
+function countUnnamedOffsets(broker: BrokerContext, request: OffsetFetchRequest, apiVersion: number): number {
+  const groups = apiVersion >= GROUPS_VERSION ? request.groups : [request]
+  return groups.reduce(
+    (sum, { groupId, topics }) => sum + (topics === null ? broker.groups.countOffsets(groupId) : 0),
+    0
+  )
+}
 
 function failAll({ groups, topics }: OffsetFetchRequest, errorCode: number, { apiVersion }: RequestContext): Response {
   if (apiVersion >= GROUPS_VERSION) return { groups: groups.map(({ groupId }) => ({ groupId, errorCode })) }
@@ -53,7 +63,9 @@ async function handleOffsetFetch(
     const fetch = (group: OffsetFetchRequestGroup) => fetchGroup(broker, group, requireStable, context)
     const isSingle = request.groups.length === 1
     return {
-      groups: await Promise.all(request.groups.map((group) => isSingle ? fetch(group) : scheduler.run('OffsetFetch', () => fetch(group))))
+      groups: await Promise.all(
+        request.groups.map((group) => (isSingle ? fetch(group) : scheduler.run('OffsetFetch', () => fetch(group))))
+      )
     }
   }
 

@@ -18,6 +18,7 @@ export const describeGroupsHandler = defineHandler<BrokerContext, DescribeGroups
     ),
   {
     access: forEachItem('groups', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
-    failure: (request, errorCode) => ({ groups: request.groups.map((groupId) => ({ groupId, errorCode })) })
+    failure: (request, errorCode) => ({ groups: request.groups.map((groupId) => ({ groupId, errorCode })) }),
+    responseElements: (broker, { groups }) => broker.groups.estimateDescriptions(groups)
   }
 )

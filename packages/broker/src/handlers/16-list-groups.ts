@@ -12,6 +12,7 @@ export const listGroupsHandler = defineHandler<BrokerContext, ListGroupsRequest,
     access: unlessCluster(
       DESCRIBE,
       filterAuthorized('groups', ({ groupId }, gate) => gate.shows(DESCRIBE, GROUP, groupId))
-    )
+    ),
+    responseElements: ({ groups }) => groups.groupCount
   }
 )

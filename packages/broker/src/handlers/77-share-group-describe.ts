@@ -22,6 +22,7 @@ export const shareGroupDescribeHandler = defineHandler<
       forEachItem('groupIds', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
       filterGroupsByAssignedTopics()
     ),
-    failure: refusedGroups
+    failure: refusedGroups,
+    responseElements: ({ groups }, { groupIds }) => groups.estimateDescriptions(groupIds)
   }
 )

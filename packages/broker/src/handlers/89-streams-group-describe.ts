@@ -22,7 +22,8 @@ export const streamsGroupDescribeHandler = defineHandler<
       forEachItem('groupIds', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
       filterAuthorizedGroups(topologyTopics)
     ),
-    failure: refusedGroups
+    failure: refusedGroups,
+    responseElements: ({ groups }, { groupIds }) => groups.estimateDescriptions(groupIds)
   }
 )
 

@@ -7,7 +7,7 @@ import { ClusterMetric } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
 import type { Traffic } from '../metrics/traffic.ts'
 import type { LagSources } from './lags.ts'
-import { measureLags } from './lags.ts'
+import { lagSteps, measureLags } from './lags.ts'
 
 export const HISTORY_KINDS = [
   ClusterMetric.RECORDS,
@@ -84,7 +84,12 @@ export class History {
     const { replicas } = this.#sources
     const { world } = this.#sources.cluster
     const minute = minuteAt(world.clock.now()) - 1
-    for (const kind of HISTORY_KINDS) this.#series[kind].add(minute, this.#measure(kind))
+    for (const kind of HISTORY_KINDS) {
+      if (kind !== 'lag') this.#series[kind].add(minute, this.#measure(kind))
+    }
+    this.#recordLags(minute).catch((error) =>
+      world.logger.log('ERROR', 'kafka.metrics', 'The lags could not be measured', error)
+    )
     this.#countedBytes.bytesIn = replicas.traffic.bytesIn
     this.#countedBytes.bytesOut = replicas.traffic.bytesOut
     this.#counted.set(replicas.traffic, replicas.traffic.messagesIn)
@@ -92,6 +97,16 @@ export class History {
       if (traffic.messagesIn > 0) this.#counted.set(traffic, traffic.messagesIn)
     }
     this.start()
+  }
+
+  async #recordLags(minute: number): Promise<void> {
+    const pause = this.#sources.cluster.world.scheduler.slices('metrics')
+    const steps = lagSteps(this.#sources)
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done) return this.#series.lag.add(minute, step.value)
+      const paused = pause()
+      if (paused !== undefined) await paused
+    }
   }
 
   #measure(kind: HistoryKind): MinuteMetrics {

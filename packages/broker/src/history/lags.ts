@@ -3,6 +3,7 @@
 
 import type { MinuteMetrics } from '@odradek/base'
 import type { GroupCoordinator } from '@odradek/coordinator'
+import type { TopicImage } from '@odradek/metadata'
 import { mayHaveDelayedRecords } from '@odradek/storage'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
@@ -15,10 +16,19 @@ export interface LagSources {
   readonly sharing: Sharing
 }
 
-/** Limits how long a measurement blocks the event loop. Groups beyond this many offsets report no lag. */
+/** Limits the cost of a measurement. Groups beyond this many offsets report no lag. */
 const OFFSETS_MAX = 200_000
 
 export function measureLags(sources: LagSources): MinuteMetrics {
+  const steps = lagSteps(sources)
+  for (;;) {
+    const step = steps.next()
+    if (step.done) return step.value
+  }
+}
+
+/** Yields where other work may run. */
+export function* lagSteps(sources: LagSources): Generator<void, MinuteMetrics> {
   const { groups, sharing } = sources
   const { image } = sources.cluster
   const parts = new Map<string, number>()
@@ -27,12 +37,17 @@ export function measureLags(sources: LagSources): MinuteMetrics {
     parts.set(groupId, (parts.get(groupId) ?? 0) + lag)
     total += lag
   }
+  const lagAt = createLagReader(sources)
   const partial = { total: Number.NaN, parts, isPartial: true }
   for (const committed of groups.committedOffsets()) {
     offsets += committed.length
-    if (offsets > OFFSETS_MAX) return partial
-    for (const { groupId, topic, partition, offset } of committed)
-      add(groupId, lagAt(sources, topic, { partition, offset }))
+    if (offsets > OFFSETS_MAX) {
+      // The first group may have begun in the previous list.
+      parts.delete(committed[0].groupId)
+      return partial
+    }
+    for (const { groupId, topic, partition, offset } of committed) add(groupId, lagAt(topic, partition, offset))
+    yield
   }
   // A share group's state is spread over all coordinator partitions, so it is counted completely or not at all.
   const shared = sharing.coordinator.states(OFFSETS_MAX - offsets)
@@ -40,7 +55,7 @@ export function measureLags(sources: LagSources): MinuteMetrics {
   for (const { key, startOffset, deliveryCompleteCount } of shared) {
     const topic = image.topicById(key.topicId)?.name
     if (topic === undefined || deliveryCompleteCount < 0) continue
-    const offsetCount = lagAt(sources, topic, { partition: key.partition, offset: startOffset + deliveryCompleteCount })
+    const offsetCount = lagAt(topic, key.partition, startOffset + deliveryCompleteCount)
     const replica = sources.replicas.get(topic, key.partition)
     const needsCount = offsetCount > 0 && replica !== undefined && mayHaveDelayedRecords(replica.log.config)
     add(key.groupId, needsCount ? Math.min(offsetCount, sharing.lags.sample(key.groupId, replica)) : offsetCount)
@@ -48,13 +63,17 @@ export function measureLags(sources: LagSources): MinuteMetrics {
   return groups.isLoading ? partial : { total, parts }
 }
 
-function lagAt(
-  { cluster, replicas }: LagSources,
-  topic: string,
-  { partition, offset }: { partition: number; offset: number }
-): number {
-  const registration = cluster.image.partition(topic, partition)
-  if (registration === undefined || offset < 0) return 0
-  const replica = registration.isr.includes(cluster.nodeId) ? replicas.get(topic, partition) : undefined
-  return replica === undefined ? Number.NaN : Math.max(0, replica.highWatermark - offset)
+function createLagReader({
+  cluster,
+  replicas
+}: LagSources): (topic: string, partition: number, offset: number) => number {
+  // The offsets of a topic are usually adjacent.
+  let last: TopicImage | undefined
+  return (topic, partition, offset) => {
+    if (last?.name !== topic) last = cluster.image.topic(topic)
+    const registration = last?.partitions.get(partition)
+    if (registration === undefined || offset < 0) return 0
+    const replica = registration.isr.includes(cluster.nodeId) ? replicas.get(topic, partition) : undefined
+    return replica === undefined ? Number.NaN : Math.max(0, replica.highWatermark - offset)
+  }
 }

@@ -23,10 +23,12 @@ export function serveMetrics(world: World, address: HostPort, { collect, checkRe
     try {
       await world.scheduler.turn('metrics')
       if (signal.aborted) return
+      world.stalls?.begin('/metrics')
       for (const chunk of await collect()) {
         if (chunk !== '') yield chunk
         await world.scheduler.turn('metrics')
         if (signal.aborted) return
+        world.stalls?.begin('/metrics')
       }
     } catch (error) {
       world.logger.log('ERROR', 'kafka.metrics', 'The metrics could not be collected', error)

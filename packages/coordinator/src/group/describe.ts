@@ -27,6 +27,16 @@ export function countMembers(state: GroupState, groupId: string, committedOffset
   return state.activeGroup(groupId)?.members.size ?? stored.value.members.length
 }
 
+/** An estimate of the list elements in the description of a group of any type. */
+export function estimateDescription(state: GroupState, groupId: string): number {
+  const stored = state.groups.get(groupId)
+  if (stored?.type === 'classic') return stored.value.members.length
+  let count = 0
+  for (const member of stored?.members.values() ?? [])
+    count += 1 + ('topics' in member ? member.topics.length : 0) + 2 * member.assigned.size
+  return count
+}
+
 export function describeGroup(
   state: GroupState,
   groupId: string,

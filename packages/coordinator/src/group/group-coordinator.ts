@@ -68,7 +68,7 @@ import type {
 } from '../types.ts'
 import type { GroupCoordinatorConfig } from './config.ts'
 import type { GroupRequestContext } from './context.ts'
-import { countMembers, describedError, describeGroup, listGroups } from './describe.ts'
+import { countMembers, describedError, describeGroup, estimateDescription, listGroups } from './describe.ts'
 import { GroupShard } from './group-shard.ts'
 import type { GroupMetrics } from './metrics.ts'
 import { createGroupMetrics } from './metrics.ts'
@@ -464,9 +464,29 @@ export class GroupCoordinator {
     for (const { state } of this.#runtime.shards()) yield* listOffsets(state)
   }
 
+  /** The number of groups that are served here. */
+  get groupCount(): number {
+    return this.#runtime.shards().reduce((sum, { state }) => sum + state.groups.size, 0)
+  }
+
+  /** An estimate of the list elements in the descriptions of these groups. */
+  estimateDescriptions(groupIds: readonly string[]): number {
+    const estimate = (groupId: string): number =>
+      this.#runtime.read(
+        this.partitionFor(groupId),
+        ({ state }) => estimateDescription(state, groupId),
+        () => 0
+      )
+    return [...new Set(groupIds)].reduce((sum, groupId) => sum + estimate(groupId), 0)
+  }
+
   /** The number of committed offsets of a group that is served here. */
   countOffsets(groupId: string): number {
-    return this.#runtime.read(this.partitionFor(groupId), ({ state }) => state.offsets.ofGroup(groupId)?.size ?? 0, () => 0)
+    return this.#runtime.read(
+      this.partitionFor(groupId),
+      ({ state }) => state.offsets.ofGroup(groupId)?.size ?? 0,
+      () => 0
+    )
   }
 
   /** The number of members of a group that is served here, without the cost of describing them. */

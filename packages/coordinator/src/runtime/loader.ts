@@ -86,6 +86,7 @@ export class PartitionLoader<Rec> {
     }
     const replay = (result: CoordinatorReadResult): void => {
       if (this.#isStopped) return
+      world.stalls?.begin(LANE)
       try {
         if (this.#replay(result, offsets.highWatermark)) world.timers.schedule(0, () => this.#step(finish))
         else finish()

@@ -586,6 +586,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
       const beganMs = clock.monotonicMs()
       const operation = this.#timers.takeDue(dueMs)
       if (operation === undefined) break
+      this.#parts.world.stalls?.begin(`timers of ${lane}`)
       // The outcome of a timer goes to its onAppended, so the response is not needed.
       void this.#run('timer', operation, () => undefined)
       scheduler.charge(lane, clock.monotonicMs() - beganMs)

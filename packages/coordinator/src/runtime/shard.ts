@@ -98,4 +98,4 @@ export interface RecordSerde<Rec> {
   decode(key: Buffer, value: Buffer | null): Rec | undefined
 }
 
-export type CoordinatorWorld = Pick<World, 'clock' | 'timers' | 'scheduler' | 'random' | 'logger'>
+export type CoordinatorWorld = Pick<World, 'clock' | 'timers' | 'scheduler' | 'random' | 'logger' | 'stalls'>
