@@ -20,6 +20,7 @@ test('a record of one busy partition costs the same beside 3 and 59 idle partiti
           )
         }
       }
+      await cluster.sleep(5_000)
       await passRecords(0, 3)
       steps.push(await countSteps(() => passRecords(0, 20)))
       await passRecords(count - 1, 1)

@@ -23,7 +23,7 @@ async function longestTurn({ world }: GroupBench, work: () => unknown): Promise<
   const [{ monotonicMs }, { defer }] = [world.clock, world.timers]
   let [longest, began] = [0, 0]
   const total = await countSteps(async (steps) => {
-    world.clock.monotonicMs = () => monotonicMs() + steps() / 1_000
+    world.clock.monotonicMs = () => monotonicMs() + Math.floor(steps() / 1_000)
     world.timers.defer = (callback) =>
       defer(() => {
         longest = Math.max(longest, steps() - began)
