@@ -17,7 +17,7 @@ import {
   variablesInForce
 } from '@odradek/config'
 import { JOINED_FILE } from '@odradek/storage'
-import type { Disk, Logger, LogLevel, World } from '@odradek/world'
+import { type Disk, type Logger, type LogLevel, StallWatch, type World } from '@odradek/world'
 import {
   atNextSignal,
   createNodeLogger,
@@ -27,7 +27,7 @@ import {
   makeFolder,
   nextSignal,
   nodeDisk,
-  StallWatch
+  threadCpuMs
 } from '@odradek/world/node'
 import { type ConsoleAddress, type ConsolePlan, type NodeConsole, planConsole } from './console/node-console.ts'
 import type { CoreNode } from './cores/core-node.ts'
@@ -109,7 +109,10 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     copy: options.writeLog
   })
   const watchesDisk = config.get('odradek.disk.stall.ms') > 0
-  const stalls = new StallWatch(createServerWorld({ logger, disk: options.disk, usesMachineFiles: true, watchesDisk }))
+  const stalls = new StallWatch(
+    createServerWorld({ logger, disk: options.disk, usesMachineFiles: true, watchesDisk }),
+    threadCpuMs
+  )
   const { world } = stalls
 
   // On a node with several cores, the supervisor logs these once for all of its brokers.

@@ -354,3 +354,32 @@ test('a snapshot restores the position of its image, and the voters at that posi
   )
   assertFields(memberships.latest, { offset: 4, membership: { kraftVersion: 1, voters: [{ id: 5 }] } })
 })
+
+test('writing and loading a snapshot offer a pause after a bounded number of records', async () => {
+  for (const topics of [1100, 3300]) {
+    const { world, store, snapshots } = await prepareSnapshots()
+    let pauses = 0
+    const pause = () => void pauses++
+    world.scheduler.slices = () => pause
+    await snapshots.write(
+      image(
+        5,
+        Array.from({ length: topics }, (_, n) =>
+          metadataRecord('TopicRecord', 0, { name: `t${n}`, topicId: `${String(n).padStart(21, '0')}A` })
+        )
+      )
+    )
+    assert.ok(pauses >= topics / 1024, `${pauses} pauses while writing`)
+
+    pauses = 0
+    const log = partial<RaftLog>({
+      logStartOffset: 5,
+      logEndOffset: 5,
+      lastEpoch: 1,
+      endOffsetForEpoch: () => undefined
+    })
+    const { chain } = await loadMetadata(store, log, STATIC, world.logger, pause)
+    assert.equal(chain.newest.topicsById.size, topics)
+    assert.ok(pauses >= topics / 256, `${pauses} pauses while loading`)
+  }
+})

@@ -13,6 +13,12 @@ export const nodeClock: Clock = {
   monotonicMs: () => performance.now()
 }
 
+/** Zero on releases of Node that cannot measure a thread. */
+export function threadCpuMs(): number {
+  const { user = 0, system = 0 } = process.threadCpuUsage?.() ?? {}
+  return (user + system) / 1000
+}
+
 /** The fake clock of Jest or Vitest, if it advances automatically. */
 function advancingFake(): object | undefined {
   const clock: { attachedInterval?: unknown; tickMode?: { mode: string } } | undefined = Reflect.get(

@@ -15,6 +15,7 @@ import type { LoopWatch } from './loop-watch.ts'
 import { createNodeNetwork } from './network.ts'
 
 export type { MemoryDisk, MemoryDiskOptions } from '../memory/memory-disk.ts'
+export { threadCpuMs } from './clock.ts'
 export { makeFolder } from './disk.ts'
 export { type ConnectionTaker, listenLazily } from './lazy-listener.ts'
 export { createNodeLogger, type LoggerLevels, type NodeLoggerOptions } from './logger.ts'
@@ -23,7 +24,6 @@ export { createNodeProviderSources } from './provider-sources.ts'
 export { realNextTick } from './real-time.ts'
 export { createRuntimeMetrics } from './runtime-metrics.ts'
 export { atNextSignal, nextSignal, signalStop } from './signals.ts'
-export { StallWatch } from './stall-watch.ts'
 export { TestClock } from './test-clock.ts'
 
 /** The file systems of the machine, for tests and commands that need no whole world. */

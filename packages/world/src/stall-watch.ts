@@ -3,8 +3,8 @@
 // A timer reads the CPU time of the main thread. A process that is paused, or that waits for a core, uses none, so it
 // stays quiet. Work is attributed by `begin`, which costs one reading of the clock: the time until the next call belongs
 // to the named work, including its promise callbacks and any garbage collection.
-import type { Stalls, TimerHandle, World } from '../ports.ts'
-import { namedPause } from '../scheduler.ts'
+import type { Stalls, TimerHandle, World } from './ports.ts'
+import { namedPause } from './scheduler.ts'
 
 const LOGGER = 'kafka.server.KafkaServer'
 const CHECK_MS = 200
@@ -13,12 +13,6 @@ const WARNING_INTERVAL_MS = 60_000
 /** Shorter steps are not recorded, which keeps the request path cheap. */
 const STEP_MIN_MS = 1
 const UNNAMED = ''
-
-/** Zero on releases of Node that cannot measure a thread. */
-function mainThreadMs(): number {
-  const { user = 0, system = 0 } = process.threadCpuUsage?.() ?? {}
-  return (user + system) / 1000
-}
 
 export class StallWatch implements Stalls {
   /** The given world, in which timers and sliced tasks also name their work. */
@@ -33,7 +27,8 @@ export class StallWatch implements Stalls {
   #warnedMs = -Infinity
   #unreported = 0
 
-  constructor(world: World, cpuMs: () => number = mainThreadMs) {
+  /** `cpuMs` returns the CPU time that the main thread has used. */
+  constructor(world: World, cpuMs: () => number) {
     const { timers, scheduler } = world
     this.#base = world
     this.#cpuMs = cpuMs

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createNodeLogger, createNodeWorld, StallWatch } from '../../src/node/index.ts'
-import type { World } from '../../src/ports.ts'
+import { createNodeLogger, createNodeWorld } from '../src/node/index.ts'
+import type { World } from '../src/ports.ts'
+import { StallWatch } from '../src/stall-watch.ts'
 
 /** A node whose elapsed time and CPU time the test sets. */
 function createNode() {
