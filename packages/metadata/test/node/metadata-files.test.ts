@@ -376,7 +376,7 @@ test('writing and loading a snapshot offer a pause after a bounded number of rec
       logStartOffset: 5,
       logEndOffset: 5,
       lastEpoch: 1,
-      endOffsetForEpoch: () => undefined
+      firstEpoch: { epoch: -1 }
     })
     const { chain } = await loadMetadata(store, log, STATIC, world.logger, pause)
     assert.equal(chain.newest.topicsById.size, topics)
