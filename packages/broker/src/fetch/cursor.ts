@@ -1,5 +1,6 @@
 // A fetch session's position in one partition. A cursor is awake, so that the next fetch reads its partition, or it
 // rests at the end of the readable records until the replica or the client changes something.
+import { assert } from '@odradek/base'
 import type { FetchSource, ReadableEnd } from './delayed-fetch.ts'
 
 /** One partition of a fetch: the client's request and the last response. */
@@ -101,6 +102,7 @@ export class Cursor implements FetchPartition {
     const source = this.restsAt
     if (source === undefined) return
     const list = this.#list as Cursor[]
+    assert(list[this.#index] === this, 'a resting cursor is not at its index')
     const last = list.pop() as Cursor
     if (last !== this) {
       list[this.#index] = last

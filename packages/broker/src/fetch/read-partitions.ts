@@ -594,9 +594,13 @@ function missingCode(broker: ReadSources, entry: FetchPartition, usesTopicIds: b
 }
 
 /**
- * True when the topic does not exist in the cluster. It may be created later, so a fetch with other partitions waits as
- * usual.
+ * True when the topic does not exist, or the reader may not read it. That can last while the client keeps asking, so a
+ * fetch with other partitions waits as usual.
  */
-export function isUnknownPartition({ errorCode }: PartitionRead): boolean {
-  return errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || errorCode === ErrorCode.UNKNOWN_TOPIC_ID
+export function isUnavailableTopic({ errorCode }: PartitionRead): boolean {
+  return (
+    errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ||
+    errorCode === ErrorCode.UNKNOWN_TOPIC_ID ||
+    errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  )
 }

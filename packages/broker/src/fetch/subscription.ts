@@ -55,6 +55,10 @@ export class Subscription {
     return awake.slice()
   }
 
+  get hasNewOffsets(): boolean {
+    return this.#withNewOffsets.length > 0
+  }
+
   /** Returns the cursors that were passed to `onNewOffsets` since the last call. */
   takeNewOffsets(): Cursor[] {
     const taken = this.#withNewOffsets

@@ -19,7 +19,7 @@ import { type FetchScope, INVALID_SESSION_ID, recordOutcome } from '../fetch/fet
 import {
   availableBytes,
   type Follower,
-  isUnknownPartition,
+  isUnavailableTopic,
   offsetsOnly,
   type PartitionRead,
   type ReadLimits,
@@ -189,7 +189,8 @@ class Fetch {
    * because producers wait for it.
    */
   start(): Outcome | Promise<Outcome> {
-    if (this.#deadlineMs > 0 && this.#minBytes > 0 && this.#restAll()) return this.#park([], this.#minBytes)
+    const isIdle = this.#deadlineMs > 0 && this.#minBytes > 0 && this.#restAll()
+    if (isIdle && !this.#owesHighWatermark([])) return this.#park([], this.#minBytes)
     if (!this.#broker.responseMemory.isInDemand || this.#limits.follower !== undefined) return this.#readAndDecide()
     const responseMemory = this.#broker.responseMemory.seenBy(this.#context.identity.owner)
     if (!responseMemory.isNearlyFull) return this.#readAndDecide()
@@ -214,6 +215,14 @@ class Fetch {
     return restAtEnd(this.#broker, subscription.awake(), this.#limits) && subscription.wakes === wakes
   }
 
+  /** A follower that serves consumers needs a new high watermark at once, even if its own fetch has advanced it. */
+  #owesHighWatermark(reads: readonly PartitionRead[]): boolean {
+    const { session } = this.#scope
+    if (session === undefined || this.#limits.replicaId === undefined || !isRackAware(this.#broker.config)) return false
+    const isNew = ({ entry, highWatermark }: PartitionRead): boolean => highWatermark !== entry.sentHighWatermark
+    return session.partitions.hasNewOffsets || reads.some(isNew)
+  }
+
   #readAndDecide(): Outcome | Promise<Outcome> {
     const wakes = this.#scope.session?.partitions.wakes
     const reads = this.#read()
@@ -230,11 +239,11 @@ class Fetch {
     if (reads.some(isLoadingRemote)) this.#allowRemoteWait()
 
     const hasUnreadPartitions = (sessionPartitions?.size ?? 0) > reads.length
-    const hasNothingToWaitFor = !hasUnreadPartitions && reads.every(isUnknownPartition)
+    const hasNothingToWaitFor = !hasUnreadPartitions && reads.every(isUnavailableTopic)
     if (this.#deadlineMs === 0 || hasNothingToWaitFor || reads.some(cannotWait)) return this.#respond(reads)
 
     const bytes = availableBytes(reads)
-    if (bytes >= this.#minBytes) return this.#respond(reads)
+    if (bytes >= this.#minBytes || this.#owesHighWatermark(reads)) return this.#respond(reads)
     if (this.#deadlineMs <= this.#broker.world.clock.monotonicMs()) return this.#respond(reads)
 
     // Records that arrived during the read would not wake a parked fetch, so it reads again.
@@ -454,7 +463,7 @@ function followerBacklogs({ replicas }: BrokerContext, replicaId: number): Backl
 
 /** True when the reader must act on this result: an error, a diverged log, or a closer replica. */
 function cannotWait(read: PartitionRead): boolean {
-  if (isUnknownPartition(read)) return false
+  if (isUnavailableTopic(read)) return false
   return read.errorCode !== ErrorCode.NONE || read.divergingEpoch !== undefined || read.preferredReadReplica >= 0
 }
 

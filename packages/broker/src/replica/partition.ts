@@ -119,6 +119,8 @@ export class Partition implements RestingSource {
   /** The error of a partition that serves no requests; NONE while it serves them. */
   #errorCode: number = ErrorCode.NONE
   readonly #appended = new AppendedBytes()
+  /** The bytes that the high watermark has passed since the last stable offset last equalled it. */
+  #unstableBytes = 0
   readonly #missedRemovals: MissedRemovals
   readonly #commitWaiters = new OffsetWaiters()
   readonly #writeWaiters = new OffsetWaiters()
@@ -391,6 +393,14 @@ export class Partition implements RestingSource {
 
     this.#advanceHighWatermark()
     this.#completeDeletions()
+  }
+
+  /** Removes followers from the ISR, unless another change is pending. */
+  shrinkIsr(dropped: readonly number[], cause: string): void {
+    const leader = this.#leader
+    if (leader === undefined || leader.isChangingIsr || this.#errorCode !== ErrorCode.NONE) return
+    const isr = this.#state.isr.filter((id) => !dropped.includes(id))
+    this.#requestIsr(leader, isr, cause)
   }
 
   #requestIsr(leader: LeaderState, isr: readonly number[], cause: string): void {
@@ -768,6 +778,8 @@ export class Partition implements RestingSource {
     this.restingReaders.onHighWatermark()
 
     const readableBytes = this.#appended.take(offset)
+    const stableBytes = this.#unstableBytes + readableBytes
+    this.#unstableBytes = this.log.lastStableOffset < offset ? stableBytes : 0
     this.#commitWaiters.reach(offset)
     if (this.#listeners.size > 0) {
       for (const listener of [...this.#listeners]) listener.onHighWatermark(offset)
@@ -777,16 +789,18 @@ export class Partition implements RestingSource {
     // As in Apache Kafka, the reader of an earlier segment does not wait for its minimum.
     const { baseOffset } = state.activeSegment
     const hasRolled = state.segments.length > 1 && before <= baseOffset && baseOffset < offset
-    this.#wakeReaders(hasRolled ? Number.POSITIVE_INFINITY : readableBytes, stableBefore)
+    if (hasRolled) this.#wakeReaders(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY, stableBefore)
+    else this.#wakeReaders(readableBytes, stableBytes, stableBefore)
     if (this.#host.isReadAtFollowers) this.#wakeFollowers()
   }
 
   /** Wakes waiting consumers. While a transaction is open, a read_committed one waits for the last stable offset. */
-  #wakeReaders(readableBytes: number, stableBefore: number): void {
+  #wakeReaders(readableBytes: number, stableBytes: number, stableBefore: number): void {
     const { highWatermark, lastStableOffset } = this.log
     for (const fetch of [...this.fetchWaiters]) {
       if (fetch.end === 'logEnd') continue
-      if (fetch.end === 'highWatermark' || lastStableOffset === highWatermark) fetch.onReadable(readableBytes)
+      if (fetch.end === 'highWatermark') fetch.onReadable(readableBytes)
+      else if (lastStableOffset === highWatermark) fetch.onReadable(stableBytes)
       else if (lastStableOffset > stableBefore) fetch.finish()
     }
   }

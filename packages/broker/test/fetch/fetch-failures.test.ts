@@ -380,6 +380,38 @@ test('committed records are read again, up to the new stable offset, when the lo
   assert.equal(seen.releases, 1)
 })
 
+test('a denied topic does not end the wait for the others, but is reported at once if it is alone', async () => {
+  const { broker, world, fetch } = await openFetching()
+  Object.assign(broker, { authorizer: { allows: (_: unknown, { name }: Need) => name !== 'secrets' } })
+  broker.publish(metadataRecord('TopicRecord', 0, { name: 'secrets', topicId: idFor('secrets') }))
+  const ask = (...ids: string[]) =>
+    watch(fetch({ ...WAITING, topics: ids.map((topicId) => ({ topicId, partitions: [{ fetchOffset: 2 }] })) }))
+  const [alone, mixed] = [ask(idFor('secrets')), ask(idFor('secrets'), TOPIC_ID)]
+  await world.advance(499)
+  assert.deepEqual([alone.value?.errorCode, mixed.isDone], [ErrorCode.TOPIC_AUTHORIZATION_FAILED, false])
+  await world.advance(1)
+  assert.equal(mixed.value?.errorCode, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+})
+
+test('with a replica selector, the follower whose fetch advances the high watermark learns of it at once', async () => {
+  for (const hasSelector of [false, true]) {
+    const selector = { 'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector' }
+    const { world, fetch } = await openFetching(hasSelector ? selector : {})
+    const next = (sessionEpoch: number, fetchOffset: number) =>
+      watch(fetch({ ...FOLLOWER, ...WAITING, sessionId: sessionEpoch && 7, sessionEpoch }, { fetchOffset }))
+    next(0, 2)
+    await world.settle()
+    const acknowledgement = next(1, 3)
+    await world.settle()
+    assert.equal(acknowledgement.value?.highWatermark, hasSelector ? 3 : undefined)
+    await world.advance(500)
+
+    const idle = next(2, 3)
+    await world.advance(499)
+    assert.equal(idle.isDone, false)
+  }
+})
+
 test('a missing topic does not end the wait for the others', async () => {
   const { world, fetch } = await openFetching()
   const partitions = [0, 9].map((partition) => ({ partition, fetchOffset: 2 }))

@@ -564,3 +564,20 @@ test('the first record after a full disk wakes a waiting fetch, although more we
   await append()
   assert.equal(waiting.isDone, true)
 })
+
+test('a committed transaction counts with all its bytes towards the minimum of a waiting fetch', async () => {
+  const { partition, log, park } = await openLeader({ replicas: [1] })
+  const producer = { producerId: 1, producerEpoch: 0 }
+  const commit = async (baseSequence: number, bytes: number) => {
+    const records = [{ value: 'v'.repeat(bytes) }]
+    const batch = encodeBatch({ ...producer, baseSequence, isTransactional: true, timestamp: 1, records })
+    partition.append(batch, { origin: 'client', now: 1 })
+    await written(partition, log.logEndOffset)
+    const waiting = park('lastStableOffset', 10_000)
+    const marker = encodeEndMarker({ ...producer, isCommit: true, coordinatorEpoch: 0 }, 0, 1)
+    partition.append(marker, { origin: 'coordinator', now: 1 })
+    await written(partition, log.logEndOffset)
+    return waiting.isDone
+  }
+  assert.deepEqual([await commit(0, 100_000), await commit(1, 100)], [true, false])
+})
