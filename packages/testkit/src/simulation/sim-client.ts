@@ -37,15 +37,16 @@ export class SimClient {
     })
   }
 
-  /** Rejects when the connection ends before the response, or when that takes longer than five seconds. */
+  /** Rejects when the connection ends before the response, or when that takes longer than `timeoutMs`. */
   async request<Q, R>(
     request: MessageCodec<Q>,
     response: MessageCodec<R>,
     apiVersion: number,
-    body: Input<Q>
+    body: Input<Q>,
+    { timeoutMs = REQUEST_TIMEOUT_MS } = {}
   ): Promise<R> {
     const correlationId = this.#correlationId++
-    const timeout = this.#world.timers.schedule(REQUEST_TIMEOUT_MS, () => this.#socket.destroy(new Error('no answer')))
+    const timeout = this.#world.timers.schedule(timeoutMs, () => this.#socket.destroy(new Error('no answer')))
     const reply = new Promise<Buffer>((resolve, reject) => {
       if (this.#closed !== undefined) {
         reject(this.#closed)

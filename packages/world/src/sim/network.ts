@@ -125,6 +125,15 @@ export class SimNetwork {
     }
   }
 
+  /** Cuts the connections that `from` opens to one port of `to`, as a firewall rule does. */
+  cutPort(from: readonly string[] | string, to: readonly string[] | string, port: number): void {
+    for (const source of [from].flat()) {
+      for (const target of [to].flat()) {
+        if (source !== target) this.portLink(source, target, port).isBlocked = true
+      }
+    }
+  }
+
   /** Disconnects a host from all currently known hosts. */
   isolate(name: string): void {
     for (const other of this.#hosts.keys()) {
@@ -194,6 +203,11 @@ export class SimNetwork {
       this.#links.set(key, link)
     }
     return link
+  }
+
+  /** Carries both directions of the connections from `client` to a port of `server`. */
+  portLink(client: string, server: string, port: number): Link {
+    return this.link(client, linkKey(server, String(port)))
   }
 
   drawDelayMs(): number {
@@ -418,7 +432,8 @@ class Connector {
       if (!this.#process.isAlive || this.#options.signal?.aborted) return
       const isCut =
         this.#network.link(source.name, target.name).isBlocked || this.#network.link(target.name, source.name).isBlocked
-      if (isCut || !target.isUp) this.#retry(target)
+      const isFiltered = this.#network.portLink(source.name, target.name, this.#options.port).isBlocked
+      if (isCut || isFiltered || !target.isUp) this.#retry(target)
       else this.#arrive(target)
     })
   }

@@ -20,6 +20,7 @@ export class Pipe {
   readonly to: SimSocket
   readonly #network: SimNetwork
   readonly #link: Link
+  readonly #portLink: Link
   /** Data that the owner has written and the kernel has not accepted yet. */
   readonly #queue: (Buffer | SimRegion)[] = []
   /** The part of the queue's first buffer that the kernel has accepted. */
@@ -35,11 +36,16 @@ export class Pipe {
   isDead = false
   readonly #onDue = (): void => this.#arrive()
 
-  constructor(network: SimNetwork, from: SimSocket, to: SimSocket) {
+  constructor(network: SimNetwork, from: SimSocket, to: SimSocket, portLink: Link) {
     this.from = from
     this.to = to
     this.#network = network
     this.#link = network.link(from.host.name, to.host.name)
+    this.#portLink = portLink
+  }
+
+  get isBlocked(): boolean {
+    return this.#link.isBlocked || this.#portLink.isBlocked
   }
 
   get queuedBytes(): number {
@@ -139,7 +145,7 @@ export class Pipe {
   #arrive(): void {
     this.#isScheduled = false
     const { simulation } = this.#network
-    if (this.#link.isBlocked || !this.to.host.isUp || this.isDead) {
+    if (this.isBlocked || !this.to.host.isUp || this.isDead) {
       this.#stall()
       return
     }
@@ -177,7 +183,7 @@ export class Pipe {
   /** The link is broken: TCP repeats the data until the link works or the connection times out. */
   #stall(): void {
     const { simulation, conditions } = this.#network
-    if (!this.isDead) this.#link.stalled.add(this)
+    if (!this.isDead) (this.#portLink.isBlocked ? this.#portLink : this.#link).stalled.add(this)
     if (this.#stalledSinceMs !== undefined) return
     const since = simulation.nowMs
     this.#stalledSinceMs = since

@@ -1,6 +1,6 @@
 import { createDiskError } from '../disk-error.ts'
 import type { FileRegion, Socket, SocketHandlers } from '../ports.ts'
-import type { SimHost, SimListener, SimNetwork } from './network.ts'
+import type { Link, SimHost, SimListener, SimNetwork } from './network.ts'
 import { Pipe } from './pipe.ts'
 import type { SimProcess } from './process.ts'
 import type { SimRegion } from './sim-region.ts'
@@ -19,8 +19,9 @@ export function connectSockets(
 ): { client: SimSocket; server: SimSocket } {
   const client = new SimSocket(network, process, process.node.host.nextPort++)
   const server = new SimSocket(network, listener.process, listener.port)
-  client.join(server)
-  server.join(client)
+  const portLink = network.portLink(client.host.name, server.host.name, listener.port)
+  client.join(server, portLink)
+  server.join(client, portLink)
   return { client, server }
 }
 
@@ -56,9 +57,9 @@ export class SimSocket implements Socket {
     this.host.sockets.add(this)
   }
 
-  join(peer: SimSocket): void {
+  join(peer: SimSocket, portLink: Link): void {
     this.peer = peer
-    this.outgoing = new Pipe(this.#network, this, peer)
+    this.outgoing = new Pipe(this.#network, this, peer, portLink)
   }
 
   get remoteAddress(): string {
@@ -243,8 +244,7 @@ export class SimSocket implements Socket {
   }
 
   #resetPeer(): void {
-    const link = this.#network.link(this.host.name, this.peer.host.name)
-    if (!link.isBlocked && !this.outgoing.isDead) this.peer.reset('ECONNRESET')
+    if (!this.outgoing.isBlocked && !this.outgoing.isDead) this.peer.reset('ECONNRESET')
   }
 
   #close(): void {

@@ -297,6 +297,20 @@ describe('network faults', () => {
     await sim.run({ until: () => server.text === 'held' })
   })
 
+  test('a cut port blocks its connections in both directions, and no others', async () => {
+    const { sim, a, b, client, server } = await scene()
+    await sim.complete(b.world.network.listen({ host: '', port: 9093 }, (socket) => new Probe(socket)))
+    const connect = (port: number) => a.world.network.connect({ host: 'b', port, timeoutMs: 1000 })
+    sim.network.cutPort('a', 'b', 9092)
+    client.socket.write([Buffer.from('request')])
+    server.socket.write([Buffer.from('response')])
+    await sim.complete(connect(9093))
+    await sim.complete(assert.rejects(connect(9092), codeIs('ETIMEDOUT')))
+    assert.deepEqual([server.text, client.text], ['', ''])
+    sim.network.heal()
+    await sim.run({ until: () => server.text === 'request' && client.text === 'response' })
+  })
+
   test('a clogged link delays one direction only', async () => {
     const { sim, client, server } = await scene({ network: { slowChance: 0 } })
     sim.network.clog('a', 'b', 5000)
