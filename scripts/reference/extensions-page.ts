@@ -58,6 +58,11 @@ const EVIDENCE = [
     'Balancing waits while a partition has no broker that reports its load.'
   ],
   [
+    'which brokers another one cannot reach',
+    `The heartbeat has the tag ${code(String(ExtensionTag.BROKEN_LINKS))}.`,
+    'The controller fences neither end of a link that only one end reports.'
+  ],
+  [
     'whether a process has exited',
     `The broker sends its address in ApiVersions, with the tag ${code(String(ExtensionTag.BROKER_PROCESS))}.`,
     "The controller waits for the broker's session to expire."

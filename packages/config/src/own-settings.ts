@@ -135,6 +135,13 @@ const ofBrokers = {
     ),
     importance: 'HIGH' as const
   },
+  'odradek.failover.rules.enable': {
+    ...flag(
+      true,
+      "Adds Odradek's failover rules to Kafka's: early fencing of dead or unreachable brokers, redirecting the clients of an isolated broker, holding its acks=1 writes, and recognizing late retries. With false, a node behaves as in Apache Kafka."
+    ),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.format.standalone': flag(
     false,
     'Makes kafka-storage format default to --standalone if no quorum option is given and controller.quorum.bootstrap.servers lists only this node.'

@@ -18,7 +18,7 @@ export interface ControllerTasksOptions {
   readonly sessions: BrokerSessions
   propose(handle: (state: ControllerState) => ControllerOutcome<unknown>): void
   /** Called after a broker was fenced because its session expired. */
-  onExpired?(brokerId: number): void
+  onExpired?(): void
 }
 
 /** The pause between two batches of elections. */
@@ -93,13 +93,13 @@ export class ControllerTasks {
     const next = sessions.nextExpiryMs
     if (next === undefined) return
     this.#once('fence', Math.max(next - world.clock.monotonicMs(), 1), () => {
-      let fencedId: number | undefined
+      let hasFenced = false
       propose((state) => {
         const outcome = fenceStaleBroker(state)
-        if ('records' in outcome && outcome.records.length > 0) fencedId = outcome.response.brokerId
+        hasFenced = 'records' in outcome && outcome.records.length > 0
         return outcome
       })
-      if (fencedId !== undefined) this.#options.onExpired?.(fencedId)
+      if (hasFenced) this.#options.onExpired?.()
       this.#scheduleFencing()
     })
   }

@@ -10,7 +10,7 @@ import {
   fenceUnreachableBroker,
   keepsMinIsr,
   PROBE_INTERVAL_MS
-} from './controller/unreachable-hosts.ts'
+} from './controller/failover/unreachable-hosts.ts'
 import { type BrokerProcess, probePort } from './process-watch.ts'
 import type { QuorumMember } from './quorum-member.ts'
 
@@ -97,6 +97,7 @@ export class HostWatch {
       brokers,
       sessionTimeoutMs: state.options.brokerSessionTimeoutMs,
       quorumSilenceMs: quorum.quorumSilenceMs,
+      voterCount: state.voters.length,
       hasApacheVoter: state.voters.some(({ id }) => this.#apacheNodes.has(id)),
       keepsMinIsrWithout: (host) => keepsMinIsr(state, idsOn(host))
     })

@@ -9,6 +9,7 @@ export type { ApiError } from './controller/api-error.ts'
 export { listableConfigResourceTypes, listConfigResources } from './controller/configs.ts'
 export type { ControllerApi, ControllerRequest, ControllerResponse } from './controller/controller-api.ts'
 export { isExpired, type Requester, type Signed, tokenOwner, tokenSecret } from './controller/delegation-tokens.ts'
+export { encodeLinkReport, type LinkReport } from './controller/failover/broken-links.ts'
 export {
   DISK_DECISIONS_MAX,
   encodeDiskDecisions,
@@ -77,7 +78,7 @@ export {
 export type { MetadataPublisher } from './metadata-images.ts'
 export { MetadataNode, type MetadataNodeOptions } from './metadata-node.ts'
 export { metadataLogConfig, PartitionRaftLog } from './partition-raft-log.ts'
-export { decodeBrokerProcess, encodeBrokerProcess } from './process-watch.ts'
+export { decodeBrokerProcess, encodeBrokerProcess, probePort } from './process-watch.ts'
 export type { ControllerEndpoint } from './quorum-controller.ts'
 export type { Peer, PeerAddress, QuorumListener, QuorumMember } from './quorum-member.ts'
 export { decodeMetadataRecord, encodeMetadataRecord, type MetadataRecord, metadataRecord } from './records.ts'

@@ -87,6 +87,7 @@ export class MetadataNode {
   readonly stats: MetadataStats
   readonly #store: SnapshotStore
   readonly #world: World
+  readonly #config: BrokerConfig
   readonly #nodeId: number
   readonly #log: PartitionRaftLog
   /** Undefined where the node has no controller role. */
@@ -177,6 +178,7 @@ export class MetadataNode {
     const onFault = (reason: string, error: unknown): void => this.#fail(reason, error)
 
     this.#world = world
+    this.#config = config
     this.#store = store
     this.stats = new MetadataStats(world.clock.monotonicMs())
     if (store.latest !== undefined) this.stats.snapshotLoads++
@@ -338,10 +340,11 @@ export class MetadataNode {
 
   /**
    * True when this broker may have been fenced without learning it. Always false with fewer than three voters, where
-   * the failure of one other node looks the same.
+   * the failure of one other node looks the same, and under Kafka's plain failover rules.
    */
   get isIsolated(): boolean {
-    return this.membership.voters.length >= 3 && this.#quorum.quorumSilenceMs >= ISOLATED_MS
+    const isSilent = this.membership.voters.length >= 3 && this.#quorum.quorumSilenceMs >= ISOLATED_MS
+    return isSilent && this.#config.get('odradek.failover.rules.enable')
   }
 
   /** True when too few other voters are running to replace this broker. */

@@ -23,8 +23,8 @@ interface Watched extends BrokerProcess {
 }
 
 interface Owner {
-  /** True while this controller is active and the process has a session. */
-  hasSession(process: BrokerProcess): boolean
+  /** True while this controller is active, may fence brokers early, and the process has a session. */
+  isWatched(process: BrokerProcess): boolean
   onEnded(process: BrokerProcess): void
 }
 
@@ -92,7 +92,7 @@ export class ProcessWatch {
 
   /** The processes with a session whose port has accepted a probe, which shows that no firewall drops probes. */
   probeable(): BrokerProcess[] {
-    return [...this.#watched.values()].filter((watched) => watched.hasAccepted && this.#owner.hasSession(watched))
+    return [...this.#watched.values()].filter((watched) => watched.hasAccepted && this.#owner.isWatched(watched))
   }
 
   stop(): void {
@@ -101,7 +101,7 @@ export class ProcessWatch {
 
   #isSuspect(watched: Watched): boolean {
     const isCurrent = this.#watched.get(watched.brokerId) === watched
-    return isCurrent && watched.hasAccepted && watched.connectionId === undefined && this.#owner.hasSession(watched)
+    return isCurrent && watched.hasAccepted && watched.connectionId === undefined && this.#owner.isWatched(watched)
   }
 
   async #probe(watched: Watched, attempt: number): Promise<void> {
@@ -121,7 +121,7 @@ export class ProcessWatch {
 /** `failed` is a local error, such as a lack of file descriptors, and says nothing about the host. */
 export async function probePort(
   { network }: World,
-  { host, port }: BrokerProcess
+  { host, port }: Pick<BrokerProcess, 'host' | 'port'>
 ): Promise<'accepted' | 'refused' | 'silent' | 'failed'> {
   try {
     const socket = await network.connect({ host, port, timeoutMs: PROBE_TIMEOUT_MS })

@@ -28,10 +28,10 @@ import {
   MAX_RECORDS_PER_OPERATION
 } from './controller/controller-state.ts'
 import { dynamicQuorumRecords } from './controller/dynamic-quorum.ts'
+import { shouldHandOver } from './controller/failover/unreachable-hosts.ts'
 import { HealingLoop } from './controller/healing/healing-loop.ts'
 import { RecoveryLog } from './controller/recovery-log.ts'
 import { UncleanRecovery } from './controller/unclean-recovery.ts'
-import { shouldHandOver } from './controller/unreachable-hosts.ts'
 import { ControllerTasks } from './controller-tasks.ts'
 import { DecisionLog } from './events/decision-log.ts'
 import { supportedFeatures } from './features.ts'
@@ -117,8 +117,9 @@ export class QuorumController {
     this.#recoveryLog = new RecoveryLog(world.logger, this.#controllerOptions.uncleanRecoveryTimeoutMs)
     this.#decisions = new DecisionLog(world, () => this.#isActive)
     this.processes = new ProcessWatch(world, {
-      hasSession: ({ brokerId, brokerEpoch }) =>
+      isWatched: ({ brokerId, brokerEpoch }) =>
         this.#isActive &&
+        this.#usesFailoverRules &&
         options.images.newest.brokers.get(brokerId)?.epoch === brokerEpoch &&
         this.#sessions.hasValidSession(brokerId, world.clock.monotonicMs()),
       onEnded: (process) => this.#propose((state) => fenceEndedBroker(state, process))
@@ -134,13 +135,17 @@ export class QuorumController {
       world,
       config,
       sessions: this.#sessions,
-      onExpired: (brokerId) => void this.#onSessionExpired(brokerId),
+      onExpired: () => void this.#onSessionExpired(),
       propose: (handle) => this.#propose(handle)
     })
   }
 
   get isActive(): boolean {
     return this.#isActive
+  }
+
+  get #usesFailoverRules(): boolean {
+    return this.#options.config.get('odradek.failover.rules.enable')
   }
 
   msSinceHeartbeat(brokerId: number): number | undefined {
@@ -194,9 +199,9 @@ export class QuorumController {
     this.#healing?.healer.onHeartbeat(this.#state(), request)
   }
 
-  async #onSessionExpired(brokerId: number): Promise<void> {
+  async #onSessionExpired(): Promise<void> {
     const { world, quorum } = this.#options
-    if (!shouldHandOver(this.#state(), brokerId)) return
+    if (!this.#usesFailoverRules || !shouldHandOver(this.#state())) return
     const refusal = await this.#committed(quorum.logEndOffset - 1, this.#controllerOptions.brokerSessionTimeoutMs)
     if (refusal !== undefined || !this.#isActive) return
     world.logger.log('INFO', LOGGER, 'This controller resigns, because another voter may reach the fenced brokers')
@@ -266,7 +271,7 @@ export class QuorumController {
       world.clock.monotonicMs()
     )
     const predecessor = quorum.lastLeaderContact
-    if (predecessor !== undefined) this.#sessions.backdate(predecessor.id, predecessor.atMs)
+    if (predecessor !== undefined && this.#usesFailoverRules) this.#sessions.backdate(predecessor.id, predecessor.atMs)
     this.#recovery.reset()
 
     const records = activationRecords({
@@ -304,6 +309,7 @@ export class QuorumController {
       committedImage: images.published,
       sessions: this.#sessions,
       recovery: this.#recovery,
+      usesFailoverRules: this.#usesFailoverRules,
       kraftVersion: quorum.membership.kraftVersion,
       voters: quorum.membership.voters,
       kraftVersionObstacle: (level) => quorum.kraftVersionObstacle(level),

@@ -47,6 +47,13 @@ export const ExtensionTag = {
    */
   DISK_DECISIONS: 20_303,
   /**
+   * BrokerHeartbeat request: whether the broker offers to be fenced (int8), and the brokers that it cannot connect to
+   * (int32 each).
+   * Writer: a broker. Reader: the controller.
+   * Without it: no broker is fenced because of a broken link.
+   */
+  BROKEN_LINKS: 20_304,
+  /**
    * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](queues.md); empty, or the time at which it
    * began (int64, ms). A ShareFetch response repeats it. On a batch of renewals: their delivery is stored, so that it
    * counts under the next leader too.

@@ -368,13 +368,16 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
   broker.replicas.traffic.onAppend(result, records.length)
   topic?.traffic.onAppend(result, records.length)
   if (result.errorCode !== ErrorCode.NONE) {
-    // The next leader may have the producer's missing batches.
-    if (PRODUCER_STATE_ERRORS.has(result.errorCode) && mayBeReplaced(broker, partition)) {
+    const rejection = rejected(index, result, records.length > partition.log.config.maxMessageBytes)
+    if (!PRODUCER_STATE_ERRORS.has(result.errorCode)) return rejection
+
+    // The next leader may have the batches that are missing before this one.
+    const batch = new RecordBatch(records, 0)
+    if (mayBeReplaced(broker, partition) && !partition.log.state.producers.hasPassed(batch)) {
       return failed(index, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     }
-    const rejection = rejected(index, result, records.length > partition.log.config.maxMessageBytes)
-    if (result.errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && request.acks === -1) {
-      acknowledgeIfStored(appends, partition, new RecordBatch(records, 0), rejection)
+    if (request.acks === -1 && broker.config.get('odradek.failover.rules.enable')) {
+      acknowledgeIfStored(appends, partition, batch, rejection)
     }
     return rejection
   }
@@ -386,10 +389,12 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
     logAppendTimeMs: result.logAppendTimeMs,
     logStartOffset: partition.log.logStartOffset
   }
+  const isUnconfirmed = request.acks === 1 && needsConfirmation(broker, partition)
   appends.acks.add({
     partition,
     offset: result.lastOffset + 1,
-    isForAll: needsAllReplicas(broker, partition, request.acks),
+    isForAll: request.acks === -1 || isUnconfirmed,
+    isUnconfirmed,
     bytes: records.length,
     onResult: (errorCode) => setAckResult(response, errorCode)
   })
@@ -429,8 +434,7 @@ function acknowledgeIfStored(
   acks.add({ partition, offset: wanted.endOffset, isForAll: true, bytes: 0, onResult })
 }
 
-function needsAllReplicas(broker: BrokerContext, partition: Partition, acks: number): boolean {
-  if (acks !== 1) return acks === -1
+function needsConfirmation(broker: BrokerContext, partition: Partition): boolean {
   return mayBeReplaced(broker, partition) && !broker.config.get('odradek.acks.one.without.quorum.enable')
 }
 

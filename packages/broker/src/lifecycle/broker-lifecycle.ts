@@ -4,8 +4,10 @@
 import { OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
+  encodeLinkReport,
   encodeLogEnds,
   encodeUsedDirectories,
+  type LinkReport,
   type LogEnd,
   type MetadataImage,
   type MetadataNode
@@ -37,8 +39,7 @@ export interface BrokerLifecycleOptions {
   readonly logEnds?: () => readonly LogEnd[]
   /** Called for each heartbeat. */
   readonly reportDisks?: () => DiskReport
-  /** True while the broker should be fenced because it cannot reach other brokers. */
-  readonly isCutOff?: () => boolean
+  readonly reportLinks?: () => LinkReport | undefined
   readonly reportLoads?: () => readonly UnknownTaggedField[]
 }
 
@@ -299,8 +300,9 @@ export class BrokerLifecycle {
 
     try {
       const disks = this.#options.reportDisks?.()
-      const wantFence = this.#state === 'RECOVERY' || disks?.wantFence === true || this.#options.isCutOff?.() === true
-      this.#lastHeartbeat = this.#sendHeartbeat({ ...disks, wantFence, wantShutDown: false })
+      const wantFence = this.#state === 'RECOVERY' || disks?.wantFence === true
+      const links = this.#options.reportLinks?.()
+      this.#lastHeartbeat = this.#sendHeartbeat({ ...disks, wantFence, wantShutDown: false, links })
       const { errorCode } = await this.#lastHeartbeat
       if (this.#state === 'RUNNING' && isUnknown(errorCode)) {
         this.#log('WARN', `Broker ${this.#nodeId} is no longer registered; it registers again.`)
@@ -319,7 +321,7 @@ export class BrokerLifecycle {
       else if (this.#isFenced !== wasFenced)
         this.#log(
           this.#isFenced ? 'WARN' : 'INFO',
-          `The controller has ${this.#isFenced ? `fenced this broker: ${wantFence ? 'the broker requested it' : 'its heartbeats were missing for too long'}` : 'unfenced this broker again'}.`
+          `The controller has ${this.#isFenced ? `fenced this broker: ${wantFence || links?.offersToLeave ? 'the broker requested it' : 'its heartbeats were missing for too long'}` : 'unfenced this broker again'}.`
         )
       if (errorCode === ErrorCode.NONE && this.#state === 'RUNNING') await this.#completeRegistration()
     } catch (error) {
@@ -350,7 +352,7 @@ export class BrokerLifecycle {
   }
 
   async #sendHeartbeat(
-    wish: { wantFence: boolean; wantShutDown: boolean; cordonedLogDirs?: Uuid[] },
+    { links, ...wish }: { wantFence: boolean; wantShutDown: boolean; cordonedLogDirs?: Uuid[]; links?: LinkReport },
     timeoutMs?: number
   ): Promise<BrokerHeartbeatResponse> {
     const { metadata, appliedOffset, directories, config } = this.#options
@@ -361,7 +363,11 @@ export class BrokerLifecycle {
       currentMetadataOffset: appliedOffset(),
       offlineLogDirs: directories().flatMap(({ directoryId, isOffline }) => (isOffline ? (directoryId ?? []) : [])),
       cordonedLogDirs: wish.cordonedLogDirs ?? this.#options.reportDisks?.().cordonedLogDirs ?? [],
-      unknownTaggedFields: [...(encodeLogEnds(this.#options.logEnds?.() ?? []) ?? []), ...(loads ?? [])],
+      unknownTaggedFields: [
+        ...(encodeLogEnds(this.#options.logEnds?.() ?? []) ?? []),
+        ...(loads ?? []),
+        ...encodeLinkReport(links)
+      ],
       ...wish
     }
     const response = await metadata.call(

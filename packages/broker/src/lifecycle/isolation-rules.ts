@@ -3,6 +3,11 @@ import { METADATA_TOPIC } from '@odradek/base'
 import { ApiKey } from '@odradek/protocol'
 import { GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC } from '../cluster/internal-topics.ts'
 
+/** Silence is counted in checks, so a pause of this process counts as one check. */
+export const CHECK_MS = 250
+/** A peer is silent once a fetch or its response is overdue by this long. */
+export const GRACE_MS = 1500
+
 export interface RedirectFacts {
   /** How long `MetadataNode.isIsolated` has been true while the other voters may have had a quorum. */
   readonly isolatedMs: number
@@ -48,61 +53,45 @@ export function findWrittenTopic(apiKey: number): string | undefined {
   }
 }
 
-/** Another broker that the metadata shows as active. */
-export interface PeerSilence {
-  readonly id: number
-  /** How long the peer's next fetch from this broker is overdue. */
-  readonly asFollowerMs: number
-  /** How long this broker's fetch from the peer is overdue; undefined without such a fetch. */
-  readonly asLeaderMs: number | undefined
+/** What a leader knows about one of its partitions. */
+export interface IsrFacts {
+  readonly isr: readonly number[]
+  readonly minIsr: number
+  /** The in-sync followers that lack records. */
+  readonly behind: readonly number[]
 }
-
-export interface LinkFacts {
-  readonly nodeId: number
-  readonly sessionTimeoutMs: number
-  /** How long this broker has heard the current controller without interruption. */
-  readonly connectedMs: number
-  readonly peers: readonly PeerSilence[]
-  /** The brokers whose fetches this one needs to commit records, in partitions that it has led for a whole session. */
-  neededFollowers(): ReadonlySet<number>
-}
-
-/** The time that the fencing of a broker gets to reach the others. */
-const TURN_MS = 1200
 
 /**
- * Returns the brokers because of which this one should ask to be fenced. The controller would have fenced a dead or
- * paused peer within a session, so longer silence from an active peer means a broken link. Both ends see that, and only
- * one should leave, so they take turns: one with several broken links, then the higher id, then the lower id.
+ * The followers to remove from the ISR before `replica.lag.time.max.ms`: those whose removal lets writes continue.
+ * A broker that reaches none of several peers is probably the one that is cut off, so it keeps its successors.
  */
-export function findBrokenLinks(facts: LinkFacts): readonly number[] {
-  const { nodeId, peers, connectedMs, sessionTimeoutMs } = facts
-  const isDue = (silenceMs: number, turn: number): boolean =>
-    Math.min(silenceMs, connectedMs) >= sessionTimeoutMs + turn * TURN_MS
-
-  const silent = peers.filter(({ asFollowerMs }) => isDue(asFollowerMs, 0.5))
-  if (silent.length > 1) {
-    const followers = facts.neededFollowers()
-    // A follower that answers this broker's fetches has a working link, and waits for its disk or its quota.
-    const broken = silent.filter(({ id, asLeaderMs }) =>
-      asLeaderMs === undefined ? followers.has(id) : isDue(asLeaderMs, 0.5)
-    )
-    if (broken.length > 1) return broken.map(({ id }) => id)
-  }
-  return peers
-    .filter(({ id, asFollowerMs, asLeaderMs = 0 }) =>
-      isDue(Math.min(asFollowerMs, asLeaderMs), nodeId > id ? 1.5 : 2.5)
-    )
-    .map(({ id }) => id)
+export function findDroppedFollowers(
+  { isr, minIsr, behind }: IsrFacts,
+  { unreachable, peerCount }: { readonly unreachable: readonly number[]; readonly peerCount: number }
+): readonly number[] {
+  const isCutOff = peerCount > 1 && unreachable.length === peerCount
+  const dropped = behind.filter((id) => unreachable.includes(id))
+  return isCutOff || isr.length - dropped.length < minIsr ? [] : dropped
 }
 
-/** A healthy node fetches the metadata log three times in this time. */
-const CONTACT_MS = 1500
+export interface PartitionFacts {
+  readonly leader: number
+  readonly isr: readonly number[]
+  readonly elr: readonly number[]
+  readonly minIsr: number
+  /** The other replicas that are online, on active brokers. */
+  readonly others: readonly number[]
+}
 
-/** The nodes that the controller hears, from DescribeQuorum. The newest timestamp stands for the controller's clock. */
-export function findQuorumContacts(nodes: readonly { replicaId: number; lastFetchTimestamp: number }[]): number[] {
-  const nowMs = Math.max(...nodes.map(({ lastFetchTimestamp }) => lastFetchTimestamp))
-  return nodes
-    .filter(({ lastFetchTimestamp }) => nowMs - lastFetchTimestamp < CONTACT_MS)
-    .map(({ replicaId }) => replicaId)
+/** Whether the partition has a leader and enough in-sync replicas after this broker has been fenced. */
+export function staysWritableWithout(
+  nodeId: number,
+  { leader, isr, elr, minIsr, others }: PartitionFacts,
+  unreachable: readonly number[]
+): boolean {
+  const hasSuccessor = others.some((id) => isr.includes(id) || elr.includes(id))
+  // A replica that is out of sync may need hours, unless only its link to this leader keeps it out.
+  const isReady = (id: number): boolean => isr.includes(id) || (leader === nodeId && unreachable.includes(id))
+  const remaining = isr.includes(nodeId) ? others.filter(isReady) : others
+  return hasSuccessor && remaining.length >= minIsr
 }

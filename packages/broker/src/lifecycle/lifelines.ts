@@ -57,7 +57,8 @@ export class Lifelines implements MetadataPublisher {
     const before = this.#lines
     this.#lines = new Map()
     this.#brokerEpoch = brokerEpoch()
-    for (const { id, endpoints } of metadata.membership.voters) {
+    const voters = config.get('odradek.failover.rules.enable') ? metadata.membership.voters : []
+    for (const { id, endpoints } of voters) {
       if (id === config.nodeId || endpoints.length === 0) continue
       const { host, port } = endpoints.find(({ name }) => name === config.controllerListenerNames[0]) ?? endpoints[0]
       const key = `${id}@${host}:${port}`

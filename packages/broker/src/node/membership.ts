@@ -117,14 +117,14 @@ export class Membership {
       listeners: () => listeners.registered('broker'),
       directories: () => logs.directories(),
       reportDisks: () => this.#failover.report(),
-      isCutOff: () => this.isolation.wantsFence,
+      reportLinks: () => this.isolation.links.report(),
       reportLoads: () => this.#loads.takeFields(),
       logEnds: () => this.replication.leaderlessLogEnds(),
       appliedOffset: () => this.applier.appliedOffset
     })
 
-    const onWantsFence = () => this.lifecycle.heartbeatSoon()
-    this.isolation = new Isolation({ cluster, metadata, replicas, fetchers: this.replication.fetchers, onWantsFence })
+    const { applier, lifecycle, replication } = this
+    this.isolation = new Isolation({ cluster, metadata, replicas, applier, lifecycle, fetchers: replication.fetchers })
     this.scrubber = new Scrubber(cluster, replicas, logs, onMisplaced)
     this.inheritedSettings = InheritedSettings.open(cluster, () => this.applier.reconfigureLogs())
   }

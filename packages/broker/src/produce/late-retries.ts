@@ -29,7 +29,7 @@ export async function findOriginal(
   const batch = await findStoredBatch(log, location)
   if (batch === undefined) return undefined
   const held = batch.count < retry.count ? await readHeld(log, batch) : new Map()
-  return hasSameRecords(retry, { batch, held }, decompressedBytesMax(log.config)) ? batch : undefined
+  return hasSameRecords(retry, { batch, held }, decompressedBytesMax(log.recordsConfig)) ? batch : undefined
 }
 
 /** The control batch with the held records directly precedes the client's batch. */

@@ -31,6 +31,8 @@ export interface AckWait {
   readonly offset: number
   /** True for acks=all: the in-sync replicas must have the records too. */
   readonly isForAll: boolean
+  /** An acks=1 write that waits for the in-sync replicas only until the quorum confirms this leader. */
+  readonly isUnconfirmed?: boolean
   /** The size of the appended records. */
   readonly bytes: number
   readonly onResult: (errorCode: number) => void
@@ -51,6 +53,7 @@ export class ReplicaManager {
   readonly #topicsById = new Map<Uuid, LocalTopic>()
   readonly #deadlines: Deadlines<Deadline>
   readonly #fetches: WaitingFetches
+  readonly #unconfirmed = new Map<OffsetWaiter, AckWait>()
   /** The errors of partitions that belong to this broker and could not be opened. */
   readonly #offline = new Map<string, number>()
 
@@ -174,11 +177,12 @@ export class ReplicaManager {
     const waiters = new Array<OffsetWaiter | undefined>(waits.length)
 
     const expire = (): void => {
-      waits.forEach(({ partition, offset, isForAll, bytes, onResult }, index) => {
+      waits.forEach(({ partition, offset, bytes, onResult }, index) => {
         const waiter = waiters[index]
         if (waiter === undefined) return
-        if (isForAll) partition.leaveCommit(waiter)
-        else partition.leaveWrite(waiter)
+        this.#unconfirmed.delete(waiter)
+        partition.leaveCommit(waiter)
+        partition.leaveWrite(waiter)
         this.#requestMemory.pin(bytes)
         partition.whenWritten(offset, () => this.#requestMemory.unpin(bytes))
         this.expired.produce++
@@ -188,19 +192,36 @@ export class ReplicaManager {
     }
     const deadline = timeoutMs === undefined ? undefined : this.#addDeadline(timeoutMs, expire)
 
-    waits.forEach(({ partition, offset, isForAll, onResult }, index) => {
+    waits.forEach((wait, index) => {
       const waiter = (errorCode: number): void => {
         waiters[index] = undefined
-        onResult(errorCode)
+        if (wait.isUnconfirmed) this.#unconfirmed.delete(waiter)
+        wait.onResult(errorCode)
         if (--missing > 0) return
         if (deadline !== undefined) this.#deadlines.remove(deadline)
         onDone()
       }
       waiters[index] = waiter
-      if (!isForAll) partition.leaderAckOffset = Math.max(partition.leaderAckOffset, offset)
-      if (isForAll) partition.whenCommitted(offset, waiter)
-      else partition.whenWritten(offset, waiter)
+      if (wait.isUnconfirmed) this.#unconfirmed.set(waiter, wait)
+      if (wait.isForAll) wait.partition.whenCommitted(wait.offset, waiter)
+      else awaitLeaderAck(wait, waiter)
     })
+  }
+
+  get hasUnconfirmedWrites(): boolean {
+    return this.#unconfirmed.size > 0
+  }
+
+  /** Returns a function that ends the wait for followers of the writes that are unconfirmed now, and of no later one. */
+  collectUnconfirmedWrites(): () => void {
+    const collected = [...this.#unconfirmed]
+    return () => {
+      for (const [waiter, wait] of collected) {
+        if (!this.#unconfirmed.delete(waiter)) continue
+        wait.partition.leaveCommit(waiter)
+        awaitLeaderAck(wait, waiter)
+      }
+    }
   }
 
   /**
@@ -238,4 +259,9 @@ export class ReplicaManager {
     this.#deadlines.close()
     this.#fetches.deadlines.close()
   }
+}
+
+function awaitLeaderAck({ partition, offset }: AckWait, waiter: OffsetWaiter): void {
+  partition.leaderAckOffset = Math.max(partition.leaderAckOffset, offset)
+  partition.whenWritten(offset, waiter)
 }

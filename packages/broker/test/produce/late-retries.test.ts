@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DELIVER_AT_HEADER, ErrorCode, encodeBatch, type ProduceResponse } from '@odradek/protocol'
-import { parseProducerSnapshot } from '@odradek/storage'
+import { type LogConfig, parseProducerSnapshot } from '@odradek/storage'
 import { PartitionDelivery } from '../../src/delivery/partition-delivery.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { callHandler } from '../support/virtual-handlers.ts'
@@ -66,14 +66,14 @@ for (const first of [0, 40, SEQUENCES - 7]) {
 }
 
 /** The ways in which a broker changes a batch before it stores it. */
-const REWRITES = {
+const REWRITES: Record<string, { config?: Partial<LogConfig>; delaysMs?: number[] }> = {
   'stores them unchanged': {},
-  'sets the log append time': { config: { timestampType: 'LogAppendTime' } },
+  'sets the log append time': { config: { messageTimestampType: 'LogAppendTime' } },
   'compresses them': { config: { compressionType: 'gzip' } },
-  'compresses them and sets the time': { config: { compressionType: 'zstd', timestampType: 'LogAppendTime' } },
+  'compresses them and sets the time': { config: { compressionType: 'zstd', messageTimestampType: 'LogAppendTime' } },
   'holds one record back': { delaysMs: [0, 1e7] },
   'holds all records back': { delaysMs: [2e7, 1e7] },
-  'holds a record back and sets the time': { delaysMs: [1e7, 0], config: { timestampType: 'LogAppendTime' } }
+  'holds a record back and sets the time': { delaysMs: [1e7, 0], config: { messageTimestampType: 'LogAppendTime' } }
 }
 
 for (const [rewrite, { config, delaysMs = [0, 0] }] of Object.entries(REWRITES)) {
@@ -83,7 +83,7 @@ for (const [rewrite, { config, delaysMs = [0, 0] }] of Object.entries(REWRITES))
       log.updateConfig({ ...log.config, ...config })
       const delivery = new PartitionDelivery(broker.world, partition)
       partition.clientLog = delivery
-      const batch = (index, { last = 'b', key = 'k', timestamp = startMs } = {}) => {
+      const batch = (index: number, { last = 'b', key = 'k', timestamp = startMs } = {}) => {
         const records = ['a', last].map((value, at) => {
           const headers = delaysMs[at] ? [{ key: DELIVER_AT_HEADER, value: String(startMs + delaysMs[at]) }] : []
           return { key, value, headers }
@@ -110,7 +110,7 @@ for (const [rewrite, { config, delaysMs = [0, 0] }] of Object.entries(REWRITES))
       for (let index = 0; index < 4; index++) {
         assert.deepEqual(await send(batch(index, { last: 'c' })), refused, 'another value')
         assert.deepEqual(await send(batch(index, { key: 'l' })), refused, 'another key')
-        if (!config?.timestampType || !delaysMs[0])
+        if (!config?.messageTimestampType || !delaysMs[0])
           assert.deepEqual(
             await send(batch(index, { timestamp: startMs + 1 })),
             refused,
@@ -130,6 +130,23 @@ test('a late retry is acknowledged only when it is committed', async () => {
 
   partition.onFollowerFetch({ replicaId: 2, brokerEpoch: 200, fetchOffset: 16, logStartOffset: 0 })
   assert.deepEqual(await produce(2), [NONE, 2])
+})
+
+test('a leader without a quorum redirects a gap in the sequence, but refuses a restarted sequence', async () => {
+  const { broker, partition, produce } = await openLeader([1, 2])
+  for (let index = 0; index < 8; index++) await produce(2 * index)
+  partition.onFollowerFetch({ replicaId: 2, brokerEpoch: 200, fetchOffset: 16, logStartOffset: 0 })
+  broker.metadata.isIsolated = true
+  assert.deepEqual(await produce(18), [ErrorCode.NOT_LEADER_OR_FOLLOWER, -1])
+  for (const sequence of [0, 14])
+    assert.deepEqual(await produce(sequence, { count: 1 }), [OUT_OF_ORDER_SEQUENCE_NUMBER, -1])
+})
+
+test('under the plain rules, a late retry gets a sequence error, as in Apache Kafka', async () => {
+  const { produce } = await openLeader([1], { 'odradek.failover.rules.enable': 'false' })
+  for (let index = 0; index < 8; index++) await produce(2 * index)
+  assert.deepEqual(await produce(2), [OUT_OF_ORDER_SEQUENCE_NUMBER, -1])
+  assert.deepEqual(await produce(6), [NONE, 6])
 })
 
 test('without a quorum and followers, acks=1 succeeds only with odradek.acks.one.without.quorum.enable', async () => {

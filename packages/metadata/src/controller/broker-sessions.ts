@@ -2,6 +2,7 @@
 // leader gives every unfenced broker a new session. A broker that has shut down has none, so another incarnation of it
 // may register at once; one that is fenced while it recovers its logs has one. Times are monotonic ms.
 // In Apache Kafka: BrokerHeartbeatManager.
+import type { LinkReport } from './failover/broken-links.ts'
 
 interface BrokerSession {
   readonly brokerId: number
@@ -11,7 +12,13 @@ interface BrokerSession {
   isFenced: boolean
   /** During a controlled shutdown: the offset that all other live brokers must reach before the broker may stop. */
   controlledShutdownOffset: number | undefined
+  /** From the last heartbeat. */
+  readonly links?: LinkReport
+  /** The broker is fenced because of its broken links. */
+  readonly hasLeft?: boolean
 }
+
+type Contact = Pick<BrokerSession, 'metadataOffset' | 'isFenced' | 'links' | 'hasLeft'>
 
 export class BrokerSessions {
   readonly #timeoutMs: number
@@ -31,7 +38,7 @@ export class BrokerSessions {
     for (const brokerId of brokerIds) this.touch(brokerId, { metadataOffset: -1, isFenced: false }, now)
   }
 
-  touch(brokerId: number, contact: { readonly metadataOffset: number; readonly isFenced: boolean }, now: number): void {
+  touch(brokerId: number, contact: Contact, now: number): void {
     const controlledShutdownOffset = contact.isFenced
       ? undefined
       : this.#sessions.get(brokerId)?.controlledShutdownOffset
@@ -45,6 +52,19 @@ export class BrokerSessions {
   backdate(brokerId: number, contactMs: number): void {
     const session = this.#sessions.get(brokerId)
     if (session !== undefined) session.lastContactMs = Math.max(contactMs, session.lastContactMs - this.#timeoutMs / 2)
+  }
+
+  hasLeft(brokerId: number): boolean {
+    return this.#sessions.get(brokerId)?.hasLeft === true
+  }
+
+  /** The broken links that unfenced brokers have reported, by sender. */
+  linkReports(): Map<number, LinkReport> {
+    const reports = new Map<number, LinkReport>()
+    for (const { brokerId, isFenced, links } of this.#sessions.values()) {
+      if (!isFenced && links !== undefined) reports.set(brokerId, links)
+    }
+    return reports
   }
 
   markFenced(brokerId: number): void {

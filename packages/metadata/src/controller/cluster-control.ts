@@ -21,8 +21,10 @@ import { DIRECTORY_LOST, isReservedDirectory, NO_LEADER, replicaDirectory } from
 import type { BrokerProcess } from '../process-watch.ts'
 import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { type ApiError, apiError } from './api-error.ts'
+import type { BrokerSessions } from './broker-sessions.ts'
 import { CORDONED_LOG_DIRS, configRecord } from './configs.ts'
 import type { ControllerOutcome, ControllerState } from './controller-state.ts'
+import { decodeLinkReport, describeBrokenLinks, type LinkReport, shouldFenceForLinks } from './failover/broken-links.ts'
 import { decodeDiskDecisions } from './healing/load-reports.ts'
 import {
   hostedPartitions,
@@ -271,19 +273,22 @@ export function brokerHeartbeat(
 
   const isCaughtUp = request.currentMetadataOffset >= sessions.registrationOffset(broker.id, broker.epoch)
   const current = controlState(broker)
-  const next = nextControlState(state, request, current, isCaughtUp)
+  const links = state.usesFailoverRules ? decodeLinkReport(request) : undefined
+  const hasLeft = links !== undefined && shouldLeave(sessions, broker.id, links)
+  const next = nextControlState(state, hasLeft ? { ...request, wantFence: true } : request, current, isCaughtUp)
   const failed = failedDirectories(state, broker, request)
   const records = current === next ? [] : controlStateRecords(withoutDirectories(state, broker, failed), broker, next)
 
   // Renew or end the session.
   const isFenced = next === 'fenced' || next === 'shutdownNow'
   if (next === 'shutdownNow') sessions.remove(broker.id)
-  else sessions.touch(broker.id, { metadataOffset: request.currentMetadataOffset, isFenced }, state.now)
+  else sessions.touch(broker.id, { metadataOffset: request.currentMetadataOffset, isFenced, links, hasLeft }, state.now)
   if (next === 'controlledShutdown' && current !== next)
     sessions.setControlledShutdownOffset(broker.id, state.nextOffset + records.length - 1)
 
   const heartbeat = { brokerEpoch: broker.epoch, metadataOffset: request.currentMetadataOffset }
   const notes = decodeDiskDecisions(request).map((text) => noteRecord(info('balancing', `Broker ${broker.id} ${text}`)))
+  if (hasLeft && current === 'unfenced') notes.push(noteRecord(describeBrokenLinks(broker.id, links)))
   state.recovery.onHeartbeat(broker.id, heartbeat, decodeLogEnds(request))
 
   return {
@@ -296,6 +301,10 @@ export function brokerHeartbeat(
       shouldShutDown: next === 'shutdownNow'
     }
   }
+}
+
+function shouldLeave(sessions: BrokerSessions, brokerId: number, report: LinkReport): boolean {
+  return shouldFenceForLinks({ brokerId, report, hasLeft: sessions.hasLeft(brokerId), reports: sessions.linkReports() })
 }
 
 /** The error for a broker that is not registered, or whose epoch differs from its registration. */

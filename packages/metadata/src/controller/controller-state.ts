@@ -34,6 +34,8 @@ export interface ControllerState {
   readonly committedImage: MetadataImage
   readonly sessions: BrokerSessions
   readonly recovery: UncleanRecovery
+  /** odradek.failover.rules.enable */
+  readonly usesFailoverRules: boolean
   readonly voters: readonly { readonly id: number }[]
   /** The kraft.version of the quorum, which is in control records of the log and not in the image. */
   readonly kraftVersion: number

@@ -104,6 +104,7 @@ export class TestController {
       committedImage: MetadataImage.EMPTY,
       sessions: this.sessions,
       recovery: this.recovery,
+      usesFailoverRules: true,
       voters: this.voters,
       kraftVersion: 0,
       kraftVersionObstacle: () => undefined,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decideHostFencing, type HostFacts } from '../../src/controller/unreachable-hosts.ts'
+import { decideHostFencing, type HostFacts } from '../../src/controller/failover/unreachable-hosts.ts'
 
 /** `a5` is a broker on host `a` with five unanswered probes. */
 const cases: [title: string, brokers: string, expected: string, facts?: Partial<HostFacts>][] = [
@@ -13,6 +13,7 @@ const cases: [title: string, brokers: string, expected: string, facts?: Partial<
   ['another broker on the host answers', 'a9 a0', 'wait'],
   ['the controller has no majority', 'a5', 'reset', { quorumSilenceMs: 1000 }],
   ['a voter runs Apache Kafka', 'a5', 'reset', { hasApacheVoter: true }],
+  ['the quorum has two voters', 'a5', 'reset', { voterCount: 2 }],
   ['the minimum ISR needs the host', 'a5', 'reset', { keepsMinIsrWithout: () => false }],
   ['a long session needs more probes', 'a9', 'wait', { sessionTimeoutMs: 18_000 }],
   ['a long session has had its probes', 'a10', 'fence a', { sessionTimeoutMs: 18_000 }],
@@ -25,6 +26,7 @@ for (const [title, brokers, expected, facts] of cases)
       brokers: brokers.split(' ').map((text) => ({ host: text[0], unanswered: Number(text.slice(1)) })),
       sessionTimeoutMs: 9000,
       quorumSilenceMs: 500,
+      voterCount: 3,
       hasApacheVoter: false,
       keepsMinIsrWithout: () => true,
       ...facts

@@ -42,7 +42,7 @@ for (const [title, steps, expected] of cases)
     }
     const world = Object.assign(new VirtualWorld(), { network: { connect } })
     const watch = new ProcessWatch(partial<World>(world), {
-      hasSession: () => hasSession,
+      isWatched: () => hasSession,
       onEnded: () => seen.ended++
     })
     const actions: Record<string, () => void> = {

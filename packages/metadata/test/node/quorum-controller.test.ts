@@ -180,7 +180,8 @@ for (const [connectError, clientIds, expected] of [
   ['ETIMEDOUT', ['raft-client-1', 'node-1-quorum', 'raft-client-3'], [2]]
 ] as const)
   test(`probes that fail with ${connectError} after requests from [${clientIds}] fence [${expected}]`, async () => {
-    const { world, state, controller, epoch, beat, fenced, restart } = await prepare()
+    const { world, state, quorum, controller, epoch, beat, fenced, restart } = await prepare()
+    quorum.membership.voters.push({ id: 101 }, { id: 102 })
     for (const clientId of clientIds) controller.hosts.onQuorumRequest(clientId)
     controller.processes.onLifeline({ brokerId: 2, brokerEpoch: epoch(2), host: 'h', port: 1 }, '2')
     await world.settle().then(() => beat(2))

@@ -105,6 +105,13 @@ export class ProducerState {
     return entry.batches.find((known) => hasSameSequences(known, batch))
   }
 
+  /** True if the producer has already used the batch's first sequence number, so that no earlier batch is missing. */
+  hasPassed({ producerId, producerEpoch, baseSequence }: RecordBatch): boolean {
+    const entry = this.#producers.get(producerId)
+    const last = entry?.producerEpoch === producerEpoch ? entry.batches.at(-1) : undefined
+    return last !== undefined && decrementSequence(last.lastSequence, baseSequence) < RETRY_DISTANCE_MAX
+  }
+
   /** Where to search for a batch that is out of sequence; undefined if it cannot be a retry of a stored batch. */
   locateForgotten(batch: RecordBatch): ForgottenBatch | undefined {
     const { producerId, producerEpoch, baseSequence, lastSequence } = batch

@@ -1,11 +1,12 @@
 // Decides whether the brokers of an unreachable host are fenced before their sessions expire.
 // docs/internals/metadata.md lists the invariants.
-import { warning } from '../events/cluster-event.ts'
-import { noteRecord } from '../events/notes.ts'
-import type { BrokerProcess } from '../process-watch.ts'
-import { fenceRecords } from './cluster-control.ts'
-import type { ControllerOutcome, ControllerState } from './controller-state.ts'
-import { type LeadershipView, partitionChange, partitionsWhere } from './leadership.ts'
+import { warning } from '../../events/cluster-event.ts'
+import { noteRecord } from '../../events/notes.ts'
+import type { BrokerRegistration } from '../../image/cluster.ts'
+import type { BrokerProcess } from '../../process-watch.ts'
+import { fenceRecords } from '../cluster-control.ts'
+import type { ControllerOutcome, ControllerState } from '../controller-state.ts'
+import { type LeadershipView, partitionChange, partitionsWhere } from '../leadership.ts'
 
 export const PROBE_INTERVAL_MS = 200
 /** The probes last for this part of a session, so a longer session also tolerates a longer network outage. */
@@ -21,6 +22,7 @@ export interface HostFacts {
   readonly brokers: readonly { readonly host: string; readonly unanswered: number }[]
   readonly sessionTimeoutMs: number
   readonly quorumSilenceMs: number
+  readonly voterCount: number
   readonly hasApacheVoter: boolean
   keepsMinIsrWithout(host: string): boolean
 }
@@ -34,7 +36,8 @@ export function decideHostFencing(facts: HostFacts): HostDecision {
   if (suspects.size === 0) return { type: 'wait' }
 
   const mayBeOwnFault = suspects.size > 1 || facts.quorumSilenceMs >= QUORUM_SILENCE_MS
-  if (mayBeOwnFault || facts.hasApacheVoter) return { type: 'reset' }
+  // With fewer than three voters, a replaced leader cannot tell that it is cut off, and keeps acknowledging acks=1.
+  if (mayBeOwnFault || facts.hasApacheVoter || facts.voterCount < 3) return { type: 'reset' }
 
   const [host] = suspects
   const required = Math.max(PROBES_MIN, facts.sessionTimeoutMs / SESSION_DIVISOR / PROBE_INTERVAL_MS)
@@ -51,17 +54,20 @@ export function keepsMinIsr(view: LeadershipView, brokerIds: readonly number[]):
 }
 
 /**
- * Whether another voter should lead after this broker's session has expired. If a partition has lost several replicas
- * and cannot be written, the fault may be in this controller's links. A successor finds dead brokers already fenced, so
- * it does not hand over again.
+ * Whether another voter should lead after a session has expired. If a partition has lost several replicas and cannot be
+ * written, the fault may be in this controller's links. A successor gives every unfenced broker a new session, so this
+ * waits until all overdue brokers are fenced. The successor then has no reason to hand over again.
  */
-export function shouldHandOver(state: ControllerState, expiredId: number): boolean {
-  if (state.voters.length < 3) return false
-  const isFenced = (id: number): boolean => state.image.brokers.get(id)?.fenced === true
-  return partitionsWhere(
-    state.image,
-    ({ replicas }) => replicas.includes(expiredId) && replicas.filter(isFenced).length > 1
-  ).some((at) => at.partition.isr.length < partitionChange(state, at).minIsr)
+export function shouldHandOver(state: ControllerState): boolean {
+  const { voters, image, sessions, options, now } = state
+  const isOverdue = ({ id, fenced }: BrokerRegistration): boolean =>
+    !fenced && sessions.msSinceHeartbeat(id, now) > options.brokerSessionTimeoutMs / 2
+  if (voters.length < 3 || image.brokers.values().some(isOverdue)) return false
+
+  const isFenced = (id: number): boolean => image.brokers.get(id)?.fenced === true
+  return partitionsWhere(image, ({ replicas }) => replicas.filter(isFenced).length > 1).some(
+    (at) => at.partition.isr.length < partitionChange(state, at).minIsr
+  )
 }
 
 /** The process may still be running, so it keeps its session, and no other process can register with its id. */

@@ -1,0 +1,145 @@
+// Finds the brokers that this one cannot reach although the controller can. It probes only while replication with a peer
+// is overdue, and by opening a TCP connection, which succeeds even if the peer is paused or waits for its disk.
+//
+// The controller gets the result with each heartbeat, and may fence one end of a broken link. If nobody leaves, this
+// broker removes the peer from its ISRs. isolation-rules.ts has the decisions.
+import { type LinkReport, probePort } from '@odradek/metadata'
+import type { ClusterView } from '../cluster/cluster-view.ts'
+import { offlineReplicas } from '../cluster/endpoints.ts'
+import type { Partition } from '../replica/partition.ts'
+import type { ReplicaFetchers } from '../replica/replica-fetchers.ts'
+import type { ReplicaManager } from '../replica/replica-manager.ts'
+import { CHECK_MS, findDroppedFollowers, GRACE_MS, staysWritableWithout } from './isolation-rules.ts'
+
+interface LinkWatchOptions {
+  readonly cluster: ClusterView
+  readonly replicas: ReplicaManager
+  readonly fetchers: Pick<ReplicaFetchers, 'all'>
+  /** Whether the next fetch of this follower is overdue. */
+  readonly isSilent: (brokerId: number) => boolean
+  readonly onReportChanged: () => void
+}
+
+const LOGGER = 'kafka.server.BrokerLifecycleManager'
+/** A link has been broken for this long when its first probe times out. */
+const FIRST_PROBE_MS = GRACE_MS + 1000
+const SUSPECTS_PAUSE_MS = 500
+const ALL_PEERS_PAUSE_MS = 2000
+/** The time that the controller gets to fence one end of a link, before the leaders shrink their ISRs. */
+const FENCING_MS = 2500
+
+export class LinkWatch {
+  readonly #options: LinkWatchOptions
+  /** The other active brokers. */
+  #peers: ReadonlySet<number> = new Set()
+  /** For how long each peer that failed its last probe has been unreachable, counted in checks. */
+  #brokenMs = new Map<number, number>()
+  /** Only the result for all peers is reported, because the controller takes an unlisted link to be working. */
+  #hasProbedAll = false
+  #untilProbeMs = 0
+  #isOverdue = false
+
+  constructor(options: LinkWatchOptions) {
+    this.#options = options
+  }
+
+  /** Called for each heartbeat. */
+  report(): LinkReport | undefined {
+    if (!this.#hasProbedAll || this.#brokenMs.size === 0) return undefined
+    const unreachable = [...this.#brokenMs.keys()]
+    const partitions = this.#options.replicas.partitions()
+    const offersToLeave = this.#isOverdue && [...partitions].every((each) => this.#canLeave(each, unreachable))
+    return { unreachable, offersToLeave }
+  }
+
+  check(peers: ReadonlySet<number>): void {
+    const { cluster, isSilent, onReportChanged } = this.#options
+    const sessionTimeoutMs = cluster.config.get('broker.session.timeout.ms')
+    this.#peers = peers
+    for (const [id, brokenMs] of this.#brokenMs) {
+      // A peer that fetches can still connect to this broker, or its link has just recovered.
+      if (peers.has(id)) this.#brokenMs.set(id, isSilent(id) ? brokenMs + CHECK_MS : 0)
+      else this.#brokenMs.delete(id)
+    }
+
+    const longestMs = Math.max(0, ...this.#brokenMs.values())
+    this.#untilProbeMs -= CHECK_MS
+    if (this.#untilProbeMs <= 0) void this.#probe({ probesAll: longestMs >= sessionTimeoutMs / 2 })
+
+    const isOverdue = this.#hasProbedAll && longestMs >= sessionTimeoutMs
+    if (isOverdue !== this.#isOverdue) {
+      this.#isOverdue = isOverdue
+      if (isOverdue) this.#warn()
+      onReportChanged()
+    }
+
+    const overdue = [...this.#brokenMs].flatMap(([id, ms]) => (ms >= sessionTimeoutMs + FENCING_MS ? id : []))
+    if (isOverdue && overdue.length > 0) this.#shrinkIsrs(overdue)
+  }
+
+  async #probe({ probesAll }: { probesAll: boolean }): Promise<void> {
+    const { world, image, config } = this.#options.cluster
+    const targets = [...(probesAll ? this.#peers : this.#findSuspects())]
+    this.#untilProbeMs = Number.POSITIVE_INFINITY
+    const outcomes = await Promise.all(
+      targets.map((id) => {
+        const endpoint = image.brokers.get(id)?.listeners.get(config.interBrokerListenerName)
+        return endpoint === undefined ? 'failed' : probePort(world, endpoint)
+      })
+    )
+
+    const broken = targets.filter((_, index) => outcomes[index] === 'silent' || outcomes[index] === 'refused')
+    this.#brokenMs = new Map(broken.map((id) => [id, this.#brokenMs.get(id) ?? FIRST_PROBE_MS]))
+    this.#hasProbedAll = probesAll
+    this.#untilProbeMs = probesAll ? ALL_PEERS_PAUSE_MS : SUSPECTS_PAUSE_MS
+  }
+
+  /** The peers that leave a fetch unanswered, and the followers that a partition waits for in vain. */
+  #findSuspects(): Set<number> {
+    const { cluster, replicas, fetchers, isSilent } = this.#options
+    const suspects = new Set(this.#brokenMs.keys())
+    const overdueMs = cluster.config.get('replica.fetch.wait.max.ms') + GRACE_MS
+    for (const { leaderId, fetcher } of fetchers.all()) {
+      if (fetcher.size > 0 && fetcher.unansweredMs >= overdueMs) suspects.add(Number(leaderId))
+    }
+
+    const silent = new Set(this.#peers.values().filter(isSilent))
+    for (const partition of silent.size === 0 ? [] : replicas.partitions()) {
+      if (!partition.isLeader || partition.leaderEpochAgeMs < GRACE_MS) continue
+      for (const id of partition.replicas.filter((id) => silent.has(id))) suspects.add(id)
+    }
+    return suspects.intersection(this.#peers)
+  }
+
+  #warn(): void {
+    const { nodeId, world } = this.#options.cluster
+    const ids = [...this.#brokenMs.keys()].join(' or ')
+    const message = `Broker ${nodeId} cannot connect to broker ${ids}, which is not fenced. Check the network between the brokers.`
+    world.logger.log('WARN', LOGGER, message)
+  }
+
+  #shrinkIsrs(unreachable: readonly number[]): void {
+    const reach = { unreachable, peerCount: this.#peers.size }
+    for (const partition of this.#options.replicas.partitions()) {
+      if (!partition.isLeader || !partition.isr.some((id) => unreachable.includes(id))) continue
+      const { isr, effectiveMinIsr: minIsr, log } = partition
+      const behind = isr.filter((id) => (partition.replicaProgress(id)?.endOffset ?? Infinity) < log.ackOffset)
+      const dropped = findDroppedFollowers({ isr, minIsr, behind }, reach)
+      if (dropped.length > 0) partition.shrinkIsr(dropped, `broker ${dropped.join(' and ')} cannot be reached`)
+    }
+  }
+
+  #canLeave(partition: Partition, unreachable: readonly number[]): boolean {
+    const { cluster } = this.#options
+    const state = cluster.image.partition(partition.topic, partition.partition)
+    if (state === undefined || partition.hasUnreplicatedAcks) return false
+    const offline = offlineReplicas(cluster, state)
+    const others = state.replicas.filter((id) => this.#peers.has(id) && !offline.includes(id))
+    const { leader, isr, elr } = state
+    return staysWritableWithout(
+      cluster.nodeId,
+      { leader, isr, elr, others, minIsr: partition.effectiveMinIsr },
+      unreachable
+    )
+  }
+}

@@ -1,0 +1,57 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { findDroppedFollowers, shouldRedirect, staysWritableWithout } from '../../src/lifecycle/isolation-rules.ts'
+
+test('a leader drops the unreachable followers that block writes, if enough replicas remain', () => {
+  const rows: [string, { minIsr?: number; behind?: number[]; unreachable?: number[]; peerCount?: number }, number[]][] =
+    [
+      ['one broken link', {}, [3]],
+      ['an idle partition', { behind: [] }, []],
+      ['a follower that is only slow', { behind: [2] }, []],
+      ['a follower that the minimum needs', { minIsr: 3 }, []],
+      ['two of several peers', { minIsr: 1, unreachable: [2, 3], peerCount: 3 }, [2, 3]],
+      ['two peers, of which the minimum needs one', { unreachable: [2, 3], peerCount: 3 }, []],
+      ['a leader that reaches nobody', { minIsr: 1, unreachable: [2, 3] }, []],
+      ['the only other broker', { peerCount: 1 }, [3]]
+    ]
+  for (const [title, { minIsr = 2, behind = [2, 3], unreachable = [3], peerCount = 2 }, expected] of rows) {
+    assert.deepEqual(
+      findDroppedFollowers({ isr: [1, 2, 3], minIsr, behind }, { unreachable, peerCount }),
+      expected,
+      title
+    )
+  }
+})
+
+test('broker 1 leaves its link to broker 3 only if the partition stays writable', () => {
+  const rows: [string, object, boolean][] = [
+    ['all replicas in sync', {}, true],
+    ['the only replica', { isr: [1], others: [], minIsr: 1 }, false],
+    ['a minimum that needs all replicas', { minIsr: 3 }, false],
+    ['another replica is offline', { others: [3] }, false],
+    ['only the broken link keeps a follower out of the ISR', { isr: [1, 2] }, true],
+    ['a reachable follower is still catching up', { isr: [1, 3] }, false],
+    ['another leader has dropped broker 3', { leader: 2, isr: [1, 2] }, false],
+    ['no successor', { isr: [1], others: [3], minIsr: 1 }, false],
+    ['an eligible successor', { isr: [1], elr: [3], others: [3], minIsr: 1 }, true],
+    ['it has left, and a follower is joining', { leader: 2, isr: [2] }, true]
+  ]
+  for (const [title, fields, expected] of rows) {
+    const partition = { leader: 1, isr: [1, 2, 3], elr: [], minIsr: 2, others: [2, 3], ...fields }
+    assert.equal(staysWritableWithout(1, partition, [3]), expected, title)
+  }
+})
+
+test('an isolated broker redirects its clients once an election would be over, unless it can still commit', () => {
+  const rows: [string, object, boolean][] = [
+    ['cut off from all', {}, true],
+    ['during an election', { isolatedMs: 2000 }, false],
+    ['the only broker', { hasOtherBrokers: false }, false],
+    ['its followers fetch', { hearsFollower: true }, false],
+    ['one partition is blocked', { hearsFollower: true, leadsBlockedPartition: () => true }, true]
+  ]
+  for (const [title, fields, expected] of rows) {
+    const facts = { isolatedMs: 4000, hasOtherBrokers: true, hearsFollower: false, leadsBlockedPartition: () => false }
+    assert.equal(shouldRedirect({ ...facts, ...fields }), expected, title)
+  }
+})
