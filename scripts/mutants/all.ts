@@ -1,5 +1,6 @@
 import { applyMutants } from './apply.ts'
 import { clientMutants } from './client.ts'
+import { failoverMutants } from './failover.ts'
 import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
 import type { Mutant } from './mutant.ts'
@@ -12,6 +13,7 @@ import { tieredMutants } from './tiered.ts'
 const simulationMutants = [
   quorumMutants,
   replicationMutants,
+  failoverMutants,
   tieredMutants,
   storageMutants,
   clientMutants,

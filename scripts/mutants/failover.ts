@@ -1,0 +1,94 @@
+// Removes each failover rule, and each limit that keeps a rule from doing worse than Kafka's plain rules.
+import type { Mutant, MutantsBySimulation } from './mutant.ts'
+
+const RULES = 'test/cluster/shapes/rules.sim.ts'
+const CONTROLLER = 'packages/metadata/src/quorum-controller.ts'
+const BROKEN_LINKS = 'packages/metadata/src/controller/failover/broken-links.ts'
+
+function mutant(name: string, file: string, edit: Mutant['edits'][number], title: string): Mutant {
+  return { name: `failover: ${name}`, breaks: 'X4', file, edits: [edit], killedBy: { file: RULES, title } }
+}
+
+export const failoverMutants: MutantsBySimulation = {
+  'test/cluster/shapes/shapes.sim.ts': [
+    mutant(
+      'an exited process keeps its session',
+      'packages/metadata/src/process-watch.ts',
+      ["if (outcome === 'refused')", 'if (false)'],
+      'a process exits'
+    ),
+    mutant(
+      'a vanished host keeps its session',
+      'packages/metadata/src/host-watch.ts',
+      ["decision.type === 'fence' &&", 'false &&'],
+      'a host vanishes'
+    ),
+    mutant(
+      'the previous controller gets a whole session',
+      CONTROLLER,
+      ['if (predecessor !== undefined &&', 'if (false &&'],
+      'the active controller is paused'
+    ),
+    mutant(
+      'an isolated leader acknowledges acks=1',
+      'packages/broker/src/handlers/00-produce.ts',
+      ['request.acks === 1 && needsConfirmation(broker, partition)', 'false'],
+      'a replaced leader gets acks=1 writes'
+    ),
+    mutant(
+      'an isolated leader keeps its clients',
+      'packages/broker/src/lifecycle/isolation-rules.ts',
+      ['|| !facts.hasOtherBrokers) return false', '|| true) return false'],
+      'a client waits for a replaced leader'
+    ),
+    mutant(
+      'no broker leaves a broken link',
+      BROKEN_LINKS,
+      ['if (!report.offersToLeave) return false', 'return false'],
+      'a leader reaches no follower'
+    ),
+    mutant(
+      'an unreachable follower stays in the ISR',
+      'packages/broker/src/lifecycle/link-watch.ts',
+      ['if (dropped.length > 0)', 'if (false)'],
+      'a link breaks between brokers that cannot leave'
+    ),
+    mutant(
+      'the controller never hands over',
+      CONTROLLER,
+      ['    quorum.handOver()\n', ''],
+      'the active controller loses two brokers'
+    ),
+    mutant(
+      'a broker leaves although its peer has other broken links',
+      BROKEN_LINKS,
+      ['unreachable.every((id) => id === brokerId)', 'true'],
+      'healthy brokers stay when a broker with an unreplicated topic loses its links'
+    ),
+    mutant(
+      'a broker leaves without a report of its peer',
+      BROKEN_LINKS,
+      ['return isConfirmed &&', 'return'],
+      'healthy brokers stay when a broker with plain rules loses its links'
+    ),
+    mutant(
+      'the controller hands over while other brokers are overdue',
+      'packages/metadata/src/controller/failover/unreachable-hosts.ts',
+      [' || image.brokers.values().some(isOverdue)', ''],
+      'brokers that are lost together are replaced within about one session'
+    ),
+    mutant(
+      'a confirmed acks=1 write keeps waiting for its followers',
+      'packages/broker/src/lifecycle/isolation.ts',
+      ['      release()\n', ''],
+      'an acks=1 write with two replicas waits only for the next controller'
+    ),
+    {
+      name: 'failover: equal sequence numbers prove a retry',
+      breaks: 'D1',
+      file: 'packages/broker/src/produce/late-retries.ts',
+      edits: [['? batch : undefined', '? batch : batch']],
+      killedBy: { file: 'test/cluster/shapes/shapes.sim.ts', title: 'our failover rules are never worse' }
+    }
+  ]
+}

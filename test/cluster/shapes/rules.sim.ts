@@ -1,0 +1,151 @@
+// Each of Odradek's failover rules wins a scenario against Kafka's plain rules, and scenarios that a rule once lost.
+// scripts/mutants/failover.ts removes each rule in turn, to show that the win is its own.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { runScenario } from './compare.ts'
+import { ACTIVE, type Scenario, type TopicShape } from './scenario.ts'
+
+const SEPARATE = [101, 102, 103]
+const COMBINED = [1, 2, 3]
+const ROTATED = [
+  [1, 2, 3],
+  [2, 3, 1],
+  [3, 1, 2]
+]
+
+const topic = (replicas: number[][], fields: Partial<TopicShape> = {}): TopicShape => ({
+  replicas,
+  minIsr: Math.min(2, replicas[0].length),
+  acks: -1,
+  client: 'odradek',
+  ...fields
+})
+
+interface Row extends Partial<Scenario>, Pick<Scenario, 'fault'> {
+  /** The longest outage with our rules. */
+  readonly boundMs: number
+  /** The flows that the bound applies to. Default: all. */
+  readonly flows?: readonly string[]
+}
+
+function toScenario(row: Row): Scenario {
+  return { seed: 1, brokers: 3, voters: SEPARATE, topics: [topic(ROTATED)], ...row }
+}
+
+function longest({ outages }: { outages: Record<string, number> }, { flows = Object.keys(outages) }: Row): number {
+  return Math.max(...flows.map((name) => outages[name]))
+}
+
+async function assertBound(row: Row) {
+  const ours = await runScenario(toScenario(row), { rules: 'odradek' })
+  assert.ok(longest(ours, row) <= row.boundMs, `X3: ${JSON.stringify(ours.outages)}`)
+  assert.deepEqual(ours.fenced, [])
+}
+
+const WINS: Record<string, Row> = {
+  'a process exits': { fault: { kind: 'exit', victims: [1] }, boundMs: 1200 },
+  'a host vanishes': { fault: { kind: 'vanish', victims: [1] }, boundMs: 3500 },
+  'the active controller is paused': { voters: COMBINED, fault: { kind: 'pause', victims: [ACTIVE] }, boundMs: 10_000 },
+  'a replaced leader gets acks=1 writes': {
+    topics: [topic([[1, 2, 3]], { acks: 1, client: 'plain' })],
+    fault: { kind: 'link', victims: [1], others: [2, 3, ...SEPARATE] },
+    boundMs: 7000
+  },
+  'a client waits for a replaced leader': {
+    topics: [topic([[1, 2, 3]], { client: 'plain' })],
+    fault: { kind: 'link', victims: [1], others: [2, 3, ...SEPARATE] },
+    boundMs: 7000
+  },
+  'a leader reaches no follower': { fault: { kind: 'replication', victims: [1], others: [2, 3] }, boundMs: 13_000 },
+  'a link breaks between brokers that cannot leave': {
+    topics: [topic(ROTATED), topic([[1], [2]])],
+    fault: { kind: 'replication', victims: [1], others: [2] },
+    boundMs: 14_000
+  },
+  'the active controller loses two brokers': {
+    fault: { kind: 'link', victims: [1, 2], others: [ACTIVE] },
+    boundMs: 6000
+  }
+}
+
+for (const [title, row] of Object.entries(WINS)) {
+  test(`our rules win when ${title}`, async () => {
+    await assertBound(row)
+    const plain = await runScenario(toScenario(row), { rules: 'plain', windowMs: row.boundMs + 12_000 })
+    assert.ok(longest(plain, row) > row.boundMs, `the plain rules are as good: ${JSON.stringify(plain.outages)}`)
+  })
+}
+
+const BOUNDS: Record<string, Row> = {
+  'healthy brokers stay when a broker with an unreplicated topic loses its links': {
+    topics: [topic(ROTATED), topic([[3]])],
+    fault: { kind: 'replication', victims: [3], others: [1, 2] },
+    flows: ['t0-0', 't0-1', 't1-0'],
+    boundMs: 14_000
+  },
+  'healthy brokers stay when a broker with plain rules loses its links': {
+    plainNodes: [3],
+    topics: [topic(ROTATED.slice(0, 2), { minIsr: 1 })],
+    fault: { kind: 'replication', victims: [3], others: [1, 2] },
+    boundMs: 14_000
+  },
+  'one of only two brokers leaves a broken link': {
+    brokers: 2,
+    topics: [
+      topic(
+        [
+          [1, 2],
+          [2, 1]
+        ],
+        { minIsr: 1 }
+      )
+    ],
+    fault: { kind: 'replication', victims: [1], others: [2] },
+    boundMs: 11_500
+  },
+  'with a single voter, a leader that it cannot reach for six seconds loses no acks=1 write': {
+    voters: [101],
+    topics: [topic([[1, 2, 3]], { acks: 1, client: 'plain' })],
+    fault: { kind: 'link', victims: [1], others: [101], durationMs: 6000 },
+    boundMs: 0
+  },
+  'brokers that are lost together are replaced within about one session': {
+    brokers: 4,
+    topics: [
+      topic(
+        [
+          [2, 1],
+          [3, 1],
+          [4, 1],
+          [2, 3],
+          [2, 4],
+          [3, 4]
+        ],
+        { minIsr: 1 }
+      )
+    ],
+    fault: { kind: 'vanish', victims: [2, 3, 4] },
+    flows: ['t0-0', 't0-1', 't0-2'],
+    boundMs: 10_500
+  },
+  'an acks=1 write with two replicas waits only for the next controller': {
+    voters: COMBINED,
+    topics: [
+      topic(
+        [
+          [1, 2],
+          [1, 3],
+          [2, 3],
+          [2, 1],
+          [3, 1],
+          [3, 2]
+        ],
+        { acks: 1 }
+      )
+    ],
+    fault: { kind: 'pause', victims: [ACTIVE] },
+    boundMs: 12_000
+  }
+}
+
+for (const [title, row] of Object.entries(BOUNDS)) test(title, () => assertBound(row))

@@ -1,0 +1,177 @@
+// Starts the cluster of a scenario with default timeouts, checks its logs after every event, and applies the fault.
+import assert from 'node:assert/strict'
+import { Kafka } from '@odradek/client'
+import { MetadataImage } from '@odradek/metadata'
+import type { Simulation } from '@odradek/world/sim'
+import { LogOracle, type WatchedReplica } from '../log-oracle.ts'
+import { hostOf, PORT, SimServer } from '../sim-cluster.ts'
+import { ACTIVE, type Fault, listNodes, rackOf, range, type Scenario } from './scenario.ts'
+
+export const RULES_SETTING = 'odradek.failover.rules.enable'
+export const CLIENT_HOST = 'clients'
+const CONTROLLER_PORT = 9093
+
+interface WatchedPartition {
+  readonly topic: string
+  readonly partition: number
+  readonly oracle: LogOracle
+  readonly servers: readonly SimServer[]
+  /** Changes with every offset and role that the oracle looks at. */
+  signature: number
+}
+
+export class ShapedCluster {
+  readonly sim: Simulation
+  readonly scenario: Scenario
+  readonly servers: readonly SimServer[]
+  readonly brokers: string[]
+  readonly #watched: WatchedPartition[] = []
+  #image = MetadataImage.EMPTY
+
+  constructor(sim: Simulation, scenario: Scenario) {
+    this.sim = sim
+    this.scenario = scenario
+    this.servers = listNodes(scenario).map((id) => new SimServer(sim, id, nodeSettings(scenario, id)))
+    this.brokers = range(scenario.brokers).map((id) => `${hostOf(id)}:${PORT}`)
+  }
+
+  async start(): Promise<void> {
+    const { sim, servers, scenario } = this
+    for (const server of servers) await sim.complete(server.format())
+    for (const server of servers) server.boot()
+    await sim.run({ until: () => servers.every(({ server }) => server !== undefined), maxVirtualMs: 60_000 })
+
+    const topics = scenario.topics.map(({ minIsr, replicas }, index) => ({
+      name: `t${index}`,
+      replicasAssignments: replicas.map((ids) => [...ids]),
+      configs: { 'min.insync.replicas': String(minIsr) }
+    }))
+    await this.#administer((admin) => admin.createTopics(topics))
+    for (const [index, { minIsr, replicas }] of scenario.topics.entries()) {
+      for (const [partition, ids] of replicas.entries()) {
+        const servers = ids.map((id) => this.server(id))
+        this.#watched.push({ topic: `t${index}`, partition, oracle: new LogOracle(minIsr), servers, signature: 0 })
+      }
+    }
+    sim.addInvariant('committed records stay on all replicas', () => this.#checkLogs())
+  }
+
+  /** Both runs of a scenario write a setting, so that they do the same until a rule acts. */
+  async selectRules(rules: 'odradek' | 'plain'): Promise<void> {
+    const name = rules === 'plain' ? RULES_SETTING : 'odradek.acks.one.without.quorum.enable'
+    const change = { type: 'BROKER' as const, name: '', ops: [{ name, value: 'false' }] }
+    await this.#administer((admin) => admin.incrementalAlterConfigs([change]))
+  }
+
+  async #administer(work: (admin: ReturnType<Kafka['admin']>) => PromiseLike<unknown>): Promise<void> {
+    const kafka = new Kafka({ brokers: this.brokers, world: this.sim.node(CLIENT_HOST).world })
+    await this.sim.complete(Promise.resolve(work(kafka.admin())).then(() => kafka.close()))
+  }
+
+  server(id: number): SimServer {
+    return this.servers.find((server) => server.id === id) ?? assert.fail(`no node has the id ${id}`)
+  }
+
+  oracle(topic: string, partition: number): LogOracle {
+    return (this.#watched.find((each) => each.topic === topic && each.partition === partition) ?? assert.fail()).oracle
+  }
+
+  /** The newest metadata that any node has had. */
+  get image(): MetadataImage {
+    for (const { server } of this.servers) {
+      const image = server?.metadata.image
+      if (image !== undefined && image.provenance.offset > this.#image.provenance.offset) this.#image = image
+    }
+    return this.#image
+  }
+
+  #checkLogs(): void {
+    const { image } = this
+    for (const watched of this.#watched) {
+      const { topic, partition, oracle, servers } = watched
+      const replicas: WatchedReplica[] = []
+      let signature = image.provenance.offset
+      for (const { id, node, server } of servers) {
+        const replica = node.isAlive ? server?.replicas.get(topic, partition) : undefined
+        if (replica === undefined) continue
+        replicas.push({ id, partition: replica, storage: node.storage })
+        const { log, partitionEpoch, isLeader } = replica
+        const state =
+          log.state.writtenOffset + 251 * log.highWatermark + 65_521 * (2 * partitionEpoch + Number(isLeader))
+        signature = (Math.imul(signature, 31) + state) | 0
+      }
+      if (signature !== watched.signature) oracle.check(replicas, image.partition(topic, partition) ?? assert.fail())
+      watched.signature = signature
+    }
+  }
+
+  /** Returns the fault with the id of the active controller filled in. */
+  beginFault(): Required<Pick<Fault, 'victims' | 'others'>> {
+    const { kind, durationMs, ...ends } = this.scenario.fault
+    const active = this.servers.find(({ server }) => server?.metadata.isLeader) ?? assert.fail('no controller')
+    const resolve = (ids: readonly number[] = []) => [...new Set(ids.map((id) => (id === ACTIVE ? active.id : id)))]
+    const victims = resolve(ends.victims)
+    const others = resolve(ends.others).filter((id) => !victims.includes(id))
+    const { network } = this.sim
+    const [left, right] = [victims.map(hostOf), others.map(hostOf)]
+
+    if (kind === 'link') network.partition(left, right)
+    if (kind === 'one-way link') network.cut(left, right)
+    if (kind === 'replication') network.cutPort(left, [...left, ...right], PORT)
+    if (kind === 'replication' || kind === 'broker port') network.cutPort(right, left, PORT)
+    if (kind === 'controller port') network.cutPort(left, right, CONTROLLER_PORT)
+    const undo = victims.map((id) => this.#breakNode(this.server(id)))
+
+    const message = `Fault: ${kind} of ${victims} with ${others}; the active controller is ${active.id}`
+    this.sim.node(CLIENT_HOST).world.logger.log('INFO', 'shapes', message)
+    if (durationMs !== undefined) {
+      this.sim.at(durationMs, 'end the fault', () => {
+        network.heal()
+        for (const each of undo) each?.()
+      })
+    }
+    return { victims, others }
+  }
+
+  /** Returns the function that ends the fault, if healing the network does not. */
+  #breakNode(server: SimServer): (() => void) | undefined {
+    const { kind, durationMs = 0 } = this.scenario.fault
+    const { node } = server
+    const { conditions } = node.storage
+    if (kind === 'vanish') this.sim.network.isolate(node.name)
+    if (kind === 'stalled disk') node.storage.stall(durationMs)
+    if (kind === 'slow disk') {
+      conditions.slowChance = 1
+      return () => void Object.assign(conditions, { slowChance: 0 })
+    }
+    if (kind === 'pause') {
+      node.suspend()
+      return () => node.resume()
+    }
+    if (kind !== 'exit') return undefined
+    node.kill()
+    return () => server.boot(node.restart())
+  }
+}
+
+function nodeSettings({ brokers, voters, racks, plainNodes }: Scenario, id: number): Record<string, string> {
+  const roles = [...(id <= brokers ? ['broker'] : []), ...(voters.includes(id) ? ['controller'] : [])]
+  const listener = (role: string) => (role === 'broker' ? `PLAINTEXT://:${PORT}` : `CONTROLLER://:${CONTROLLER_PORT}`)
+  const internalReplicas = String(Math.min(3, brokers))
+  return {
+    'controller.listener.names': 'CONTROLLER',
+    'controller.quorum.voters': voters.map((voter) => `${voter}@${hostOf(voter)}:${CONTROLLER_PORT}`).join(),
+    'process.roles': roles.join(),
+    listeners: roles.map(listener).join(),
+    ...(racks !== undefined && { 'broker.rack': `rack${rackOf(id, racks)}` }),
+    ...(plainNodes?.includes(id) && { [RULES_SETTING]: 'false' }),
+    'offsets.topic.num.partitions': '1',
+    'offsets.topic.replication.factor': internalReplicas,
+    'transaction.state.log.num.partitions': '1',
+    'transaction.state.log.replication.factor': internalReplicas,
+    'transaction.state.log.min.isr': String(Math.min(2, brokers)),
+    'group.initial.rebalance.delay.ms': '0',
+    // No rule depends on these records, and they would take a third of the time.
+    'metadata.max.idle.interval.ms': '0'
+  }
+}
