@@ -90,6 +90,11 @@ export class MetadataImages {
     publisher.onImage(deltaFromEmpty(this.#published), this.#published)
   }
 
+  /** Adds a publisher that only needs later changes, which saves the delta of the whole cluster. */
+  addChangePublisher(publisher: MetadataPublisher): void {
+    this.#publishers.push(publisher)
+  }
+
   removePublisher(publisher: MetadataPublisher): void {
     const index = this.#publishers.indexOf(publisher)
     if (index >= 0) this.#publishers.splice(index, 1)

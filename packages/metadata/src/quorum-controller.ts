@@ -287,8 +287,7 @@ export class QuorumController {
   }
 
   #onActivated(): void {
-    // A publisher's first image is not a decision, so add the publisher before the controller becomes active.
-    this.#options.images.addPublisher(this.#decisions)
+    this.#options.images.addChangePublisher(this.#decisions)
     this.#isActive = true
     this.#tasks.start()
     this.#healing = new HealingLoop(this.#options.world, {

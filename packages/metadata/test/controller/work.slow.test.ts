@@ -161,7 +161,7 @@ test('fencing a broker loads no partition of a broker with another bit in the re
   }
 })
 
-test('a new publisher, such as that of a controller that takes over, gets its first delta without a replay', async () => {
+test('a new publisher gets its first delta without a replay', async () => {
   const [small, large] = await countAtBothSizes(({ image }) => deltaFromEmpty(image))
   const perTopic = (large - small) / (600 - 60)
   assert.ok(perTopic < 50, `${perTopic} calls for each topic with its ten partitions and other records`)

@@ -6,7 +6,7 @@ import type { BrokerRegistration } from '../../image/cluster.ts'
 import type { BrokerProcess } from '../../process-watch.ts'
 import { fenceRecords } from '../cluster-control.ts'
 import type { ControllerOutcome, ControllerState } from '../controller-state.ts'
-import { type LeadershipView, partitionChange, partitionsWhere } from '../leadership.ts'
+import { hostedPartitions, type LeadershipView, partitionChange, partitionsWhere } from '../leadership.ts'
 
 export const PROBE_INTERVAL_MS = 200
 /** The probes last for this part of a session, so a longer session also tolerates a longer network outage. */
@@ -48,8 +48,10 @@ export function decideHostFencing(facts: HostFacts): HostDecision {
 /** Whether every ISR that contains one of these brokers has `min.insync.replicas` other members. */
 export function keepsMinIsr(view: LeadershipView, brokerIds: readonly number[]): boolean {
   const isRemoved = (id: number): boolean => brokerIds.includes(id)
-  return partitionsWhere(view.image, ({ isr }) => isr.some(isRemoved)).every(
-    (at) => at.partition.isr.filter((id) => !isRemoved(id)).length >= partitionChange(view, at).minIsr
+  return brokerIds.every((brokerId) =>
+    hostedPartitions(view.image, brokerId, ({ isr }) => isr.includes(brokerId)).every(
+      (at) => at.partition.isr.filter((id) => !isRemoved(id)).length >= partitionChange(view, at).minIsr
+    )
   )
 }
 
@@ -64,7 +66,10 @@ export function shouldHandOver(state: ControllerState): boolean {
     !fenced && sessions.msSinceHeartbeat(id, now) > options.brokerSessionTimeoutMs / 2
   if (voters.length < 3 || image.brokers.values().some(isOverdue)) return false
 
-  const isFenced = (id: number): boolean => image.brokers.get(id)?.fenced === true
+  const fenced = new Set(image.brokers.valuesWhere((broker) => broker.fenced).map(({ id }) => id))
+  // The usual failure of one broker needs no search of all partitions.
+  if (fenced.size < 2) return false
+  const isFenced = (id: number): boolean => fenced.has(id)
   return partitionsWhere(image, ({ replicas }) => replicas.filter(isFenced).length > 1).some(
     (at) => at.partition.isr.length < partitionChange(state, at).minIsr
   )
