@@ -2,9 +2,11 @@
 // to downstream processors. The store itself applies every change immediately. The caches of a thread share one memory
 // limit, and a task that exceeds the limit flushes its caches after the current record. A cache flushes itself in the
 // middle of a record if usage reaches twice the limit.
+
 import type { RecordHeader } from '@odradek/protocol'
 import type { Origin, RawRecord, RecordBytes, RecordContext } from '../processor/record.ts'
 import { fromLatin1, toLatin1 } from './bytes.ts'
+import { KeyTable } from './key-table.ts'
 
 /** Java's default for statestore.cache.max.bytes. */
 export const CACHE_BYTES_MAX = 10_485_760
@@ -49,7 +51,7 @@ export class ChangeCache {
   readonly #origin: () => Origin
   readonly #keepsRawRecords: boolean
   #changes = 0
-  readonly #held = new Map<string, CacheEntry>()
+  #held = new KeyTable<CacheEntry>()
   /** Set by the store. */
   onRelease: (change: HeldChange) => void = () => {}
   /** Set by the metrics. `isHit` is true if the change replaces a cached change. */
@@ -67,12 +69,12 @@ export class ChangeCache {
 
   get bytes(): number {
     let bytes = 0
-    for (const held of this.#held.values()) bytes += estimateBytes(held)
+    for (const held of this.#held.values) bytes += estimateBytes(held)
     return bytes
   }
 
   has(key: string): boolean {
-    return this.#held.has(key)
+    return this.#held.get(key) !== undefined
   }
 
   /** The value of a key before its cached changes; undefined if there was none. */
@@ -131,7 +133,7 @@ export class ChangeCache {
 
   /** The entries in the order of their last changes. */
   inOrder(): CacheEntry[] {
-    return [...this.#held.values()].sort((a, b) => a.order - b.order)
+    return this.#held.values.toSorted((a, b) => a.order - b.order)
   }
 
   /** Removes an entry and passes it to `onRelease`, in the context of the record that caused it. */
@@ -160,8 +162,8 @@ export class ChangeCache {
 
   /** Drops the cached changes. */
   close(): void {
-    for (const held of this.#held.values()) this.#budget.usedBytes -= estimateBytes(held)
-    this.#held.clear()
+    for (const held of this.#held.values) this.#budget.usedBytes -= estimateBytes(held)
+    this.#held = new KeyTable()
   }
 }
 

@@ -1,17 +1,18 @@
-// One page of an in-memory store: a hash map of the values, plus the sorted keys in chunks that are short enough for
+// One page of an in-memory store: a hash table of the values, plus the sorted keys in chunks that are short enough for
 // fast inserts. Keys are sorted lazily, on the first iteration, because most stores are never iterated.
 import { lowerBound } from './bytes.ts'
+import { KeyTable } from './key-table.ts'
 
 /** The size of a chunk, and the number of keys that an iteration copies at once. */
 const CHUNK_KEYS = 512
 const STEP_KEYS = 64
 
 export class KeyPage<V> {
-  readonly #values = new Map<string, V>()
+  #values = new KeyTable<V>()
   /** Undefined until the page is iterated. */
   #chunks: string[][] | undefined
-  /** The keys that were added since `#chunks` was last completed. */
-  readonly #unsorted = new Set<string>()
+  /** The keys that were added since `#chunks` was last completed. Some may be repeated or deleted. */
+  #unsorted: string[] = []
 
   get size(): number {
     return this.#values.size
@@ -23,25 +24,28 @@ export class KeyPage<V> {
 
   /** Returns true if the key is new. */
   set(key: string, value: V): boolean {
-    const { size } = this.#values
-    if (this.#values.set(key, value).size === size) return false
-    if (this.#chunks !== undefined) this.#unsorted.add(key)
+    if (!this.#values.set(key, value)) return false
+    if (this.#chunks === undefined) return true
+    // With many new keys, all keys are sorted again. A few new keys are inserted into their chunks.
+    const count = this.#unsorted.push(key)
+    if (count > CHUNK_KEYS && count > this.size / 2) this.#forgetOrder()
     return true
   }
 
   delete(key: string): boolean {
     if (!this.#values.delete(key)) return false
     const chunks = this.#chunks
-    if (chunks === undefined || this.#unsorted.delete(key)) return true
+    if (chunks === undefined || chunks.length === 0) return true
     const at = findChunk(chunks, key)
-    chunks[at].splice(lowerBound(chunks[at], key), 1)
+    const position = lowerBound(chunks[at], key)
+    if (chunks[at][position] === key) chunks[at].splice(position, 1)
     if (chunks[at].length === 0) chunks.splice(at, 1)
     return true
   }
 
   /** Returns the keys unsorted. */
-  keys(): IterableIterator<string> {
-    return this.#values.keys()
+  keys(): readonly string[] {
+    return this.#values.keys
   }
 
   /** The next keys from `bound` on. */
@@ -67,36 +71,37 @@ export class KeyPage<V> {
 
   /** The median of a sample of the keys. Its error also keeps the pages of a store from filling up simultaneously. */
   estimateMedian(sampleSize: number): string {
-    const keys = [...this.#values.keys()]
+    const { keys } = this.#values
     const sample = Array.from({ length: sampleSize }, (_, at) => keys[Math.floor((at * keys.length) / sampleSize)])
     return sample.sort()[sampleSize >> 1]
   }
 
   /** Moves the keys from `start` on to a new page. */
   splitAt(start: string): KeyPage<V> {
-    const upper = new KeyPage<V>()
-    this.#values.forEach((value, key) => {
-      if (key < start) return
-      upper.#values.set(key, value)
-      this.#values.delete(key)
-    })
+    const page = new KeyPage<V>()
+    const [lower, upper] = this.#values.splitAt(start)
+    this.#values = lower
+    page.#values = upper
+    this.#forgetOrder()
+    return page
+  }
+
+  #forgetOrder(): void {
     this.#chunks = undefined
-    this.#unsorted.clear()
-    return upper
+    this.#unsorted = []
   }
 
   #sort(): string[][] {
-    const unsorted = this.#unsorted
-    if (this.#chunks !== undefined && unsorted.size === 0) return this.#chunks
-    // With many new keys, all keys are sorted again. A few new keys are inserted into their chunks.
-    if (this.#chunks === undefined || (unsorted.size > this.#values.size / 2 && unsorted.size > CHUNK_KEYS)) {
-      const keys = [...this.#values.keys()].sort()
+    if (this.#chunks === undefined) {
+      const keys = this.#values.keys.toSorted()
       this.#chunks = []
       for (let at = 0; at < keys.length; at += CHUNK_KEYS / 2) this.#chunks.push(keys.slice(at, at + CHUNK_KEYS / 2))
-    } else {
-      for (const key of unsorted) insert(this.#chunks, key)
+    } else if (this.#unsorted.length > 0) {
+      for (const key of this.#unsorted) {
+        if (this.#values.get(key) !== undefined) insert(this.#chunks, key)
+      }
+      this.#unsorted = []
     }
-    unsorted.clear()
     return this.#chunks
   }
 }
@@ -108,7 +113,8 @@ function insert(chunks: string[][], key: string): void {
     chunks.push([key])
     return
   }
-  chunk.splice(lowerBound(chunk, key), 0, key)
+  const position = lowerBound(chunk, key)
+  if (chunk[position] !== key) chunk.splice(position, 0, key)
   if (chunk.length > CHUNK_KEYS) chunks.splice(at + 1, 0, chunk.splice(CHUNK_KEYS / 2))
 }
 

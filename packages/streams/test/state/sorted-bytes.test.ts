@@ -7,7 +7,7 @@ import { MemoryBytes } from '../../src/state/sorted-bytes.ts'
 
 const VALUE = Buffer.from('v')
 
-test('neither the largest hash map nor the first range query grows with the store', async (t) => {
+test('a store keeps no keys in a Map, and its first range query does not grow with it', async (t) => {
   const { set } = Map.prototype
   t.after(() => Object.assign(Map.prototype, { set }))
   for (const count of [20_000, 80_000]) {
@@ -18,7 +18,7 @@ test('neither the largest hash map nor the first range query grows with the stor
     }
     const map = new MemoryBytes()
     for (let index = 0; index < count; index++) map.set(`u${index}`, VALUE)
-    assert.ok(largest < 17_000, `a Map of ${largest} keys`)
+    assert.ok(largest === 0, `a Map of ${largest} keys`)
 
     const steps = await countSteps(() => assert.equal(map.entries({ from: 'u5' }).next().value?.[0], 'u5'))
     assert.ok(steps < 17_000, `${steps} steps for ${count} keys`)
@@ -48,6 +48,13 @@ test('a store equals a plain map while its pages are split, iterated, emptied an
     for (const [key] of map.entries({ from, to, reverse: round === 2 })) map.delete(key)
     for (const key of model.keys()) {
       if (key >= from && key < to) model.delete(key)
+    }
+    // A few changes keep the order of their pages, even if a key is deleted and added again.
+    for (let index = 0; index < 300; index++) {
+      const key = String(140_000 + prng.below(100))
+      if (index % 100 === 0) map.entries({ from: key }).next()
+      if (model.delete(key)) map.delete(key)
+      else map.set(key, Buffer.from(model.set(key, 'again').get(key) ?? ''))
     }
     map = map.moveTo(new MemoryBytes())
 
