@@ -22,6 +22,8 @@ export interface Outcome {
   readonly outages: Readonly<Record<string, number>>
   /** By flow: how long an acks=1 write may have waited because its leader had no contact with the quorum. */
   readonly excused: Readonly<Record<string, number>>
+  /** The acknowledged acks=1 writes that a new leader has overwritten. */
+  readonly lostCount: number
   /** The brokers without a fault that are fenced at the end. */
   readonly fenced: readonly number[]
 }
@@ -60,6 +62,7 @@ async function observe(sim: Simulation, scenario: Scenario, options: RunOptions)
     windowMs: sim.nowMs - faultMs,
     outages: Object.fromEntries(flows.map((flow) => [flow.name, sumOutages(cluster, flow, faultMs)])),
     excused,
+    lostCount: flows.reduce((sum, { lostCount }) => sum + lostCount, 0),
     fenced: [...cluster.image.brokers.values()].flatMap(({ id, fenced }) => (fenced && !faulty.includes(id) ? id : []))
   })
 

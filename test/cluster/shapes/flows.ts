@@ -13,6 +13,8 @@ export interface Flow {
   readonly name: string
   /** The times of the successful steps. A write that was lost afterwards is removed. */
   readonly successes: { readonly atMs: number; readonly offset: number }[]
+  /** The acknowledged writes whose offsets were used again. */
+  lostCount: number
   /** Only for a producer. */
   readonly target?: { readonly topic: string; readonly partition: number; readonly shape: TopicShape }
 }
@@ -44,7 +46,7 @@ function startProducer(cluster: ShapedCluster, target: NonNullable<Flow['target'
   const { sim, scenario } = cluster
   const { topic, partition, shape } = target
   const { acks } = shape
-  const flow: Flow = { name: `${topic}-${partition}`, successes: [], target }
+  const flow: Flow = { name: `${topic}-${partition}`, successes: [], lostCount: 0, target }
 
   const producer =
     shape.client === 'plain'
@@ -60,7 +62,7 @@ function startProducer(cluster: ShapedCluster, target: NonNullable<Flow['target'
       assert.ok(!isReused(), `D1: record ${count} of ${flow.name} was acknowledged with the earlier offset ${offset}`)
       cluster.oracle(topic, partition).assertCommitted(offset + 1, `D1: ${flow.name} has acknowledged records`)
     }
-    while (isReused()) flow.successes.pop()
+    for (; isReused(); flow.lostCount++) flow.successes.pop()
     flow.successes.push({ atMs: sim.nowMs, offset })
   })
   return flow
@@ -68,7 +70,7 @@ function startProducer(cluster: ShapedCluster, target: NonNullable<Flow['target'
 
 /** Both applications use the first partition of the first topic. */
 function startApplication(cluster: ShapedCluster, name: 'group' | 'transactions'): Flow {
-  const flow: Flow = { name, successes: [] }
+  const flow: Flow = { name, successes: [], lostCount: 0 }
   const succeed = (): void => void flow.successes.push({ atMs: cluster.sim.nowMs, offset: -1 })
   const kafka = connect(cluster)
 

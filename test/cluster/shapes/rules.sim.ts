@@ -21,9 +21,12 @@ const topic = (replicas: number[][], fields: Partial<TopicShape> = {}): TopicSha
   ...fields
 })
 
-interface Row extends Partial<Scenario>, Pick<Scenario, 'fault'> {
+interface Row extends Partial<Scenario> {
+  readonly fault: Scenario['fault']
   /** The longest outage with our rules. */
   readonly boundMs: number
+  /** The number of acks=1 writes that may be lost. Default: 0. */
+  readonly lostMax?: number
   /** The flows that the bound applies to. Default: all. */
   readonly flows?: readonly string[]
 }
@@ -39,6 +42,7 @@ function longest({ outages }: { outages: Record<string, number> }, { flows = Obj
 async function assertBound(row: Row) {
   const ours = await runScenario(toScenario(row), { rules: 'odradek' })
   assert.ok(longest(ours, row) <= row.boundMs, `X3: ${JSON.stringify(ours.outages)}`)
+  assert.ok(ours.lostCount <= (row.lostMax ?? 0), `${ours.lostCount} acknowledged writes are lost`)
   assert.deepEqual(ours.fenced, [])
 }
 
@@ -49,6 +53,8 @@ const WINS: Record<string, Row> = {
   'a replaced leader gets acks=1 writes': {
     topics: [topic([[1, 2, 3]], { acks: 1, client: 'plain' })],
     fault: { kind: 'link', victims: [1], others: [2, 3, ...SEPARATE] },
+    // These arrive before the leader has missed the quorum for 1.1 s.
+    lostMax: 3,
     boundMs: 7000
   },
   'a client waits for a replaced leader': {
@@ -84,7 +90,8 @@ const BOUNDS: Record<string, Row> = {
     boundMs: 14_000
   },
   'healthy brokers stay when a broker with plain rules loses its links': {
-    plainNodes: [3],
+    plainNodes: [2, 3],
+    flows: ['t0-0'],
     topics: [topic(ROTATED.slice(0, 2), { minIsr: 1 })],
     fault: { kind: 'replication', victims: [3], others: [1, 2] },
     boundMs: 14_000

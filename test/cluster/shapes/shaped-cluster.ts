@@ -10,6 +10,7 @@ import { ACTIVE, type Fault, listNodes, rackOf, range, type Scenario } from './s
 export const RULES_SETTING = 'odradek.failover.rules.enable'
 export const CLIENT_HOST = 'clients'
 const CONTROLLER_PORT = 9093
+const HEARTBEAT_MS = 2000
 
 interface WatchedPartition {
   readonly topic: string
@@ -38,7 +39,11 @@ export class ShapedCluster {
   async start(): Promise<void> {
     const { sim, servers, scenario } = this
     for (const server of servers) await sim.complete(server.format())
-    for (const server of servers) server.boot()
+    // Voters start first. The other nodes start at different times, so that their sessions do not expire together.
+    for (const server of servers) {
+      const delayMs = scenario.voters.includes(server.id) ? 0 : sim.prng.below(2 * HEARTBEAT_MS)
+      sim.at(delayMs, 'start a node', () => server.boot())
+    }
     await sim.run({ until: () => servers.every(({ server }) => server !== undefined), maxVirtualMs: 60_000 })
 
     const topics = scenario.topics.map(({ minIsr, replicas }, index) => ({
