@@ -50,6 +50,8 @@ async function createTopics(cluster: Cluster): Promise<void> {
 }
 
 async function createLocalTopic(cluster: Cluster): Promise<void> {
+  // No compared row uses these logs, and Apache Kafka takes minutes to create them.
+  if (cluster.kind === 'apache') return
   const indexes = range(cluster.size.localPartitions)
   await create(cluster, [
     { name: LOCAL, assignments: indexes.map((partitionIndex) => ({ partitionIndex, brokerIds: [1] })) }

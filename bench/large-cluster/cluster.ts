@@ -15,6 +15,9 @@ export const PARTITIONS_PER_TOPIC = 20
 /** The topic whose partitions are on the real node. */
 export const LOCAL = 'local'
 const HOUR_MS = '3600000'
+/** The interval of the periodic tasks that a row measures. */
+export const PERIOD_MS = 4000
+export const OFFSET_CHECKS = { 'offsets.retention.check.interval.ms': String(PERIOD_MS) }
 
 const REFERENCE = {
   brokers: 100,
@@ -102,7 +105,8 @@ export class Cluster implements AsyncDisposable {
   static async start(kind: BrokerKind, fraction: number): Promise<Cluster> {
     const [broker, controller, sasl, metrics, meter] = await Promise.all(range(5).map(() => freePort()))
     const cluster = new Cluster(kind, fraction, { broker, controller, sasl, metrics, meter })
-    await cluster.#startNode({})
+    // Apache Kafka is never restarted, because a killed broker may have to wait for the end of its session.
+    await cluster.#startNode(kind === 'apache' ? OFFSET_CHECKS : {})
     return cluster
   }
 

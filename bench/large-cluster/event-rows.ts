@@ -4,13 +4,12 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { encodeLoadReport } from '@odradek/metadata'
 import { interopClusterId } from '../../test/interop/support/brokers.ts'
-import { type Cluster, retry } from './cluster.ts'
+import { type Cluster, OFFSET_CHECKS, PERIOD_MS, retry } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { startArchiver } from './group-rows.ts'
 import { type Row, row } from './row.ts'
 import { DISK, REPLICA_BYTES, StandIn } from './stand-in.ts'
 
-const PERIOD_MS = 4000
 const CLUSTER_WIDE = { resourceType: 4, resourceName: '' }
 const QUORUM = { topics: [{ topicName: '__cluster_metadata', partitions: [{}] }] }
 
@@ -163,7 +162,7 @@ export const EVENT_ROWS: readonly Row[] = [
     growth: 10,
     isCompared: true,
     async prepare(cluster) {
-      await cluster.restart({ 'offsets.retention.check.interval.ms': String(PERIOD_MS) })
+      if (cluster.kind === 'odradek') await cluster.restart(OFFSET_CHECKS)
       await startArchiver(cluster)
       return () => setTimeout(2 * PERIOD_MS)
     }

@@ -9,18 +9,20 @@ import { type Cluster, retry } from './cluster.ts'
 import { type Row, row, ToolTime } from './row.ts'
 
 const TOOL_TIMEOUT_MS = 300_000
+/** The heap that a node gives its console. */
+const CONSOLE_HEAP = '--max-old-space-size=512'
 const REPORT_CPU = 'data:text/javascript,process.on("exit", () => console.error(JSON.stringify(process.cpuUsage())))'
 
-function startTool({ ports }: Cluster, words: readonly string[]) {
+function startTool({ ports }: Cluster, words: readonly string[], nodeFlag: string) {
   const built = process.env.ODRADEK_PACKAGE
   const bin = built === undefined ? join(import.meta.dirname, '../../packages/odradek/bin') : join(built, 'lib/bin')
-  const args = ['--import', REPORT_CPU, join(bin, 'odradek.mjs'), ...words, '--brokers', `127.0.0.1:${ports.broker}`]
+  const args = [nodeFlag, join(bin, 'odradek.mjs'), ...words, '--brokers', `127.0.0.1:${ports.broker}`]
   return spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
 const command = (line: string): Row =>
   row(`odradek ${line}`, 10, async (cluster) => {
-    const child = startTool(cluster, line.split(' '))
+    const child = startTool(cluster, line.split(' '), `--import=${REPORT_CPU}`)
     const timer = setTimeout(() => child.kill('SIGKILL'), TOOL_TIMEOUT_MS)
     const [output, errors, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'exit')])
     clearTimeout(timer)
@@ -36,7 +38,7 @@ const page = (path: string): Row => ({
   growth: 10,
   async prepare(cluster) {
     const port = await freePort()
-    const child = startTool(cluster, ['console', '--port', String(port)])
+    const child = startTool(cluster, ['console', '--port', String(port)], CONSOLE_HEAP)
     cluster.resources.defer(() => void child.kill('SIGKILL'))
     await retry(() => fetch(`http://127.0.0.1:${port}/api/openapi.json`))
 
