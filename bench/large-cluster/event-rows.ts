@@ -117,7 +117,10 @@ const failover: Row = {
       const { port } = await cluster.startController(voterId)
       ports.push(port)
       await retry(async () => {
-        const { observers } = (await cluster.controller.call('DescribeQuorum', 2, QUORUM)).topics[0].partitions[0]
+        const { topics } = await cluster.controller.call('DescribeQuorum', 2, QUORUM)
+        const [{ observers, currentVoters }] = topics[0].partitions
+        // An attempt that has timed out may still have succeeded.
+        if (currentVoters.some(({ replicaId }) => replicaId === voterId)) return
         const voterDirectoryId = observers.find(({ replicaId }) => replicaId === voterId)?.replicaDirectoryId
         const listeners = [{ name: 'CONTROLLER', host: '127.0.0.1', port }]
         const voter = { clusterId: interopClusterId, voterId, voterDirectoryId, listeners }

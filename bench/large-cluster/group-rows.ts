@@ -254,7 +254,8 @@ export const LEAVE_ROWS: readonly Row[] = [
       const groupId = 'vanishing'
       const group = await joined(cluster, byPattern(groupId))
       await cluster.configure({ resourceType: 32, resourceName: groupId }, 'consumer.session.timeout.ms', '5000')
-      await setTimeout(500)
+      // A session gets its new timeout with the first heartbeat after the setting has reached the coordinator.
+      await setTimeout(5000)
       await Promise.all(group.members.map(group.beat))
       return async () => {
         await setTimeout(5000)

@@ -4,8 +4,8 @@ import { Session } from 'node:inspector/promises'
 
 const SOURCE = /\/packages\/(?!testkit\/)[^/]+\/src\//
 
-/** Runs `work`, and returns how many functions of the packages' sources it called. */
-export async function countCalls(work: () => unknown): Promise<number> {
+/** Runs `work`, and returns how many functions of the packages' sources, or of the matching `files`, it called. */
+export async function countCalls(work: () => unknown, files = SOURCE): Promise<number> {
   const session = new Session()
   session.connect()
   try {
@@ -14,7 +14,7 @@ export async function countCalls(work: () => unknown): Promise<number> {
     await session.post('Profiler.takePreciseCoverage')
     await work()
     const { result } = await session.post('Profiler.takePreciseCoverage')
-    const functions = result.filter(({ url }) => SOURCE.test(url)).flatMap((script) => script.functions)
+    const functions = result.filter(({ url }) => files.test(url)).flatMap((script) => script.functions)
     return functions.reduce((sum, { ranges }) => sum + ranges[0].count, 0)
   } finally {
     session.disconnect()

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { Console } from '@odradek/console'
 import { examineGroup } from '@odradek/operations'
-import { countCalls } from '../support/count-calls.ts'
+import { countCalls } from '@odradek/testkit/count-calls'
 import { type Site, scenario } from '../support/site.ts'
 
 const SOURCES = /packages\/(operations|console|base)\/src\/(checkup|cluster|pages|topic)/
@@ -32,14 +32,14 @@ scenario(
 
     async function countWork(groupId: string, size: number) {
       await createStuckGroup(site, groupId, size)
-      const checkup = await countCalls(SOURCES, async () => {
+      const checkup = await countCalls(async () => {
         const [{ what }] = await examineGroup(site.clients, groupId)
         assert.match(what, new RegExp(`^${size} partitions do not make progress`))
-      })
-      const page = await countCalls(SOURCES, async () => {
+      }, SOURCES)
+      const page = await countCalls(async () => {
         const { body } = await shown.answer({ ...request, url: `/groups/${groupId}` })
         assert.equal(String(body).split('over 5 minutes</span>').length - 1, size)
-      })
+      }, SOURCES)
       return { checkup, page }
     }
 

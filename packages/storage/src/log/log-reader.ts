@@ -86,7 +86,9 @@ export class LogReader {
   #isStuckAt(offset: number): boolean {
     if (this.#log.node.onSuspect === undefined || this.#positions.some((known) => known.offset === offset)) return false
     let repeats = 0
-    for (const seek of this.#seeks) if (seek === offset) repeats++
+    for (const seek of this.#seeks) {
+      if (seek === offset) repeats++
+    }
     const isStuck = repeats >= REPEATS_MAX
     if (isStuck) this.#seeks = this.#seeks.filter((seek) => seek !== offset)
     else if (this.#seeks.push(offset) > POSITIONS_MAX + 1) this.#seeks.shift()
