@@ -147,7 +147,7 @@ export class Cluster implements AsyncDisposable {
     })
     if (kind === 'odradek') this.meterPorts.add(ports.meter)
     this.broker = this.resources.use(await Connection.open(ports.broker))
-    this.controller = this.resources.use(await Connection.open(ports.controller))
+    this.controller = this.resources.use(await retry(() => Connection.open(ports.controller)))
 
     // This creates the internal topics before there are stand-ins, so they are on the real node.
     for (const [keyType, key] of ['group', 'transaction', 'group:AAAAAAAAAAAAAAAAAAAAAg:0'].entries()) {

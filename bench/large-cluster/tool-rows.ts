@@ -39,6 +39,7 @@ const page = (path: string): Row => ({
   async prepare(cluster) {
     const port = await freePort()
     const child = startTool(cluster, ['console', '--port', String(port)], CONSOLE_HEAP)
+    const [errors, exited] = [text(child.stderr), once(child, 'exit')]
     cluster.resources.defer(() => void child.kill('SIGKILL'))
     await retry(() => fetch(`http://127.0.0.1:${port}/api/openapi.json`))
 
@@ -51,9 +52,12 @@ const page = (path: string): Row => ({
         await response.arrayBuffer()
         if (!response.ok) throw new Error(`status ${response.status}`)
         return new ToolTime(1000 * (cpuSeconds(child.pid as number) - before))
+      } catch (error) {
+        child.kill('SIGKILL')
+        throw /heap out of memory/.test(await errors) ? new Error('the console ran out of memory') : error
       } finally {
         child.kill('SIGKILL')
-        await once(child, 'exit')
+        await exited
       }
     }
   }
