@@ -22,10 +22,6 @@ const PATTERNS = [
 /** The number of other matching lines that a file may have, and why. */
 const EXCEPTIONS: Readonly<Record<string, readonly [count: number, why: string]>> = {
   'base/src/topic-partition.ts': [1, 'parses a wire format that the same file writes'],
-  'cli/src/commands/kafka-console-share-consumer-options.ts': [
-    1,
-    "derives one of Apache Kafka's help texts from another"
-  ],
   'config/src/validators.ts': [1, "parses Apache Kafka's descriptions of validators"],
   'connect/src/herder/secrets.ts': [1, 'redacts passwords'],
   'connect/src/rest/api.ts': [1, 'redacts a value'],

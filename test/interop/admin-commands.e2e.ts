@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { comparable } from '../../packages/cli/test/support/comparable.ts'
+import { withHelpOutline } from '../../packages/cli/test/support/help-outline.ts'
 import { masked, runCommand } from '../../packages/cli/test/support/transcripts.ts'
 import { commandLines, files, loginModule } from './support/admin-command-lines.ts'
 import { untilApplied } from './support/applied.ts'
@@ -14,7 +15,7 @@ import type { ToolResult } from './support/java-tools.ts'
 import { ToolRunner } from './support/tool-runner.ts'
 import { kafkaClassPath, toolchain, useKafka43 } from './support/toolchains.ts'
 
-// Our commands print the help and the texts of 4.3.
+// Our commands have the options and the results of 4.3.
 useKafka43()
 
 /** Words of one length, because of the widths of columns. */
@@ -116,7 +117,11 @@ test("commands that administer a cluster respond as Apache Kafka's tools do", { 
           stdout: named(stdout.replaceAll(bootstrap, '<BOOTSTRAP>').replaceAll(controller, '<CONTROLLER>'), who),
           stderr: named(stderr, who)
         })
-        assert.deepEqual(outcome(ours, WHO.node), outcome(theirs, WHO.java))
+        const args = line.split(' ')
+        assert.deepEqual(
+          outcome(withHelpOutline(args, ours), WHO.node),
+          outcome(withHelpOutline(args, theirs), WHO.java)
+        )
       })
     }
   }

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { type Admin, Kafka } from '@odradek/client'
 import { StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
+import { withHelpOutline } from '../../packages/cli/test/support/help-outline.ts'
 import { masked, type Outcome, runCommand, type Surroundings } from '../../packages/cli/test/support/transcripts.ts'
 import { untilApplied } from './support/applied.ts'
 import { startBroker } from './support/brokers.ts'
@@ -16,7 +17,7 @@ import { caseFiles, toolCases } from './support/tool-cases.ts'
 import { ToolRunner } from './support/tool-runner.ts'
 import { kafkaClassPath, toolchain, useKafka43 } from './support/toolchains.ts'
 
-// Our commands print the help and the texts of 4.3.
+// Our commands have the options and the results of 4.3.
 useKafka43()
 
 /**
@@ -227,7 +228,7 @@ test("commands about groups and settings print what Apache's print", { timeout: 
         const [ours, theirs] = line.includes('localhost:1 ')
           ? await Promise.all([asOurs(), asTheirs()])
           : [await asOurs(), await asTheirs()]
-        assert.equal(comparable(ours, around), comparable(theirs, around))
+        assert.equal(comparable(withHelpOutline(args, ours), around), comparable(withHelpOutline(args, theirs), around))
       })
     }
   }

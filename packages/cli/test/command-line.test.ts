@@ -128,7 +128,7 @@ positional arguments:
     delete               Delete it.
 
 optional arguments:
-  -h, --help             show this help message and exit
+  -h, --help             Print this help.
   -v, --version          show the version
   --bootstrap-server BOOTSTRAP_SERVER
                          A broker.

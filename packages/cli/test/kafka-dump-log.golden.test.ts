@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { openGoldens } from '@odradek/testkit'
+import { withHelpOutline } from './support/help-outline.ts'
 import { runCommand, type Transcript, terse } from './support/transcripts.ts'
 
 test('kafka-dump-log prints what Kafka prints', async (t) => {
@@ -19,7 +20,8 @@ test('kafka-dump-log prints what Kafka prints', async (t) => {
   for (const transcript of goldens.lines<Transcript>('dump-log.ndjson.gz')) {
     const { args, exitCode, stdout, stderr } = transcript
     await t.test(args.join(' ').slice(0, 150), async () => {
-      const actual = await runCommand(transcript, { bootstrap: 'nowhere:1', controller: 'nowhere:2', cwd: folder })
+      const around = { bootstrap: 'nowhere:1', controller: 'nowhere:2', cwd: folder }
+      const actual = withHelpOutline(args, await runCommand(transcript, around))
       assert.equal(actual.stdout, stdout)
       assert.equal(terse(actual.stderr.replaceAll(folder, '<DATA>')), terse(stderr))
       assert.equal(actual.exitCode, exitCode)

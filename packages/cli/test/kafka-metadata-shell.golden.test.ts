@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { openGoldens } from '@odradek/testkit'
+import { withHelpOutline } from './support/help-outline.ts'
 import { runCommand, type Transcript, terse } from './support/transcripts.ts'
 
 /** Java answered these before it had read the whole file, and differently in other runs. */
@@ -28,11 +29,12 @@ test('kafka-metadata-shell shows what Kafka shows', async (t) => {
     .filter(({ tool }) => tool === 'kafka-metadata-shell')) {
     const { n, args, exitCode, stdout, stderr } = transcript
     await t.test(`${n} ${args.join(' ')}`, async () => {
-      const actual = await runCommand(transcript, {
+      const outcome = await runCommand(transcript, {
         bootstrap: 'nowhere:1',
         controller: 'nowhere:2',
         cwd: join(folder, '__cluster_metadata-0')
       })
+      const actual = withHelpOutline(args, outcome)
       const complete = tooEarly.get(n)
       if (complete !== undefined) assert.match(actual.stdout, complete)
       else assert.equal(actual.stdout, stdout)

@@ -7,6 +7,8 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { gunzipSync, gzipSync } from 'node:zlib'
+import { withHelpOutline } from '../../../packages/cli/test/support/help-outline.ts'
 import { recordersClassPath } from '../../interop/support/toolchains.ts'
 
 const here = import.meta.dirname
@@ -120,13 +122,29 @@ const recordings: Readonly<Record<string, () => void | Promise<void>>> = {
     python('damage.py', logDir('torn'))
     for (const name of ['unclean', 'torn']) archive(name, { isRecovered: true })
   },
-  'dump-log': () => python('dump_log.py', unpackCleanLogDir(), out('dump-log.ndjson.gz')),
+  'dump-log'() {
+    python('dump_log.py', unpackCleanLogDir(), out('dump-log.ndjson.gz'))
+    removeHelpProse(out('dump-log.ndjson.gz'))
+  },
   commands() {
     const transcripts = out('cli-transcripts.ndjson')
     python('commands.py', transcripts)
     python('metadata_shell.py', unpackCleanLogDir(), transcripts)
     python('input_files.py', transcripts, join(work, 'commands'))
+    removeHelpProse(transcripts)
   }
+}
+
+/** Keeps only the options, arguments and defaults of each recorded help. */
+function removeHelpProse(file: string): void {
+  const isCompressed = file.endsWith('.gz')
+  const bytes = readFileSync(file)
+  const text = (isCompressed ? gunzipSync(bytes) : bytes).toString().replace(/^[^\n]+/gm, (line) => {
+    const run = JSON.parse(line)
+    const outlined = withHelpOutline(run.args, run)
+    return outlined.stdout === run.stdout && outlined.stderr === run.stderr ? line : JSON.stringify(outlined)
+  })
+  writeFileSync(file, isCompressed ? gzipSync(text, { level: 9 }) : text)
 }
 
 /** A recorder that failed leaves its servers running. */

@@ -9,15 +9,15 @@ const usage = `usage: connect-mirror-maker [-h] [--clusters CLUSTER [CLUSTER ...
                             mm2.properties
 `
 const help = `${usage}
-MirrorMaker 2.0 driver
+Copies topics and committed offsets between clusters.
 
 positional arguments:
-  mm2.properties         MM2 configuration file.
+  mm2.properties         The clusters and the flows between them.
 
 optional arguments:
-  -h, --help             show this help message and exit
+  -h, --help             Print this help.
   --clusters CLUSTER [CLUSTER ...]
-                         Target cluster to use for this node.
+                         Run only the flows into these clusters.
 `
 /** The exit code of Apache Kafka's command after it has printed its usage. */
 const HELP_EXIT_CODE = 255

@@ -16,21 +16,22 @@ const locations: readonly Option[] = [
     long: '--plugin-location',
     repeated: true,
     group: providers,
-    help: 'A single plugin location (jar file or directory)'
+    help: 'The folder of one connector package.'
   },
   {
     long: '--plugin-path',
     repeated: true,
     group: providers,
-    help: 'A comma-delimited list of locations containing plugins'
+    help: 'Packages, or folders of packages, separated by commas.'
   },
-  { long: '--worker-config', repeated: true, group: providers, help: 'A Connect worker configuration file' }
+  { long: '--worker-config', repeated: true, group: providers, help: 'Use the plugin.path of this properties file.' }
 ]
 const commandLine: CommandLine = {
   program: 'connect-plugin-path',
-  description: 'Manage plugins on the Connect plugin.path',
+  description: 'Finds the connectors in npm packages and folders.',
   commandsTitle: 'subcommands',
-  commandsDescription: 'Mutate the specified plugins to be compatible with plugin.discovery=SERVICE_LOAD mode',
+  commandsDescription:
+    'list prints each connector and whether it loads. sync-manifests changes nothing, because npm packages need no manifest.',
   commands: [
     { name: 'list', options: locations },
     {
@@ -40,12 +41,12 @@ const commandLine: CommandLine = {
         {
           long: '--dry-run',
           flag: true,
-          help: 'If specified, changes that would have been written to disk are not applied'
+          help: 'Accepted for existing scripts. Nothing is written in any case.'
         },
         {
           long: '--keep-not-found',
           flag: true,
-          help: 'If specified, manifests for missing plugins are not removed from the plugin path'
+          help: 'Accepted for existing scripts, and ignored.'
         }
       ]
     }

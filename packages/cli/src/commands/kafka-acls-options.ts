@@ -1,9 +1,8 @@
 // The options of kafka-acls: their help texts and which of them go together.
+import { BROKERS_HELP, CLIENT_FILE_HELP, CONTROLLERS_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionSpec, type Options, UsageError } from '../tool/options.ts'
 import { oneAction } from '../tool/options-tool.ts'
 
-const bootstrap =
-  'A list of host/port pairs to use for establishing the connection to the Kafka cluster. This list should be in the form host1:port1,host2:port2,... This config is required for acl management using admin client API.'
 const operations = [
   'Write',
   'ClusterAction',
@@ -20,7 +19,6 @@ const operations = [
   'All',
   'Create'
 ]
-const supported = 'Note that principalType must be supported by the Authorizer being used.'
 const text = (name: string, what: string, description: string): OptionSpec => ({
   name,
   argument: { type: 'String', name: what },
@@ -29,97 +27,86 @@ const text = (name: string, what: string, description: string): OptionSpec => ({
 
 export const aclsOptions: readonly OptionSpec[] = [
   ...helpAndVersion,
-  text('bootstrap-server', 'server to connect to', bootstrap),
-  text('bootstrap-controller', 'controller to connect to', bootstrap),
+  text('bootstrap-server', 'server to connect to', BROKERS_HELP),
+  text('bootstrap-controller', 'controller to connect to', CONTROLLERS_HELP),
   {
     name: 'command-config',
     argument: { type: 'String', name: 'command-config', isOptional: true },
-    description: 'A property file containing configs to be passed to Admin Client.'
+    description: CLIENT_FILE_HELP
   },
-  text(
-    'topic',
-    'topic',
-    "topic to which ACLs should be added or removed. A value of '*' indicates ACL should apply to all topics."
-  ),
-  { name: 'cluster', description: 'Add/Remove cluster ACLs.' },
-  text(
-    'group',
-    'group',
-    "Consumer Group to which the ACLs should be added or removed. A value of '*' indicates the ACLs should apply to all groups."
-  ),
-  text(
-    'transactional-id',
-    'transactional-id',
-    "The transactionalId to which ACLs should be added or removed. A value of '*' indicates the ACLs should apply to all transactionalIds."
-  ),
+  text('topic', 'topic', "Select a topic, or all topics with '*'. Repeatable."),
+  { name: 'cluster', description: 'Select the cluster itself as a resource.' },
+  text('group', 'group', "Select a group, or all groups with '*'. Repeatable."),
+  text('transactional-id', 'transactional-id', "Select a transactional id, or all of them with '*'. Repeatable."),
   {
     name: 'idempotent',
-    description:
-      'Enable idempotence for the producer. This should be used in combination with the --producer option. Note that idempotence is enabled automatically if the producer is authorized to a particular transactional-id.'
+    description: 'With --producer, also include IdempotentWrite on the cluster.'
   },
   text(
     'delegation-token',
     'delegation-token',
-    "Delegation token to which ACLs should be added or removed. A value of '*' indicates ACL should apply to all tokens."
+    "Select a delegation token by its id, or all tokens with '*'. Repeatable."
   ),
   {
     name: 'resource-pattern-type',
     argument: { type: 'String', pattern: 'ANY|MATCH|LITERAL|PREFIXED', default: 'LITERAL' },
     description:
-      "The type of the resource pattern or pattern filter. When adding acls, this should be a specific pattern type, e.g. 'literal' or 'prefixed'. When listing or removing acls, a specific pattern type can be used to list or remove acls from specific resource patterns, or use the filter values of 'any' or 'match', where 'any' will match any pattern type, but will match the resource name exactly, where as 'match' will perform pattern matching to list or remove all acls that affect the supplied resource(s). WARNING: 'match', when used in combination with the '--remove' switch, should be used with care."
+      'How resource names are compared. LITERAL is the exact name, and PREFIXED is every name that starts with it. --list and --remove also take ANY, which finds ACLs of both types with this name, and MATCH, which finds every ACL that applies to the name. With MATCH, --remove also deletes wildcard and prefix ACLs that cover other resources.'
   },
-  { name: 'add', description: 'Indicates you are trying to add ACLs.' },
-  { name: 'remove', description: 'Indicates you are trying to remove ACLs.' },
+  { name: 'add', description: 'Create ACLs on the selected resources. Needs --allow-principal or --deny-principal.' },
+  {
+    name: 'remove',
+    description:
+      'Delete ACLs from the selected resources, after asking. Without a principal, all their ACLs are deleted.'
+  },
   {
     name: 'list',
-    description:
-      'List ACLs for the specified resource, use --topic <topic> or --group <group> or --cluster to specify a resource.'
+    description: 'Print the ACLs of the selected resources, or all ACLs if none is selected.'
   },
   {
     name: 'operation',
     argument: { type: 'String', default: 'All' },
-    description: `Operation that is being allowed or denied. Valid operation names are: \n${operations.map((name) => `\t${name}\n`).join('')}`
+    description: `What the ACLs allow or deny. Repeatable. One of:\n${operations.map((name) => `\t${name}\n`).join('')}`
   },
   text(
     'allow-principal',
     'allow-principal',
-    `principal is in principalType:name format. ${supported} For example, User:'*' is the wild card indicating all users.`
+    "Whom the ACLs allow, such as User:alice, or 'User:*' for everyone. Repeatable."
   ),
   text(
     'deny-principal',
     'deny-principal',
-    `principal is in principalType:name format. By default anyone not added through --allow-principal is denied access. You only need to use this option as negation to already allowed set. ${supported} For example if you wanted to allow access to all users in the system but not test-user you can define an ACL that allows access to User:'*' and specify --deny-principal=User:test@EXAMPLE.COM. AND PLEASE REMEMBER DENY RULES TAKES PRECEDENCE OVER ALLOW RULES.`
+    'Whom the ACLs deny, such as User:bob. A denial overrides every ACL that allows the same access. Repeatable.'
   ),
   {
     name: 'principal',
     argument: { type: 'String', name: 'principal', isOptional: true },
-    description: `List ACLs for the specified principal. principal is in principalType:name format. ${supported} Multiple --principal option can be passed.`
+    description: 'With --list, print only the ACLs of this principal, such as User:alice. Repeatable.'
   },
   text(
     'allow-host',
     'allow-host',
-    "Host from which principals listed in --allow-principal will have access. If you have specified --allow-principal then the default for this option will be set to '*' which allows access from all hosts."
+    'Limit --allow-principal to clients with this IP address. Repeatable. Without it, the ACLs apply to every address.'
   ),
   text(
     'deny-host',
     'deny-host',
-    "Host from which principals listed in --deny-principal will be denied access. If you have specified --deny-principal then the default for this option will be set to '*' which denies access from all hosts."
+    'Limit --deny-principal to clients with this IP address. Repeatable. Without it, the ACLs apply to every address.'
   ),
   {
     name: 'producer',
     description:
-      'Convenience option to add/remove ACLs for producer role. This will generate ACLs that allows WRITE,DESCRIBE and CREATE on topic.'
+      'Instead of --operation: Write, Create and Describe on each --topic, and Write and Describe on each --transactional-id.'
   },
   {
     name: 'consumer',
-    description:
-      'Convenience option to add/remove ACLs for consumer role. This will generate ACLs that allows READ,DESCRIBE on topic and READ on group.'
+    description: 'Instead of --operation: Read and Describe on each --topic, and Read on each --group.'
   },
-  { name: 'force', description: 'Assume Yes to all queries and do not prompt.' },
+  { name: 'force', description: 'With --remove, do not ask for confirmation.' },
   text(
     'user-principal',
     'user-principal',
-    'Specifies a user principal as a resource in relation with the operation. For instance one could grant CreateTokens or DescribeTokens permission on a given user principal.'
+    'Select a user as a resource, to control who may create or describe delegation tokens for that user. Repeatable.'
   )
 ]
 

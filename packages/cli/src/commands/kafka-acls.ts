@@ -15,12 +15,15 @@ import { runOptionsTool } from '../tool/options-tool.ts'
 import { call, messageOf, processIo, type Target, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
 import { type AclsAction, aclsOptions, checkAclsOptions } from './kafka-acls-options.ts'
 
+const purpose = `Lists, adds and removes access control lists (ACLs).
+
+Examples:
+  kafka-acls --bootstrap-server localhost:9092 --add --allow-principal User:alice --producer --topic orders
+  kafka-acls --bootstrap-server localhost:9092 --list --topic orders
+`
+
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
-  return runOptionsTool(
-    { specs: aclsOptions, purpose: 'This tool helps to manage acls on kafka.', malformed: 'with table', run },
-    argv,
-    io
-  )
+  return runOptionsTool({ specs: aclsOptions, purpose, malformed: 'with table', run }, argv, io)
 }
 
 async function run(options: Options, io: ToolIo): Promise<number> {

@@ -5,6 +5,7 @@ import { javaStringHash } from '@odradek/base'
 import type { Admin, Node } from '@odradek/client'
 import { combinedHash, mapOrder } from '../java.ts'
 import { printApiVersions } from '../tool/api-versions.ts'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
 import { runOptionsTool } from '../tool/options-tool.ts'
 import { processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
@@ -14,17 +15,23 @@ const specs: readonly OptionSpec[] = [
   {
     name: 'command-config',
     argument: { type: 'String', name: 'command config property file' },
-    description: 'A property file containing configs to be passed to Admin Client.'
+    description: CLIENT_FILE_HELP
   },
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server(s) to use for bootstrapping' },
-    description: 'REQUIRED: The server to connect to.'
+    description: `${BROKERS_HELP} Required.`
   }
 ]
 
+const purpose = `Prints each broker with the requests and request versions that it supports.
+
+Example:
+  kafka-broker-api-versions --bootstrap-server localhost:9092
+`
+
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
-  return runOptionsTool({ specs, purpose: 'This tool helps to retrieve broker version information.', run }, argv, io)
+  return runOptionsTool({ specs, purpose, run }, argv, io)
 }
 
 async function run(options: Options, io: ToolIo): Promise<number> {

@@ -1,7 +1,9 @@
 // kafka-client-metrics: which metrics clients push, and how often. Flags, output and exit codes are those of Kafka's
 // tool.
+
 import type { Admin, AlterConfigs } from '@odradek/client'
 import { nameOrder } from '../java.ts'
+import { BROKERS_HELP } from '../tool/help-texts.ts'
 import { adminConfigOption, helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
 import { oneAction, reportFailure, runOptionsTool } from '../tool/options-tool.ts'
 import { call, processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
@@ -20,37 +22,37 @@ const specs: readonly OptionSpec[] = [
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server to connect to' },
-    description: 'REQUIRED: The Kafka server to connect to.'
+    description: `${BROKERS_HELP} Required.`
   },
   adminConfigOption,
-  { name: 'alter', description: 'Alter the configuration for the client metrics resource.' },
-  { name: 'delete', description: 'Delete the configuration for the client metrics resource.' },
-  { name: 'describe', description: 'List configurations for the client metrics resource.' },
-  { name: 'list', description: 'List the client metrics resources.' },
+  { name: 'alter', description: 'Create or change a subscription. Needs --name or --generate-name.' },
+  { name: 'delete', description: 'Remove the subscription of --name.' },
+  { name: 'describe', description: 'Print the settings of the subscription of --name, or of all subscriptions.' },
+  { name: 'list', description: 'Print the names of all subscriptions.' },
   {
     name: 'name',
     argument: { type: 'String', name: 'name' },
-    description: 'Name of client metrics configuration resource.'
+    description: 'The subscription to alter, delete or describe.'
   },
-  { name: 'generate-name', description: 'Generate a UUID to use as the name.' },
+  { name: 'generate-name', description: 'With --alter, create a subscription with a random name.' },
   {
     name: 'interval',
     argument: { type: 'String', name: 'push interval' },
-    description: 'The metrics push interval in milliseconds.\nLeave empty to reset the interval.'
+    description: 'How often clients push their metrics, in milliseconds. An empty value restores the default.'
   },
   {
     name: 'match',
     argument: { type: 'String', name: 'k1=v1,k2=v2', separator: ',' },
-    description: `Matching selector 'k1=v1,k2=v2'. The following is a list of valid selector names: \n${selectors.map((name) => `\t${name}`).join('\n')}`
+    description: `Limit the subscription to clients whose attributes match these regular expressions. The attributes are:\n${selectors.map((name) => `\t${name}`).join('\n')}`
   },
   {
     name: 'metrics',
     argument: { type: 'String', name: 'm1,m2', separator: ',' },
-    description: "Telemetry metric name prefixes 'm1,m2'."
+    description: 'Subscribe to the metrics whose names start with one of these prefixes.'
   }
 ]
 
-const purpose = 'This tool helps to manipulate and describe client metrics configurations.'
+const purpose = 'Manages the subscriptions that tell clients which metrics to push to the brokers.'
 const actions = ['alter', 'delete', 'describe', 'list'] as const
 const TIMEOUT_MS = 30_000
 

@@ -1,10 +1,12 @@
 // kafka-cluster: prints the id and the endpoints of a cluster, and removes registrations of brokers. Works like Kafka's
 // tool.
+
 import { OdradekError } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { printApiVersions } from '../tool/api-versions.ts'
 import { type Arguments, parseCommandLine } from '../tool/command-line.ts'
 import type { Command, CommandLine, Group, Option } from '../tool/command-line-definition.ts'
+import { BROKERS_HELP, CLIENT_FILE_HELP, CONTROLLERS_HELP } from '../tool/help-texts.ts'
 import { call, javaError, messageOf, processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
 
 const bootstrap: Group = { isExclusive: true, required: true }
@@ -13,19 +15,19 @@ const connection: readonly Option[] = [
     long: '--bootstrap-server',
     short: '-b',
     group: bootstrap,
-    help: 'A list of host/port pairs to use for establishing the connection to the Kafka cluster.'
+    help: BROKERS_HELP
   },
   {
     long: '--bootstrap-controller',
     short: '-C',
     group: bootstrap,
-    help: 'A list of host/port pairs to use for establishing the connection to the KRaft controllers.'
+    help: CONTROLLERS_HELP
   },
   {
     long: '--config',
-    help: '(DEPRECATED) A property file containing configurations for the Admin client. This option will be removed in a future version. Use --command-config instead.'
+    help: 'Deprecated name of --command-config.'
   },
-  { long: '--command-config', short: '-c', help: 'Config properties file for the Admin client.' }
+  { long: '--command-config', short: '-c', help: CLIENT_FILE_HELP }
 ]
 const command = (name: string, help: string, ...own: readonly Option[]): Command => ({
   name,
@@ -35,20 +37,21 @@ const command = (name: string, help: string, ...own: readonly Option[]): Command
 
 const commandLine: CommandLine = {
   program: 'kafka-cluster',
-  description: 'The Kafka cluster tool.',
+  description: 'Prints the id and the nodes of a cluster, and unregisters brokers.',
+  example: 'kafka-cluster list-endpoints --bootstrap-server localhost:9092',
   commands: [
-    command('cluster-id', 'Get information about the ID of a cluster.'),
-    command('unregister', 'Unregister a broker.', {
+    command('cluster-id', 'Print the cluster id.'),
+    command('unregister', 'Remove a retired broker from the metadata.', {
       long: '--id',
       short: '-i',
       type: 'Integer',
       required: true,
-      help: 'The ID of the broker to unregister.'
+      help: 'The node.id of the broker.'
     }),
-    command('list-endpoints', 'List endpoints', {
+    command('list-endpoints', 'Print the address and rack of each broker, or of each controller.', {
       long: '--include-fenced-brokers',
       flag: true,
-      help: 'Whether to include fenced brokers when listing broker endpoints'
+      help: 'Also list brokers that are registered but not serving. Needs --bootstrap-server.'
     })
   ]
 }
@@ -58,12 +61,12 @@ const unlisted: CommandLine = {
   ...commandLine,
   commands: [
     command('api-versions', 'Print the API versions of the brokers or controllers.'),
-    command('unregister-controller', 'Unregister a controller.', {
+    command('unregister-controller', 'Remove a retired controller from the metadata.', {
       long: '--id',
       short: '-i',
       type: 'Integer',
       required: true,
-      help: 'The ID of the controller to unregister.'
+      help: 'The node.id of the controller.'
     })
   ]
 }

@@ -1,65 +1,73 @@
 // The options of kafka-configs: their help texts, the entities they name, and which of them go together.
+import { BROKERS_HELP, CLIENT_FILE_HELP, CONTROLLERS_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionSpec, type Options, UsageError } from '../tool/options.ts'
 import { ToolError } from '../tool/tool.ts'
 
 const string = { type: 'String' } as const
 const ADD_CONFIG =
-  "Key Value pairs of configs to add. Square brackets can be used to group values which contain commas: 'k1=v1,k2=[v1,v2,v2],k3=v3'. The following is a list of valid configurations: "
+  "With --alter, the settings to set, as name=value, separated by commas. Put a list in brackets: 'retention.ms=60000,cleanup.policy=[compact,delete]'."
 
 export const configsOptions: readonly OptionSpec[] = [
   ...helpAndVersion,
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server to connect to' },
-    description: 'The Kafka servers to connect to.'
+    description: BROKERS_HELP
   },
   {
     name: 'bootstrap-controller',
     argument: { type: 'String', name: 'controller to connect to' },
-    description: 'The Kafka controllers to connect to.'
+    description: CONTROLLERS_HELP
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'command config property file' },
-    description:
-      'Property file containing configs to be passed to Admin Client. This is used only with --bootstrap-server option for describing and altering broker configs.'
+    description: CLIENT_FILE_HELP
   },
-  { name: 'alter', description: 'Alter the configuration for the entity.' },
-  { name: 'describe', description: 'List configs for the given entity.' },
-  { name: 'all', description: 'List all configs for the given entity, including static configs if available.' },
+  { name: 'alter', description: 'Change settings with --add-config, --add-config-file or --delete-config.' },
+  {
+    name: 'describe',
+    description: 'Print the settings that were changed at run time, for one entity or all of a type.'
+  },
+  { name: 'all', description: 'With --describe, also print defaults and the values from properties files.' },
   {
     name: 'entity-type',
     argument: string,
-    description: 'Type of entity (topics/clients/users/brokers/broker-loggers/ips/client-metrics/groups)'
+    description:
+      'What to configure: topics, brokers, broker-loggers, groups, users, clients, ips or client-metrics. Give both users and clients for the quota of one client id of one user.'
   },
   {
     name: 'entity-name',
     argument: string,
-    description: 'Name of entity (topic name/client id/user principal name/broker id/ip/client metrics/group id)'
+    description: 'The name or id of the entity. Give one for each --entity-type, in the same order.'
   },
   {
     name: 'entity-default',
-    description: 'Default entity name for clients/users/brokers/ips (applies to corresponding entity type)'
+    description: 'Instead of --entity-name: the defaults for all brokers, users, clients or ips.'
   },
   { name: 'add-config', argument: string, description: ADD_CONFIG },
   {
     name: 'add-config-file',
     argument: string,
-    description: 'Path to a properties file with configs to add. See add-config for a list of valid configurations.'
+    description: 'Like --add-config, but read the settings from a properties file.'
   },
-  { name: 'delete-config', argument: { type: 'String', separator: ',' }, description: "config keys to remove 'k1,k2'" },
-  { name: 'topic', argument: string, description: "The topic's name." },
-  { name: 'client', argument: string, description: "The client's ID." },
-  { name: 'client-defaults', description: 'The config defaults for all clients.' },
-  { name: 'user', argument: string, description: "The user's principal name." },
-  { name: 'user-defaults', description: 'The config defaults for all users.' },
-  { name: 'broker', argument: string, description: "The broker's ID." },
-  { name: 'broker-defaults', description: 'The config defaults for all brokers.' },
-  { name: 'broker-logger', argument: string, description: "The broker's ID for its logger config." },
-  { name: 'ip-defaults', description: 'The config defaults for all IPs.' },
-  { name: 'ip', argument: string, description: 'The IP address.' },
-  { name: 'group', argument: string, description: "The group's ID." },
-  { name: 'client-metrics', argument: string, description: 'The client metrics config resource name.' }
+  {
+    name: 'delete-config',
+    argument: { type: 'String', separator: ',' },
+    description: 'With --alter, the names of the settings to reset, separated by commas.'
+  },
+  { name: 'topic', argument: string, description: 'Select this topic, without --entity-type and --entity-name.' },
+  { name: 'client', argument: string, description: 'Select the quotas of this client id.' },
+  { name: 'client-defaults', description: 'Select the quotas of client ids that have none of their own.' },
+  { name: 'user', argument: string, description: 'Select the quotas and SCRAM credentials of this user.' },
+  { name: 'user-defaults', description: 'Select the quotas of users that have none of their own.' },
+  { name: 'broker', argument: string, description: 'Select the broker with this id.' },
+  { name: 'broker-defaults', description: 'Select the cluster-wide defaults of the brokers.' },
+  { name: 'broker-logger', argument: string, description: 'Select the log levels of the broker with this id.' },
+  { name: 'ip-defaults', description: 'Select the connection quota of addresses that have none of their own.' },
+  { name: 'ip', argument: string, description: 'Select the connection quota of this address.' },
+  { name: 'group', argument: string, description: 'Select this group.' },
+  { name: 'client-metrics', argument: string, description: 'Select this subscription to client metrics.' }
 ]
 
 export const quotaNames = ['consumer_byte_rate', 'controller_mutation_rate', 'producer_byte_rate', 'request_percentage']
@@ -84,14 +92,12 @@ export async function describedOptions(): Promise<readonly OptionSpec[]> {
   }
   const lists = Object.entries(names).map(
     ([type, own]) =>
-      `For entity-type '${type}': \n${[...own]
+      `Settings of ${type}:\n${[...own]
         .sort()
         .map((name) => `\t${name}\n`)
         .join('')}`
   )
-  const together =
-    "Entity types 'users' and 'clients' may be specified together to update config for clients of a specific user."
-  const description = `${ADD_CONFIG}${lists.join('')}${together}`
+  const description = `${ADD_CONFIG}\n${lists.join('')}`
   return configsOptions.map((option) => (option.name === 'add-config' ? { ...option, description } : option))
 }
 

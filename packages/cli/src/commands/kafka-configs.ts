@@ -25,8 +25,12 @@ import {
   isInteger
 } from './kafka-configs-options.ts'
 
-const purpose =
-  'This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, client-metrics or group'
+const purpose = `Prints and changes the settings of topics, brokers and groups, and quotas and SCRAM credentials.
+
+Examples:
+  kafka-configs --bootstrap-server localhost:9092 --describe --topic orders
+  kafka-configs --bootstrap-server localhost:9092 --alter --topic orders --add-config retention.ms=86400000
+`
 
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   const run = async (options: Options): Promise<number> => {

@@ -1,3 +1,4 @@
+import { CLIENT_FILE_HELP, CLIENT_SETTING_HELP } from '../tool/help-texts.ts'
 import { bootstrapServersOption, helpAndVersion, type OptionSpec } from '../tool/options.ts'
 
 export const consoleConsumerOptions: readonly OptionSpec[] = [
@@ -5,114 +6,108 @@ export const consoleConsumerOptions: readonly OptionSpec[] = [
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic' },
-    description: 'The topic to consume from.'
+    description: 'Read this topic. Either this or --include is required.'
   },
   {
     name: 'include',
     argument: { type: 'String', name: 'Java regex (String)' },
-    description: 'Regular expression specifying list of topics to include for consumption.'
+    description: 'Read every topic whose whole name matches this regular expression.'
   },
   {
     name: 'partition',
     argument: { type: 'Integer', name: 'partition' },
-    description:
-      "The partition to consume from. Consumption starts from the end of the partition unless '--offset' is specified."
+    description: 'Read only this partition of --topic, without joining a group.'
   },
   {
     name: 'offset',
     argument: { type: 'String', name: 'consume offset', default: 'latest' },
-    description:
-      "The offset to consume from (a non-negative number), or 'earliest' which means from beginning, or 'latest' which means from end"
+    description: 'Where to start in --partition: an offset, earliest or latest.'
   },
   {
     name: 'consumer-property',
     argument: { type: 'String', name: 'consumer_prop' },
-    description:
-      '(DEPRECATED) Consumer config properties in the form key=value. This option will be removed in a future version. Use --command-property instead.'
+    description: 'Deprecated name of --command-property.'
   },
   {
     name: 'command-property',
     argument: { type: 'String', name: 'consumer_prop' },
-    description: 'Consumer config properties in the form key=value.'
+    description: `${CLIENT_SETTING_HELP} Repeatable.`
   },
   {
     name: 'consumer.config',
     argument: { type: 'String', name: 'config file' },
-    description:
-      '(DEPRECATED) Consumer config properties file. Note that [command-property] takes precedence over this config. This option will be removed in a future version. Use --command-config instead.'
+    description: 'Deprecated name of --command-config.'
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'config file' },
-    description: 'Consumer config properties file. Note that [command-property] takes precedence over this config.'
+    description: CLIENT_FILE_HELP
   },
   {
     name: 'formatter',
     argument: { type: 'String', name: 'class', default: 'org.apache.kafka.tools.consumer.DefaultMessageFormatter' },
-    description: 'The name of a class to use for formatting kafka messages for display.'
+    description:
+      "How records are printed, as the class name of one of Kafka's built-in formatters. OffsetsMessageFormatter in the same package decodes __consumer_offsets, for example. Your own Java classes cannot be loaded."
   },
   {
     name: 'property',
     argument: { type: 'String', name: 'prop' },
-    description:
-      "(DEPRECATED) The properties to initialize the message formatter. Default properties include: \n print.timestamp=true|false\n print.key=true|false\n print.offset=true|false\n print.epoch=true|false\n print.partition=true|false\n print.headers=true|false\n print.value=true|false\n key.separator=<key.separator>\n line.separator=<line.separator>\n headers.separator=<headers.separator>\n null.literal=<null.literal>\n key.deserializer=<key.deserializer>\n value.deserializer=<value.deserializer>\n header.deserializer=<header.deserializer>\nUsers can also pass in customized properties for their formatter; more specifically, users can pass in properties keyed with 'key.deserializer.', 'value.deserializer.' and 'headers.deserializer.' prefixes to configure their deserializers. \nThis option will be removed in a future version. Use --formatter-property instead."
+    description: 'Deprecated name of --formatter-property.'
   },
   {
     name: 'formatter-property',
     argument: { type: 'String', name: 'prop' },
     description:
-      "The properties to initialize the message formatter. Default properties include: \n print.timestamp=true|false\n print.key=true|false\n print.offset=true|false\n print.epoch=true|false\n print.partition=true|false\n print.headers=true|false\n print.value=true|false\n key.separator=<key.separator>\n line.separator=<line.separator>\n headers.separator=<headers.separator>\n null.literal=<null.literal>\n key.deserializer=<key.deserializer>\n value.deserializer=<value.deserializer>\n header.deserializer=<header.deserializer>\nUsers can also pass in customized properties for their formatter; more specifically, users can pass in properties keyed with 'key.deserializer.', 'value.deserializer.' and 'headers.deserializer.' prefixes to configure their deserializers."
+      'A formatter setting as name=value. Repeatable.\nprint.timestamp, print.partition, print.offset, print.delivery (the delivery count in a share group), print.headers, print.key: true adds the column.\nprint.value: false omits the value.\nkey.separator: between columns (a tab).\nline.separator: after each record.\nheaders.separator: between headers.\nnull.literal: printed instead of null.\nkey.deserializer, value.deserializer, headers.deserializer: see --key-deserializer. Their own settings use these names as a prefix, as in value.deserializer.encoding.'
   },
   {
     name: 'formatter-config',
     argument: { type: 'String', name: 'config file' },
-    description:
-      'Config properties file to initialize the message formatter. Note that [formatter-property] takes precedence over this config.'
+    description: 'A properties file with formatter settings. --formatter-property overrides it.'
   },
   {
     name: 'from-beginning',
-    description:
-      'If the consumer does not already have an established offset to consume from, start with the earliest message present in the log rather than the latest message.'
+    description: "Start at the oldest record instead of waiting for new ones. A group's committed offsets still apply."
   },
   {
     name: 'max-messages',
     argument: { type: 'Integer', name: 'num_messages' },
-    description: 'The maximum number of messages to consume before exiting. If not set, consumption is continual.'
+    description: 'Exit after this many records.'
   },
   {
     name: 'timeout-ms',
     argument: { type: 'Long', name: 'timeout_ms' },
-    description: 'If specified, exit if no message is available for consumption for the specified interval.'
+    description: 'Exit when no record has arrived for this many milliseconds.'
   },
   {
     name: 'skip-message-on-error',
-    description: 'If there is an error when processing a message, skip it instead of halt.'
+    description: 'Log a record that cannot be formatted and continue, instead of exiting.'
   },
   bootstrapServersOption,
   {
     name: 'key-deserializer',
     argument: { type: 'String', name: 'deserializer for keys' },
-    description: 'The name of the class to use for deserializing keys.'
+    description:
+      "Decode keys with one of Kafka's built-in deserializers, such as org.apache.kafka.common.serialization.LongDeserializer. Without it, the bytes are printed unchanged."
   },
   {
     name: 'value-deserializer',
     argument: { type: 'String', name: 'deserializer for values' },
-    description: 'The name of the class to use for deserializing values.'
+    description: 'Like --key-deserializer, for values.'
   },
   {
     name: 'enable-systest-events',
-    description:
-      'Log lifecycle events of the consumer in addition to logging consumed messages. (This is specific for system tests.)'
+    description: 'Print shutdown_complete when a signal stops the command, for test harnesses.'
   },
   {
     name: 'isolation-level',
     argument: { type: 'String', default: 'read_uncommitted' },
     description:
-      'Set to read_committed in order to filter out transactional messages which are not committed. Set to read_uncommitted to read all messages.'
+      'read_committed hides the records of aborted transactions, and waits for open ones. read_uncommitted prints them.'
   },
   {
     name: 'group',
     argument: { type: 'String', name: 'consumer group id' },
-    description: 'The consumer group id of the consumer.'
+    description: 'Join this consumer group and commit offsets, so that the next run continues from there.'
   }
 ]

@@ -12,11 +12,18 @@ const LOGGER = 'org.apache.kafka.tools.consumer.ConsoleConsumer'
 
 const words: RenamingWords = { warning: 'Option', both: (old, current) => `--${old} and --${current}` }
 
+const purpose = `Prints the records of a topic, one on each line, until you stop it.
+
+Examples:
+  kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --from-beginning
+  kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --group audit --formatter-property print.key=true
+`
+
 export const main = (argv: readonly string[], io: ToolIo = processIo): Promise<number> =>
   runOptionsTool(
     {
       specs: consoleConsumerOptions,
-      purpose: 'This tool helps to read data from Kafka topics and outputs it to standard output.',
+      purpose,
       malformed: 'with table',
       run: async (options) => consume(await readTask(options, io), io)
     },

@@ -1,3 +1,4 @@
+import { BROKERS_HELP, CLIENT_FILE_HELP, CLIENT_SETTING_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionSpec } from '../tool/options.ts'
 
 export const consoleProducerOptions: readonly OptionSpec[] = [
@@ -5,129 +6,118 @@ export const consoleProducerOptions: readonly OptionSpec[] = [
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic' },
-    description: 'REQUIRED: The topic name to produce messages to.'
+    description: 'Write to this topic. Required.'
   },
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server to connect to' },
-    description: 'REQUIRED: The server(s) to connect to. The broker list string in the form HOST1:PORT1,HOST2:PORT2.'
+    description: `${BROKERS_HELP} Required.`
   },
   {
     name: 'sync',
-    description: 'If set message send requests to the brokers are synchronously, one at a time as they arrive.'
+    description: "Wait for each record's acknowledgement before sending the next, and exit at the first failure."
   },
   {
     name: 'compression-codec',
     argument: { type: 'String', name: 'compression-codec', isOptional: true },
     description:
-      "The compression codec: either 'none', 'gzip', 'snappy', 'lz4', or 'zstd'.If specified without value, then it defaults to 'gzip'"
+      'Compress batches with gzip, snappy, lz4 or zstd, or not at all with none. The option alone means gzip.'
   },
   {
     name: 'batch-size',
     argument: { type: 'Integer', name: 'size', default: '16384' },
-    description:
-      'The buffer size in bytes allocated for a partition. When records are received which are smaller than this size the producer will attempt to optimistically group them together until this size is reached. This is the option to control batch.size in producer configs. Please note that this option will be replaced if max-partition-memory-bytes is also set.'
+    description: 'Sets batch.size: the bytes to collect for a partition before they are sent.'
   },
   {
     name: 'message-send-max-retries',
     argument: { type: 'Integer', default: '3' },
-    description:
-      'Brokers can fail receiving the message for multiple reasons, and being unavailable transiently is just one of them. This property specifies the number of retries before the producer give up and drop this message. This is the option to control `retries` in producer configs.'
+    description: 'Sets retries: how often a batch is sent again after a retriable error.'
   },
   {
     name: 'retry-backoff-ms',
     argument: { type: 'Long', default: '100' },
-    description:
-      'Before each retry, the producer refreshes the metadata of relevant topics. Since leader election takes a bit of time, this property specifies the amount of time that the producer waits before refreshing the metadata. This is the option to control `retry.backoff.ms` in producer configs.'
+    description: 'Sets retry.backoff.ms: the milliseconds before a failed batch is sent again.'
   },
   {
     name: 'timeout',
     argument: { type: 'Long', name: 'timeout_ms', default: '1000' },
-    description:
-      'If set and the producer is running in asynchronous mode, this gives the maximum amount of time a message will queue awaiting sufficient batch size. The value is given in ms. This is the option to control `linger.ms` in producer configs.'
+    description: 'Sets linger.ms: the milliseconds that a batch waits for more records.'
   },
   {
     name: 'request-required-acks',
     argument: { type: 'String', name: 'request required acks', default: '-1' },
-    description: 'The required `acks` of the producer requests'
+    description: 'Sets acks: -1 or all waits for the in-sync replicas, 1 for the leader, and 0 for nobody.'
   },
   {
     name: 'request-timeout-ms',
     argument: { type: 'Integer', name: 'request timeout ms', default: '1500' },
-    description: 'The ack timeout of the producer requests. Value must be non-negative and non-zero.'
+    description: "Sets request.timeout.ms: the milliseconds to wait for a broker's response."
   },
   {
     name: 'metadata-expiry-ms',
     argument: { type: 'Long', name: 'metadata expiration interval', default: '300000' },
-    description:
-      "The period of time in milliseconds after which we force a refresh of metadata even if we haven't seen any leadership changes. This is the option to control `metadata.max.age.ms` in producer configs."
+    description: 'Sets metadata.max.age.ms: the milliseconds between routine lookups of partitions and leaders.'
   },
   {
     name: 'max-block-ms',
     argument: { type: 'Long', name: 'max block on send', default: '60000' },
-    description: 'The max time that the producer will block for during a send request.'
+    description: 'Sets max.block.ms: the milliseconds that a record waits for its topic or for buffer space.'
   },
   {
     name: 'max-memory-bytes',
     argument: { type: 'Long', name: 'total memory in bytes', default: '33554432' },
-    description:
-      'The total memory used by the producer to buffer records waiting to be sent to the server. This is the option to control `buffer.memory` in producer configs.'
+    description: 'Sets buffer.memory: the limit for all unacknowledged records, in bytes.'
   },
   {
     name: 'max-partition-memory-bytes',
     argument: { type: 'Integer', name: 'memory in bytes per partition', default: '16384' },
-    description:
-      '(Deprecated) The buffer size in bytes allocated for a partition. When records are received which are smaller than this size the producer will attempt to optimistically group them together until this size is reached. This is the option to control batch.size in producer configs. This option will be removed in Apache Kafka 5.0. Use --batch-size instead.'
+    description: 'Deprecated name of --batch-size. It wins if both are given.'
   },
   {
     name: 'line-reader',
     argument: { type: 'String', name: 'reader_class', default: 'org.apache.kafka.tools.LineMessageReader' },
     description:
-      'The class name of the class to use for reading lines from standard in. By default each line is read as a separate message.'
+      "How lines become records. Only the default and Confluent's Avro, Protobuf and JSON Schema readers are available. Your own Java classes cannot be loaded."
   },
   {
     name: 'socket-buffer-size',
     argument: { type: 'Integer', name: 'size', default: '102400' },
-    description: 'The size of the tcp RECV size. This is the option to control `send.buffer.bytes` in producer configs.'
+    description: 'Sets send.buffer.bytes. Unless you give this option, the operating system sizes the buffer.'
   },
   {
     name: 'property',
     argument: { type: 'String', name: 'prop' },
-    description:
-      '(DEPRECATED) A mechanism to pass user-defined properties in the form key=value to the message reader. This allows custom configuration for a user-defined message reader.\nDefault properties include:\n parse.key=false\n parse.headers=false\n ignore.error=false\n key.separator=\\t\n headers.delimiter=\\t\n headers.separator=,\n headers.key.separator=:\n null.marker=   When set, any fields (key, value and headers) equal to this will be replaced by null\nDefault parsing pattern when:\n parse.headers=true and parse.key=true:\n  "h1:v1,h2:v2...\\tkey\\tvalue"\n parse.key=true:\n  "key\\tvalue"\n parse.headers=true:\n  "h1:v1,h2:v2...\\tvalue"\n This option will be removed in a future version. Use --reader-property instead.'
+    description: 'Deprecated name of --reader-property.'
   },
   {
     name: 'reader-property',
     argument: { type: 'String', name: 'prop' },
     description:
-      'A mechanism to pass user-defined properties in the form key=value to the message reader. This allows custom configuration for a user-defined message reader.\nDefault properties include:\n parse.key=false\n parse.headers=false\n ignore.error=false\n key.separator=\\t\n headers.delimiter=\\t\n headers.separator=,\n headers.key.separator=:\n null.marker=   When set, any fields (key, value and headers) equal to this will be replaced by null\nDefault parsing pattern when:\n parse.headers=true and parse.key=true:\n  "h1:v1,h2:v2...\\tkey\\tvalue"\n parse.key=true:\n  "key\\tvalue"\n parse.headers=true:\n  "h1:v1,h2:v2...\\tvalue"'
+      'A setting for parsing lines, as name=value. Repeatable. A line has up to three parts: headers, key and value.\nparse.key: true if lines have a key.\nkey.separator: ends the key (a tab).\nparse.headers: true if lines start with headers, as in a:1,b:2.\nheaders.delimiter: ends the headers (a tab).\nheaders.separator: between headers (a comma).\nheaders.key.separator: ends the name of a header (a colon).\nnull.marker: the string that stands for null.\nignore.error: true accepts a line that lacks a separator.'
   },
   {
     name: 'reader-config',
     argument: { type: 'String', name: 'config file' },
-    description:
-      'Config properties file for the message reader. Note that [reader-property] takes precedence over this config.'
+    description: 'A properties file with settings for parsing lines. --reader-property overrides it.'
   },
   {
     name: 'producer-property',
     argument: { type: 'String', name: 'producer_prop' },
-    description:
-      '(DEPRECATED) Producer config properties in the form key=value. This option will be removed in a future version. Use --command-property instead.'
+    description: 'Deprecated name of --command-property.'
   },
   {
     name: 'command-property',
     argument: { type: 'String', name: 'producer_prop' },
-    description: 'Producer config properties in the form key=value.'
+    description: `${CLIENT_SETTING_HELP} Repeatable.`
   },
   {
     name: 'producer.config',
     argument: { type: 'String', name: 'config file' },
-    description:
-      '(DEPRECATED) Producer config properties file. Note that [command-property] takes precedence over this config. This option will be removed in a future version. Use --command-config instead.'
+    description: 'Deprecated name of --command-config.'
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'config file' },
-    description: 'Producer config properties file. Note that [command-property] takes precedence over this config.'
+    description: CLIENT_FILE_HELP
   }
 ]

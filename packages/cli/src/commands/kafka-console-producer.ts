@@ -28,11 +28,18 @@ type LineReader = (line: string, lineNumber: number) => LineRecord
 
 const words: RenamingWords = { warning: 'Warning:', both: (old, current) => `--${current} and --${old}` }
 
+const purpose = `Sends each line of standard input to a topic as one record.
+
+Examples:
+  kafka-console-producer --bootstrap-server localhost:9092 --topic orders < orders.txt
+  kafka-console-producer --bootstrap-server localhost:9092 --topic orders --reader-property parse.key=true --reader-property key.separator=:
+`
+
 export const main = (argv: readonly string[], io: ToolIo = processIo): Promise<number> =>
   runOptionsTool(
     {
       specs: consoleProducerOptions,
-      purpose: 'This tool helps to read data from standard input and publish it to Kafka.',
+      purpose,
       malformed: 'with table',
       run
     },

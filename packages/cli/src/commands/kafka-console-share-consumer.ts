@@ -16,11 +16,17 @@ const words: RenamingWords = {
   both: (old, current) => `--${old} and --${current}`
 }
 
+const purpose = `Joins a share group, and prints and acknowledges the records that it receives.
+
+Example:
+  kafka-console-share-consumer --bootstrap-server localhost:9092 --topic jobs --group workers
+`
+
 export const main = (argv: readonly string[], io: ToolIo = processIo): Promise<number> =>
   runOptionsTool(
     {
       specs: consoleShareConsumerOptions,
-      purpose: 'This tool helps to read data from Kafka topics using share groups and outputs it to standard output.',
+      purpose,
       malformed: 'with table',
       run: (options) => consume(options, io)
     },

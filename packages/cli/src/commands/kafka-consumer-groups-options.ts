@@ -1,4 +1,5 @@
 // The options of kafka-consumer-groups: their help texts and which of them go together.
+
 import {
   bracketed,
   checkDescribe,
@@ -7,11 +8,10 @@ import {
   requireGroups,
   resetOptions
 } from '../groups/options.ts'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionSpec, type Options, UsageError } from '../tool/options.ts'
 import { oneAction } from '../tool/options-tool.ts'
 import type { ToolIo } from '../tool/tool.ts'
-
-const example = (rest: string): string => `Example: --bootstrap-server localhost:9092 ${rest}`
 
 export const consumerGroupsOptions: readonly OptionSpec[] = [
   ...helpAndVersion,
@@ -19,89 +19,93 @@ export const consumerGroupsOptions: readonly OptionSpec[] = [
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server to connect to' },
-    description: 'The server(s) to connect to. REQUIRED for all options except for --validate-regex.'
+    description: `${BROKERS_HELP} Required, except with --validate-regex.`
   },
   {
     name: 'group',
     argument: { type: 'String', name: 'consumer group' },
-    description: 'The consumer group we wish to act on.'
+    description: 'The id of a group. Repeatable, except with --delete-offsets.'
   },
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic' },
     description:
-      'The topic whose consumer group information should be deleted or topic whose should be included in the reset offset process. In `reset-offsets` case, partitions can be specified using this format: `topic1:0,1,2`, where 0,1,2 are the partition to be included in the process. Reset-offsets also supports multiple topic inputs.'
+      'The topic for --reset-offsets or --delete-offsets. orders:0,2 selects only those partitions. Repeatable.'
   },
-  { name: 'all-topics', description: 'Consider all topics assigned to a group in the `reset-offsets` process.' },
-  { name: 'list', description: 'List all consumer groups.' },
+  {
+    name: 'all-topics',
+    description: 'With --reset-offsets, select every partition for which the group has committed an offset.'
+  },
+  { name: 'list', description: 'Print the ids of the consumer groups.' },
   {
     name: 'describe',
-    description:
-      'Describe consumer group and list offset lag (number of messages not yet processed) related to given group.'
+    description: 'Print a table about each group: see --offsets, --members and --state.'
   },
-  { name: 'all-groups', description: 'Apply to all consumer groups.' },
+  { name: 'all-groups', description: 'Instead of --group: every consumer group.' },
   {
     name: 'delete',
-    description:
-      'Pass in groups to delete topic partition offsets and ownership information over the entire consumer group. For instance --group g1 --group g2'
+    description: 'Delete groups and their committed offsets. A group must have no members.'
   },
   {
     name: 'timeout',
     argument: { type: 'Long', name: 'timeout (ms)', default: '30000' },
-    description:
-      'The timeout that can be set for some use cases. For example, it can be used when describing the group to specify the maximum amount of time in milliseconds to wait before the group stabilizes (when the group is just created, or is going through some changes).'
+    description: 'How long to wait for each operation on the cluster, in milliseconds.'
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'command config property file' },
-    description: 'Property file containing configs to be passed to Admin Client and Consumer.'
+    description: CLIENT_FILE_HELP
   },
   {
     name: 'reset-offsets',
     description:
-      "Reset offsets of consumer group. Supports one consumer group at the time, and instances should be inactive\nHas 2 execution options: --dry-run (the default) to plan which offsets to reset, and --execute to update the offsets. Additionally, the --export option is used to export the results to a CSV format.\nYou must choose one of the following reset specifications: --to-datetime, --by-duration, --to-earliest, --to-latest, --shift-by, --from-file, --to-current, --to-offset.\nTo define the scope use --all-topics or --topic. One scope must be specified unless you use '--from-file'."
+      'Change where groups continue reading. Stop their consumers first.\nSelect partitions with --topic or --all-topics, and a target with --to-earliest, --to-latest, --to-offset, --to-datetime, --to-current, --by-duration or --shift-by. --from-file gives both.\nNothing changes without --execute.'
   },
   {
     name: 'delete-offsets',
-    description: 'Delete offsets of consumer group. Supports one consumer group at the time, and multiple topics.'
+    description:
+      'Delete the committed offsets of one --group for each --topic. The group must not be subscribed to the topic.'
   },
   {
     name: 'dry-run',
-    description: 'Only show results without executing changes on Consumer Groups. Supported operations: reset-offsets.'
+    description: 'With --reset-offsets, print the new offsets without committing them.'
   },
-  { name: 'execute', description: 'Execute operation. Supported operations: reset-offsets.' },
-  { name: 'export', description: 'Export operation execution to a CSV file. Supported operations: reset-offsets.' },
+  { name: 'execute', description: 'With --reset-offsets, commit the new offsets.' },
+  { name: 'export', description: 'With --reset-offsets, print the new offsets as CSV, which --from-file can read.' },
   {
     name: 'members',
     availableWith: ['describe'],
-    description: `Describe members of the group. This option may be used with '--describe' and '--bootstrap-server' options only.\n${example('--describe --group group1 --members')}`
+    description: 'With --describe, print each member with its host and number of partitions.'
   },
   {
     name: 'verbose',
     availableWith: ['describe'],
-    description: `Provide additional information, if any, when describing the group. This option may be used with '--offsets'/'--members'/'--state' and '--bootstrap-server' options only.\n${example('--describe --group group1 --members --verbose')}`
+    description: 'With --describe, add epochs, and the partitions of each member.'
   },
   {
     name: 'offsets',
     availableWith: ['describe'],
-    description: `Describe the group and list all topic partitions in the group along with their offset lag. This is the default sub-action of and may be used with '--describe' and '--bootstrap-server' options only.\n${example('--describe --group group1 --offsets')}`
+    description:
+      'With --describe, print the committed offset, end offset, lag and consumer of each partition. This is the default table.'
   },
   {
     name: 'state',
     argument: { type: 'String', isOptional: true },
     availableWith: ['describe', 'list'],
-    description: `When specified with '--describe', includes the state of the group.\n${example('--describe --group group1 --state')}\nWhen specified with '--list', it displays the state of all groups. It can also be used to list groups with specific states.\n${example('--list --state stable,empty')}\nThis option may be used with '--describe', '--list' and '--bootstrap-server' options only.`
+    description:
+      'With --describe, print the coordinator, assignor, state and number of members.\nWith --list, add a column for the state. A value such as stable,empty lists only those groups.'
   },
   {
     name: 'type',
     argument: { type: 'String', isOptional: true },
     availableWith: ['list'],
-    description: `When specified with '--list', it displays the types of all the groups. It can also be used to list groups with specific types.\n${example('--list --type classic,consumer')}\nThis option may be used with the '--list' option only.`
+    description:
+      'With --list, add a column for the group protocol. The value classic or consumer lists only those groups.'
   },
   {
     name: 'validate-regex',
     argument: { type: 'String', name: 'regex' },
-    description: 'Validate that the syntax of the provided regular expression is valid according to the RE2 format.'
+    description: 'Report whether a subscription pattern is a valid RE2 expression. Needs no broker.'
   }
 ]
 

@@ -16,8 +16,12 @@ import {
   consumerGroupsOptions
 } from './kafka-consumer-groups-options.ts'
 
-const purpose =
-  'This tool helps to list all consumer groups, describe a consumer group, delete consumer group info, or reset consumer group offsets.'
+const purpose = `Lists, describes and deletes consumer groups, and changes their committed offsets.
+
+Examples:
+  kafka-consumer-groups --bootstrap-server localhost:9092 --describe --group billing
+  kafka-consumer-groups --bootstrap-server localhost:9092 --reset-offsets --group billing --topic orders --to-earliest --dry-run
+`
 
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   return runOptionsTool({ specs: consumerGroupsOptions, purpose, malformed: 'as uncaught', run }, argv, io)

@@ -1,4 +1,5 @@
 import { commonPerfOptions } from '../perf/consumer-options.ts'
+import { CLIENT_SETTING_HELP } from '../tool/help-texts.ts'
 import { bootstrapServersOption, type OptionSpec } from '../tool/options.ts'
 
 const randomGroup = `perf-consumer-${Math.floor(Math.random() * 100_000)}`
@@ -9,38 +10,35 @@ export const consumerPerfOptions: readonly OptionSpec[] = [
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic' },
-    description: 'The topic to consume from.'
+    description: 'Read this topic. Either this or --include is required.'
   },
   {
     name: 'include',
     argument: { type: 'String', name: 'Java regex (String)' },
-    description: 'Regular expression specifying list of topics to include for consumption.'
+    description: 'Read every topic whose whole name matches this regular expression.'
   },
   {
     name: 'group',
     argument: { type: 'String', name: 'gid', default: randomGroup },
-    description: 'The group id to consume on.'
+    description: 'The group to join.'
   },
   {
     name: 'fetch-size',
     argument: { type: 'Integer', name: 'size', default: '1048576' },
-    description: 'The maximum amount of data to fetch from a single partition per request.'
+    description: 'Sets max.partition.fetch.bytes: the most bytes of one partition in a response.'
   },
   {
     name: 'command-property',
     argument: { type: 'String', name: 'prop1=val1' },
-    description:
-      'Kafka consumer related configuration properties like client.id. These configs take precedence over those passed via --command-config or --consumer.config.'
+    description: `${CLIENT_SETTING_HELP} Repeatable.`
   },
   {
     name: 'from-latest',
-    description:
-      'If the consumer does not already have an established offset to consume from, start with the latest record present in the log rather than the earliest record.'
+    description: "Read only new records, instead of starting at the oldest. A group's committed offsets still apply."
   },
   {
     name: 'consumer.config',
     argument: { type: 'String', name: 'config file' },
-    description:
-      '(DEPRECATED) Consumer config properties file. This option will be removed in a future version. Use --command-config instead.'
+    description: 'Deprecated name of --command-config.'
   }
 ]

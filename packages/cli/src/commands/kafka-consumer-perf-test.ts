@@ -12,11 +12,17 @@ import { consumerPerfOptions } from './kafka-consumer-perf-test-options.ts'
 const MB = 1024 * 1024
 const POLL_MS = 100
 
+const purpose = `Reads records as fast as possible, and prints the throughput.
+
+Example:
+  kafka-consumer-perf-test --bootstrap-server localhost:9092 --topic load --num-records 1000000
+`
+
 export const main = (argv: readonly string[], io: ToolIo = processIo): Promise<number> =>
   runOptionsTool(
     {
       specs: consumerPerfOptions,
-      purpose: 'This tool is used to verify the consumer performance.',
+      purpose,
       malformed: 'with table',
       run
     },

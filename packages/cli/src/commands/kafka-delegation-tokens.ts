@@ -1,14 +1,16 @@
 // kafka-delegation-tokens: creates, renews, expires and describes delegation tokens. Works like Kafka's tool.
+
 import type { Admin, DelegationToken } from '@odradek/client'
 import { executionException, wrapped } from '../java.ts'
+import { BROKERS_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
 import { oneAction, runOptionsTool } from '../tool/options-tool.ts'
 import { call, processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
 
-const principal = (name: string, who: string): OptionSpec => ({
+const principal = (name: string, description: string): OptionSpec => ({
   name,
   argument: { type: 'String', isOptional: true },
-  description: `${who} is a Kafka principal. They should be in principalType:name format.`
+  description
 })
 const time = (name: string, description: string): OptionSpec => ({
   name,
@@ -21,45 +23,55 @@ const specs: readonly OptionSpec[] = [
   {
     name: 'bootstrap-server',
     argument: { type: 'String' },
-    description: 'REQUIRED: server(s) to use for bootstrapping.'
+    description: `${BROKERS_HELP} Required.`
   },
   {
     name: 'command-config',
     argument: { type: 'String' },
     description:
-      'REQUIRED: A property file containing configs to be passed to Admin Client. Token management operations are allowed in secure mode only. This config file is used to pass security related configs.'
+      'A properties file with client settings. Required, because brokers manage tokens only for authenticated clients.'
   },
   {
     name: 'create',
-    description: 'Create a new delegation token. Use --renewer-principal option to pass renewer principals.'
+    description: 'Issue a token, and print its id and HMAC. Needs --max-life-time-period.'
   },
-  { name: 'renew', description: 'Renew delegation token. Use --renew-time-period option to set renew time period.' },
-  { name: 'expire', description: 'Expire delegation token. Use --expiry-time-period option to expire the token.' },
+  { name: 'renew', description: 'Postpone the expiry of a token. Needs --hmac and --renew-time-period.' },
+  {
+    name: 'expire',
+    description: 'Revoke a token, immediately or after a delay. Needs --hmac and --expiry-time-period.'
+  },
   {
     name: 'describe',
-    description:
-      'Describe delegation tokens for the given principals. Use --owner-principal to pass owner/renewer principals. If --owner-principal option is not supplied, all the user-owned tokens and tokens where the user has Describe permissions will be returned.'
+    description: 'Print the tokens that you may see, or only those of --owner-principal.'
   },
-  principal('owner-principal', 'owner'),
-  principal('renewer-principal', 'renewer'),
+  principal(
+    'owner-principal',
+    'With --create, the user that the token acts as, such as User:alice. With --describe, whose tokens to print.'
+  ),
+  principal('renewer-principal', 'With --create, another user who may renew the token, such as User:bob. Repeatable.'),
   time(
     'max-life-time-period',
-    'Max life period for the token in milliseconds. If the value is -1, then token max life time will default to the server side config value of (delegation.token.max.lifetime.ms).'
+    'The milliseconds after which the token ends even if it is renewed. -1 uses delegation.token.max.lifetime.ms of the broker.'
   ),
   time(
     'renew-time-period',
-    'Renew time period in milliseconds. If the value is -1, then the renew time period will default to the server side config value of (delegation.token.expiry.time.ms).'
+    'The milliseconds from now for which the token stays valid. -1 uses delegation.token.expiry.time.ms of the broker.'
   ),
-  time(
-    'expiry-time-period',
-    'Expiry time period in milliseconds. If the value is -1, then the token will get invalidated immediately.'
-  ),
-  { name: 'hmac', argument: { type: 'String', isOptional: true }, description: 'HMAC of the delegation token' }
+  time('expiry-time-period', 'The milliseconds from now until the token is revoked. -1 revokes it immediately.'),
+  {
+    name: 'hmac',
+    argument: { type: 'String', isOptional: true },
+    description: 'The token to renew or expire: its HMAC in base64, as --create prints it.'
+  }
 ]
 
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   return runOptionsTool(
-    { specs, purpose: 'This tool helps to create, renew, expire, or describe delegation tokens.', run },
+    {
+      specs,
+      purpose: 'Manages delegation tokens, which let a client log in as a user without the credentials of that user.',
+      run
+    },
     argv,
     io
   )

@@ -1,5 +1,7 @@
 // kafka-delete-records: deletes the records before an offset. Flags, output and exit codes are those of Kafka's tool.
+
 import type { Admin, RecordsToDelete } from '@odradek/client'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { JsonInput, readFile } from '../tool/json-input.ts'
 import { helpAndVersion, helpTable, type OptionSpec, Options, UsageError } from '../tool/options.ts'
 import {
@@ -18,20 +20,26 @@ const specs: readonly OptionSpec[] = [
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server(s) to use for bootstrapping' },
-    description: 'REQUIRED: The server to connect to.'
+    description: `${BROKERS_HELP} Required.`
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'command config property file path' },
-    description: 'A property file containing configs to be passed to Admin Client.'
+    description: CLIENT_FILE_HELP
   },
   {
     name: 'offset-json-file',
     argument: { type: 'String', name: 'Offset json file path' },
     description:
-      'REQUIRED: The JSON file with offset per partition. The format to use is:\n{"partitions":\n  [{"topic": "foo", "partition": 1,\n  "offset": 1}],\n "version":1\n}'
+      'A file with the first offset to keep in each partition. -1 deletes all records. Required. For example:\n{"partitions": [{"topic": "orders", "partition": 0, "offset": 500}]}'
   }
 ]
+
+const purpose = `Permanently deletes the records before an offset.
+
+Example:
+  kafka-delete-records --bootstrap-server localhost:9092 --offset-json-file offsets.json
+`
 
 export async function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   const usage = (message: string): number => {
@@ -40,8 +48,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
   }
   try {
     const options = new Options(specs, argv)
-    if (argv.length === 0 || options.has('help'))
-      return usage('This tool helps to delete records of the given partitions down to the specified offset.')
+    if (argv.length === 0 || options.has('help')) return usage(purpose)
     if (options.has('version')) {
       io.out(`${KAFKA_VERSION}\n`)
       return 0

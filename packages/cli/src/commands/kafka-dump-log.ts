@@ -17,8 +17,11 @@ import type { Options } from '../tool/options.ts'
 import { runOptionsTool } from '../tool/options-tool.ts'
 import { javaError, processIo, ToolError, type ToolIo } from '../tool/tool.ts'
 
-const purpose =
-  'This tool helps to parse a log file and dump its contents to the console, useful for debugging a seemingly corrupt log segment.'
+const purpose = `Prints segments, indexes and snapshots from a log directory. Needs no broker.
+
+Example:
+  kafka-dump-log --files data/orders-0/00000000000000000000.log --print-data-log
+`
 
 export async function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   return await runOptionsTool({ specs: dumpLogOptions, purpose, malformed: 'as uncaught', run }, argv, io)

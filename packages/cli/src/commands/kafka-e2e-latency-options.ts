@@ -1,3 +1,4 @@
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionSpec } from '../tool/options.ts'
 
 export const e2eLatencyOptions: readonly OptionSpec[] = [
@@ -5,51 +6,52 @@ export const e2eLatencyOptions: readonly OptionSpec[] = [
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'bootstrap-server' },
-    description: 'REQUIRED: The Kafka broker list string in the form HOST1:PORT1,HOST2:PORT2.'
+    description: `${BROKERS_HELP} Required.`
   },
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic-name' },
-    description: 'REQUIRED: The topic to use for the test.'
+    description:
+      'The topic to write and read, which is created if it is missing. Nothing else may write to it. Required.'
   },
   {
     name: 'num-records',
     argument: { type: 'Integer', name: 'count' },
-    description: 'REQUIRED: The number of messages to send.'
+    description: 'How many round trips to measure. Required.'
   },
   {
     name: 'producer-acks',
     argument: { type: 'String', name: 'producer-acks' },
-    description: "REQUIRED: Producer acknowledgements. Must be '1' or 'all'."
+    description: '1 waits for the leader, and all for the in-sync replicas. Required.'
   },
   {
     name: 'record-size',
     argument: { type: 'Integer', name: 'bytes' },
-    description: 'REQUIRED: The size of each message payload in bytes.'
+    description: 'The length of each value. Required.'
   },
   {
     name: 'record-key-size',
     argument: { type: 'Integer', name: 'bytes', default: '0', isOptional: true },
-    description: 'Optional: The size of the message key in bytes. If not set, messages are sent without a key.'
+    description: 'The length of each key.'
   },
   {
     name: 'record-header-key-size',
     argument: { type: 'Integer', name: 'bytes', default: '0', isOptional: true },
-    description: 'Optional: The size of the message header key in bytes. Used together with record-header-size.'
+    description: 'The length of each header name.'
   },
   {
     name: 'record-header-size',
     argument: { type: 'Integer', name: 'bytes', default: '0', isOptional: true },
-    description: 'Optional: The size of message header value in bytes. Use -1 for null header value.'
+    description: 'The length of each header value, or -1 for null.'
   },
   {
     name: 'num-headers',
     argument: { type: 'Integer', name: 'count', default: '0', isOptional: true },
-    description: 'Optional: The number of headers to include in each message.'
+    description: 'How many headers each record has.'
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'config-file', isOptional: true },
-    description: 'Optional: A property file for Kafka producer/consumer/admin client configuration.'
+    description: CLIENT_FILE_HELP
   }
 ]

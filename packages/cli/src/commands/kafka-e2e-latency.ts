@@ -25,7 +25,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
       `WARNING: Positional argument usage is deprecated and will be removed in Apache Kafka 5.0. Please use named arguments instead: ${named.join(', ')}\n`
     )
   const options = isPositional ? argv.flatMap((one, index) => [named[index], one]) : argv
-  const purpose = 'This tool measures end-to-end latency in Kafka by sending messages and timing their reception.'
+  const purpose = 'Sends one record at a time, and prints how long records take to reach a consumer.'
   return await runOptionsTool({ specs: e2eLatencyOptions, purpose, malformed: 'with table', run }, options, io)
 }
 

@@ -1,94 +1,82 @@
 // kafka-features: prints and changes the feature levels of a cluster. Works like Kafka's tool.
+
 import { OdradekError } from '@odradek/base'
 import type { Admin, FeatureUpdate } from '@odradek/client'
 import { executionException, wrapped } from '../java.ts'
 import { type Arguments, parseCommandLine, UsageError } from '../tool/command-line.ts'
 import type { CommandLine, Option } from '../tool/command-line-definition.ts'
 import { bootstrapOptions, parseTarget } from '../tool/command-line-tool.ts'
+import { CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { call, messageOf, processIo, ToolError, type ToolIo, unreachable, withAdmin } from '../tool/tool.ts'
 
 const METADATA_VERSION = 'metadata.version'
-const releaseHelp = (verb: string): string =>
-  `The release version to ${verb} all features to. For example, 3.9-IV0 will set metadata.version=21 and kraft.version=1. Use the version-mapping command to learn which features will be set for any given version.`
 const feature = (help: string, required?: true): Option => ({ long: '--feature', repeated: true, required, help })
 
-const changes = (verb: 'update' | 'downgrade', noun: 'upgrade' | 'downgrade', example: string): readonly Option[] => [
+const changes: readonly Option[] = [
+  { long: '--metadata', help: 'Deprecated. Change only metadata.version, to a release such as 4.3-IV0.' },
   {
-    long: '--metadata',
-    help: `DEPRECATED -- The level to which we should ${noun} the metadata. For example, ${example}.`
+    long: '--release-version',
+    help: 'Set every feature to its level in a release, such as 4.3. version-mapping prints these levels.'
   },
-  { long: '--release-version', help: releaseHelp(verb) },
-  feature(`A feature ${noun} we should perform, in feature=level format. For example: \`metadata.version=5\`.`)
+  feature('A feature and its new level, such as group.version=1. Repeatable.')
 ]
+const unsafe: Option = {
+  long: '--unsafe',
+  flag: true,
+  help: 'Ask the controller to proceed even if metadata would be lost.'
+}
+const dryRun: Option = {
+  long: '--dry-run',
+  flag: true,
+  help: 'Report whether the change is possible, without making it.'
+}
 
 const commandLine: CommandLine = {
   program: 'kafka-features',
-  description: 'This tool manages feature flags in Kafka.',
-  options: [
-    ...bootstrapOptions({ isExclusive: true }, 'KRaft quorum'),
-    { long: '--command-config', help: 'Property file containing configs to be passed to Admin Client.' }
-  ],
+  description: 'Prints and changes the feature levels of a cluster, such as metadata.version.',
+  example: 'kafka-features --bootstrap-server localhost:9092 describe',
+  options: [...bootstrapOptions({ isExclusive: true }), { long: '--command-config', help: CLIENT_FILE_HELP }],
   commands: [
     {
       name: 'describe',
-      help: 'Describes the current active feature flags.',
+      help: 'Print the supported and the active level of each feature.',
       options: [
         {
           long: '--node-id',
           type: 'Integer',
-          help: 'The node id to which the requests should be sent. If not specified, the requests will be sent to an arbitrary controller/broker.'
+          help: 'Ask this node instead of any node. Supported levels can differ during an upgrade.'
         }
       ]
     },
     {
       name: 'upgrade',
-      help: 'Upgrade one or more feature flags.',
-      options: [
-        ...changes('update', 'upgrade', '3.3-IV3'),
-        { long: '--dry-run', flag: true, help: 'Validate this upgrade, but do not perform it.' }
-      ]
+      help: 'Raise feature levels.',
+      options: [...changes, dryRun]
     },
     {
       name: 'downgrade',
-      help: 'Downgrade one or more feature flags.',
-      options: [
-        ...changes('downgrade', 'downgrade', '3.3-IV0'),
-        { long: '--unsafe', flag: true, help: 'Perform this downgrade even if it may irreversibly destroy metadata.' },
-        { long: '--dry-run', flag: true, help: 'Validate this downgrade, but do not perform it.' }
-      ]
+      help: 'Lower feature levels.',
+      options: [...changes, unsafe, dryRun]
     },
     {
       name: 'disable',
-      help: 'Disable one or more feature flags. This is the same as downgrading the version to zero.',
-      options: [
-        feature('A feature flag to disable.'),
-        {
-          long: '--unsafe',
-          flag: true,
-          help: 'Disable this feature flag even if it may irreversibly destroy metadata.'
-        },
-        { long: '--dry-run', flag: true, help: 'Perform a dry-run of this disable operation.' }
-      ]
+      help: 'Set features to level 0.',
+      options: [feature('The name of a feature. Repeatable.'), unsafe, dryRun]
     },
     {
       name: 'version-mapping',
-      help: 'Look up the corresponding features for a given metadata version. Using the command with no --release-version  argument will return the mapping for the latest stable metadata version',
+      help: 'Print the feature levels of a release. Needs no cluster.',
       options: [
         {
           long: '--release-version',
-          help: 'The release version to use for the corresponding feature mapping. The minimum is 3.3-IV3; the default is 4.3-IV0'
+          help: 'A release from 3.3-IV3 on; 4.3-IV0 if absent.'
         }
       ]
     },
     {
       name: 'feature-dependencies',
-      help: 'Look up dependencies for a given feature version. If the feature is not known or the version not yet defined, an error is thrown. Multiple features can be specified.',
-      options: [
-        feature(
-          'The feature and version to look up dependencies for, in feature=version format. For example: `metadata.version=5`.',
-          true
-        )
-      ]
+      help: 'Print what a feature level requires of other features. Needs no cluster.',
+      options: [feature('A feature and its level, such as group.version=1. Repeatable.', true)]
     }
   ]
 }

@@ -1,6 +1,8 @@
 // kafka-get-offsets: prints offsets of partitions by position or time. Flags, output and exit codes are those of
 // Kafka's tool.
+
 import type { Admin, OffsetSpec, TopicPartition } from '@odradek/client'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, helpTable, type OptionSpec, Options, UsageError } from '../tool/options.ts'
 import {
   call,
@@ -21,22 +23,21 @@ const specs: readonly OptionSpec[] = [
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'HOST1:PORT1,...,HOST3:PORT3' },
-    description: 'REQUIRED. The server(s) to connect to in the form HOST1:PORT1,HOST2:PORT2.'
+    description: `${BROKERS_HELP} Required.`
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'config file' },
-    description: 'Property file containing configs to be passed to Admin Client.'
+    description: CLIENT_FILE_HELP
   },
   {
     name: 'exclude-internal-topics',
-    description: 'By default, internal topics are included. If specified, internal topics are excluded.'
+    description: 'Omit topics such as __consumer_offsets.'
   },
   {
     name: 'partitions',
     argument: { type: 'String', name: 'partition ids' },
-    description:
-      'Comma separated list of partition ids to get the offsets for. If not present, all partitions of the authorized topics are queried. Cannot be used if --topic-partitions is present.'
+    description: 'Print only these partitions, such as 0,2.'
   },
   {
     name: 'time',
@@ -46,19 +47,18 @@ const specs: readonly OptionSpec[] = [
       default: 'latest'
     },
     description:
-      'timestamp of the offsets before that. [Note: No offset is returned, if the timestamp greater than recently committed record timestamp is given.]'
+      'Which offset to print. A time in milliseconds since 1970 finds the first record at or after it, and omits partitions that have no such record.'
   },
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic' },
-    description:
-      'The topic to get the offsets for. It also accepts a regular expression. If not present, all authorized topics are queried. Cannot be used if --topic-partitions is present.'
+    description: 'Print only the topics that match this name or regular expression.'
   },
   {
     name: 'topic-partitions',
     argument: { type: 'String', name: 'topic1:1,topic2:0-3,topic3,topic4:5-,topic5:-3' },
     description:
-      "Comma separated list of topic-partition patterns to get the offsets for, with the format of '([^:,]*)(?::(?:([0-9]*)|(?:([0-9]*)-([0-9]*))))?'. The first group is an optional regex for the topic name, if omitted, it matches any topic name. The section after ':' describes a 'partition' pattern, which can be: a number, a range in the format of 'NUMBER-NUMBER' (lower inclusive, upper exclusive), an inclusive lower bound in the format of 'NUMBER-', an exclusive upper bound in the format of '-NUMBER' or may be omitted to accept all partitions."
+      'Instead of --topic and --partitions: a list of topic:partitions, separated by commas. The topic is a regular expression, and either part may be left out. Partitions are a number or a range that excludes its end: 0-3 and -3 mean 0, 1 and 2, and 5- means 5 and above.'
   }
 ]
 
@@ -77,6 +77,12 @@ const offsetSpecs: Readonly<Record<string, OffsetSpec>> = {
   'earliest-pending-upload': 'earliestPendingUpload'
 }
 
+const purpose = `Prints an offset of each partition, as topic:partition:offset.
+
+Example:
+  kafka-get-offsets --bootstrap-server localhost:9092 --topic orders --time earliest
+`
+
 export async function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   const usage = (message: string): number => {
     io.err(`${message}\n${helpTable(specs)}`)
@@ -84,8 +90,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
   }
   try {
     const options = new Options(specs, await withoutOldOptions(specs, argv, io))
-    if (argv.length === 0 || options.has('help'))
-      return usage('An interactive shell for getting topic-partition offsets.')
+    if (argv.length === 0 || options.has('help')) return usage(purpose)
     if (options.has('version')) {
       io.out(`${KAFKA_VERSION}\n`)
       return 0

@@ -1,6 +1,8 @@
 // kafka-groups: lists groups of all types. Flags, output and exit codes are those of Kafka's tool.
+
 import type { GroupListing } from '@odradek/client'
 import { listGroups, typeName } from '../groups/listing.ts'
+import { BROKERS_HELP } from '../tool/help-texts.ts'
 import { adminConfigOption, helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
 import { oneAction, reportFailure, runOptionsTool } from '../tool/options-tool.ts'
 import { processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
@@ -11,35 +13,36 @@ const specs: readonly OptionSpec[] = [
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server to connect to' },
     isRequired: true,
-    description: 'REQUIRED: The Kafka server to connect to.'
+    description: BROKERS_HELP
   },
   adminConfigOption,
-  { name: 'list', description: 'List the groups.' },
+  { name: 'list', description: 'Print the id, type and protocol of each group. Required.' },
   {
     name: 'group-type',
     argument: { type: 'String', name: 'type' },
-    description: "Filter the groups based on group type. Valid types are: 'classic', 'consumer', 'share' and 'streams'."
+    description: 'List only this type: classic, consumer, share or streams.'
   },
   {
     name: 'protocol',
     argument: { type: 'String', name: 'protocol' },
-    description: 'Filter the groups based on protocol type.'
+    description: 'List only the groups with this protocol, such as consumer or connect.'
   },
   {
     name: 'consumer',
-    description:
-      "Filter the groups to show all kinds of consumer groups, including classic and simple consumer groups. This matches group type 'consumer', and group type 'classic' where the protocol type is 'consumer' or empty."
+    description: 'List only consumer groups, of either type, including those that only store offsets.'
   },
-  { name: 'share', description: 'Filter the groups to show share groups.' },
-  { name: 'streams', description: 'Filter the groups to show streams groups.' }
+  { name: 'share', description: 'List only share groups.' },
+  { name: 'streams', description: 'List only streams groups.' }
 ]
 
+const purpose = `Lists the consumer, share, streams and other groups of a cluster.
+
+Example:
+  kafka-groups --bootstrap-server localhost:9092 --list
+`
+
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
-  return runOptionsTool(
-    { specs, purpose: 'This tool helps to list groups of all types.', malformed: 'with table', run },
-    argv,
-    io
-  )
+  return runOptionsTool({ specs, purpose, malformed: 'with table', run }, argv, io)
 }
 
 async function run(options: Options, io: ToolIo): Promise<number> {

@@ -2,6 +2,7 @@
 
 import type { Admin, KafkaError, TopicPartition } from '@odradek/client'
 import { executionException, partitionOrder, runtimeException } from '../java.ts'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { JsonInput, readFile } from '../tool/json-input.ts'
 import { helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
 import { runOptionsTool } from '../tool/options-tool.ts'
@@ -12,52 +13,50 @@ const specs: readonly OptionSpec[] = [
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'host:port' },
-    description:
-      'A hostname and port for the broker to connect to, in the form host:port. Multiple comma separated URLs can be given. REQUIRED.'
+    description: `${BROKERS_HELP} Required.`
   },
   {
     name: 'admin.config',
     argument: { type: 'String', name: 'config file' },
-    description:
-      '(DEPRECATED) Configuration properties files to pass to the admin client. This option will be removed in a future version. Use --command-config instead.'
+    description: 'Deprecated name of --command-config.'
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'Config file' },
-    description: 'Config properties file to pass to the admin client.'
+    description: CLIENT_FILE_HELP
   },
   {
     name: 'path-to-json-file',
     argument: { type: 'String', name: 'Path to JSON file' },
-    description:
-      'The JSON file with the list  of partition for which leader elections should be performed. This is an example format. \n{"partitions":\n\t[{"topic": "foo", "partition": 1},\n\t {"topic": "foobar", "partition": 2}]\n}\nNot allowed if --all-topic-partitions or --topic flags are specified.'
+    description: 'Select the partitions in a file such as:\n{"partitions": [{"topic": "orders", "partition": 0}]}'
   },
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic name' },
-    description:
-      'Name of topic for which to perform an election. Not allowed if --path-to-json-file or --all-topic-partitions is specified.'
+    description: 'Select one partition of this topic. Needs --partition.'
   },
   {
     name: 'partition',
     argument: { type: 'Integer', name: 'partition id' },
-    description: 'Partition id for which to perform an election. REQUIRED if --topic is specified.'
+    description: 'The partition of --topic.'
   },
   {
     name: 'all-topic-partitions',
-    description:
-      'Perform election on all of the eligible topic partitions based on the type of election (see the --election-type flag). Not allowed if --topic or --path-to-json-file is specified.'
+    description: 'Select every partition that needs an election.'
   },
   {
     name: 'election-type',
     argument: { type: 'String', pattern: '[PREFERRED,UNCLEAN]', name: 'election type' },
     description:
-      'Type of election to attempt. Possible values are "preferred" for preferred leader election or "unclean" for unclean leader election. If preferred election is selection, the election is only performed if the current leader is not the preferred leader for the topic partition. If unclean election is selected, the election is only performed if there are no leader for the topic partition. REQUIRED.'
+      'preferred returns leadership to the first replica of a partition, if it is in sync. unclean gives a partition without a leader to a replica that may be out of sync, which can lose records. Required.'
   }
 ]
 
-const purpose =
-  'This tool attempts to elect a new leader for a set of topic partitions. The type of elections supported are preferred replicas and unclean replicas.'
+const purpose = `Elects partition leaders. Select partitions with one of --all-topic-partitions, --topic and --path-to-json-file.
+
+Example:
+  kafka-leader-election --bootstrap-server localhost:9092 --election-type preferred --all-topic-partitions
+`
 
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   return runOptionsTool({ specs, purpose, run }, argv, io)

@@ -1,7 +1,9 @@
 // kafka-log-dirs: prints the partitions in the log directories of brokers, with their sizes. Flags, output and exit
 // codes are those of Kafka's tool.
+
 import type { Admin, LogDirDescription } from '@odradek/client'
 import { executionException, mapOrder, nameOrder, parseBrokerId, partitionOrder, wrapped } from '../java.ts'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'
 import { runOptionsTool } from '../tool/options-tool.ts'
 import { call, exceptionName, processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
@@ -11,34 +13,34 @@ const specs: readonly OptionSpec[] = [
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'The server(s) to use for bootstrapping' },
-    description: 'REQUIRED: the server(s) to use for bootstrapping'
+    description: `${BROKERS_HELP} Required.`
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'Admin client property file' },
-    description: 'Property file containing configs to be passed to Admin Client.'
+    description: CLIENT_FILE_HELP
   },
-  { name: 'describe', description: 'Describe the specified log directories on the specified brokers.' },
+  { name: 'describe', description: 'Print the report. Required.' },
   {
     name: 'topic-list',
     argument: { type: 'String', name: 'Topic list', default: '' },
-    description:
-      'The list of topics to be queried in the form "topic1,topic2,topic3". All topics will be queried if no topic list is specified'
+    description: 'Report only these topics, separated by commas.'
   },
   {
     name: 'broker-list',
     argument: { type: 'String', name: 'Broker list', default: '' },
-    description:
-      'The list of brokers to be queried in the form "0,1,2". All brokers in the cluster will be queried if no broker list is specified'
+    description: 'Ask only the brokers with these ids, separated by commas.'
   }
 ]
 
+const purpose = `Prints the replicas in each log directory, with their sizes, as JSON.
+
+Example:
+  kafka-log-dirs --bootstrap-server localhost:9092 --describe --topic-list orders
+`
+
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
-  return runOptionsTool(
-    { specs, purpose: 'This tool helps to query log directory usage on the specified brokers.', run },
-    argv,
-    io
-  )
+  return runOptionsTool({ specs, purpose, run }, argv, io)
 }
 
 async function run(options: Options, io: ToolIo): Promise<number> {

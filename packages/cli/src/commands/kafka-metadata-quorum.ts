@@ -1,5 +1,6 @@
 // kafka-metadata-quorum: describes the metadata quorum of a cluster, and adds and removes controllers. Works like
 // Kafka's tool.
+
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { formatAddress, OdradekError, ZERO_UUID } from '@odradek/base'
@@ -8,6 +9,7 @@ import { executionException, parseUuid, wrapped } from '../java.ts'
 import { type Arguments, parseCommandLine } from '../tool/command-line.ts'
 import type { CommandLine, Group } from '../tool/command-line-definition.ts'
 import { bootstrapOptions, parseTarget } from '../tool/command-line-tool.ts'
+import { CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { table } from '../tool/table.ts'
 import {
   call,
@@ -22,55 +24,61 @@ import {
 } from '../tool/tool.ts'
 
 const replication: Group = { title: 'Replication' }
-const dryRun = { long: '--dry-run', flag: true, help: 'True if we should print what would be done, but not do it.' }
+const dryRun = { long: '--dry-run', flag: true, help: 'Print the change without making it.' }
 
 const commandLine: CommandLine = {
   program: 'kafka-metadata-quorum',
-  description: 'This tool describes kraft metadata quorum status.',
+  description: 'Prints the state of the controller quorum, and adds and removes voters.',
+  example: 'kafka-metadata-quorum --bootstrap-server localhost:9092 describe --status',
   options: [
-    ...bootstrapOptions({ isExclusive: true, required: true }, 'Kafka controllers'),
+    ...bootstrapOptions({ isExclusive: true, required: true }),
     {
       long: '--command-config',
-      help: 'Property file containing configs to be passed to Admin Client. For add-controller, the file is used to specify the controller properties as well.'
+      help: `${CLIENT_FILE_HELP} For add-controller, give the properties file of the new controller.`
     }
   ],
   commands: [
     {
       name: 'describe',
-      help: 'Describe the metadata quorum info',
+      help: 'Print the state of the quorum. Needs --status or --replication.',
       options: [
         {
           long: '--status',
           flag: true,
           group: { title: 'Status' },
-          help: 'A short summary of the quorum status and the other provides detailed information about the status of replication.'
+          help: 'Print the leader, the high watermark, the largest lag, and the voters and observers.'
         },
         {
           long: '--replication',
           flag: true,
           group: replication,
-          help: 'Detailed information about the status of replication'
+          help: 'Print the end offset, lag and last fetch of each node.'
         },
-        { long: '--human-readable', flag: true, group: replication, help: 'Human-readable output' }
+        {
+          long: '--human-readable',
+          flag: true,
+          group: replication,
+          help: 'With --replication, print ages instead of timestamps.'
+        }
       ]
     },
-    { name: 'add-controller', help: 'Add a controller to the KRaft controller cluster', options: [dryRun] },
+    { name: 'add-controller', help: 'Make a running controller a voter.', options: [dryRun] },
     {
       name: 'remove-controller',
-      help: 'Remove a controller from the KRaft controller cluster',
+      help: 'Remove a voter from the quorum.',
       options: [
         {
           long: '--controller-id',
           short: '-i',
           required: true,
           type: 'Integer',
-          help: 'The id of the controller to remove.'
+          help: 'The node.id of the voter.'
         },
         {
           long: '--controller-directory-id',
           short: '-d',
           required: true,
-          help: 'The directory ID of the controller to remove.'
+          help: 'Its directory id, as describe prints it.'
         },
         dryRun,
         { long: '--unregister', flag: true, isUnlisted: true, help: 'Also unregister the controller.' }

@@ -9,15 +9,16 @@ const usage = `usage: kafka-metadata-shell [-h] --snapshot SNAPSHOT
                             [command [command ...]]
 `
 const help = `${usage}
-The Apache Kafka metadata shell
+Browses the metadata of a cluster offline, as a tree of files.
 
 positional arguments:
-  command                The command to run.
+  command                cat, find, ls or tree, with its paths. Without a
+                         command, the shell is interactive.
 
 optional arguments:
-  -h, --help             show this help message and exit
+  -h, --help             Print this help.
   --snapshot SNAPSHOT, -s SNAPSHOT
-                         The metadata snapshot file to read.
+                         A .checkpoint or .log file of the metadata log.
 `
 
 interface CommandLine {

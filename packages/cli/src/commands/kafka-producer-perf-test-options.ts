@@ -1,115 +1,118 @@
 import type { CommandLine, Group } from '../tool/command-line-definition.ts'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 
 const payloadOptions: Group = {
   isExclusive: true,
   required: true,
-  description: 'Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic.'
+  description: 'Choose one source of record values:'
 }
 
 export const producerPerfLine: CommandLine = {
   program: 'kafka-producer-perf-test',
   description:
-    'This tool is used to verify the producer performance. To enable transactions, you can specify a transactional id or set a transaction duration using --transaction-duration-ms. There are three ways to specify the transactional id: set transactional.id=<id> via --command-property, set transactional.id=<id> in the config file via --command-config, or use --transactional-id <id>.',
+    'Sends records, and prints the throughput and latency. It uses transactions if you give a transactional id or --transaction-duration-ms.',
+  example:
+    'kafka-producer-perf-test --bootstrap-server localhost:9092 --topic load --num-records 1000000 --record-size 100 --throughput -1',
   commands: [],
   options: [
     {
       long: '--bootstrap-server',
       metavar: 'BOOTSTRAP-SERVER',
-      help: 'The server(s) to connect to. This config takes precedence over bootstrap.servers specified via --command-property or --command-config.'
+      help: `${BROKERS_HELP} Overrides bootstrap.servers.`
     },
     {
       long: '--topic',
       metavar: 'TOPIC',
       required: true,
-      help: 'Produce records to this topic.'
+      help: 'Write to this topic.'
     },
     {
       long: '--num-records',
       metavar: 'NUM-RECORDS',
       type: 'Long',
       required: true,
-      help: 'Number of records to produce.'
+      help: 'How many records to send.'
     },
     {
       long: '--record-size',
       metavar: 'RECORD-SIZE',
       type: 'Integer',
       group: payloadOptions,
-      help: 'Record size in bytes. Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic.'
+      help: 'Send this many random letters in each value.'
     },
     {
       long: '--payload-file',
       metavar: 'PAYLOAD-FILE',
       group: payloadOptions,
-      help: 'File to read the record payloads from. This works only for UTF-8 encoded text files. Payloads will be read from this file and a payload will be randomly selected when sending records. Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic.'
+      help: 'Send a random line of this text file as each value.'
     },
     {
       long: '--payload-monotonic',
       flag: true,
       group: payloadOptions,
-      help: 'Payload is a monotonically increasing integer. Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic. (default: false)'
+      help: 'Send consecutive numbers as the values. (default: false)'
     },
     {
       long: '--payload-delimiter',
       metavar: 'PAYLOAD-DELIMITER',
-      help: 'Provides the delimiter to be used when --payload-file is provided. Defaults to new line. Note that this parameter will be ignored if --payload-file is not provided. (default: \\n)'
+      help: 'A regular expression that separates the values in --payload-file. (default: \\n)'
     },
     {
       long: '--throughput',
       metavar: 'THROUGHPUT',
       type: 'Double',
       required: true,
-      help: 'Throttle maximum record throughput to *approximately* THROUGHPUT records/sec. Set this to -1 to disable throttling.'
+      help: 'The target rate in records per second, or -1 for no limit.'
     },
     {
       long: '--producer-props',
       metavar: 'PROP-NAME=PROP-VALUE',
       isList: true,
-      help: '(DEPRECATED) Kafka producer related configuration properties like client.id. These configs take precedence over those passed via --command-config or --producer.config. This option will be removed in a future version. Use --command-property instead. Example: --command-property linger.ms=10 batch.size=32768'
+      help: 'Deprecated name of --command-property.'
     },
     {
       long: '--command-property',
       metavar: 'PROP-NAME=PROP-VALUE',
       isList: true,
-      help: 'Kafka producer related configuration properties like client.id. These configs take precedence over those passed via --command-config or --producer.config. Example: --command-property linger.ms=10 batch.size=32768'
+      help: 'Client settings, which override the file of --command-config.'
     },
     {
       long: '--producer.config',
       metavar: 'CONFIG-FILE',
-      help: '(DEPRECATED) Producer config properties file. This option will be removed in a future version. Use --command-config instead.'
+      help: 'Deprecated name of --command-config.'
     },
     {
       long: '--command-config',
       metavar: 'CONFIG-FILE',
-      help: 'Producer config properties file.'
+      help: CLIENT_FILE_HELP
     },
     {
       long: '--print-metrics',
       flag: true,
-      help: 'Print out metrics at the end of the test. (default: false)'
+      help: "Print the producer's metrics after the result. (default: false)"
     },
     {
       long: '--transactional-id',
       metavar: 'TRANSACTIONAL-ID',
-      help: 'The transactional id to use. This config takes precedence over the transactional.id specified via --command-property or --command-config. Note that if the transactional id is not specified while --transaction-duration-ms is provided, the default value for the transactional id will be performance-producer- followed by a random uuid.'
+      help: 'Send in transactions with this id. Overrides transactional.id.'
     },
     {
       long: '--transaction-duration-ms',
       metavar: 'TRANSACTION-DURATION',
       type: 'Long',
-      help: 'The maximum duration of each transaction. The commitTransaction will be called after this time has elapsed. The value should be greater than 0. If the transactional id is specified via --command-property, --command-config or --transactional-id but --transaction-duration-ms is not specified, the default value will be 3000.'
+      help: 'Commit each transaction after this many milliseconds; 3000 if absent. Without a transactional id, this option generates one.'
     },
     {
       long: '--warmup-records',
       metavar: 'WARMUP-RECORDS',
       type: 'Long',
-      help: 'The number of records to treat as warmup. These initial records will not be included in steady-state statistics. An additional summary line will be printed describing the steady-state statistics. (default: 0)'
+      help: 'Also print a result that excludes this many records at the start. (default: 0)'
     },
     {
       long: '--reporting-interval',
       metavar: 'INTERVAL-MS',
       type: 'Long',
-      help: 'Interval in milliseconds at which to print progress info. (default: 5000)'
+      help: 'The milliseconds between progress lines. (default: 5000)'
     },
     {
       long: '--key-distribution',

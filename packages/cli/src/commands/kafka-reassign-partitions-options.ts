@@ -1,85 +1,84 @@
 // The options of kafka-reassign-partitions: their help texts and which of them go together.
+import { BROKERS_HELP, CLIENT_FILE_HELP, CONTROLLERS_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionSpec, type Options, UsageError } from '../tool/options.ts'
 import { oneAction } from '../tool/options-tool.ts'
-
-const throttleAgain =
-  'This option can be included with --execute when a reassignment is started, and it can be altered by resubmitting the current reassignment along with the --additional flag. The throttle rate should be at least 1 KB/s.'
 
 export const reassignOptions: readonly OptionSpec[] = [
   ...helpAndVersion,
   {
     name: 'verify',
     description:
-      'Verify if the reassignment completed as specified by the --reassignment-json-file option. If there is a throttle engaged for the replicas specified, and the rebalance has completed, the throttle will be removed'
+      'Report the progress of each partition in --reassignment-json-file. When nothing is moving any more, this also removes the throttles.'
   },
   {
     name: 'generate',
     description:
-      'Generate a candidate partition reassignment configuration. Note that this only generates a candidate assignment, it does not execute it.'
+      'Print the current assignment and a proposed plan for --topics-to-move-json-file and --broker-list. Changes nothing.'
   },
-  { name: 'execute', description: 'Kick off the reassignment as specified by the --reassignment-json-file option.' },
-  { name: 'cancel', description: 'Cancel an active reassignment.' },
-  { name: 'list', description: 'List all active partition reassignments.' },
+  {
+    name: 'execute',
+    description: 'Start the plan in --reassignment-json-file, and print the previous assignment for a rollback.'
+  },
+  { name: 'cancel', description: 'Stop the moves in --reassignment-json-file, and remove the throttles.' },
+  { name: 'list', description: 'Print the partitions that are moving.' },
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'Server(s) to use for bootstrapping', isOptional: true },
-    description: 'the server(s) to use for bootstrapping.'
+    description: BROKERS_HELP
   },
   {
     name: 'bootstrap-controller',
     argument: { type: 'String', name: 'bootstrap controller to connect to', isOptional: true },
-    description:
-      'The controller to use for reassignment. By default, the tool will get the quorum controller. This option supports the actions --cancel and --list.'
+    description: `${CONTROLLERS_HELP} Only with --list and --cancel.`
   },
   {
     name: 'command-config',
     argument: { type: 'String', name: 'Admin client property file' },
-    description: 'Property file containing configs to be passed to Admin Client.'
+    description: CLIENT_FILE_HELP
   },
   {
     name: 'reassignment-json-file',
     argument: { type: 'String', name: 'manual assignment json file path' },
     description:
-      'The JSON file with the partition reassignment configurationThe format to use is - \n{"partitions":\n\t[{"topic": "foo",\n\t  "partition": 1,\n\t  "replicas": [1,2,3],\n\t  "log_dirs": ["dir1","dir2","dir3"] }],\n"version":1\n}\nNote that "log_dirs" is optional. When it is specified, its length must equal the length of the replicas list. The value in this list can be either "any" or the absolution path of the log directory on the broker. If absolute log directory path is specified, the replica will be moved to the specified log directory on the broker.'
+      'The plan, with the brokers of each partition:\n{"partitions": [{"topic": "orders", "partition": 0, "replicas": [2, 3]}]}\nTo choose disks too, add "log_dirs" to a partition, with an absolute path or "any" for each replica.'
   },
   {
     name: 'topics-to-move-json-file',
     argument: { type: 'String', name: 'topics to reassign json file path' },
-    description:
-      'Generate a reassignment configuration to move the partitions of the specified topics to the list of brokers specified by the --broker-list option. The format to use is - \n{"topics":\n\t[{"topic": "foo"},{"topic": "foo1"}],\n"version":1\n}'
+    description: 'The topics for --generate, in a file such as:\n{"topics": [{"topic": "orders"}]}'
   },
   {
     name: 'broker-list',
     argument: { type: 'String', name: 'brokerlist' },
-    description:
-      'The list of brokers to which the partitions need to be reassigned in the form "0,1,2". This is required if --topics-to-move-json-file is used to generate reassignment configuration'
+    description: 'The ids of the brokers on which --generate places replicas, separated by commas.'
   },
-  { name: 'disable-rack-aware', description: 'Disable rack aware replica assignment' },
+  { name: 'disable-rack-aware', description: 'With --generate, ignore the racks of the brokers.' },
   {
     name: 'throttle',
     argument: { type: 'Long', name: 'throttle', default: '-1' },
-    description: `The movement of partitions between brokers will be throttled to this value (bytes/sec). ${throttleAgain}`
+    description:
+      'With --execute, limit the copying between brokers to this many bytes per second. The limit stays until --verify or --cancel removes it. -1 sets no limit.'
   },
   {
     name: 'replica-alter-log-dirs-throttle',
     argument: { type: 'Long', name: 'replicaAlterLogDirsThrottle', default: '-1' },
-    description: `The movement of replicas between log directories on the same broker will be throttled to this value (bytes/sec). ${throttleAgain}`
+    description: 'Like --throttle, for copying between the log directories of one broker.'
   },
   {
     name: 'timeout',
     argument: { type: 'Long', name: 'timeout', default: '10000' },
-    description: 'The maximum time in ms to wait for log directory replica assignment to begin.'
+    description:
+      'How many milliseconds to keep retrying a move to a log directory while the broker does not have the replica yet.'
   },
   {
     name: 'additional',
     description:
-      'Execute this reassignment in addition to any other ongoing ones. This option can also be used to change the throttle of an ongoing reassignment.'
+      'Allow --execute while other partitions are moving. To change a throttle, execute the same plan again with this option.'
   },
-  { name: 'preserve-throttles', description: 'Do not modify broker or topic throttles.' },
+  { name: 'preserve-throttles', description: 'With --verify or --cancel, keep the throttles.' },
   {
     name: 'disallow-replication-factor-change',
-    description:
-      "Denies the ability to change a partition's replication factor as part of this reassignment through adding validation against it."
+    description: 'With --execute, refuse to change the number of replicas of a partition.'
   }
 ]
 

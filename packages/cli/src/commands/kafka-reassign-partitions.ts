@@ -36,7 +36,13 @@ import {
 } from '../tool/tool.ts'
 import { checkReassignOptions, type ReassignAction, reassignOptions } from './kafka-reassign-partitions-options.ts'
 
-const purpose = 'This tool helps to move topic partitions between replicas.'
+const purpose = `Moves replicas to other brokers or log directories.
+
+Examples:
+  kafka-reassign-partitions --bootstrap-server localhost:9092 --generate --topics-to-move-json-file topics.json --broker-list 1,2,3
+  kafka-reassign-partitions --bootstrap-server localhost:9092 --execute --reassignment-json-file plan.json
+  kafka-reassign-partitions --bootstrap-server localhost:9092 --verify --reassignment-json-file plan.json
+`
 
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   return runOptionsTool({ specs: reassignOptions, purpose, malformed: 'as uncaught', run }, argv, io)

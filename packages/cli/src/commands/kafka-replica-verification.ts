@@ -1,9 +1,11 @@
 // kafka-replica-verification: compares the replicas of partitions. Flags, output and exit codes are those of Kafka's
 // tool.
+
 import type { Admin, OffsetSpec, TopicDescription } from '@odradek/client'
 import { dateFormat } from '../perf/date-format.ts'
 import { ReplicaReader } from '../replicas/replica-reader.ts'
 import { type Replicas, ReplicaVerifier } from '../replicas/replica-verifier.ts'
+import { BROKERS_HELP } from '../tool/help-texts.ts'
 import type { OptionSpec, Options } from '../tool/options.ts'
 import { helpAndVersion, UsageError } from '../tool/options.ts'
 import { runOptionsTool } from '../tool/options-tool.ts'
@@ -26,38 +28,38 @@ const specs: readonly OptionSpec[] = [
   {
     name: 'broker-list',
     argument: { type: 'String', name: 'hostname:port,...,hostname:port' },
-    description: 'REQUIRED: The list of hostname and port of the server to connect to.'
+    description: `${BROKERS_HELP} Required.`
   },
   {
     name: 'fetch-size',
     argument: { type: 'Integer', name: 'bytes', default: '1048576' },
-    description: 'The fetch size of each request.'
+    description: 'The most bytes to read from a partition at a time.'
   },
   {
     name: 'max-wait-ms',
     argument: { type: 'Integer', name: 'ms', default: '1000' },
-    description: 'The max amount of time each fetch request waits.'
+    description: 'How long a broker may wait for new records before it responds.'
   },
   {
     name: 'topics-include',
     argument: { type: 'String', name: 'Java regex (String)', default: '.*' },
-    description: 'List of topics to verify replica consistency.'
+    description: 'Compare only the topics that match this regular expression.'
   },
   {
     name: 'time',
     argument: { type: 'Long', name: 'timestamp/-1(latest)/-2(earliest)', default: '-1' },
-    description: 'Timestamp for getting the initial offsets.'
+    description: 'Where to start: a time in milliseconds since 1970, -1 for the end, or -2 for the oldest record.'
   },
   {
     name: 'report-interval-ms',
     argument: { type: 'Long', name: 'ms', default: '30000' },
-    description: 'The reporting interval.'
+    description: 'How often to print the largest lag.'
   }
 ]
 
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   io.err(`[${timeOfLog()}] WARN This tool is deprecated and may be removed in a future major release. (${LOGGER})\n`)
-  const purpose = 'Validate that all replicas for a set of topics have the same data.'
+  const purpose = 'Reads every replica of each partition, and reports where they differ.'
   return runOptionsTool({ specs, purpose, run }, argv, io)
 }
 

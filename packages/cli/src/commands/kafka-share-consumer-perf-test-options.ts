@@ -1,4 +1,5 @@
 import { commonPerfOptions } from '../perf/consumer-options.ts'
+import { BROKERS_HELP, CLIENT_SETTING_HELP } from '../tool/help-texts.ts'
 import type { OptionSpec } from '../tool/options.ts'
 
 export const sharePerfOptions: readonly OptionSpec[] = [
@@ -6,38 +7,36 @@ export const sharePerfOptions: readonly OptionSpec[] = [
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server to connect to' },
-    description: 'REQUIRED. The server(s) to connect to.'
+    description: `${BROKERS_HELP} Required.`
   },
   {
     name: 'command-property',
     argument: { type: 'String', name: 'prop1=val1' },
-    description:
-      'Kafka share consumer related configuration properties like client.id. These configs take precedence over those passed via --command-config or --consumer.config.'
+    description: `${CLIENT_SETTING_HELP} Repeatable.`
   },
   {
     name: 'consumer.config',
     argument: { type: 'String', name: 'config file' },
-    description:
-      '(DEPRECATED) Share consumer config properties file. This option will be removed in a future version. Use --command-config instead.'
+    description: 'Deprecated name of --command-config.'
   },
   {
     name: 'fetch-size',
     argument: { type: 'Integer', name: 'size', default: '1048576' },
-    description: 'The amount of data to fetch in a single request.'
+    description: 'Sets max.partition.fetch.bytes: the most bytes of one partition in a response.'
   },
   {
     name: 'group',
     argument: { type: 'String', name: 'gid', default: 'perf-share-consumer' },
-    description: 'The group id to consume on.'
+    description: 'The group to join.'
   },
   {
     name: 'show-consumer-stats',
-    description: 'If set, stats are reported for each share consumer depending on the no. of threads.'
+    description: 'Also print a result for each of the consumers.'
   },
   {
     name: 'threads',
     argument: { type: 'Integer', name: 'count', default: '1' },
-    description: 'The number of share consumers to use for sharing the load.'
+    description: 'How many consumers read at the same time, all in this process.'
   },
-  { name: 'topic', argument: { type: 'String', name: 'topic' }, description: 'REQUIRED: The topic to consume from.' }
+  { name: 'topic', argument: { type: 'String', name: 'topic' }, description: 'Read this topic. Required.' }
 ]

@@ -13,7 +13,7 @@ export const main = (argv: readonly string[], io: ToolIo = processIo): Promise<n
   runOptionsTool(
     {
       specs: sharePerfOptions,
-      purpose: 'This tool is used to verify the share consumer performance.',
+      purpose: 'Reads records in a share group as fast as possible, and prints the throughput.',
       malformed: 'with table',
       run: (options) => run(options, io)
     },

@@ -22,63 +22,63 @@ export const shareGroupsOptions: readonly OptionSpec[] = [
   {
     name: 'group',
     argument: { type: 'String', name: 'share group' },
-    description: 'The share group we wish to act on.'
+    description: 'The id of a share group. Repeatable with --describe and --delete.'
   },
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic' },
     description:
-      "The topic whose offset information should be deleted or included in the reset offset process. When resetting offsets, partitions can be specified using this format: 'topic1:0,1,2', where 0,1,2 are the partitions to be included."
+      'The topic for --reset-offsets or --delete-offsets. With --reset-offsets, jobs:0,2 selects only those partitions. Repeatable.'
   },
-  { name: 'all-topics', description: "Consider all topics assigned to a share group in the 'reset-offsets' process." },
-  { name: 'list', description: 'List all share groups.' },
-  { name: 'describe', description: 'Describe share group, members and offset information.' },
-  { name: 'all-groups', description: 'Apply to all share groups.' },
-  { name: 'delete', description: 'Delete share group.' },
+  {
+    name: 'all-topics',
+    description: 'With --reset-offsets, select every partition for which the group has an offset.'
+  },
+  { name: 'list', description: 'Print the ids of the share groups.' },
+  { name: 'describe', description: 'Print a table about each group: see --offsets, --members and --state.' },
+  { name: 'all-groups', description: 'Instead of --group: every share group.' },
+  { name: 'delete', description: 'Delete groups and their delivery state. A group must have no members.' },
   {
     name: 'timeout',
     argument: { type: 'Long', name: 'timeout (ms)', default: '30000' },
-    description:
-      'The timeout that can be set for some use cases. For example, it can be used when describing the group to specify the maximum amount of time in milliseconds to wait before the group stabilizes.'
+    description: 'How long to wait for each operation on the cluster, in milliseconds.'
   },
   adminConfigOption,
   {
     name: 'reset-offsets',
     description:
-      "Reset offsets of share group. Supports one share group at the time, and instances must be inactive.\nHas 2 execution options: --dry-run to plan which offsets to reset, and --execute to reset the offsets. \nYou must choose one of the following reset specifications: --to-datetime, --to-earliest, --to-latest.\nTo define the scope use --all-topics or --topic.\nFails if neither '--dry-run' nor '--execute' is specified."
+      'Change the start offsets of one --group. Stop its consumers first.\nSelect partitions with --topic or --all-topics, and a target with --to-earliest, --to-latest or --to-datetime.\nNeeds --dry-run or --execute.'
   },
   {
     name: 'delete-offsets',
-    description: 'Delete offsets of share group. Supports one share group at the time, and multiple topics.'
+    description: 'Delete the offsets of one --group for each --topic. The group must have no members.'
   },
   {
     name: 'dry-run',
-    description: 'Only show results without executing changes on share groups. Supported operations: reset-offsets.'
+    description: 'With --reset-offsets, print the new offsets without committing them.'
   },
-  { name: 'execute', description: 'Execute operation. Supported operations: reset-offsets.' },
+  { name: 'execute', description: 'With --reset-offsets, commit the new offsets.' },
   {
     name: 'members',
     availableWith: ['describe'],
-    description: "Describe members of the group. This option may be used with the '--describe' option only."
+    description: 'With --describe, print each member with its host and partitions.'
   },
   {
     name: 'offsets',
     availableWith: ['describe'],
-    description:
-      "Describe the group and list all topic partitions in the group along with their offset information. This is the default sub-action and may be used with the '--describe' option only."
+    description: 'With --describe, print the start offset and lag of each partition. This is the default table.'
   },
   {
     name: 'state',
     argument: { type: 'String', isOptional: true },
     availableWith: ['describe', 'list'],
     description:
-      "When specified with '--describe', includes the state of the group.\nWhen specified with '--list', it displays the state of all groups. It can also be used to list groups with specific states. Valid values are Empty, Stable and Dead."
+      'With --describe, print the coordinator, state and number of members.\nWith --list, add a column for the state. A list of stable, empty or dead, separated by commas, lists only those groups.'
   },
   {
     name: 'verbose',
     availableWith: ['describe'],
-    description:
-      "Provide additional information, if any, when describing the group. This option may be used with the '--describe' option only."
+    description: 'With --describe, add epochs.'
   }
 ]
 

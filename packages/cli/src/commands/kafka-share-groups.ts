@@ -32,7 +32,11 @@ import { runOptionsTool } from '../tool/options-tool.ts'
 import { call, javaError, messageOf, processIo, ToolError, type ToolIo, withAdmin } from '../tool/tool.ts'
 import { checkShareGroupsOptions, type ShareGroupsAction, shareGroupsOptions } from './kafka-share-groups-options.ts'
 
-const purpose = 'This tool helps to list, describe, reset and delete share groups.'
+const purpose = `Lists, describes and deletes share groups, and changes their start offsets.
+
+Example:
+  kafka-share-groups --bootstrap-server localhost:9092 --describe --group workers
+`
 
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   return runOptionsTool({ specs: shareGroupsOptions, purpose, malformed: 'as uncaught', run }, argv, io)

@@ -1,5 +1,7 @@
 // The options of kafka-streams-application-reset: their help texts and which of them go together.
+
 import { excludeScenarios, resetOptions } from '../groups/options.ts'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { helpAndVersion, type OptionArgument, type OptionSpec, type Options } from '../tool/options.ts'
 
 const list: OptionArgument = { type: 'String', name: 'list', separator: ',' }
@@ -18,8 +20,8 @@ export const scenarios = [
 const reset = resetOptions
   .filter(({ name }) => scenarios.includes(name))
   .map((option): OptionSpec => {
-    if (option.name === 'shift-by') return { ...option, description: option.description.replace(/\.$/, '') }
-    return option.argument === undefined ? option : { ...option, argument: { type: option.argument.type } }
+    if (option.argument === undefined || option.name === 'shift-by') return option
+    return { ...option, argument: { type: option.argument.type } }
   })
 
 export const applicationResetOptions: readonly OptionSpec[] = [
@@ -29,49 +31,47 @@ export const applicationResetOptions: readonly OptionSpec[] = [
     name: 'application-id',
     argument: { type: 'String', name: 'id' },
     isRequired: true,
-    description: 'REQUIRED: The Kafka Streams application ID (application.id).'
+    description: 'The application.id of the application to reset.'
   },
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server to connect to' },
-    description:
-      'The server(s) to connect to. The broker list string in the form HOST1:PORT1,HOST2:PORT2. (default: localhost:9092)'
+    description: `${BROKERS_HELP} (default: localhost:9092)`
   },
   {
     name: 'input-topics',
     argument: list,
     description:
-      'Comma-separated list of user input topics. For these topics, the tool by default will reset the offset to the earliest available offset. Reset to other offset position by appending other reset offset option, ex: --input-topics foo --shift-by 5'
+      'The topics to read again, separated by commas. They restart at their oldest record, unless another option gives a target.'
   },
   {
     name: 'intermediate-topics',
     argument: list,
     description:
-      '[deprecated] Comma-separated list of intermediate user topics (topics that are input and output topics). For these topics, the tool will skip to the end.'
+      'Deprecated. Topics that the application both writes and reads, separated by commas. Their offsets move to the end.'
   },
   {
     name: 'internal-topics',
     argument: list,
     description:
-      'Comma-separated list of internal topics to delete. Must be a subset of the internal topics marked for deletion by the default behaviour (do a dry-run without this option to view these topics).'
+      'Delete only these internal topics, separated by commas. Without it, the command deletes those that --dry-run lists.'
   },
   {
     name: 'config-file',
     argument: file,
-    description:
-      '(DEPRECATED) Property file containing configs to be passed to admin clients and embedded consumer. This option will be removed in a future version. Use --command-config instead.'
+    description: 'Deprecated name of --command-config.'
   },
   {
     name: 'command-config',
     argument: file,
-    description: 'Config properties file to be passed to admin clients and embedded consumer.'
+    description: CLIENT_FILE_HELP
   },
   {
     name: 'force',
     description:
-      'Force the removal of members of the consumer group (intended to remove stopped members if a long session timeout was used). Make sure to shut down all stream applications when this option is specified to avoid unexpected rebalances.'
+      'Remove the remaining members from the group instead of failing. Use it only if all instances have stopped and their sessions have not expired yet.'
   },
-  { name: 'dry-run', description: 'Display the actions that would be performed without executing the reset commands.' }
+  { name: 'dry-run', description: 'Print the new offsets and the topics to delete, and change nothing.' }
 ]
 
 /** Throws a UsageError when options do not go together. */
@@ -80,16 +80,14 @@ export function checkApplicationResetOptions(options: Options): void {
   options.exclude('config-file', ['command-config'])
 }
 
-export const purpose = `This tool helps to quickly reset an application in order to reprocess its data from scratch.
-* This tool resets offsets of input topics to the earliest available offset (by default), or to a specific defined position* This tool deletes the internal topics that were created by Kafka Streams (topics starting with "<application.id>-").
-The tool finds these internal topics automatically. If the topics flagged automatically for deletion by the dry-run are unsuitable, you can specify a subset with the "--internal-topics" option.
-* This tool will not delete output topics (if you want to delete them, you need to do it yourself with the bin/kafka-topics.sh command).
-* This tool will not clean up the local state on the stream application instances (the persisted stores used to cache aggregation results).
-You need to call KafkaStreams#cleanUp() in your application or manually delete them from the directory specified by "state.dir" configuration (\${java.io.tmpdir}/kafka-streams/<application.id> by default).
-* When long session timeout has been configured, active members could take longer to get expired on the broker thus blocking the reset job to complete. Use the "--force" option could remove those left-over members immediately. Make sure to stop all stream applications when this option is specified to avoid unexpected disruptions.
+export const purpose = `Prepares a stopped Streams application to process its input again. It moves the
+committed offsets of --input-topics, and permanently deletes the application's
+changelog and repartition topics. Check the effect with --dry-run first.
 
-*** Important! You will get wrong output if you don't clean up the local stores after running the reset tool!
+Output topics keep their records, and the application writes its output again.
+Local files stay too: Odradek rebuilds stores that have a changelog. For other
+stores, and in a Java application, call cleanUp() before start().
 
-*** Warning! This tool makes irreversible changes to your application. It is strongly recommended that you run this once with "--dry-run" to preview your changes before making them.
-
+Example:
+  kafka-streams-application-reset --application-id word-count --input-topics lines --dry-run
 `

@@ -24,36 +24,33 @@ export const streamsGroupsOptions: readonly OptionSpec[] = [
   {
     name: 'group',
     argument: { type: 'String', name: 'streams group' },
-    description: 'The streams group we wish to act on.'
+    description: 'The id of a streams group, which is its application.id. Repeatable, except with --delete-offsets.'
   },
   {
     name: 'input-topic',
     argument: { type: 'String', name: 'topic' },
     description:
-      'The input topic whose committed offset should be deleted or reset. In `reset-offsets` case, partitions can be specified using this format: `topic1:0,1,2`, where 0,1,2 are the partition to be included in the process. Multiple input topics can be specified. Supported operations: delete-offsets, reset-offsets.'
+      'The topic for --reset-offsets or --delete-offsets. orders:0,2 selects only those partitions. Repeatable.'
   },
   {
     name: 'all-input-topics',
-    description:
-      'Consider all source topics used in the topology of the group. Supported operations: delete-offsets, reset-offsets.'
+    description: 'Instead of --input-topic: every source topic for which the group has committed offsets.'
   },
-  { name: 'list', description: 'List all streams groups.' },
-  { name: 'describe', description: 'Describe streams group and list offset lag related to given group.' },
-  { name: 'all-groups', description: 'Apply to all streams groups.' },
+  { name: 'list', description: 'Print the ids of the streams groups.' },
+  { name: 'describe', description: 'Print a table about each group: see --offsets, --members and --state.' },
+  { name: 'all-groups', description: 'Instead of --group: every streams group.' },
   {
     name: 'delete',
-    description:
-      'Pass in groups to delete topic partition offsets and ownership information over the entire streams group. For instance --group g1 --group g2'
+    description: 'Delete groups and their committed offsets. A group must have no members.'
   },
   {
     name: 'delete-offsets',
-    description: 'Delete offsets of streams group. Supports one streams group at the time, and multiple topics.'
+    description: 'Delete the committed offsets of one --group for --input-topic or --all-input-topics.'
   },
   {
     name: 'timeout',
     argument: { type: 'Long', name: 'timeout (ms)', default: '30000' },
-    description:
-      'The timeout that can be set for some use cases. For example, it can be used when describing the group to specify the maximum amount of time in milliseconds to wait before the group stabilizes.'
+    description: 'How long to wait for each operation on the cluster, in milliseconds.'
   },
   adminConfigOption,
   {
@@ -61,48 +58,46 @@ export const streamsGroupsOptions: readonly OptionSpec[] = [
     argument: { type: 'String', isOptional: true },
     availableWith: ['list', 'describe'],
     description:
-      "When specified with '--list', it displays the state of all groups. It can also be used to list groups with specific states. Valid values are Empty, NotReady, Stable, Assigning, Reconciling, and Dead."
+      'With --describe, print the coordinator, state and number of members.\nWith --list, add a column for the state. A value such as stable,notready lists only those groups.'
   },
   {
     name: 'members',
     availableWith: ['describe'],
-    description: "Describe members of the group. This option may be used with the '--describe' option only."
+    description: 'With --describe, print each member with its process and tasks.'
   },
   {
     name: 'offsets',
     availableWith: ['describe'],
     description:
-      "Describe the group and list all topic partitions in the group along with their offset information.This is the default sub-action and may be used with the '--describe' option only."
+      'With --describe, print the lag of each partition that an active task reads. This is the default table.'
   },
   {
     name: 'reset-offsets',
     description:
-      "Reset offsets of streams group. The instances should be inactive.\nHas 2 execution options: --dry-run to plan which offsets to reset, and --execute to update the offsets.\nIf you use --execute, all internal topics linked to the group will also be deleted.\nYou must choose one of the following reset specifications: --to-datetime, --by-duration, --to-earliest, --to-latest, --shift-by, --from-file, --to-current, --to-offset.\nTo define the scope use --all-input-topics or --input-topic. One scope must be specified unless you use '--from-file'.\nFails if neither '--dry-run' nor '--execute' is specified."
+      'Change where applications continue reading. Stop all their instances first.\nSelect partitions with --input-topic or --all-input-topics, and a target with --to-earliest, --to-latest, --to-offset, --to-datetime, --to-current, --by-duration or --shift-by. --from-file gives both.\nNeeds --dry-run or --execute.'
   },
   {
     name: 'delete-internal-topic',
     argument: { type: 'String' },
-    description:
-      'Delete specified internal topic of the streams group. Supported operations: reset-offsets.This option is applicable only when --execute is used.'
+    description: 'With --reset-offsets --execute, also delete this topic. Repeatable.'
   },
   {
     name: 'delete-all-internal-topics',
     description:
-      'Delete all internal topics linked to the streams group. Supported operations: reset-offsets, delete.With reset-offsets, this option is applicable only when --execute is used.'
+      'With --delete, or with --reset-offsets --execute, also delete the changelog and repartition topics of the group.'
   },
   {
     name: 'verbose',
     availableWith: ['describe'],
-    description:
-      'Use with --describe --state  to show group epoch and target assignment epoch.\nUse with --describe --members to show for each member the member epoch, target assignment epoch, current assignment, target assignment, and whether member is still using the classic rebalance protocol.\nUse with --describe --offsets  and --describe  to show leader epochs for each partition.'
+    description: 'With --describe, add epochs, committed and end offsets, and the target tasks of each member.'
   },
   {
     name: 'dry-run',
-    description: 'Only show results without executing changes on streams group. Supported operations: reset-offsets.'
+    description: 'With --reset-offsets, print the new offsets without committing them.'
   },
   { name: 'topology', isUnlisted: true, availableWith: ['describe'], description: 'Print the stored topology.' },
-  { name: 'execute', description: 'Execute operation. Supported operations: reset-offsets.' },
-  { name: 'export', description: 'Export operation execution to a CSV file. Supported operations: reset-offsets.' }
+  { name: 'execute', description: 'With --reset-offsets, commit the new offsets.' },
+  { name: 'export', description: 'With --reset-offsets, print the new offsets as CSV, which --from-file can read.' }
 ]
 
 const actions = ['list', 'describe', 'reset-offsets', 'delete', 'delete-offsets'] as const

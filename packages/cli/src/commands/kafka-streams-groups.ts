@@ -31,7 +31,11 @@ import {
   streamsGroupsOptions
 } from './kafka-streams-groups-options.ts'
 
-const purpose = 'This tool helps to list, or describe streams groups.'
+const purpose = `Lists, describes, resets and deletes the groups of Streams applications with group.protocol=streams.
+
+Example:
+  kafka-streams-groups --bootstrap-server localhost:9092 --describe --group word-count --members
+`
 
 export function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   return runOptionsTool({ specs: streamsGroupsOptions, purpose, run }, argv, io)

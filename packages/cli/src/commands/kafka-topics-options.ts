@@ -1,4 +1,5 @@
 // The options of kafka-topics: their help texts and which of them go together.
+import { BROKERS_HELP } from '../tool/help-texts.ts'
 import { adminConfigOption, helpAndVersion, type OptionSpec, type Options, UsageError } from '../tool/options.ts'
 import { ToolError } from '../tool/tool.ts'
 
@@ -42,59 +43,54 @@ export const topicsOptions: readonly OptionSpec[] = [
   ...helpAndVersion,
   {
     name: 'alter',
-    description:
-      'Alter the number of partitions and replica assignment. (To alter topic configurations, the kafka-configs tool can be used.)'
+    description: 'Add partitions to the topics of --topic. Needs --partitions. To change settings, use kafka-configs.'
   },
   {
     name: 'at-min-isr-partitions',
-    description:
-      'If set when describing topics, only show partitions whose isr count is equal to the configured minimum.'
+    description: 'With --describe, print only partitions that have exactly min.insync.replicas replicas in sync.'
   },
   {
     name: 'bootstrap-server',
     argument: { type: 'String', name: 'server to connect to' },
-    description: 'REQUIRED: The Kafka server to connect to.'
+    description: `${BROKERS_HELP} Required.`
   },
   adminConfigOption,
   {
     name: 'config',
     argument: { type: 'String', name: 'name=value' },
-    description: `A topic configuration override for the topic being created. The following is a list of valid configurations:\n${topicConfigs.map((name) => `\t${name}`).join('\n')}\nSee the Kafka documentation for full details on the topic configs. It is supported only in combination with --create. (To alter topic configurations, the kafka-configs tool can be used.)`
+    description: `With --create, a topic-level override. Repeatable. The settings include:\n${topicConfigs.map((name) => `\t${name}`).join('\n')}`
   },
-  { name: 'create', description: 'Create a new topic.' },
-  { name: 'delete', description: 'Delete a topic.' },
+  { name: 'create', description: 'Create the topic of --topic.' },
+  { name: 'delete', description: 'Delete the topics of --topic, with all their records.' },
   {
     name: 'delete-config',
     argument: { type: 'String', name: 'name' },
-    description: 'This option is no longer supported and has been deprecated since 4.0'
+    description: 'Ignored, with a warning. Use kafka-configs instead.'
   },
-  { name: 'describe', description: 'List details for the given topics.' },
+  { name: 'describe', description: 'Print the settings of topics, and the leader and replicas of each partition.' },
   {
     name: 'exclude-internal',
-    description:
-      'Exclude internal topics when listing or describing topics. By default, the internal topics are included.'
+    description: 'With --list or --describe, omit topics such as __consumer_offsets.'
   },
   {
     name: 'if-exists',
-    description:
-      'If set when altering or deleting or describing topics, the action will only execute if the topic exists.'
+    description: 'With --alter, --delete or --describe, succeed even if no topic matches.'
   },
   {
     name: 'if-not-exists',
-    description:
-      'If set when creating topics, the create request will not fail if the topic already exists, but the request will still be sent.'
+    description: 'With --create, succeed even if the topic exists. It stays unchanged.'
   },
-  { name: 'list', description: 'List all available topics.' },
+  { name: 'list', description: 'Print the names of topics.' },
   {
     name: 'partition-size-limit-per-response',
     argument: { type: 'Integer', name: 'maximum number of partitions per response' },
-    description: 'The maximum partition size to be included in one DescribeTopicPartitions response.'
+    description: 'With --describe, ask for at most this many partitions in each request.'
   },
   {
     name: 'partitions',
     argument: { type: 'Integer', name: '# of partitions' },
     description:
-      'The number of partitions for the topic being created or altered. If not supplied with --create, the topic uses the cluster default. (WARNING: If partitions are increased for a topic that has a key, the partition logic or ordering of the messages will be affected).'
+      'With --create, the number of partitions; num.partitions of the cluster if absent. With --alter, the new total. Adding partitions sends existing keys to other partitions, so their old and new records are not read in order.'
   },
   {
     name: 'replica-assignment',
@@ -102,37 +98,42 @@ export const topicsOptions: readonly OptionSpec[] = [
       type: 'String',
       name: 'broker_id_for_part1_replica1 : broker_id_for_part1_replica2 , broker_id_for_part2_replica1 : broker_id_for_part2_replica2 , ...'
     },
-    description: 'A list of manual partition-to-broker assignments for the topic being created or altered.'
+    description:
+      'Choose the brokers yourself. Commas separate partitions, and colons the broker ids of one partition: 1:2,2:3 is two partitions with two replicas each. With --alter, list the existing partitions too.'
   },
   {
     name: 'replication-factor',
     argument: { type: 'Integer', name: 'replication factor' },
     description:
-      'The replication factor for each partition in the topic being created. If not supplied, the topic uses the cluster default.'
+      'With --create, the number of replicas of each partition; default.replication.factor of the cluster if absent.'
   },
   {
     name: 'topic',
     argument: { type: 'String', name: 'topic' },
     description:
-      'The topic to create, alter, describe or delete. It also accepts a regular expression, except for --create option.'
+      'With --create, the name of the topic. Otherwise a name or a regular expression, which may match several topics.'
   },
-  { name: 'topic-id', argument: { type: 'String', name: 'topic-id' }, description: 'The topic-id to describe.' },
+  {
+    name: 'topic-id',
+    argument: { type: 'String', name: 'topic-id' },
+    description: 'With --describe, select a topic by its id.'
+  },
   {
     name: 'topics-with-overrides',
-    description: 'If set when describing topics, only show topics that have overridden configs.'
+    description:
+      'With --describe, print only topics that have a setting other than the default, without their partitions.'
   },
   {
     name: 'unavailable-partitions',
-    description: 'If set when describing topics, only show partitions whose leader is not available.'
+    description: 'With --describe, print only partitions without a live leader.'
   },
   {
     name: 'under-min-isr-partitions',
-    description:
-      'If set when describing topics, only show partitions whose isr count is less than the configured minimum.'
+    description: 'With --describe, print only partitions that have fewer than min.insync.replicas replicas in sync.'
   },
   {
     name: 'under-replicated-partitions',
-    description: 'If set when describing topics, only show under-replicated partitions.'
+    description: 'With --describe, print only partitions that have a replica out of sync.'
   }
 ]
 

@@ -29,6 +29,13 @@ import { checkTopicsOptions, type TopicsAction, topicsOptions } from './kafka-to
 
 const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA'
 
+const purpose = `Creates, lists, describes and deletes topics, and adds partitions.
+
+Examples:
+  kafka-topics --bootstrap-server localhost:9092 --create --topic orders --partitions 6
+  kafka-topics --bootstrap-server localhost:9092 --describe --topic orders
+`
+
 export async function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   const usage = (message: string): number => {
     io.err(`${message}\n${helpTable(topicsOptions)}`)
@@ -36,8 +43,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
   }
   try {
     const options = new Options(topicsOptions, await withoutOldOptions(topicsOptions, argv, io))
-    if (argv.length === 0) return usage('Create, delete, describe, or change a topic.')
-    if (options.has('help')) return usage('This tool helps to create, delete, describe, or change a topic.')
+    if (argv.length === 0 || options.has('help')) return usage(purpose)
     if (options.has('version')) {
       io.out(`${KAFKA_VERSION}\n`)
       return 0

@@ -6,6 +6,7 @@ import type { AbortTransactionSpec, Admin, ProducerState, TopicPartition } from 
 import { partitionOrder } from '../java.ts'
 import { type Arguments, parseCommandLine } from '../tool/command-line.ts'
 import type { Command, CommandLine, Option } from '../tool/command-line-definition.ts'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { table } from '../tool/table.ts'
 import {
   KAFKA_COMMIT,
@@ -19,44 +20,44 @@ import {
 } from '../tool/tool.ts'
 import { attempt, descriptionWords, failure, producersCall, producersWords } from './kafka-transactions-words.ts'
 
-const topic: Option = { long: '--topic', required: true, help: 'topic name' }
-const partition: Option = { long: '--partition', type: 'Integer', required: true, help: 'partition number' }
+const topic: Option = { long: '--topic', required: true, help: 'The topic of the partition.' }
+const partition: Option = { long: '--partition', type: 'Integer', required: true, help: 'The index of the partition.' }
 const newBrokers = {
-  title: 'Brokers on versions 3.0 and above',
-  description: 'For newer brokers, only the start offset of the transaction to be aborted is required'
+  title: 'select the transaction by offset',
+  description: 'This needs brokers of Kafka 3.0 or later.'
 }
 const oldBrokers = {
-  title: 'Brokers on versions older than 3.0',
-  description: 'For older brokers, you must provide all of these arguments'
+  title: 'select the transaction by producer',
+  description: 'This works with any broker, and needs all three options.'
 }
 
 const commands: readonly Command[] = [
   {
     name: 'list',
-    help: 'list transactions',
+    help: 'Print each transactional id with its coordinator and state.',
     options: [
       {
         long: '--duration-filter',
         type: 'Long',
-        help: 'Duration (in millis) to filter by: if < 0, all transactions will be returned; otherwise, only transactions running longer than this duration will be returned'
+        help: 'List only transactions that have been open for more than this many milliseconds.'
       },
-      { long: '--transactional-id-pattern', help: 'Transactional id regular expression pattern to filter by' }
+      { long: '--transactional-id-pattern', help: 'List only the ids that match this regular expression.' }
     ]
   },
   {
     name: 'describe',
-    help: 'describe the state of an active transactional-id',
-    description: 'Describe the state of an active transactional-id.',
-    options: [{ long: '--transactional-id', required: true, help: 'transactional id' }]
+    help: 'Print the state, timeout and partitions of a transaction.',
+    description: 'Prints the latest transaction of a transactional id.',
+    options: [{ long: '--transactional-id', required: true, help: 'The transactional.id of the producer.' }]
   },
   {
     name: 'describe-producers',
-    help: 'describe the states of active producers for a topic partition',
+    help: 'Print the producers of a partition, and where their open transactions start.',
     options: [
       {
         long: '--broker-id',
         type: 'Integer',
-        help: 'optional broker id to describe the producer state on a specific replica'
+        help: 'Ask this replica instead of the leader.'
       },
       topic,
       partition
@@ -64,42 +65,51 @@ const commands: readonly Command[] = [
   },
   {
     name: 'abort',
-    help: 'abort a hanging transaction (requires administrative privileges)',
+    help: 'Write an abort marker for a hanging transaction to one partition.',
     options: [
       topic,
       partition,
-      { long: '--start-offset', type: 'Long', group: newBrokers, help: 'start offset of the transaction to abort' },
-      { long: '--producer-id', type: 'Long', group: oldBrokers, help: 'producer id' },
-      { long: '--producer-epoch', type: 'Short', group: oldBrokers, help: 'producer epoch' },
-      { long: '--coordinator-epoch', type: 'Integer', group: oldBrokers, help: 'coordinator epoch' }
+      { long: '--start-offset', type: 'Long', group: newBrokers, help: 'The StartOffset that find-hanging prints.' },
+      {
+        long: '--producer-id',
+        type: 'Long',
+        group: oldBrokers,
+        help: 'The id of the producer that opened the transaction.'
+      },
+      { long: '--producer-epoch', type: 'Short', group: oldBrokers, help: 'Its current epoch.' },
+      { long: '--coordinator-epoch', type: 'Integer', group: oldBrokers, help: 'The epoch of its coordinator.' }
     ]
   },
   {
     name: 'find-hanging',
-    help: 'find hanging transactions',
+    help: 'Find transactions that are open in a partition, but that no coordinator will end.',
     options: [
-      { long: '--broker-id', type: 'Integer', help: 'broker id to search for hanging transactions' },
+      {
+        long: '--broker-id',
+        type: 'Integer',
+        help: 'Search the replicas of this broker. Either this or --topic is required.'
+      },
       {
         long: '--max-transaction-timeout',
         type: 'Integer',
-        help: 'maximum transaction timeout in minutes to limit the scope of the search (15 minutes by default)'
+        help: 'Skip producers that wrote within this many minutes; 15 if absent.'
       },
-      { long: '--topic', help: 'topic name to limit search to (required if --partition is specified)' },
-      { long: '--partition', type: 'Integer', help: 'partition number' }
+      { long: '--topic', help: 'Search this topic.' },
+      { long: '--partition', type: 'Integer', help: 'Search only this partition of --topic.' }
     ]
   },
   {
     name: 'forceTerminateTransaction',
-    help: 'Force abort an ongoing transaction on transactionalId (requires administrative privileges)',
-    description: 'Force abort an ongoing transaction on transactionalId',
-    options: [{ long: '--transactionalId', required: true, help: 'transactional id' }]
+    help: 'Fence a producer, which aborts its open transaction.',
+    description: 'Fences the producer of a transactional id, which aborts its open transaction.',
+    options: [{ long: '--transactionalId', required: true, help: 'The transactional.id of the producer.' }]
   }
 ]
 
 const commandLine: CommandLine = {
   program: 'kafka-transactions.sh',
-  description:
-    'This tool is used to analyze the transactional state of producers in the cluster. It can be used to detect and recover from hanging transactions.',
+  description: 'Inspects transactions, and aborts those that block read_committed consumers.',
+  example: 'kafka-transactions --bootstrap-server localhost:9092 find-hanging --broker-id 1',
   commandsTitle: 'commands',
   commandsMetavar: 'COMMAND',
   options: [
@@ -109,18 +119,18 @@ const commandLine: CommandLine = {
       isShortFirst: true,
       flag: true,
       isVersion: true,
-      help: 'show the version of this Kafka distribution and exit'
+      help: 'Print the Kafka version that this command is compatible with.'
     },
     {
       long: '--command-config',
       metavar: 'FILE',
-      help: 'property file containing configs to be passed to admin client'
+      help: CLIENT_FILE_HELP
     },
     {
       long: '--bootstrap-server',
       metavar: 'host:port',
       required: true,
-      help: 'hostname and port for the broker to connect to, in the form `host:port`  (multiple comma-separated entries can be given)'
+      help: BROKERS_HELP
     }
   ],
   commands

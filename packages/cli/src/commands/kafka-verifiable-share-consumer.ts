@@ -1,10 +1,12 @@
 // kafka-verifiable-share-consumer: reads as a member of a share group and prints events as lines of JSON, for Kafka's
 // tests. Works like Kafka's tool.
+
 import type { AcknowledgedOffsets, ConsumerRecord, KafkaError, ShareConsumer } from '@odradek/client'
 import { AckPattern, parseAckPattern } from '../tool/ack-pattern.ts'
 import { makeShareConsumer, readSettings } from '../tool/clients.ts'
 import { type Arguments, programUsageError } from '../tool/command-line.ts'
 import type { CommandLine, Group } from '../tool/command-line-definition.ts'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from '../tool/help-texts.ts'
 import { runProgram } from '../tool/program-tool.ts'
 import {
   exitCodeOf,
@@ -22,45 +24,44 @@ const LOGGER = 'org.apache.kafka.tools.VerifiableShareConsumer'
 const connection: Group = {
   isExclusive: true,
   required: true,
-  title: 'Connection Group',
-  description: 'Group of arguments for connection to brokers'
+  title: 'connection'
 }
 
 const commandLine: CommandLine = {
   program: 'verifiable-share-consumer',
   description:
-    'This tool creates a share group and consumes messages from a specific topic and emits share consumer events (e.g. share consumer startup, received messages, and offsets acknowledged) as JSON objects to STDOUT.',
+    'Reads a topic in a share group, and prints each poll and acknowledgement as a line of JSON for a test to check.',
   commands: [],
   options: [
     {
       long: '--bootstrap-server',
       metavar: 'HOST1:PORT1[,HOST2:PORT2[...]]',
       group: connection,
-      help: 'The server(s) to connect to. Comma-separated list of Kafka brokers in the form HOST1:PORT1,HOST2:PORT2,...'
+      help: BROKERS_HELP
     },
-    { long: '--topic', metavar: 'TOPIC', required: true, help: 'Consumes messages from this topic.' },
-    { long: '--group-id', metavar: 'GROUP-ID', required: true, help: 'The group id of the share group' },
+    { long: '--topic', metavar: 'TOPIC', required: true, help: 'Read this topic.' },
+    { long: '--group-id', metavar: 'GROUP-ID', required: true, help: 'Join this share group.' },
     {
       long: '--max-messages',
       metavar: 'MAX-MESSAGES',
       type: 'Integer',
-      help: 'Consume this many messages. If -1 (the default), the share consumers will consume until the process is killed externally (default: -1)'
+      help: 'Exit after this many records are acknowledged. -1 means no limit. (default: -1)'
     },
-    { long: '--verbose', flag: true, help: 'Enable to log individual consumed records (default: false)' },
+    { long: '--verbose', flag: true, help: 'Also print the key and value of each record. (default: false)' },
     {
       long: '--acknowledgement-mode',
       metavar: 'ACKNOWLEDGEMENT-MODE',
-      help: "Acknowledgement mode for the share consumers (must be either 'auto', 'sync' or 'async') (default: auto)"
+      help: 'auto acknowledges records with the next poll. sync and async commit after each poll, with and without waiting. (default: auto)'
     },
     {
       long: '--offset-reset-strategy',
       metavar: 'OFFSET-RESET-STRATEGY',
-      help: "Share group offset reset strategy (must be either 'earliest' or 'latest') (default: )"
+      help: 'Before reading, set share.auto.offset.reset of the group, such as earliest or latest. (default: )'
     },
     {
       long: '--command-config',
       metavar: 'CONFIG-FILE',
-      help: 'Config properties file (config options shared with command line parameters will be overridden).'
+      help: `${CLIENT_FILE_HELP} The options override it.`
     },
     {
       long: '--ack-pattern',

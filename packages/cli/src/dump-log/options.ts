@@ -4,66 +4,67 @@ import { helpAndVersion, type OptionSpec } from '../tool/options.ts'
 const decoder = (name: string, what: string): OptionSpec => ({
   name,
   argument: { type: 'String', isOptional: true, default: 'org.apache.kafka.tools.api.StringDecoder' },
-  description: `If set, used to deserialize the ${what}. This class should implement org.apache.kafka.tools.api.Decoder trait. Custom jar should be available in kafka/libs directory.`
+  description: `How to print ${what}: StringDecoder, IntegerDecoder or LongDecoder, with the package name of the default. Implies --print-data-log.`
 })
 
 export const dumpLogOptions: readonly OptionSpec[] = [
   ...helpAndVersion,
   {
     name: 'print-data-log',
-    description:
-      'If set, printing the messages content when dumping data logs. Automatically set if any decoder option is specified.'
+    description: 'Print the key and value of each record. Every decoder option implies this.'
   },
-  { name: 'verify-index-only', description: 'If set, just verify the index log without printing its content.' },
+  {
+    name: 'verify-index-only',
+    description: 'Compare an index with its segment, and print mismatches but not the entries.'
+  },
   {
     name: 'index-sanity-check',
-    description:
-      'If set, just checks the index sanity without printing its content. This is the same check that is executed on broker startup to determine if an index needs rebuilding or not.'
+    description: 'Check only the size and the last entry of an index, without reading its segment.'
   },
   {
     name: 'files',
     argument: { type: 'String', name: 'file1, file2, ...' },
-    description: 'REQUIRED: The comma separated list of data and index log files to be dumped.'
+    description:
+      'The files to print, separated by commas: .log, .index, .timeindex, .txnindex, .snapshot or .checkpoint. Required.'
   },
   {
     name: 'max-message-size',
     argument: { type: 'Integer', name: 'size', default: '5242880' },
-    description: 'Size of largest message.'
+    description: 'Accepted for existing scripts, and ignored.'
   },
   {
     name: 'max-bytes',
     argument: { type: 'Integer', name: 'size', default: '2147483647' },
-    description: 'Limit the amount of total batches read in bytes avoiding reading the whole .log file(s).'
+    description: 'Print only the batches within this many bytes from the start of each segment.'
   },
   {
     name: 'deep-iteration',
-    description: 'If set, uses deep instead of shallow iteration. Automatically set if print-data-log is enabled.'
+    description: 'Print a line for each record, and not only for each batch.'
   },
-  decoder('value-decoder-class', 'messages'),
+  decoder('value-decoder-class', 'values'),
   decoder('key-decoder-class', 'keys'),
   {
     name: 'offsets-decoder',
-    description: 'If set, log data will be parsed as offset data from the __consumer_offsets topic.'
+    description: 'Decode the records of __consumer_offsets.'
   },
   {
     name: 'transaction-log-decoder',
-    description: 'If set, log data will be parsed as transaction metadata from the __transaction_state topic.'
+    description: 'Decode the records of __transaction_state.'
   },
   {
     name: 'cluster-metadata-decoder',
-    description: 'If set, log data will be parsed as cluster metadata records.'
+    description: 'Decode the records of __cluster_metadata and its snapshots.'
   },
   {
     name: 'remote-log-metadata-decoder',
-    description:
-      'If set, log data will be parsed as TopicBasedRemoteLogMetadataManager (RLMM) metadata records. Instead, the value-decoder-class option can be used if a custom RLMM implementation is configured.'
+    description: 'Decode the records of __remote_log_metadata.'
   },
   {
     name: 'share-group-state-decoder',
-    description: 'If set, log data will be parsed as share group state data from the __share_group_state topic.'
+    description: 'Decode the records of __share_group_state.'
   },
   {
     name: 'skip-record-metadata',
-    description: 'Skip metadata when printing records. This flag also skips control records.'
+    description: 'Omit the offset, timestamp and sizes of each record, and the content of control records.'
   }
 ]

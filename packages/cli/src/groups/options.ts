@@ -4,29 +4,35 @@ import type { Target } from '../tool/tool.ts'
 
 /** The options for the target of a reset. */
 export const resetOptions: readonly OptionSpec[] = [
-  { name: 'to-offset', argument: { type: 'Long', name: 'offset' }, description: 'Reset offsets to a specific offset.' },
+  {
+    name: 'to-offset',
+    argument: { type: 'Long', name: 'offset' },
+    description: 'Move to this offset, or to the nearest end of a partition that does not have it.'
+  },
   {
     name: 'from-file',
     argument: { type: 'String', name: 'path to CSV file' },
-    description: 'Reset offsets to values defined in CSV file.'
+    description: 'Move to the offsets in a CSV file with lines of topic,partition,offset.'
   },
   {
     name: 'to-datetime',
     argument: { type: 'String', name: 'datetime' },
-    description: "Reset offsets to offset from datetime. Format: 'YYYY-MM-DDThh:mm:ss.sss'"
+    description:
+      'Move to the first record at or after a time, such as 2026-01-31T08:00:00.000. The time is in UTC unless it ends with an offset such as +01:00.'
   },
   {
     name: 'by-duration',
     argument: { type: 'String', name: 'duration' },
-    description: "Reset offsets to offset by duration from current timestamp. Format: 'PnDTnHnMnS'"
+    description:
+      'Move to the first record that is at most this old. The duration is in ISO 8601 format, such as PT15M or P2D.'
   },
-  { name: 'to-earliest', description: 'Reset offsets to earliest offset.' },
-  { name: 'to-latest', description: 'Reset offsets to latest offset.' },
-  { name: 'to-current', description: 'Reset offsets to current offset.' },
+  { name: 'to-earliest', description: 'Move to the oldest record.' },
+  { name: 'to-latest', description: 'Move to the end, skipping all existing records.' },
+  { name: 'to-current', description: 'Keep the committed offsets. A partition without one moves to its end.' },
   {
     name: 'shift-by',
     argument: { type: 'Long', name: 'number-of-offsets' },
-    description: "Reset offsets shifting current offset by 'n', where 'n' can be positive or negative."
+    description: 'Add this number to each committed offset. A negative number rewinds.'
   }
 ]
 

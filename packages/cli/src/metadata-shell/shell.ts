@@ -144,17 +144,17 @@ const many = (name: string): string => `[${name} [${name} ...]]`
 
 export const shellCommands: Readonly<Record<string, ShellCommand>> = {
   cat: {
-    help: 'Show the contents of metadata files.',
+    help: 'Print the values at these paths.',
     usage: 'targets [targets ...]',
-    argument: ['targets', 'The metadata files to display.'],
+    argument: ['targets', 'Paths, which may contain *, ? and {a,b}.'],
     least: 1,
     most: Number.POSITIVE_INFINITY,
     run: (args, state) => void show(args, state)
   },
   cd: {
-    help: 'Set the current working directory.',
+    help: 'Change the directory that relative paths start from.',
     usage: '[target]',
-    argument: ['target', 'The directory to change to.'],
+    argument: ['target', 'A path; / if absent.'],
     least: 0,
     most: 1,
     isInteractive: true,
@@ -166,18 +166,18 @@ export const shellCommands: Readonly<Record<string, ShellCommand>> = {
       return undefined
     }
   },
-  exit: { help: 'Exit the metadata shell.', usage: '', least: 0, most: 0, isInteractive: true, run: () => true },
+  exit: { help: 'Leave the shell.', usage: '', least: 0, most: 0, isInteractive: true, run: () => true },
   find: {
-    help: 'Search for nodes in the directory hierarchy.',
+    help: 'Print every path below a directory.',
     usage: many('paths'),
-    argument: ['paths', 'The paths to start at.'],
+    argument: ['paths', 'Directories; the current one if absent.'],
     least: 0,
     most: Number.POSITIVE_INFINITY,
     run: (args, state) =>
       each('find', args.length === 0 ? [''] : args, state, ({ path, node }) => find(path, node, state))
   },
   help: {
-    help: 'Display this help message.',
+    help: 'List the commands.',
     usage: '',
     least: 0,
     most: 0,
@@ -185,9 +185,9 @@ export const shellCommands: Readonly<Record<string, ShellCommand>> = {
     run: (_args, state) => void state.out(helpText())
   },
   history: {
-    help: 'Print command history.',
+    help: 'List the lines that you have entered.',
     usage: '[numEntriesToShow]',
-    argument: ['numEntriesToShow', 'The number of entries to show.'],
+    argument: ['numEntriesToShow', 'List only this many of the latest lines.'],
     least: 0,
     most: 1,
     isInteractive: true,
@@ -204,17 +204,17 @@ export const shellCommands: Readonly<Record<string, ShellCommand>> = {
     }
   },
   ls: {
-    help: 'List metadata nodes.',
+    help: 'Print the names in a directory.',
     usage: many('targets'),
-    argument: ['targets', 'The metadata node paths to list.'],
+    argument: ['targets', 'Directories; the current one if absent.'],
     least: 0,
     most: Number.POSITIVE_INFINITY,
     run: (args, state) => void list(args, state)
   },
   man: {
-    help: 'Show the help text for a specific command.',
+    help: 'Explain one command.',
     usage: 'cmd',
-    argument: ['cmd', 'The command to get help text for.'],
+    argument: ['cmd', 'The name of a command.'],
     least: 1,
     most: 1,
     isInteractive: true,
@@ -226,7 +226,7 @@ export const shellCommands: Readonly<Record<string, ShellCommand>> = {
     }
   },
   pwd: {
-    help: 'Print the current working directory.',
+    help: 'Print the directory that relative paths start from.',
     usage: '',
     least: 0,
     most: 0,
@@ -234,9 +234,9 @@ export const shellCommands: Readonly<Record<string, ShellCommand>> = {
     run: (_args, state) => void state.out(`${state.folder === '' ? '/' : state.folder}\n`)
   },
   tree: {
-    help: 'Show the contents of metadata nodes in a tree structure.',
+    help: 'Print all names and values below a path, indented.',
     usage: 'targets [targets ...]',
-    argument: ['targets', 'The metadata nodes to display.'],
+    argument: ['targets', 'Paths, which may contain *, ? and {a,b}.'],
     least: 1,
     most: Number.POSITIVE_INFINITY,
     run: (args, state) => each('tree', args, state, ({ node }) => tree(node, '', state))
@@ -251,7 +251,7 @@ function usageText(name: string, { usage, argument }: ShellCommand): string {
 function helpText(): string {
   const names = `{${Object.keys(shellCommands).join(',')}}`
   const entries = Object.entries(shellCommands).map(([name, { help }]) => entry(name, help, 4))
-  return `Welcome to the Apache Kafka metadata shell.\n\nusage:  ${names} ...\n\npositional arguments:\n  ${names}\n${entries.join('')}`
+  return `The metadata of the cluster appears as files below /image.\n\nusage:  ${names} ...\n\npositional arguments:\n  ${names}\n${entries.join('')}`
 }
 
 /** A name and its description, broken into lines. */

@@ -49,6 +49,8 @@ export interface Command {
 export interface CommandLine {
   readonly program: string
   readonly description: string
+  /** A complete command line, which ends the help of the program. */
+  readonly example?: string
   /** Options of the program before the command. */
   readonly options?: readonly Option[]
   readonly commands: readonly Command[]

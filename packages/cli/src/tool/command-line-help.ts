@@ -112,6 +112,7 @@ export function helpText(level: Level): string {
     if (!isApart(own[0])) continue
     sections.push(listed(group.title, indentHelp(group.description) + entries(own)))
   }
+  if (command === undefined && line.example !== undefined) sections.push(listed('example', `  ${line.example}\n`))
   return sections.join('')
 }
 

@@ -1,5 +1,5 @@
 // Parses command lines of Kafka's newer tools: a program, usually with sub-commands, long and short options, and
-// abbreviated names. Accepted arguments, usage, help and errors are those of Kafka's parser (argparse4j), because
+// abbreviated names. Accepted arguments, usage and errors are those of Kafka's parser (argparse4j), because
 // scripts may depend on them; command-line-help.ts formats the help.
 import { OdradekError } from '@odradek/base'
 import type { CommandLine, Group, Level, NumberType, Option } from './command-line-definition.ts'
@@ -34,7 +34,7 @@ const HELP: Option = {
   short: '-h',
   isShortFirst: true,
   flag: true,
-  help: 'show this help message and exit'
+  help: 'Print this help.'
 }
 
 const programLevel = (line: CommandLine): Level => ({

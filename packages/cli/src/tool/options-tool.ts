@@ -8,7 +8,7 @@ export interface OptionsTool {
   readonly specs: readonly OptionSpec[]
   /** The options with descriptions that are looked up when they are shown. */
   described?(): Promise<readonly OptionSpec[]>
-  /** The first line of --help and of the output without arguments. */
+  /** The text above the options in --help, and in the output without arguments. */
   readonly purpose: string
   /**
    * Kafka's tools report an unknown option, or a missing value, in three formats. Undefined means the message alone.

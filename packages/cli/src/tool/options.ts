@@ -1,8 +1,10 @@
-// Command lines of Kafka's older tools: options only, in any order. Messages and the help table are those of Kafka's
-// parser (joptsimple), which scripts may read. Options may be written `--name value`, `--name=value` and `-name value`,
+// Command lines of Kafka's older tools: options only, in any order. Messages and the layout of the help follow Kafka's
+// parser (joptsimple), because scripts read them. Options may be written `--name value`, `--name=value` and `-name value`,
 // and may be given more than once where the tool takes several. Kafka's tools take no abbreviations. The newer tools
 // are read by command-line.ts.
+
 import { LONG_MAX } from '@odradek/base'
+import { BROKERS_HELP, CLIENT_FILE_HELP } from './help-texts.ts'
 import { pieces } from './line-break.ts'
 import { ToolError, type ToolIo } from './tool.ts'
 
@@ -13,7 +15,7 @@ export interface OptionSpec {
   readonly argument?: OptionArgument
   /** The option is required, and marked in the help. */
   readonly isRequired?: boolean
-  /** An option of Kafka 4.4: accepted, but left out of the help, which is that of Kafka 4.3. */
+  /** An option of Kafka 4.4: accepted, but left out of the help, which lists the options of Kafka 4.3. */
   readonly isUnlisted?: boolean
   /** The option needs at least one of these. */
   readonly availableWith?: readonly string[]
@@ -194,20 +196,20 @@ function unrecognized(argument: string, name: string): ToolError {
 }
 
 export const helpAndVersion: readonly OptionSpec[] = [
-  { name: 'help', description: 'Print usage information.' },
-  { name: 'version', description: 'Display Kafka version.' }
+  { name: 'help', description: 'Print this help.' },
+  { name: 'version', description: 'Print the Kafka version that this command is compatible with.' }
 ]
 
 export const adminConfigOption: OptionSpec = {
   name: 'command-config',
   argument: { type: 'String', name: 'command config property file' },
-  description: 'Property file containing configs to be passed to Admin Client.'
+  description: CLIENT_FILE_HELP
 }
 
 export const bootstrapServersOption: OptionSpec = {
   name: 'bootstrap-server',
   argument: { type: 'String', name: 'server to connect to' },
-  description: 'REQUIRED: The server(s) to connect to.'
+  description: `${BROKERS_HELP} Required.`
 }
 
 /** The table of options as Kafka's tools print it, sorted by name. */

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { main } from '../../src/commands/connect-plugin-path.ts'
+import { withHelpOutline } from '../support/help-outline.ts'
 
 async function run(cwd: string, ...argv: string[]) {
   const out: (string | Uint8Array)[] = []
@@ -57,7 +58,7 @@ test('connectors are listed with their locations, including those that fail to l
   )
 })
 
-test('usage, help and errors are those of Apache Kafka', async () => {
+test('usage, options and errors are those of Apache Kafka', async () => {
   const usage = 'usage: connect-plugin-path [-h] {list,sync-manifests} ...\nconnect-plugin-path: error: '
   assert.deepEqual(await run('/', 'list'), {
     code: 1,
@@ -75,39 +76,18 @@ test('usage, help and errors are those of Apache Kafka', async () => {
     out: '',
     err: 'Specified location /nope/at/all does not exist\n'
   })
+  const help = async (...args: string[]) =>
+    withHelpOutline(args, { stdout: (await run('/', ...args)).out, stderr: '' }).stdout
+  assert.equal(await help('-h'), 'usage: connect-plugin-path [-h] {list,sync-manifests} ...\n-h, --help\n')
   assert.equal(
-    (await run('/', '-h')).out,
-    `usage: connect-plugin-path [-h] {list,sync-manifests} ...
-
-Manage plugins on the Connect plugin.path
-
-optional arguments:
-  -h, --help             show this help message and exit
-
-subcommands:
-  Mutate  the   specified   plugins   to   be   compatible   with   plugin.
-  discovery=SERVICE_LOAD mode
-
-  {list,sync-manifests}
-`
-  )
-  assert.equal(
-    (await run('/', 'list', '-h')).out,
+    await help('list', '-h'),
     `usage: connect-plugin-path list [-h] [--plugin-location PLUGIN_LOCATION]
                            [--plugin-path PLUGIN_PATH]
                            [--worker-config WORKER_CONFIG]
-
-optional arguments:
-  -h, --help             show this help message and exit
-
-plugin providers:
-  --plugin-location PLUGIN_LOCATION
-                         A single plugin location (jar file or directory)
-  --plugin-path PLUGIN_PATH
-                         A comma-delimited  list  of  locations  containing
-                         plugins
-  --worker-config WORKER_CONFIG
-                         A Connect worker configuration file
+-h, --help
+--plugin-location PLUGIN_LOCATION
+--plugin-path PLUGIN_PATH
+--worker-config WORKER_CONFIG
 `
   )
 })

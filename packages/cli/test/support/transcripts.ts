@@ -7,6 +7,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { setTimeout } from 'node:timers/promises'
 import type { ToolIo } from '../../src/tool/tool.ts'
 import { comparable } from './comparable.ts'
+import { withHelpOutline } from './help-outline.ts'
 import { memoryIo } from './memory-io.ts'
 
 export interface Transcript {
@@ -159,7 +160,8 @@ function withRecordedVersions(actual: string, recorded: string): string {
   return lines.join('\n')
 }
 
-export function assertSameText({ n, tool, stdout, stderr }: Transcript, actual: Outcome): void {
+export function assertSameText({ n, tool, args, stdout, stderr }: Transcript, outcome: Outcome): void {
+  const actual = withHelpOutline(args, outcome)
   const lines = unordered.has(n) ? sortedLines : (text: string): string => text
   const output = (text: string): string => lines(masked(comparable(tool, text)))
   const errors = (text: string): string => terse(masked(comparable(tool, text)))
