@@ -84,10 +84,12 @@ function checkOptions(options: Options): (typeof actions)[number] {
     if (options.has('name') === options.has('generate-name'))
       throw new ToolError('One of --name or --generate-name must be specified with --alter.')
     if (!/^([+-]?\d{1,10})?$/.test(options.value('interval') ?? ''))
-      throw new ToolError('Invalid interval value. Enter an integer, or leave empty to reset.')
+      throw new ToolError(
+        'Invalid interval value. --interval takes whole milliseconds, or an empty string for the default.'
+      )
   }
   if (action === 'delete' && !options.has('name'))
-    throw new ToolError('A client metrics resource name must be specified with --delete.')
+    throw new ToolError('--delete needs the --name of a subscription. --list prints the names.')
   return action
 }
 

@@ -114,9 +114,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
 
 async function printClusterId(admin: Admin, io: ToolIo): Promise<void> {
   const { clusterId } = await call('listNodes', admin.describeCluster())
-  io.out(
-    clusterId === '' ? 'No cluster ID found. The Kafka version is probably too old.\n' : `Cluster ID: ${clusterId}\n`
-  )
+  io.out(clusterId === '' ? 'No cluster ID found. The brokers did not report one.\n' : `Cluster ID: ${clusterId}\n`)
 }
 
 async function unregister(admin: Admin, id: number, io: ToolIo): Promise<void> {

@@ -178,7 +178,7 @@ export async function checkConfigsOptions(
   if (hasName && (types.includes('brokers') || types.includes('broker-loggers'))) {
     for (const id of firstValues(options, ['entity-name', 'broker', 'broker-logger'])) {
       if (!isInteger(id)) {
-        throw new ToolError(`The entity name for ${types[0]} must be a valid integer broker id, but it is: ${id}`)
+        throw new ToolError(`The entity name for ${types[0]} must be a valid integer, such as 1, not "${id}"`)
       }
     }
   }

@@ -80,7 +80,10 @@ const actions: Readonly<Record<'describe' | 'alter', (context: ConfigsContext) =
   async alter(context) {
     const { types, names, options, io } = context
     const [[type], [name]] = [types, names]
-    if (types.length !== names.length) throw new ToolError('An entity name must be specified for every entity type')
+    if (types.length !== names.length)
+      throw new ToolError(
+        'An entity name must be specified once per --entity-type: add --entity-name or --entity-default'
+      )
     const change: Change = {
       add: await configsToAdd(options, io),
       remove: options.values('delete-config').map((one) => one.trim())
@@ -113,7 +116,7 @@ async function configsToAdd(options: Options, io: ToolIo): Promise<ReadonlyMap<s
     for (const pair of parts.map((part) => part.split(new RegExp(`\\s*=\\s*${OUTSIDE}`)))) {
       if (pair.length !== 2)
         throw new ToolError(
-          'requirement failed: Invalid entity config: all configs to be added must be in the format "key=val" or  "key=[val1,val2]" to group values which contain commas.'
+          'requirement failed: Invalid entity config: write name=value, and put a list in brackets, as in cleanup.policy=[compact,delete].'
         )
       add.set(pair[0].trim(), pair[1].replaceAll(/[[\]]/g, '').trim())
     }

@@ -55,9 +55,7 @@ async function run(options: Options, io: ToolIo): Promise<number> {
     reader: options.renamed('property', 'reader-property', io, words)
   }
   if (options.has('max-partition-memory-bytes'))
-    io.out(
-      'Warning: --max-partition-memory-bytes is deprecated and will be removed in Apache Kafka 5.0. Use --batch-size instead.\n'
-    )
+    io.out('Warning: --max-partition-memory-bytes is deprecated. Use --batch-size instead.\n')
   checkBootstrap(options.value('bootstrap-server'))
   try {
     const settings = await producerSettings(options, names, io)

@@ -38,7 +38,7 @@ async function consume(options: Options, io: ToolIo): Promise<number> {
   if (!options.has('topic')) throw new UsageError('--topic is a required argument')
   options.require('bootstrap-server')
   if (options.has('reject') && options.has('release'))
-    throw new UsageError('At most one of --reject and --release may be specified.')
+    throw new UsageError('--reject and --release exclude each other.')
   const settings = await loadSettings(options, io)
   const formatter = await createFormatter(options, words, io, settings)
   const timeoutMs = options.integer('timeout-ms') ?? -1

@@ -122,7 +122,7 @@ export function checkConsumerGroupsOptions(options: Options, io: ToolIo): Consum
   if (options.has('delete')) {
     requireGroups(options, 'delete')
     if (options.has('topic'))
-      throw new UsageError('The consumer does not support topic-specific offset deletion from a consumer group.')
+      throw new UsageError('--delete removes whole groups. For the offsets of one --topic, use --delete-offsets.')
   }
   if (options.has('delete-offsets') && !(options.has('group') && options.has('topic')))
     throw new UsageError(

@@ -173,7 +173,7 @@ async function readAll(consumer: Consumer, task: Task, io: ToolIo): Promise<void
   }
   if (read.records < recordCount)
     io.out(
-      `WARNING: Exiting before consuming the expected number of records: timeout (${timeoutMs} ms) exceeded. You can use the --timeout option to increase the timeout.\n`
+      `WARNING: Exiting before consuming the expected number of records: timeout (${timeoutMs} ms) exceeded. A larger --timeout waits longer.\n`
     )
 }
 

@@ -20,10 +20,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
     )
     return 1
   }
-  if (isPositional)
-    io.out(
-      `WARNING: Positional argument usage is deprecated and will be removed in Apache Kafka 5.0. Please use named arguments instead: ${named.join(', ')}\n`
-    )
+  if (isPositional) io.out(`WARNING: Positional argument usage is deprecated. The options are: ${named.join(', ')}\n`)
   const options = isPositional ? argv.flatMap((one, index) => [named[index], one]) : argv
   const purpose = 'Sends one record at a time, and prints how long records take to reach a consumer.'
   return await runOptionsTool({ specs: e2eLatencyOptions, purpose, malformed: 'with table', run }, options, io)
@@ -65,9 +62,7 @@ async function run(options: Options, io: ToolIo): Promise<number> {
 function readTask(options: Options): Task {
   options.require('bootstrap-server', 'topic', 'num-records', 'producer-acks', 'record-size')
   if (!['1', 'all'].includes(options.value('producer-acks') as string))
-    throw new UsageError(
-      "Invalid value for --producer-acks. Latency testing requires synchronous acknowledgement. Please use '1' or 'all'."
-    )
+    throw new UsageError('Invalid value for --producer-acks. It must be 1 or all.')
   const atLeast = (least: number, name: string, what: string): number => {
     const value = options.integer(name) as number
     if (value < least) throw new UsageError(`Value for --${name} must be a ${what}.`)
@@ -171,5 +166,8 @@ function check(sent: Sent, records: ConsumerRecords): void {
         `The message header read [${key}:${value}] did not match the message header sent [${expected.key}:${expected.value}]`
       )
   })
-  if (records.count !== 1) throw fail(`Only one result was expected during this test. We found [${records.count}]`)
+  if (records.count !== 1)
+    throw fail(
+      `Only one result was expected, but the poll returned ${records.count} records. Does another producer write to the topic?`
+    )
 }

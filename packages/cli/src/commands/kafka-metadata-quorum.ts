@@ -172,7 +172,7 @@ function timeText(time: number | undefined, relative: string | undefined): strin
   const now = Date.now()
   if (time > 0 && time <= now) return `${now - time} ms ago`
   throw new ToolError(
-    `Error while computing relative time, possible drift in system clock.\nCurrent timestamp is ${now}, ${relative} timestamp is ${time}`,
+    `Error while computing relative time: the ${relative} timestamp is ${time}, but the clock of this machine shows ${now}. Synchronize the clocks, or omit --human-readable.`,
     'org.apache.kafka.common.KafkaException'
   )
 }

@@ -105,13 +105,11 @@ function checkArguments(args: Arguments): void {
   ]
   if (recordCount <= 0) throw fail('--num-records should be greater than zero.')
   if ((args.integer('--warmup-records') ?? 0) >= recordCount)
-    throw fail(
-      'The value for --warmup-records must be strictly fewer than the number of records in the test, --num-records.'
-    )
+    throw fail('--warmup-records must be less than --num-records.')
   if ((args.integer('--record-size') ?? 1) <= 0) throw fail('--record-size should be greater than zero.')
   if (!sources.some((source) => args.has(source)))
     throw fail(
-      'At least one of --bootstrap-server, --command-property, --producer-props, --producer.config or --command-config must be specified.'
+      'No cluster is given. Use --bootstrap-server, or set bootstrap.servers with --command-property or --command-config.'
     )
   if (args.has('--command-property') && args.has('--producer-props'))
     throw fail('--command-property and --producer-props cannot be specified together.')

@@ -262,7 +262,7 @@ async function proposeAssignment(
   const rackless = usable.filter(({ rack }) => rack === null).length
   if (isRackAware && rackless > 0 && rackless < usable.length)
     throw new ToolError(
-      'Not all brokers have rack information. Add --disable-rack-aware in command line to make replica assignment without rack information.',
+      'Not all brokers have rack information. Set broker.rack on all of them, or ignore racks with --disable-rack-aware.',
       'org.apache.kafka.server.common.AdminOperationException'
     )
   const [{ placeReplicas }, { randomInt }] = await Promise.all([import('@odradek/placement'), import('node:crypto')])
@@ -282,7 +282,7 @@ async function proposeAssignment(
 // ---- execute
 
 const existing =
-  'Cannot execute because there is an existing partition assignment.  Use --additional to override this and create a new partition assignment in addition to the existing one. The --additional flag can also be used to change the throttle by resubmitting the current reassignment.'
+  'Cannot execute because there is an existing partition assignment. Wait until --list is empty, or pass --additional to start this plan or change its throttle anyway.'
 const remember =
   'Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle is removed.'
 

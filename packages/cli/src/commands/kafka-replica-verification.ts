@@ -80,11 +80,7 @@ async function run(options: Options, io: ToolIo): Promise<number> {
 async function verify(admin: Admin, options: Options, io: ToolIo): Promise<number> {
   const topics = await describeTopics(admin, topicFilter(options.value('topics-include') as string))
   if (topics.length === 0) {
-    logError(
-      io,
-      'No topics found. [topics-include] if specified, is either filtering out all topics or there is no topic.',
-      LOGGER
-    )
+    logError(io, 'No topics found. The cluster has none that --topics-include matches.', LOGGER)
     return 1
   }
   const replicas = await listReplicas(admin, topics, options.integer('time') as number)

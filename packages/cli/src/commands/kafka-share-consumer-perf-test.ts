@@ -122,7 +122,7 @@ async function measure(task: Task, io: ToolIo): Promise<Counts> {
       })
     if (total.records < task.count)
       io.out(
-        `WARNING: Exiting before consuming the expected number of records: timeout (${task.timeoutMs} ms) exceeded. You can use the --timeout option to increase the timeout.\n`
+        `WARNING: Exiting before consuming the expected number of records: timeout (${task.timeoutMs} ms) exceeded. A larger --timeout waits longer.\n`
       )
     await Promise.all(consumers.map(({ consumer }) => consumer.commitSync()))
     io.out(`${line(task, startMs, Date.now(), total, total)}\n`)

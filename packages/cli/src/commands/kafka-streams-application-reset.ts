@@ -104,7 +104,7 @@ async function requireNoStreamsMembers(admin: Admin, applicationId: string): Pro
   }
   if (values.get(applicationId)?.members.length)
     throw new ToolError(
-      `Streams group '${applicationId}' is still active. Make sure to stop all running application instances before running the reset tool.`,
+      `Streams group '${applicationId}' is still active. Stop its instances, then run this command again.`,
       'java.lang.IllegalStateException'
     )
 }
@@ -292,8 +292,7 @@ function readPlan(path: string, io: ToolIo): PartitionOffset[] {
     )
   if (text === '') throw malformed('Error parsing reset plan CSV file. It is empty,')
   return csvRows(text).map(({ cells, line }) => {
-    if (cells.length !== 3)
-      throw malformed('Reset plan CSV file is not following the format `TOPIC,PARTITION,OFFSET`.', line)
+    if (cells.length !== 3) throw malformed('Reset plan CSV file: each line must be `TOPIC,PARTITION,OFFSET`.', line)
     const wrong = cells.slice(1).find((cell) => !/^[+-]?\d{1,19}$/.test(cell))
     if (wrong !== undefined) throw new ToolError(`For input string: "${wrong}"`, 'java.lang.NumberFormatException')
     return { topic: cells[0], partition: Number(cells[1]), offset: Number(cells[2]) }
@@ -330,7 +329,7 @@ async function deleteInternalTopics(
   const specified = options.values('internal-topics')
   if (!specified.every((topic) => inferred.includes(topic)))
     throw new ToolError(
-      'Invalid topic specified in the --internal-topics option. Ensure that the topics specified are all internal topics. Do a dry run without the --internal-topics option to see the list of all internal topics that can be deleted.'
+      'Invalid topic specified in the --internal-topics option. It takes only changelog and repartition topics of this application, which --dry-run lists.'
     )
   const chosen = specified.length > 0 ? specified : inferred
   io.out(`Deleting ${specified.length > 0 ? 'specified' : 'inferred'} internal topics ${listText(chosen)}\n`)

@@ -50,7 +50,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
     }
     const action = checkTopicsOptions(options)
     if (options.has('delete-config'))
-      io.err('delete-config option is no longer supported and has been deprecated since version 4.0.\n')
+      io.err('delete-config option is no longer supported. Use kafka-configs --alter --delete-config.\n')
     const target = {
       bootstrapServer: options.value('bootstrap-server'),
       commandConfig: options.value('command-config')
@@ -157,9 +157,7 @@ async function topicConfigs(texts: readonly string[]): Promise<Record<string, st
   for (const text of texts) {
     const parts = text.split(/\s*=\s*/)
     if (parts.length !== 2 || parts[1] === '')
-      throw new ToolError(
-        'requirement failed: Invalid topic config: all configs to be added must be in the format "key=val".'
-      )
+      throw new ToolError('requirement failed: Invalid topic config: write --config name=value.')
     configs[parts[0].trim()] = parts[1].trim()
   }
   for (const [name, value] of Object.entries(configs)) {

@@ -18,7 +18,7 @@ export function oneGroup(
   const given = new Set([options.value('group'), ...others].filter((group) => group !== undefined))
   if (given.size > 1)
     throw new UsageError(
-      `The group ids provided in different places (directly using '--group', via '--consumer-property', or via '--${configOption}') do not match. Detected group ids: ${[...given].map((group) => `'${group}'`).join(', ')}`
+      `The group ids of --group, --consumer-property and --${configOption} do not match. Detected group ids: ${[...given].map((group) => `'${group}'`).join(', ')}`
     )
   const [group] = given
   return group

@@ -1,5 +1,5 @@
-// The checks that span settings, made when a node starts and before a dynamic change is applied. Messages follow
-// Kafka's.
+// The checks that span settings, made when a node starts and before a dynamic change is applied. Messages keep the
+// phrases by which programs recognize Kafka's.
 
 import { configInvalid, RequirementFailed } from '../config-error.ts'
 import type { BrokerSettings } from '../definitions.ts'
@@ -31,29 +31,32 @@ export function checkBrokerConfig(config: BrokerConfig): void {
 }
 
 function checkRoles(config: BrokerConfig): void {
-  requireThat(config.get('broker.id') === config.nodeId, 'You must set `node.id` to the same value as `broker.id`.')
+  requireThat(
+    config.get('broker.id') === config.nodeId,
+    '`node.id` and `broker.id` differ. Give them the same value, or remove `broker.id`.'
+  )
   const ids = config.quorumVoters.map((voter) => voter.id)
   const voters = `controller.quorum.voters=Set(${ids.join(', ')})`
   const servers = config.quorumBootstrapServers
   requireThat(
     ids.length > 0 || servers.length > 0,
-    'If using process.roles, either controller.quorum.bootstrap.servers must contain the set of bootstrap controllers or controller.quorum.voters must contain a parseable set of controllers.'
+    'The node does not know its controllers. Set controller.quorum.bootstrap.servers (host:port) or controller.quorum.voters (id@host:port).'
   )
   if (ids.length > 0 && config.isController) {
     requireThat(
       ids.includes(config.nodeId),
-      `If process.roles contains the 'controller' role, the node id ${config.nodeId} must be included in the set of voters ${voters}`
+      `This node is a controller, so the node id ${config.nodeId} must be included in the set of voters ${voters}`
     )
   }
   if (ids.length > 0 && !config.isController) {
     requireThat(
       !ids.includes(config.nodeId),
-      `If process.roles contains just the 'broker' role, the node id ${config.nodeId} must not be included in the set of voters ${voters}`
+      `This node is only a broker, so the node id ${config.nodeId} must not be included in the set of voters ${voters}`
     )
   }
   requireThat(
     !config.get('controller.quorum.auto.join.enable') || config.isController,
-    "controller.quorum.auto.join.enable is only supported when process.roles contains the 'controller' role."
+    'controller.quorum.auto.join.enable is only supported on controllers. Remove it, or add controller to process.roles.'
   )
 }
 
@@ -63,30 +66,30 @@ function checkListeners(config: BrokerConfig): void {
   if (config.isController) {
     requireThat(
       controllerNames.some((name) => names.includes(name)),
-      "controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role"
+      "controller.listener.names must contain at least one value from 'listeners', because this node is a controller"
     )
     requireThat(
       controllerNames.every((name) => names.includes(name)),
-      "controller.listener.names must only contain values appearing in the 'listeners' configuration when running the KRaft controller role"
+      "controller.listener.names must only contain values from 'listeners', because this node is a controller"
     )
   } else {
     requireThat(
       !controllerNames.some((name) => names.includes(name)),
-      "controller.listener.names must not contain a value appearing in the 'listeners' configuration when running KRaft with just the broker role"
+      "controller.listener.names must not contain a value from 'listeners', because this node is only a broker"
     )
   }
   if (config.isBroker) checkBrokerListeners(config)
   else {
     requireThat(
       names.every((name) => controllerNames.includes(name)),
-      'The listeners config must only contain KRaft controller listeners from controller.listener.names when process.roles=controller'
+      'The listeners config must only contain KRaft controller listeners, because this node is not a broker. Remove the others, or add them to controller.listener.names.'
     )
   }
   const early = (config.get('early.start.listeners') ?? []).map((name) => name.toUpperCase())
   const unknown = early.find((name) => !names.includes(name) && !controllerNames.includes(name))
   requireThat(
     unknown === undefined,
-    `early.start.listeners contains listener ${unknown}, but this is not contained in listeners or controller.listener.names`
+    `early.start.listeners contains listener ${unknown}, which is in neither listeners nor controller.listener.names`
   )
 }
 
@@ -110,23 +113,23 @@ function checkBrokerListeners(config: BrokerConfig): void {
   )
   requireThat(
     advertisedNames.includes(interBroker),
-    `inter.broker.listener.name must be a listener name defined in advertised.listeners. The valid options based on currently configured listeners are ${advertisedNames.join(',')}`
+    `inter.broker.listener.name must be a listener name defined in advertised.listeners, which has ${advertisedNames.join(',')}`
   )
   const names = config.brokerListeners.map((endpoint) => endpoint.listenerName)
   requireThat(
     advertisedNames.every((name) => names.includes(name)),
-    `advertised.listeners listener names must be equal to or a subset of the ones defined in listeners. Found ${advertisedNames.join(',')}. The valid options based on the current configuration are ${names.join(',')}`
+    `advertised.listeners listener names must be equal to or a subset of those in listeners. It has ${advertisedNames.join(',')}, but listeners has ${names.join(',')}`
   )
   requireThat(
     !advertised.some((endpoint) => endpoint.host === '0.0.0.0'),
-    'advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address.'
+    'advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Advertise a name or address that clients can reach.'
   )
   if (config.securityProtocols.get(interBroker)?.startsWith('SASL')) {
     requireThat(
       config
         .getForListener(interBroker, 'sasl.enabled.mechanisms')
         .includes(config.get('sasl.mechanism.inter.broker.protocol')),
-      'sasl.mechanism.inter.broker.protocol must be included in sasl.enabled.mechanisms when SASL is used for inter-broker communication'
+      'sasl.mechanism.inter.broker.protocol must be included in sasl.enabled.mechanisms, because the brokers log in to each other with it'
     )
   }
 }
@@ -134,10 +137,7 @@ function checkBrokerListeners(config: BrokerConfig): void {
 function checkLogs(config: BrokerConfig): void {
   requireThat(config.get('log.roll.ms') >= 1, 'log.roll.ms must be greater than or equal to 1')
   requireThat(config.get('log.roll.jitter.ms') >= 0, 'log.roll.jitter.ms must be greater than or equal to 0')
-  requireThat(
-    config.get('log.retention.ms') !== 0,
-    'log.retention.ms must be unlimited (-1) or, greater than or equal to 1'
-  )
+  requireThat(config.get('log.retention.ms') !== 0, 'log.retention.ms must be unlimited (-1) or at least 1')
   const threads = config.get('log.cleaner.threads')
   requireThat(
     threads === 0 || config.get('log.cleaner.dedupe.buffer.size') / threads > 1024 * 1024,
@@ -163,11 +163,11 @@ function checkLogs(config: BrokerConfig): void {
 function checkLimits(config: BrokerConfig): void {
   requireThat(
     config.get('replica.fetch.wait.max.ms') <= config.get('replica.socket.timeout.ms'),
-    'replica.socket.timeout.ms should always be at least replica.fetch.wait.max.ms to prevent unnecessary socket timeouts'
+    'replica.fetch.wait.max.ms exceeds replica.socket.timeout.ms, so the fetches of an idle follower would time out'
   )
   requireThat(
     config.get('replica.fetch.wait.max.ms') <= config.get('replica.lag.time.max.ms'),
-    'replica.fetch.wait.max.ms should always be less than or equal to replica.lag.time.max.ms to prevent frequent changes in ISR'
+    'replica.fetch.wait.max.ms exceeds replica.lag.time.max.ms, so an idle follower would fall out of sync'
   )
   const queuedBytes = config.get('queued.max.request.bytes')
   requireThat(
@@ -183,7 +183,7 @@ function checkLimits(config: BrokerConfig): void {
   const overrides = config.connectionsPerIpOverrides
   requireThat(
     config.get('max.connections.per.ip') !== 0 || overrides.size > 0,
-    'max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set.'
+    'max.connections.per.ip can be set to zero only with max.connections.per.ip.overrides, or nobody could connect.'
   )
 }
 

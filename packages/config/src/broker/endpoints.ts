@@ -76,7 +76,7 @@ function checkPorts(endpoints: readonly Endpoint[], shown: string, fail: (reason
       fail(`Each listener must have a different port, listeners: ${shown}`)
     if (families[0] === families[1]) {
       fail(
-        `If you have two listeners on the same port then one needs to be IPv4 and the other IPv6, listeners: ${shown}, port: ${port}`
+        `There are two listeners on the same port, which needs one IPv4 and one IPv6 address, listeners: ${shown}, port: ${port}`
       )
     }
   }

@@ -303,12 +303,12 @@ export class JsonConverter implements Converter {
     const { keys = null, values = null } = schema
     if (keys?.type === 'STRING') {
       if (!isJsonObject(json))
-        throw new DataError(`Maps with string fields should be encoded as JSON objects, but found ${nodeType(json)}`)
+        throw new DataError(`Maps with string fields must be JSON objects, but found ${nodeType(json)}`)
       return objectFromEntries(Object.entries(json).map(([key, item]) => [key, this.#read(values, item)]))
     }
     if (!Array.isArray(json))
       throw new DataError(
-        `Maps with non-string fields should be encoded as JSON array of tuples, but found ${nodeType(json)}`
+        `Maps with non-string fields must be arrays of [key, value] pairs, but found ${nodeType(json)}`
       )
     return new Map(
       json.map((entry: Json): [ConnectValue, ConnectValue] => {
@@ -347,11 +347,11 @@ export function toTicks(schema: Schema, value: ConnectValue): number {
   if (schema.name === TIMESTAMP) return ms
   if (schema.name === DATE) {
     if (ms % DAY_MS !== 0)
-      throw new DataError('Kafka Connect Date type should not have any time fields set to non-zero values.')
+      throw new DataError('A Date must be at midnight UTC, without any time fields. Use a Timestamp instead.')
     return ms / DAY_MS
   }
   if (ms < 0 || ms >= DAY_MS)
-    throw new DataError('Kafka Connect Time type should not have any date fields set to non-zero values.')
+    throw new DataError('The Time type should not have any date fields. Use a Timestamp instead.')
   return ms
 }
 
@@ -379,9 +379,7 @@ function readDecimal(schema: Schema, json: Json): Decimal {
   if (exact !== undefined) return exact
   if (typeof json === 'string')
     return Decimal.fromBytes(readBase64(json, STANDARD_BASE64), Number(schema.parameters?.scale ?? 0))
-  throw new DataError(
-    `Invalid type for Decimal, underlying representation should be numeric or bytes but was ${nodeType(json)}`
-  )
+  throw new DataError(`Invalid type for Decimal: expected a number or base64, but found ${nodeType(json)}`)
 }
 
 /** Java's converter writes these strings too, but reads them as 0. */

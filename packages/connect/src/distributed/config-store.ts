@@ -166,10 +166,7 @@ export class ConfigStore {
         error
       )
       await this.resign()
-      throw new RestError(
-        500,
-        'Failed to write to config topic; this may be due to a transient error and the request can be safely retried'
-      )
+      throw new RestError(500, 'Failed to write to config topic. Retry the request.')
     }
   }
 }

@@ -66,7 +66,7 @@ export class Fencing {
         await requests.run(() => {
           if (configs.view.committedTasks(name)?.generation !== generation)
             throw new Error(
-              `Cannot start source task ${name}-${unit.task} with exactly-once support as the connector has already generated a new set of task configs`
+              `Cannot start source task ${name}-${unit.task} because newer task configs have replaced its own`
             )
           if (!group.running.has(unitKey(unit)))
             throw new Error(
@@ -131,7 +131,7 @@ export class Fencing {
     await requests.run(async () => {
       await this.#refresh()
       if (configs.view.committedTasks(name)?.generation !== generation)
-        throw new RestError(409, 'Fencing failed because new task configurations were generated for the connector')
+        throw new RestError(409, 'Fencing failed because the task configs changed in the meantime')
       await configs.write([configRecords.fencing(name, count)])
     })
   }

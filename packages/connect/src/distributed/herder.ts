@@ -471,7 +471,7 @@ export class DistributedHerder implements Herder {
     }
     check()
     if (target !== 'STOPPED') return this.#configs.report(configRecords.target(name, target))
-    await this.#runAsLeader('Only the leader can transition connectors to the STOPPED state.', async () => {
+    await this.#runAsLeader('Only the leader can stop a connector.', async () => {
       check()
       await this.#configs.write([configRecords.commit(name, 0), configRecords.target(name, target)])
     })

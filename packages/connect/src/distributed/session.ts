@@ -82,11 +82,7 @@ export class SessionKeys {
         400,
         `This worker does not support the '${algorithm}' key signing algorithm used by other workers. It is configured to use: ${this.#accepted.join(', ')}`
       )
-    if (key === undefined)
-      throw new RestError(
-        503,
-        'This worker is still starting up and has not been able to read a session key from the config topic yet'
-      )
+    if (key === undefined) throw new RestError(503, 'This worker is still starting up and has no session key yet')
     const expected = sign(algorithm, key.key, body)
     const given = Buffer.from(signature, 'base64')
     if (given.length !== expected.length || !timingSafeEqual(given, expected))

@@ -108,7 +108,7 @@ export class TaskConfigs {
       throw new ForwardRequestError('Only the leader may write task configurations.', group.leaderUrl)
     if (!configs.view.connectors.has(name)) throw new RestError(404, `Connector ${name} not found`)
     if (tasks.length > 0 && configs.view.targetState(name) === 'STOPPED')
-      throw new RestError(400, `Cannot submit non-empty set of task configs for stopped connector ${name}`)
+      throw new RestError(400, `The stopped connector ${name} cannot have task configs`)
     await configs.write([
       ...tasks.map((task, id) => configRecords.task(name, id, task)),
       configRecords.commit(name, tasks.length)

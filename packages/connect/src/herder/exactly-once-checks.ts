@@ -42,7 +42,7 @@ export function checkExactlyOnce(
         const boundary = caseless(settings, 'transaction.boundary', BOUNDARIES, 'poll')
         if (boundary === 'connector' && connector.hasTransactions !== true)
           throw new ConfigError(
-            'The connector does not support connector-defined transaction boundaries with the given configuration. Please reconfigure it to use a different transaction boundary definition.'
+            'The connector does not support connector-defined transaction boundaries with these settings. Set transaction.boundary to poll or interval.'
           )
       }
     ]

@@ -142,7 +142,7 @@ function checkTopics(settings: Settings): void {
   if (hasTopics !== hasPattern) return
   throw new ConfigError(
     hasTopics
-      ? 'topics and topics.regex are mutually exclusive options, but both are set.'
+      ? 'topics and topics.regex are mutually exclusive. Remove one of them.'
       : 'Must configure one of topics or topics.regex'
   )
 }

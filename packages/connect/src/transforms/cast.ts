@@ -30,9 +30,7 @@ export const cast: TransformFactory = (settings, part) => {
     else types.set(name, outputType(type))
   }
   if (whole !== undefined && types.size > 0)
-    throw new ConfigError(
-      'Cast transformations that specify a type to cast the entire value to may ony specify a single cast in their spec'
-    )
+    throw new ConfigError('A type without a field name casts the entire value, so it must be the only entry of spec')
   const usesDefaults = transformSettings.Cast.get(settings, 'replace.null.with.default')
 
   const castSchema = (schema: Schema, type: Output): Schema => {

@@ -232,7 +232,7 @@ export class ExactlyOnceTask implements RunningTask {
       if (this.#records.barrier.mustWait(record, outgoing.key)) await this.#records.barrier.wait(this.#producer)
       const { topic } = outgoing
       if (topic === offsetsTopic)
-        throw new Error('Source tasks may not produce to their own offsets topics when exactly-once support is enabled')
+        throw new Error('Exactly-once source tasks cannot write records to their own offsets topics')
       if (topic !== lastTopic) {
         if (this.#topics.isMissing(topic)) await this.#topics.ensure(topic)
         this.#host.onTopic(this.#id, topic)

@@ -28,7 +28,7 @@ export async function taskConfigs(
   const tasks = (await connector.tasks?.(whole, Math.min(tasksMax, TASKS_MAX))) ?? [whole]
   if (tasks.length > tasksMax && commonSetting(whole, 'tasks.max.enforce').toLowerCase() !== 'false')
     throw new TooManyTasksError(
-      `The connector ${settings.name} has generated ${tasks.length} tasks, which is greater than ${tasksMax}, the maximum number of tasks it is configured to create`
+      `The connector ${settings.name} has generated ${tasks.length} tasks, which is greater than ${tasksMax}, its tasks.max`
     )
 
   // The configs are stored, so resolved secrets become their references again.
