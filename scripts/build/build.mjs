@@ -195,7 +195,8 @@ async function buildOther(emitted, to, folder, changes = {}) {
     types: main.require.types,
     exports: { ...mapValues(exports, entry), './package.json': './package.json' },
     bin: mapValues(bin, fileOf),
-    files: changes.files ?? ['lib'],
+    // npm includes LICENSE by itself, but not NOTICE.
+    files: [...(changes.files ?? ['lib']), 'NOTICE'],
     dependencies: needs('dependencies'),
     optionalDependencies: needs('optionalDependencies'),
     peerDependencies: changes.name === undefined ? source.peerDependencies : undefined,
@@ -205,7 +206,7 @@ async function buildOther(emitted, to, folder, changes = {}) {
   const readme = join(root, 'packages', folder, 'README.md')
   const text = `# ${name}\n\n${description}. A part of Odradek, Apache Kafka in TypeScript.\n`
   writeFileSync(join(to, 'README.md'), existsSync(readme) && changes.name === undefined ? readFileSync(readme) : text)
-  cpSync(join(root, 'LICENSE'), join(to, 'LICENSE'))
+  for (const file of ['LICENSE', 'NOTICE']) cpSync(join(root, file), join(to, file))
 }
 
 /** Fills `to`/lib, which together with the repository's package.json is the package `odradek`. */

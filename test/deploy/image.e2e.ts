@@ -48,6 +48,8 @@ describe('the image', { skip: !isPossible && 'another root needs Linux and its a
     spawnSync('install', ['-d', '-o', '1000', join(folder, 'var/lib/kafka/data')])
   })
 
+  test('has the notice', () => assert.match(readFileSync(join(folder, 'opt/odradek/NOTICE'), 'utf8'), /Apache Kafka/))
+
   /** Runs a command of the image with its variables and its user. */
   const start = (variables: Readonly<Record<string, string>>, ...command: string[]): ChildProcess => {
     const env = [...settings.matchAll(image)].map(([, text]) => text)

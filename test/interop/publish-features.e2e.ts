@@ -308,6 +308,7 @@ describe('the other packages', () => {
   test('@odradek/client is the client alone, on Node, Bun and Deno', async (t) => {
     const folder = await installed('client', [join(packs, `odradek-client-${VERSION}.tgz`)])
     assert.equal(existsSync(join(folder, 'node_modules/@odradek/client/lib/broker')), false)
+    assert.ok(existsSync(join(folder, 'node_modules/@odradek/client/NOTICE')))
     const program = join(folder, 'client.mjs')
     writeFileSync(program, clientOnly)
     await using broker = await startBroker({ kind: 'odradek' })

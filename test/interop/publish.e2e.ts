@@ -80,6 +80,10 @@ describe('the package odradek', () => {
     await compileTypedProgram({ module: 'nodenext' })
   })
 
+  test('has the license and the notice', () => {
+    for (const name of ['LICENSE', 'NOTICE']) assert.ok(existsSync(file(`node_modules/odradek/${name}`)), name)
+  })
+
   test('has every command', async () => {
     const { bin } = JSON.parse(readFileSync(file('node_modules/odradek/package.json'), 'utf8')) as {
       bin: Record<string, string>
