@@ -7,7 +7,6 @@ const at = args.indexOf('--part')
 const part = at < 0 ? undefined : args.splice(at, 2)[1]
 const files = {
   brokers: 'run.ts',
-  clients: 'clients.ts',
   'node-clients': 'node-clients.ts',
   queue: 'queue.ts',
   http: 'http.ts',
