@@ -262,15 +262,10 @@ function kraftVersion(
     (standalone === true || initialControllers !== undefined || noInitialControllers === true)
   if (asked === undefined) return isDynamic ? 1 : 0
   if (asked === 0 && isDynamic) {
-    throw failed(
-      `Cannot set kraft.version to 0 if ${DYNAMIC_FLAGS} For dynamic controllers support, try removing the --feature flag for kraft.version.`
-    )
+    throw failed(`Cannot set kraft.version to 0 if ${DYNAMIC_FLAGS} Omit --feature kraft.version=0.`)
   }
   if (asked > 0 && !isDynamic) {
-    throw failed(
-      `Cannot set kraft.version to ${asked} unless ${DYNAMIC_FLAGS} For dynamic controllers support, try using one of --standalone, ` +
-        '--initial-controllers, or --no-initial-controllers and removing controller.quorum.voters.'
-    )
+    throw failed(`Cannot set kraft.version to ${asked} unless ${DYNAMIC_FLAGS} A static quorum needs kraft.version=0.`)
   }
   return asked
 }
@@ -300,8 +295,8 @@ function checkIdentity(meta: MetaProperties, path: string, clusterId: string, no
     throw failed(`Invalid cluster.id in: ${path}. Expected ${clusterId}, but read ${meta.clusterId}`)
   if (meta.nodeId !== nodeId) {
     throw failed(
-      `Stored node id ${meta.nodeId} doesn't match previous node id ${nodeId} in ${path}. If you moved your data, make sure your configured ` +
-        'node id matches. If you intend to create a new node, you should remove all data in your data directories.'
+      `Stored node id ${meta.nodeId} doesn't match previous node id ${nodeId} in ${path}. ` +
+        `Set node.id=${meta.nodeId} to keep this data, or give the new node an empty directory.`
     )
   }
 }
