@@ -116,6 +116,12 @@ const BOUNDS: Record<string, Row> = {
     fault: { kind: 'link', victims: [1], others: [101], durationMs: 6000 },
     boundMs: 0
   },
+  'a leader that reaches no follower stays while only it has acknowledged acks=1 writes': {
+    voters: [101],
+    topics: [topic([[1, 2, 3]], { acks: 1, client: 'plain' })],
+    fault: { kind: 'replication', victims: [1], others: [2, 3] },
+    boundMs: 0
+  },
   'brokers that are lost together are replaced within about one session': {
     brokers: 4,
     topics: [
