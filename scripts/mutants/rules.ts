@@ -10,6 +10,16 @@ export const ruleMutants: readonly Mutant[] = [
     killedBy: { file: 'test/cluster/fetch-work.sim.ts', title: 'each fetch is decoded once' }
   },
   {
+    name: 'fetch: an idle partition keeps an expired replica recommendation',
+    breaks: 'reading from the closest replica',
+    file: 'packages/client/src/consumer/fetch/fetch-planner.ts',
+    edits: [[' || now >= this.#reviewAtMs', '']],
+    killedBy: {
+      file: 'packages/client/test/consumer/fetch/fetcher.test.ts',
+      title: 'an idle partition returns to its leader when the recommendation of a replica expires'
+    }
+  },
+  {
     name: 'fetch: a new high watermark wakes the cursors of followers',
     breaks: 'the work per record',
     file: 'packages/broker/src/fetch/cursor.ts',

@@ -4,6 +4,7 @@ import { ZERO_UUID } from '@odradek/base'
 import { decodeRecords, ErrorCode, iterateBatches, type OffsetCommitResponse } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { groupRecordSerde } from '../../src/group/records.ts'
+import { SLICE_OFFSETS } from '../../src/offsets/offset-store.ts'
 import { GroupBench, type Reply, TOPIC_ID } from '../support/group-bench.ts'
 
 const OTHER_ID = '2X273sNrSqy49meIdSSceQ'
@@ -347,6 +348,18 @@ test('expiration walks many groups in slices, and writes several batches', async
   assert.equal(bench.coordinator.metrics.offsetExpirations, 45_000)
   assert.ok(bench.log.appends - appends > 10)
   bench.assertQuiet()
+})
+
+test('a group keeps its recent offset when a whole slice of its other offsets expires', async () => {
+  const bench = await GroupBench.start({
+    config: { offsetsRetentionMs: 60_000, offsetsRetentionCheckIntervalMs: 70_000 }
+  })
+  const group = bench.group()
+  await group.commit(Object.fromEntries(Array.from({ length: SLICE_OFFSETS }, (_, index) => [index, 1]))).value()
+  await bench.advance(30_000)
+  await group.commit({ [SLICE_OFFSETS]: 2 }).value()
+  await bench.advance(41_000)
+  assert.deepEqual([group.state, await group.offset(0), await group.offset(SLICE_OFFSETS)], ['Empty', -1, 2])
 })
 
 test('old offset records of type 0 are read', () => {

@@ -332,6 +332,17 @@ test('a preferred replica is kept through its responses, and left when its log i
   assert.equal(String(brokers.requests('Fetch').map(({ nodeId }) => nodeId)), '1,2,2,1')
 })
 
+test('an idle partition returns to its leader when the recommendation of a replica expires', async (t) => {
+  const { brokers, deliver } = await assigned(t, { metadataMaxAgeMs: 10_000 })
+  await brokers.advance(5_000)
+  await deliver({ preferredReadReplica: 2 })
+  for (const waitMs of [9_000, 2_000]) {
+    await brokers.advance(waitMs)
+    await deliver()
+  }
+  assert.equal(String(brokers.requests('Fetch').map(({ nodeId }) => nodeId)), '1,2,2,1')
+})
+
 test('a new leader is reached at the address in the response', async (t) => {
   const { brokers } = await assigned(t)
   delete brokers.handlers.Metadata
