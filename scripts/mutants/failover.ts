@@ -41,12 +41,7 @@ export const failoverMutants: MutantsBySimulation = {
       ['|| !facts.hasOtherBrokers) return false', '|| true) return false'],
       'a client waits for a replaced leader'
     ),
-    mutant(
-      'no broker leaves a broken link',
-      BROKEN_LINKS,
-      ['if (!report.offersToLeave) return false', 'return false'],
-      'a leader reaches no follower'
-    ),
+    mutant('no broker leaves a broken link', BROKEN_LINKS, ['activeCount < 3', 'true'], 'a leader reaches no follower'),
     mutant(
       'an unreachable follower stays in the ISR',
       'packages/broker/src/lifecycle/link-watch.ts',
@@ -73,8 +68,8 @@ export const failoverMutants: MutantsBySimulation = {
     ),
     mutant(
       'the controller hands over while other brokers are overdue',
-      'packages/metadata/src/controller/failover/unreachable-hosts.ts',
-      [' || image.brokers.values().some(isOverdue)', ''],
+      CONTROLLER,
+      [' || hasOverdueBroker(this.#state())', ''],
       'brokers that are lost together are replaced within about one session'
     ),
     mutant(

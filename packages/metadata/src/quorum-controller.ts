@@ -28,7 +28,7 @@ import {
   MAX_RECORDS_PER_OPERATION
 } from './controller/controller-state.ts'
 import { dynamicQuorumRecords } from './controller/dynamic-quorum.ts'
-import { shouldHandOver } from './controller/failover/unreachable-hosts.ts'
+import { hasOverdueBroker, shouldHandOver } from './controller/failover/unreachable-hosts.ts'
 import { HealingLoop } from './controller/healing/healing-loop.ts'
 import { RecoveryLog } from './controller/recovery-log.ts'
 import { UncleanRecovery } from './controller/unclean-recovery.ts'
@@ -91,6 +91,8 @@ export class QuorumController {
   /** Set while this node leads but is not active yet. */
   #epochStartOffset: number | undefined
   #isActive = false
+  /** True from the expiry of a session until this controller has decided whether to hand over. */
+  #hasExpiredSession = false
   #healing: HealingLoop | undefined
 
   constructor(options: QuorumControllerOptions) {
@@ -135,7 +137,10 @@ export class QuorumController {
       world,
       config,
       sessions: this.#sessions,
-      onExpired: () => void this.#onSessionExpired(),
+      onExpired: () => {
+        this.#hasExpiredSession = this.#usesFailoverRules
+        void this.#reviewHandOver()
+      },
       propose: (handle) => this.#propose(handle)
     })
   }
@@ -197,11 +202,15 @@ export class QuorumController {
     this.processes.check(request.brokerId)
     this.hosts.onHeartbeat(request.brokerId)
     this.#healing?.healer.onHeartbeat(this.#state(), request)
+    if (this.#hasExpiredSession) void this.#reviewHandOver()
   }
 
-  async #onSessionExpired(): Promise<void> {
+  async #reviewHandOver(): Promise<void> {
     const { world, quorum } = this.#options
-    if (!this.#usesFailoverRules || !shouldHandOver(this.#state())) return
+    if (!this.#hasExpiredSession || hasOverdueBroker(this.#state())) return
+    this.#hasExpiredSession = false
+    if (!shouldHandOver(this.#state())) return
+
     const refusal = await this.#committed(quorum.logEndOffset - 1, this.#controllerOptions.brokerSessionTimeoutMs)
     if (refusal !== undefined || !this.#isActive) return
     world.logger.log('INFO', LOGGER, 'This controller resigns, because another voter may reach the fenced brokers')
@@ -240,6 +249,7 @@ export class QuorumController {
   onResigned(refusal: ApiError = apiError('NOT_CONTROLLER')): void {
     this.#epochStartOffset = undefined
     this.#isActive = false
+    this.#hasExpiredSession = false
     this.#tasks.stop()
     this.#healing?.stop()
     this.#healing = undefined

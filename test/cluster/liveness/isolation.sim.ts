@@ -135,6 +135,16 @@ sweepSeeds('a leader that reaches the controller but no follower hands over its 
   await sim.complete(open(sim, 4).producer().send(ORDERS, { value: 'x' }), { maxVirtualMs: 15_000 })
   await sim.advance(20_000)
   assert.deepEqual(fencedIds(cluster), [4])
+
+  // The broker stays fenced under the next controller.
+  const epoch = cluster.image.provenance.epoch
+  const { controller } = findRoles(cluster)
+  controller.node.suspend()
+  const stopChecking = sim.addInvariant('broker 4 is fenced', () => assert.ok(fencedIds(cluster).includes(4)))
+  await sim.run({ until: () => cluster.image.provenance.epoch > epoch, maxVirtualMs: 6000 })
+  controller.node.resume()
+  await sim.advance(4000)
+  stopChecking()
   cluster.heal()
   await cluster.settle()
 })

@@ -54,9 +54,10 @@ async function observe(sim: Simulation, scenario: Scenario, options: RunOptions)
 
   const faultMs = sim.nowMs
   const { victims, others } = cluster.beginFault()
-  const { durationMs } = scenario.fault
+  const { kind, durationMs, lastAfterMs = 0 } = scenario.fault
   // Both ends of a single link are equally faulty.
-  const faulty = durationMs !== undefined ? [] : [...victims, ...(others.length === 1 ? others : [])]
+  const faulty =
+    durationMs !== undefined ? [] : [...victims, ...(others.length === 1 && kind !== 'data network' ? others : [])]
   const excused = Object.fromEntries(flows.map(({ name }) => [name, 0]))
   const measure = (): Outcome => ({
     windowMs: sim.nowMs - faultMs,
@@ -67,7 +68,7 @@ async function observe(sim: Simulation, scenario: Scenario, options: RunOptions)
   })
 
   const isSettled = (outcome: Outcome): boolean =>
-    outcome.windowMs >= Math.max(SESSION_RULES_MS, (durationMs ?? 0) + TOLERANCE_MS) &&
+    outcome.windowMs >= Math.max(lastAfterMs + SESSION_RULES_MS, (durationMs ?? 0) + TOLERANCE_MS) &&
     outcome.fenced.length === 0 &&
     flows.every((flow) => isSteady(flow, sim.nowMs) || isHopeless(scenario, flow, victims))
   const isOver = (outcome: Outcome): boolean =>

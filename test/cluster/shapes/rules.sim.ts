@@ -96,7 +96,7 @@ const BOUNDS: Record<string, Row> = {
     fault: { kind: 'replication', victims: [3], others: [1, 2] },
     boundMs: 14_000
   },
-  'one of only two brokers leaves a broken link': {
+  'the only two brokers recover from a broken link': {
     brokers: 2,
     topics: [
       topic(
@@ -108,7 +108,37 @@ const BOUNDS: Record<string, Row> = {
       )
     ],
     fault: { kind: 'replication', victims: [1], others: [2] },
-    boundMs: 11_500
+    boundMs: 14_000
+  },
+  'the healthy one of two brokers stays when the other loses its data network': {
+    brokers: 2,
+    topics: [
+      topic(
+        [
+          [1, 2],
+          [2, 1]
+        ],
+        { minIsr: 1 }
+      )
+    ],
+    fault: { kind: 'data network', victims: [2], others: [1] },
+    flows: ['t0-0'],
+    boundMs: 14_000
+  },
+  'a broker that fails just before a hand-over keeps no second session': {
+    brokers: 4,
+    topics: [
+      topic(
+        [
+          [4, 1],
+          [2, 3]
+        ],
+        { minIsr: 1 }
+      )
+    ],
+    fault: { kind: 'pause', victims: [2, 3, 4], lastAfterMs: 5500 },
+    flows: ['t0-0'],
+    boundMs: 10_000
   },
   'with a single voter, a leader that it cannot reach for six seconds loses no acks=1 write': {
     voters: [101],

@@ -26,6 +26,8 @@ export type FaultKind =
   | 'one-way link'
   /** Connections to the broker port fail in both directions. */
   | 'replication'
+  /** As `replication`, and the clients cannot reach the victims either. */
+  | 'data network'
   /** The others cannot connect to the victims' broker port. */
   | 'broker port'
   /** The victims cannot connect to the others' controller port. */
@@ -36,6 +38,8 @@ export interface Fault {
   readonly victims: readonly number[]
   /** The other ends of the faulty links. */
   readonly others?: readonly number[]
+  /** The last victim's host fails this much later than the others. */
+  readonly lastAfterMs?: number
   /** Undefined for a fault that lasts. */
   readonly durationMs?: number
 }
@@ -126,6 +130,8 @@ function drawFault(prng: Prng, shape: Pick<Scenario, 'brokers' | 'voters' | 'rac
     },
     { kind: 'replication', victims, others: peers, durationMs },
     { kind: 'replication', victims: sample(prng, used, 1), others: peers, durationMs },
+    { kind: 'data network', victims: sample(prng, used, 1), others: range(brokers), durationMs },
+    { kind: prng.pick(['vanish', 'pause']), victims: several, lastAfterMs: prng.below(9000) },
     { kind: 'broker port', victims, others: prng.pick([peers, nodes]), durationMs },
     { kind: 'controller port', victims, others: prng.pick([voters, [ACTIVE]]), durationMs }
   ])

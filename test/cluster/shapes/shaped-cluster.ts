@@ -112,7 +112,7 @@ export class ShapedCluster {
 
   /** Returns the fault with the id of the active controller filled in. */
   beginFault(): Required<Pick<Fault, 'victims' | 'others'>> {
-    const { kind, durationMs, ...ends } = this.scenario.fault
+    const { kind, durationMs, lastAfterMs, ...ends } = this.scenario.fault
     const active = this.servers.find(({ server }) => server?.metadata.isLeader) ?? assert.fail('no controller')
     const resolve = (ids: readonly number[] = []) => [...new Set(ids.map((id) => (id === ACTIVE ? active.id : id)))]
     const victims = resolve(ends.victims)
@@ -122,10 +122,14 @@ export class ShapedCluster {
 
     if (kind === 'link') network.partition(left, right)
     if (kind === 'one-way link') network.cut(left, right)
-    if (kind === 'replication') network.cutPort(left, [...left, ...right], PORT)
+    if (kind === 'replication' || kind === 'data network') network.cutPort(left, [...left, ...right], PORT)
     if (kind === 'replication' || kind === 'broker port') network.cutPort(right, left, PORT)
+    if (kind === 'data network') network.cutPort([...right, CLIENT_HOST], left, PORT)
     if (kind === 'controller port') network.cutPort(left, right, CONTROLLER_PORT)
-    const undo = victims.map((id) => this.#breakNode(this.server(id)))
+    const servers = victims.map((id) => this.server(id))
+    const last = lastAfterMs === undefined ? undefined : servers.pop()
+    if (last !== undefined) this.sim.at(lastAfterMs ?? 0, 'fail the last host', () => void this.#breakNode(last))
+    const undo = servers.map((server) => this.#breakNode(server))
 
     const message = `Fault: ${kind} of ${victims} with ${others}; the active controller is ${active.id}`
     this.sim.node(CLIENT_HOST).world.logger.log('INFO', 'shapes', message)

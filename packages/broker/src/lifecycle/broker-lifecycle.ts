@@ -61,6 +61,8 @@ export class BrokerLifecycle {
   #epoch = -1
   #state: 'STARTING' | 'RECOVERY' | 'UNFENCING' | 'RUNNING' | 'PENDING_CONTROLLED_SHUTDOWN' | 'NOT_RUNNING' = 'STARTING'
   #isFenced = true
+  /** A controller has accepted this broker's offer to leave a broken link. Its successors must keep the broker fenced. */
+  #hasLeftLink = false
   /** True once the local metadata shows this broker as unfenced, and therefore also contains its new leaderships. */
   #isUnfencedInImage = false
   /** The newest periodic heartbeat. */
@@ -300,10 +302,13 @@ export class BrokerLifecycle {
 
     try {
       const disks = this.#options.reportDisks?.()
-      const wantFence = this.#state === 'RECOVERY' || disks?.wantFence === true
       const links = this.#options.reportLinks?.()
+      const isUnfit = this.#state === 'RECOVERY' || disks?.wantFence === true
+      this.#hasLeftLink &&= links?.offersToLeave === true
+      const wantFence = isUnfit || this.#hasLeftLink
       this.#lastHeartbeat = this.#sendHeartbeat({ ...disks, wantFence, wantShutDown: false, links })
-      const { errorCode } = await this.#lastHeartbeat
+      const { errorCode, isFenced } = await this.#lastHeartbeat
+      if (errorCode === ErrorCode.NONE && !wantFence) this.#hasLeftLink = isFenced && links?.offersToLeave === true
       if (this.#state === 'RUNNING' && isUnknown(errorCode)) {
         this.#log('WARN', `Broker ${this.#nodeId} is no longer registered; it registers again.`)
         await this.register()
@@ -321,7 +326,7 @@ export class BrokerLifecycle {
       else if (this.#isFenced !== wasFenced)
         this.#log(
           this.#isFenced ? 'WARN' : 'INFO',
-          `The controller has ${this.#isFenced ? `fenced this broker: ${wantFence || links?.offersToLeave ? 'the broker requested it' : 'its heartbeats were missing for too long'}` : 'unfenced this broker again'}.`
+          `The controller has ${this.#isFenced ? `fenced this broker: ${wantFence || this.#hasLeftLink ? 'the broker requested it' : 'its heartbeats were missing for too long'}` : 'unfenced this broker again'}.`
         )
       if (errorCode === ErrorCode.NONE && this.#state === 'RUNNING') await this.#completeRegistration()
     } catch (error) {

@@ -14,11 +14,9 @@ interface BrokerSession {
   controlledShutdownOffset: number | undefined
   /** From the last heartbeat. */
   readonly links?: LinkReport
-  /** The broker is fenced because of its broken links. */
-  readonly hasLeft?: boolean
 }
 
-type Contact = Pick<BrokerSession, 'metadataOffset' | 'isFenced' | 'links' | 'hasLeft'>
+type Contact = Pick<BrokerSession, 'metadataOffset' | 'isFenced' | 'links'>
 
 export class BrokerSessions {
   readonly #timeoutMs: number
@@ -52,10 +50,6 @@ export class BrokerSessions {
   backdate(brokerId: number, contactMs: number): void {
     const session = this.#sessions.get(brokerId)
     if (session !== undefined) session.lastContactMs = Math.max(contactMs, session.lastContactMs - this.#timeoutMs / 2)
-  }
-
-  hasLeft(brokerId: number): boolean {
-    return this.#sessions.get(brokerId)?.hasLeft === true
   }
 
   /** The broken links that unfenced brokers have reported, by sender. */

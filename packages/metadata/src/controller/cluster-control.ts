@@ -15,13 +15,12 @@ import {
 } from '@odradek/protocol'
 import { info, warning } from '../events/cluster-event.ts'
 import { noteRecord } from '../events/notes.ts'
-import { type BrokerRegistration, hasOnlineDirectory } from '../image/cluster.ts'
+import { type BrokerRegistration, hasOnlineDirectory, isActive } from '../image/cluster.ts'
 import { CONFIG_RESOURCE_BROKER, MetadataImage } from '../image/metadata-image.ts'
 import { DIRECTORY_LOST, isReservedDirectory, NO_LEADER, replicaDirectory } from '../image/partition-registration.ts'
 import type { BrokerProcess } from '../process-watch.ts'
 import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { type ApiError, apiError } from './api-error.ts'
-import type { BrokerSessions } from './broker-sessions.ts'
 import { CORDONED_LOG_DIRS, configRecord } from './configs.ts'
 import type { ControllerOutcome, ControllerState } from './controller-state.ts'
 import { decodeLinkReport, describeBrokenLinks, type LinkReport, shouldFenceForLinks } from './failover/broken-links.ts'
@@ -274,21 +273,21 @@ export function brokerHeartbeat(
   const isCaughtUp = request.currentMetadataOffset >= sessions.registrationOffset(broker.id, broker.epoch)
   const current = controlState(broker)
   const links = state.usesFailoverRules ? decodeLinkReport(request) : undefined
-  const hasLeft = links !== undefined && shouldLeave(sessions, broker.id, links)
-  const next = nextControlState(state, hasLeft ? { ...request, wantFence: true } : request, current, isCaughtUp)
+  const leaves = links !== undefined && current === 'unfenced' && shouldLeave(state, broker.id, links)
+  const next = nextControlState(state, leaves ? { ...request, wantFence: true } : request, current, isCaughtUp)
   const failed = failedDirectories(state, broker, request)
   const records = current === next ? [] : controlStateRecords(withoutDirectories(state, broker, failed), broker, next)
 
   // Renew or end the session.
   const isFenced = next === 'fenced' || next === 'shutdownNow'
   if (next === 'shutdownNow') sessions.remove(broker.id)
-  else sessions.touch(broker.id, { metadataOffset: request.currentMetadataOffset, isFenced, links, hasLeft }, state.now)
+  else sessions.touch(broker.id, { metadataOffset: request.currentMetadataOffset, isFenced, links }, state.now)
   if (next === 'controlledShutdown' && current !== next)
     sessions.setControlledShutdownOffset(broker.id, state.nextOffset + records.length - 1)
 
   const heartbeat = { brokerEpoch: broker.epoch, metadataOffset: request.currentMetadataOffset }
   const notes = decodeDiskDecisions(request).map((text) => noteRecord(info('balancing', `Broker ${broker.id} ${text}`)))
-  if (hasLeft && current === 'unfenced') notes.push(noteRecord(describeBrokenLinks(broker.id, links)))
+  if (leaves) notes.push(noteRecord(describeBrokenLinks(broker.id, links)))
   state.recovery.onHeartbeat(broker.id, heartbeat, decodeLogEnds(request))
 
   return {
@@ -303,8 +302,9 @@ export function brokerHeartbeat(
   }
 }
 
-function shouldLeave(sessions: BrokerSessions, brokerId: number, report: LinkReport): boolean {
-  return shouldFenceForLinks({ brokerId, report, hasLeft: sessions.hasLeft(brokerId), reports: sessions.linkReports() })
+function shouldLeave({ image, sessions }: ControllerState, brokerId: number, report: LinkReport): boolean {
+  const activeCount = image.brokers.values().filter(isActive).toArray().length
+  return shouldFenceForLinks({ brokerId, report, activeCount, reports: sessions.linkReports() })
 }
 
 /** The error for a broker that is not registered, or whose epoch differs from its registration. */

@@ -4,7 +4,7 @@ import { BrokerHeartbeatRequest, ExtensionTag } from '@odradek/protocol'
 import { decodeLinkReport, encodeLinkReport, shouldFenceForLinks } from '../../src/controller/failover/broken-links.ts'
 
 // Broker 1 sends the heartbeat. Each entry lists the brokers that its sender cannot reach.
-const cases: [string, Record<number, number[]>, boolean, { offersToLeave?: boolean; hasLeft?: boolean }?][] = [
+const cases: [string, Record<number, number[]>, boolean, { offersToLeave?: boolean; activeCount?: number }?][] = [
   ['one link, confirmed by its other end', { 1: [2], 2: [1] }, true],
   ['a broker that has lost all its links', { 1: [2, 3], 2: [1], 3: [1] }, true],
   ['the same, while only one peer reports', { 1: [2, 3], 2: [1] }, true],
@@ -15,14 +15,13 @@ const cases: [string, Record<number, number[]>, boolean, { offersToLeave?: boole
   ['two halves', { 1: [3, 4], 2: [3, 4], 3: [1, 2], 4: [1, 2] }, false],
   ['a second broken link elsewhere', { 1: [2], 2: [1], 3: [4] }, false],
   ['a broker that is needed', { 1: [2], 2: [1] }, false, { offersToLeave: false }],
-  ['a broker that has left, and whose peers no longer report it', { 1: [2] }, true, { hasLeft: true }],
-  ['a broker that has left and is needed again', { 1: [2] }, false, { hasLeft: true, offersToLeave: false }]
+  ['one link between the only two brokers', { 1: [2], 2: [1] }, false, { activeCount: 2 }]
 ]
 
-for (const [title, links, expected, { offersToLeave = true, hasLeft = false } = {}] of cases) {
+for (const [title, links, expected, { offersToLeave = true, activeCount = 4 } = {}] of cases) {
   test(`${title}: ${expected ? 'fenced' : 'not fenced'}`, () => {
     const entries = Object.entries(links).map(([id, unreachable]) => [+id, { unreachable, offersToLeave }] as const)
-    const facts = { brokerId: 1, report: entries[0][1], hasLeft, reports: new Map(entries) }
+    const facts = { brokerId: 1, report: entries[0][1], activeCount, reports: new Map(entries) }
     assert.equal(shouldFenceForLinks(facts), expected)
   })
 }

@@ -20,7 +20,6 @@ test('when both ends of a broken link offer to leave, one is fenced and the othe
   assert.equal(offerToLeave(1, 2), false, 'the other end has not confirmed the link')
   assert.equal(offerToLeave(2, 1), true)
   assert.equal(offerToLeave(1, 2), false, 'the report of a fenced broker confirms nothing')
-  assert.equal(offerToLeave(2, 1), true, 'the broker stays fenced')
 })
 
 // Brokers 2 and 3 are fenced, and broker 1 is not.

@@ -33,8 +33,7 @@ export function decodeLinkReport({ unknownTaggedFields }: BrokerHeartbeatRequest
 export interface LinkFacts {
   readonly brokerId: number
   readonly report: LinkReport
-  /** The broker is already fenced because of its links. */
-  readonly hasLeft: boolean
+  readonly activeCount: number
   /** The reports of all unfenced brokers that have one, by sender. */
   readonly reports: ReadonlyMap<number, LinkReport>
 }
@@ -43,9 +42,9 @@ export interface LinkFacts {
  * Whether to fence the broker: it offers to leave, the other end of a link confirms that the link is broken, and no
  * broken link remains without it. Once one end has left, its report no longer counts, so the other end stays.
  */
-export function shouldFenceForLinks({ brokerId, report, hasLeft, reports }: LinkFacts): boolean {
-  if (!report.offersToLeave) return false
-  if (hasLeft) return true
+export function shouldFenceForLinks({ brokerId, report, activeCount, reports }: LinkFacts): boolean {
+  // Only a third broker shows that the other end has a working network.
+  if (!report.offersToLeave || activeCount < 3) return false
 
   const others = [...reports].filter(([id]) => id !== brokerId)
   const isConfirmed = others.some(([id]) => report.unreachable.includes(id))

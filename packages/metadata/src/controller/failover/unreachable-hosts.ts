@@ -2,7 +2,6 @@
 // docs/internals/metadata.md lists the invariants.
 import { warning } from '../../events/cluster-event.ts'
 import { noteRecord } from '../../events/notes.ts'
-import type { BrokerRegistration } from '../../image/cluster.ts'
 import type { BrokerProcess } from '../../process-watch.ts'
 import { fenceRecords } from '../cluster-control.ts'
 import type { ControllerOutcome, ControllerState } from '../controller-state.ts'
@@ -16,6 +15,8 @@ const PROBES_MIN = 5
 const SUSPECT_PROBES = 2
 /** Voters fetch twice in this time. */
 const QUORUM_SILENCE_MS = 1000
+/** Just above the default interval of heartbeats. */
+const OVERDUE_MS = 2200
 
 export interface HostFacts {
   /** The unfenced brokers that can be probed, with the number of probes since each one's last sign of life. */
@@ -55,16 +56,19 @@ export function keepsMinIsr(view: LeadershipView, brokerIds: readonly number[]):
   )
 }
 
+/** A successor gives every unfenced broker a new session, which would delay the fencing of an overdue one. */
+export function hasOverdueBroker({ image, sessions, now }: ControllerState): boolean {
+  return image.brokers.values().some(({ id, fenced }) => !fenced && sessions.msSinceHeartbeat(id, now) > OVERDUE_MS)
+}
+
 /**
- * Whether another voter should lead after a session has expired. If a partition has lost several replicas and cannot be
- * written, the fault may be in this controller's links. A successor gives every unfenced broker a new session, so this
- * waits until all overdue brokers are fenced. The successor then has no reason to hand over again.
+ * Whether another voter should lead after sessions have expired. If a partition has lost several replicas and cannot be
+ * written, the fault may be in this controller's links. A successor finds dead brokers already fenced, so it does not
+ * hand over again.
  */
 export function shouldHandOver(state: ControllerState): boolean {
-  const { voters, image, sessions, options, now } = state
-  const isOverdue = ({ id, fenced }: BrokerRegistration): boolean =>
-    !fenced && sessions.msSinceHeartbeat(id, now) > options.brokerSessionTimeoutMs / 2
-  if (voters.length < 3 || image.brokers.values().some(isOverdue)) return false
+  const { voters, image } = state
+  if (voters.length < 3) return false
 
   const fenced = new Set(image.brokers.valuesWhere((broker) => broker.fenced).map(({ id }) => id))
   // The usual failure of one broker needs no search of all partitions.
