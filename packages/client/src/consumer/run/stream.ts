@@ -174,10 +174,11 @@ export class RecordStream<K = Buffer, V = Buffer>
       if (state.isGone) this.#seen.delete(state)
     }
     const { records, taken } = await this.#engine.take({
-      timeoutMs: max === 0 ? 0 : POLL_MS,
+      // Even a poll for no records waits for a join. Otherwise the generation would change during the next loop body.
+      timeoutMs: POLL_MS,
       signal: this.#stop.signal,
       max,
-      until: () => this.#parked.some(({ state }) => !state.isPaused)
+      until: () => max === 0 || this.#parked.some(({ state }) => !state.isPaused)
     })
     if (max === 0) return
 
