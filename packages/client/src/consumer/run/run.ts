@@ -19,6 +19,7 @@ import type { ConsumerEngine } from './engine.ts'
 import { HandlerBacklog } from './handler-backlog.ts'
 import { LinkedQueue } from './linked-queue.ts'
 import { awaitSchema, type Waiting, writeCopy } from './outages.ts'
+import { PartitionSignals } from './partition-signals.ts'
 import type { RetryTopicsRun } from './retry-topics.ts'
 import type { RetryPolicy, RunOptions } from './run-options.ts'
 
@@ -98,11 +99,7 @@ class Runner<K, V> {
   /** Lanes of paused partitions. */
   readonly #held = new Set<Lane<K, V>>()
   readonly #running = new Set<Worker<K, V>>()
-  /**
-   * All handlers of a partition share one signal, because a signal per record would cost more than the rest of its
-   * processing.
-   */
-  readonly #aborts = new Map<PartitionState, AbortController>()
+  readonly #signals = new PartitionSignals()
   readonly #backlog: HandlerBacklog
   readonly #turn: EventLoopTurn
   #failure: { readonly error: unknown } | undefined
@@ -191,8 +188,7 @@ class Runner<K, V> {
   }
 
   #onStop(): void {
-    for (const controller of this.#aborts.values()) controller.abort(this.#stop.signal.reason)
-    this.#aborts.clear()
+    this.#signals.abortAll(this.#stop.signal.reason)
     this.#dropQueuedExceptGaps(() => true)
   }
 
@@ -205,7 +201,7 @@ class Runner<K, V> {
     this.#forgetQueued(() => true)
     if (!this.#engine.isClosing() && this.#running.size > 0)
       this.#fail(timedOut(`Ending ${this.#running.size} handlers that still run`, workMs))
-    for (const controller of this.#aborts.values()) controller.abort(this.#stop.signal.reason)
+    this.#signals.abortAll(this.#stop.signal.reason)
     this.#running.clear()
     this.#checkIdle()
     await polling
@@ -223,7 +219,7 @@ class Runner<K, V> {
         until: () => (!hadIdleHandler && this.#hasIdleHandler) || [...this.#held].some((lane) => !this.#isHeld(lane))
       })
       for (const { state, from, to } of taken) this.#enqueue(state, records.slice(from, to))
-      this.#abortLost()
+      this.#signals.abortLost()
       const rest = taken.length > 0 && this.#waitForDemand()
       this.#dispatch()
       if (rest) await rest
@@ -277,24 +273,6 @@ class Runner<K, V> {
     return work.state.isPaused || this.#retries?.holds(work.state, work.record, this.#engine.wake) === true
   }
 
-  #partitionSignal(state: PartitionState): AbortSignal {
-    let controller = this.#aborts.get(state)
-    if (controller === undefined) {
-      controller = new AbortController()
-      this.#aborts.set(state, controller)
-    }
-    return controller.signal
-  }
-
-  #abortLost(): void {
-    for (const [state, controller] of this.#aborts) {
-      if (state.isGone) {
-        controller.abort()
-        this.#aborts.delete(state)
-      }
-    }
-  }
-
   get #hasIdleHandler(): boolean {
     return this.#running.size < this.#max
   }
@@ -335,7 +313,7 @@ class Runner<K, V> {
   async #runWorker(worker: Worker<K, V>): Promise<void> {
     do {
       const { state, version, record } = worker.work
-      const signal = this.#partitionSignal(state)
+      const signal = this.#signals.next(state)
       const original = this.#usesRecordsAgain ? copyRecord(record) : record
       try {
         try {

@@ -1,6 +1,7 @@
 // The behaviour of `run` with handlers that fail, in virtual time.
 import assert from 'node:assert/strict'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 import { backoff, type ConsumerRecord } from '../../../src/index.ts'
 import { withReader } from '../../support/one-partition.ts'
@@ -75,3 +76,28 @@ test('each try reports its own error, and the last one ends the run', () =>
     await assert.rejects(run, { message: 'try 3' })
     assert.deepEqual(reported, ['Error: try 1', 'Error: try 2'])
   }))
+
+for (const leavesListeners of [true, false]) {
+  test(`handlers that ${leavesListeners ? 'leave listeners get new signals' : 'add no listener share a signal'}, and each signal aborts when the run stops`, () =>
+    withReader({ count: 2000 }, async ({ consumer }) => {
+      const stop = new AbortController()
+      const signals = new Set<AbortSignal>()
+      let listenersMax = 0
+      let abortCount = 0
+
+      await consumer.run(
+        undefined,
+        ({ offset }, { signal }) => {
+          signals.add(signal)
+          if (leavesListeners) signal.addEventListener('abort', () => abortCount++, { once: true })
+          listenersMax = Math.max(listenersMax, getEventListeners(signal, 'abort').length)
+          if (offset === 1999) stop.abort('planned')
+        },
+        { signal: stop.signal }
+      )
+      assert.ok(listenersMax <= 512, `${listenersMax} listeners`)
+      assert.equal(abortCount, leavesListeners ? 2000 : 0)
+      assert.equal(signals.size > 1, leavesListeners)
+      assert.ok(signals.values().every(({ reason }) => reason === 'planned'))
+    }))
+}
