@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka } from '../../src/index.ts'
 import { workTracker } from '../../src/open-health.ts'
-import { never, type Scene, scenario } from './consumer-scene.ts'
+import { ALL, FIRST, never, type Scene, scenario } from './consumer-scene.ts'
 
 const OUTAGE_MS = 60_000
 const LIMIT = { stalledAfterMs: 15_000 }
@@ -124,3 +124,18 @@ scenario('an application whose topic has become quiet has no unfinished work', a
   assert.deepEqual(kafka.health(), { isStalled: false, isReachable: true, oldest: undefined })
   assert.deepEqual([scene.warnings, calls.filter(({ state }) => state !== 'pending')], [[], []])
 })
+
+for (const groupId of [undefined, 'g']) {
+  scenario(
+    `a reader ${groupId ? 'with a group must' : 'without a group need not'} acknowledge records`,
+    async (scene) => {
+      const { kafka, cluster, seen } = scene
+      const consumer = scene.consumer({ groupId })
+      consumer.assign([FIRST])
+      const feed = consumer.stream(undefined, { ack: 'manual' }).toReadable()
+      feed.on('data', ({ offset }) => seen.push(offset))
+      await cluster.sleep(20_000)
+      assert.deepEqual([seen, kafka.health(LIMIT).isStalled], [ALL, groupId !== undefined])
+    }
+  )
+}

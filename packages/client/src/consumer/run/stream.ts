@@ -54,8 +54,8 @@ export class RecordStream<K = Buffer, V = Buffer>
   readonly #stop = new AbortController()
   /** The pending read. It never rejects. */
   #reading: Promise<void> | undefined
-  /** The pending poll between two buffered records. */
-  #keepingUp: Promise<void> | undefined
+  /** The pending poll that overlapping calls of `next` wait for. */
+  #sharedPull: Promise<void> | undefined
   #unwatch: (() => void) | undefined
   #ended: Promise<void> | undefined
   /** Called when the reader requests the next record, or ends the iteration. */
@@ -72,7 +72,7 @@ export class RecordStream<K = Buffer, V = Buffer>
 
   next(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
     // Overlapping calls receive the buffered records in order.
-    if (this.#keepingUp !== undefined) return this.#keepingUp.then(() => this.next())
+    if (this.#sharedPull !== undefined) return this.#sharedPull.then(() => this.next())
     this.#finishCurrent()
     this.#onReaderReturned?.()
     if (this.#isOver) return this.return()
@@ -125,20 +125,25 @@ export class RecordStream<K = Buffer, V = Buffer>
   }
 
   async #keepUp(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
-    this.#keepingUp = this.#pull(0)
-    try {
-      await this.#keepingUp
-    } finally {
-      this.#keepingUp = undefined
-    }
+    await this.#share(this.#pull(0))
     return this.#awaitRecord()
+  }
+
+  #share(pull: Promise<void>): Promise<void> {
+    this.#sharedPull = pull.finally(() => {
+      this.#sharedPull = undefined
+    })
+    return this.#sharedPull
   }
 
   async #awaitRecord(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
     while (!this.#isOver) {
       const pulled = this.#shift()
       if (pulled !== undefined) return this.#deliver(pulled)
-      await this.#pull(this.#engine.maxPollRecords)
+
+      // Several readers need `ack: 'manual'`. Otherwise one reader's `next` would finish the record of another.
+      const pull = this.#pull(this.#engine.maxPollRecords)
+      await (this.#isManual ? this.#share(pull) : pull)
     }
     return this.return()
   }
@@ -204,7 +209,8 @@ export class RecordStream<K = Buffer, V = Buffer>
       const { topic, partition, offset } = current.record
       yield { kind: 'loop body', topic, partition, offset, attempt: current.version }
     }
-    if (!this.#isManual) return
+    // Without a group, nothing is committed, so a reader has no reason to acknowledge records.
+    if (!this.#isManual || this.#engine.groupId === '') return
 
     const waiting = Map.groupBy(
       [...this.#parked, ...this.#pulled.slice(this.#at), ...(current ? [current] : [])],
