@@ -78,6 +78,12 @@ export const failoverMutants: MutantsBySimulation = {
       ['      release()\n', ''],
       'an acks=1 write with two replicas waits only for the next controller'
     ),
+    mutant(
+      'a client asks only connected brokers',
+      'packages/client/src/network/metadata-loader.ts',
+      ['? UNCONNECTED_RANK : 0', '? 0 : 0'],
+      'a client leaves two brokers that are cut off together'
+    ),
     {
       name: 'failover: equal sequence numbers prove a retry',
       breaks: 'D1',

@@ -1,5 +1,6 @@
 // Each of Odradek's failover rules wins a scenario against Kafka's plain rules, and scenarios that a rule once lost.
 // scripts/mutants/failover.ts removes each rule in turn, to show that the win is its own.
+// Subjects: packages/metadata/src/controller/failover/, packages/metadata/src/host-watch.ts, packages/broker/src/lifecycle/
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runScenario } from './compare.ts'
@@ -151,6 +152,23 @@ const BOUNDS: Record<string, Row> = {
     topics: [topic([[1, 2, 3]], { acks: 1, client: 'plain' })],
     fault: { kind: 'replication', victims: [1], others: [2, 3] },
     boundMs: 0
+  },
+  'a client leaves two brokers that are cut off together': {
+    seed: 68,
+    brokers: 4,
+    voters: COMBINED,
+    topics: [
+      topic(
+        [
+          [3, 2, 1],
+          [2, 4, 1],
+          [1, 3, 2]
+        ],
+        { minIsr: 1 }
+      )
+    ],
+    fault: { kind: 'link', victims: [1, 4], others: [2, 3], durationMs: 30_000 },
+    boundMs: 11_500
   },
   'brokers that are lost together are replaced within about one session': {
     brokers: 4,

@@ -16,7 +16,7 @@ import type { World } from '@odradek/world'
 import { errorForCode, KafkaError, toKafkaError } from '../errors.ts'
 import { isSecurityFailure } from '../security/security.ts'
 import { type Endpoint, type FindBrokers, isSameAddress, isUnknownHost, parseBrokers } from './bootstrap.ts'
-import type { ConnectionPool } from './connection-pool.ts'
+import { type ConnectionPool, UNCONNECTED_RANK } from './connection-pool.ts'
 import { type ClusterMetadata, mergeMetadata } from './metadata.ts'
 import { type Backoff, endsWithin, linked, retrying, unlessAborted } from './retry.ts'
 
@@ -105,6 +105,7 @@ export class MetadataLoader {
   #isLost = false
   /** The broker whose connection failed last. It may be cut off from its cluster, so the next round prefers others. */
   suspect: Endpoint | undefined
+  #lastSuspect: Endpoint | undefined
 
   constructor(options: LoaderOptions) {
     this.#options = options
@@ -262,17 +263,30 @@ export class MetadataLoader {
 
   /** Addresses that cannot be resolved are added to `failures`. */
   async #candidates(failures: KafkaError[]): Promise<readonly Endpoint[]> {
-    const { pool, known, rebootstraps, world } = this.#options
+    const { known, rebootstraps, world } = this.#options
     const nodes = this.#isLost ? [] : [...known().nodes.values()]
-    const { suspect } = this
-    this.suspect = undefined
-    const rank = (node: Endpoint): number =>
-      Math.max(pool.rank(node), suspect !== undefined && isSameAddress(node, suspect) ? SUSPECT_RANK : 0)
-    const ranked = shuffled(nodes, world).sort((a, b) => rank(a) - rank(b))
+    const ranked = this.#rank(nodes)
     if (nodes.length > 0 && !rebootstraps) return ranked
     const penalty = (endpoint: Endpoint): number => Number(this.#options.silentAddresses.has(formatAddress(endpoint)))
     const bootstrap = shuffled(await this.#bootstrap(failures), world).sort((a, b) => penalty(a) - penalty(b))
     return this.#isOverdue() ? [...bootstrap, ...ranked] : [...ranked, ...bootstrap]
+  }
+
+  /**
+   * If the same broker fails again, the broker that was asked may be cut off together with it. An open connection is then
+   * no advantage, so that the other side of a network partition is asked too.
+   */
+  #rank(nodes: readonly Endpoint[]): Endpoint[] {
+    const { pool, world } = this.#options
+    const { suspect } = this
+    const isSuspect = (node: Endpoint | undefined): boolean =>
+      node !== undefined && suspect !== undefined && isSameAddress(node, suspect)
+    const rankMin = isSuspect(this.#lastSuspect) ? UNCONNECTED_RANK : 0
+    this.#lastSuspect = suspect ?? this.#lastSuspect
+    this.suspect = undefined
+
+    const rank = (node: Endpoint): number => Math.max(pool.rank(node), isSuspect(node) ? SUSPECT_RANK : rankMin)
+    return shuffled(nodes, world).sort((a, b) => rank(a) - rank(b))
   }
 
   async #bootstrap(failures: KafkaError[]): Promise<readonly Endpoint[]> {
