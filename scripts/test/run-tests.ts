@@ -25,7 +25,7 @@ const notes: string[] = []
 let hasStaticFailure = false
 
 if (selection.action === 'help') console.log(USAGE)
-else if (selection.action === 'list') console.log(selection.files.join('\n'))
+else if (selection.action === 'list') console.log([...new Set([...selection.nearest, ...selection.files])].join('\n'))
 else await runSelection()
 
 function readCommandLine(): Selection {
@@ -43,14 +43,15 @@ async function runSelection(): Promise<void> {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => onInterrupt(signal))
 
   const { checks, files } = findWork()
-  const { unit, simulations, endToEnd, exclusive } = planSchedule(files)
-  await runInLanes({
-    computing: [...checks.map((name) => () => runCheck(name)), ...unit.map((batch) => () => runFiles(batch))],
-    waiting: endToEnd.map((batch) => () => runFiles(batch)),
-    background: simulations.map((batch) => () => runFiles(batch, isStrict ? ['--background'] : [])),
-    prepared: endToEnd.length + exclusive.length > 0 ? prepareToolchains(tier) : Promise.resolve()
-  })
-  for (const batch of exclusive) await runFiles(batch)
+  const nearest = files.filter((file) => selection.nearest.includes(file))
+  if (nearest.length > 0) {
+    await runScheduled([], nearest)
+    console.log(`The ${nearest.length} nearest files: ${totals.passed} passed, ${totals.failed} failed.`)
+  }
+  await runScheduled(
+    checks,
+    files.filter((file) => !nearest.includes(file))
+  )
 
   writeTimes(elapsedSeconds, cpuLog)
   if (hasStaticFailure) notes.push('The run stopped early, because a static check failed.')
@@ -59,6 +60,17 @@ async function runSelection(): Promise<void> {
   for (const note of notes) console.log(note)
   console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skips.length} skipped`)
   process.exit(totals.failed > 0 ? 1 : 0)
+}
+
+async function runScheduled(checks: readonly string[], files: readonly string[]): Promise<void> {
+  const { unit, simulations, endToEnd, exclusive } = planSchedule(files)
+  await runInLanes({
+    computing: [...checks.map((name) => () => runCheck(name)), ...unit.map((batch) => () => runFiles(batch))],
+    waiting: endToEnd.map((batch) => () => runFiles(batch)),
+    background: simulations.map((batch) => () => runFiles(batch, isStrict ? ['--background'] : [])),
+    prepared: endToEnd.length + exclusive.length > 0 ? prepareToolchains(tier) : Promise.resolve()
+  })
+  for (const batch of exclusive) await runFiles(batch)
 }
 
 function onInterrupt(signal: 'SIGINT' | 'SIGTERM'): void {

@@ -26,6 +26,8 @@ export type Tier = 'quick' | 'gate' | 'full' | 'custom'
 export interface Selection {
   readonly tier: Tier
   readonly files: readonly string[]
+  /** Those of the files whose subject is a source file that was named. They run first. */
+  readonly nearest: readonly string[]
   readonly hasStaticChecks: boolean
   readonly action: 'run' | 'restart' | 'list' | 'help'
 }
@@ -69,25 +71,44 @@ export function selectTests(
   if (files.length === 0) throw new Error('No test file matches all the arguments.')
 
   const action = (['help', 'list', 'restart'] as const).find((name) => values[name]) ?? 'run'
-  return { tier, files, hasStaticChecks: !isFiltered && shard.index === 0, action }
+  const sources = positionals.map(toPath).filter((path) => isFile(path) && !allFiles.includes(path))
+  const nearest = files.filter((file) => sources.some((source) => hasSubject(file, source)))
+  return { tier, files, nearest, hasStaticChecks: !isFiltered && shard.index === 0, action }
+}
+
+function toPath(word: string): string {
+  return withSlashes(isAbsolute(word) ? relative(root, word) : word).replace(/^\.\//, '')
+}
+
+function isFile(path: string): boolean {
+  return statSync(join(root, path), { throwIfNoEntry: false })?.isFile() === true
 }
 
 function matchFiles(word: string, allFiles: readonly string[]): string[] {
-  const path = withSlashes(isAbsolute(word) ? relative(root, word) : word).replace(/^\.\//, '')
+  const path = toPath(word)
   if (allFiles.includes(path)) return [path]
 
-  const isSourceFile = statSync(join(root, path), { throwIfNoEntry: false })?.isFile()
+  const isSourceFile = isFile(path)
   const area = isSourceFile ? findArea(path) : AREAS.find((name) => name === path)
   const isNamed = (file: string) => (area === undefined ? file.includes(path) : isInArea(file, area))
-  const files = allFiles.filter((file) => isNamed(file) || (isSourceFile && listImportedPaths(file).includes(path)))
+  const files = allFiles.filter((file) => isNamed(file) || (isSourceFile && hasSubject(file, path)))
   if (files.length === 0) throw new Error(`"${word}" matches no area and no test file.`)
   return files
 }
 
-/** Only direct imports by path, because almost every test reaches almost every source file indirectly. */
-function listImportedPaths(file: string): string[] {
-  const imports = readFileSync(join(root, file), 'utf8').matchAll(/\b(?:from|import)[\s(]+'(\.[^']+)'/g)
-  return Array.from(imports, ([, specifier]) => posix.join(posix.dirname(file), specifier))
+/**
+ * The files that a test imports by path, and the files and folders in its `// Subjects:` line. Indirect imports do not
+ * count, because almost every test reaches almost every source file.
+ */
+export function listSubjects(file: string): string[] {
+  const text = readFileSync(join(root, file), 'utf8')
+  const imports = text.matchAll(/\b(?:from|import)[\s(]+'(\.[^']+)'/g)
+  const named = /^\/\/ Subjects: (.+)$/m.exec(text)?.[1].split(', ') ?? []
+  return [...named, ...imports.map(([, specifier]) => posix.join(posix.dirname(file), specifier))]
+}
+
+function hasSubject(file: string, source: string): boolean {
+  return listSubjects(file).some((subject) => (subject.endsWith('/') ? source.startsWith(subject) : source === subject))
 }
 
 function parseKinds(text: string | undefined): readonly string[] {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
-import { globSync } from 'node:fs'
+import { existsSync, globSync } from 'node:fs'
 import { test } from 'node:test'
 import { AREAS, findArea, isInArea } from '../../../scripts/test/areas.ts'
 import { planSchedule } from '../../../scripts/test/schedule.ts'
-import { selectTests } from '../../../scripts/test/selection.ts'
+import { listSubjects, selectTests } from '../../../scripts/test/selection.ts'
 import { findTestFiles, root } from '../../../scripts/test/test-files.ts'
 import { FULL_SUITE_ONLY, GATE_END_TO_END } from '../../../scripts/test/tiers.ts'
 
@@ -57,6 +57,20 @@ test('a source file also selects the tests of other areas that import it directl
   ])
   // The tests of the previous release import this file only through their runner.
   assert.deepEqual(outsideArea('scripts/test/batches.ts'), [])
+})
+
+test('the tests that import a source file or name it as their subject come first', () => {
+  assert.deepEqual(select('packages/storage/src/producers/batch-search.ts').nearest, [
+    'packages/broker/test/produce/late-retries.test.ts'
+  ])
+  assert.ok(select('packages/broker/src/fetch/subscription.ts').nearest.includes('test/cluster/fetch-work.sim.ts'))
+  assert.deepEqual(select('storage').nearest, [])
+
+  const subjects = allFiles.flatMap(listSubjects).filter((path) => /^packages\/[\w-]+\/src\//.test(path))
+  assert.deepEqual(
+    [...new Set(subjects)].filter((path) => !existsSync(`${root}/${path}`)),
+    []
+  )
 })
 
 test('a test file selects only itself, and any other word matches paths', () => {

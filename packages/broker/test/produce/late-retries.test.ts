@@ -1,3 +1,4 @@
+// Subjects: packages/broker/src/produce/late-retries.ts, packages/storage/src/producers/batch-search.ts
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DELIVER_AT_HEADER, ErrorCode, encodeBatch, type ProduceResponse } from '@odradek/protocol'
