@@ -55,6 +55,20 @@ export const ruleMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/broker/test/fetch/fetch-failures.test.ts', title: 'a parked fetch meets a revoked ACL' }
   },
   {
+    name: 'rules: an applied deletion is applied again',
+    breaks: 'AP2',
+    file: 'packages/operations/src/apply/last-applied/changes.ts',
+    edits: [[' && !before.isDeleted', '']],
+    killedBy: { file: 'packages/operations/test/last-applied-changes.test.ts', title: 'recreated by hand survives' }
+  },
+  {
+    name: 'rules: a lease starts when its read ends',
+    breaks: 'the failover of MirrorMaker',
+    file: 'packages/mirror/src/failover/lease.ts',
+    edits: [['this.#renewed = started', 'this.#renewed = { monotonicMs: clock.monotonicMs(), wallMs: clock.now() }']],
+    killedBy: { file: 'packages/mirror/test/lease.sim.ts', title: 'a slow read does not extend the lease' }
+  },
+  {
     name: 'rules: one later backup is enough to prune a backup',
     breaks: '--keep',
     file: 'packages/backup/src/prune/plan.ts',

@@ -14,6 +14,7 @@ test('topics are copied with their partitions, settings, headers and times, new 
   const admin = west.admin()
   await admin.createTopics([{ name: 'orders', numPartitions: 3, configs: { 'retention.ms': '123456789' } }, 'other'])
   const producer = west.producer()
+  const startMs = Date.now() - 60_000
   const send = (topic: string, from: number, to: number) =>
     Promise.all(
       Array.from({ length: to - from }, (_, i) =>
@@ -21,7 +22,7 @@ test('topics are copied with their partitions, settings, headers and times, new 
           key: `k${from + i}`,
           value: `v${from + i}`,
           headers: { n: String(i) },
-          timestamp: 1000 + i
+          timestamp: startMs + i
         })
       )
     )

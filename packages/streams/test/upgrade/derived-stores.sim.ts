@@ -1,4 +1,5 @@
 // Stores that are added to, return to, or are discarded from an application with state.
+// Subjects: packages/streams/src/processor/store-fills.ts
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { simulate } from '@odradek/testkit'
@@ -104,6 +105,30 @@ scenario('a new count includes each existing row once, also after a rollback', a
   await cluster.send('users', [['a', 'Rome']])
   assert.deepEqual(latest(await deploy(counting(['m']))), { Oslo: '7', Rome: '1' })
   assert.deepEqual(latest(await deploy(counting(['m', 'n']))), { Oslo: '7', Rome: '1' })
+})
+
+scenario('a count is not replayed a second time after an old instance has run its task', async (cluster, deploy) => {
+  await deploy((builder) => void users(builder))
+  assert.deepEqual(latest(await deploy(counting(['n']))), { Oslo: '8' })
+
+  // A version without the count commits further offsets, and copies the markers unchanged.
+  await cluster.send('users', rows('Oslo'))
+  const admin = cluster.kafka.admin()
+  const { offsets } = (await admin.listConsumerGroupOffsets(['app'])).get('app') ?? assert.fail()
+  const moved = [...offsets.values()].filter(({ topic }) => topic === 'users')
+  await admin.alterConsumerGroupOffsets(
+    'app',
+    moved.map(({ topic, partition, offset, metadata }) => ({ topic, partition, metadata, offset: 2 * offset }))
+  )
+  const { world, warnings } = cluster.machine('c')
+  await using next = cluster.instance('c', counting(['n']), { ...exactlyOnce, world })
+  const output = cluster.follow('out')
+  await cluster.sleep(500)
+  output.length = 0
+  await next.start()
+  await cluster.sleep(3000)
+  assert.match(warnings.join(), /changed while the store n was not in use/)
+  assert.deepEqual(output, [])
 })
 
 scenario('a replay that fails after a commit resumes on other instances', async (cluster, deploy) => {
