@@ -12,6 +12,8 @@ export interface ErrorReasons {
   CALL_OUTSIDE_TRANSACTION: Record<never, never>
   /** A config provider cannot resolve the reference in `setting`. `problem` explains why. */
   CONFIG_REFERENCE_UNRESOLVED: { readonly setting: string; readonly problem: string }
+  /** A queue has reached its limit of pending ids, schedules and delivery times. Nothing was stored for `id`. */
+  JOB_IDS_FULL: { readonly queue: string; readonly id: string }
   /** The reason of a job's aborted signal: the worker has lost the lock of this record. */
   JOB_LOCK_LOST: { readonly topic: string; readonly partition: number; readonly offset: number }
   /** A job exceeds `max.message.bytes` of its queue's topic. `bytes` is the size of the largest job in the call. */

@@ -180,7 +180,7 @@ export type {
   SendOptions,
   TopicLike
 } from './producer/types.ts'
-export type { DelayedJob, FailedJob, Job, JobCounts, ListedJob, WaitingJob } from './queue/jobs.ts'
+export type { DelayedJob, FailedJob, Job, JobCounts, JobStatus, ListedJob, Schedule, WaitingJob } from './queue/jobs.ts'
 export { findQueues, type QueueLayout, queueLayout } from './queue/layout.ts'
 export type {
   AddManyOptions,
@@ -191,7 +191,8 @@ export type {
   ListFailedOptions,
   ListJobsOptions,
   NewJob,
-  QueueOptions
+  QueueOptions,
+  ScheduleOptions
 } from './queue/options.ts'
 export type { Queue } from './queue/queue.ts'
 export type { JobContext, JobFailure, JobHandler, WorkOptions } from './queue/work-options.ts'

@@ -13,10 +13,14 @@ export interface BacklogQuery {
   isQueue: boolean
   /** Only `waiting` and `acquired` are needed. */
   isLagOnly?: boolean
+  /** Asks only for this id: `delayedRecords` has its pending job, and `runningJobs` is 0 or 1. */
+  jobId?: string
+  /** Asks only for the schedules, as `delayedRecords`. `runningJobs` is 0. */
+  listsSchedules?: boolean
 }
 
 export interface BacklogRecord {
-  /** -1 for a delayed record, which gets its offset at its delivery. */
+  /** -1 for a delayed record, which gets its offset at its delivery. A held job with an id has the offset of HELD. */
   offset: number
   timestamp: number
   /** -1 unless the record is delayed. */
@@ -49,6 +53,10 @@ export interface BacklogReport {
   bytesToMove: number
   /** Reported for the failed-jobs topic of a queue. */
   failedJobs: number
+  /** Reported for a query with `jobId` or `listsSchedules`. */
+  runningJobs: number
+  /** Reported if the partition has schedules. They do not count as delayed. */
+  schedules: number
 }
 
 const field = (name: string, type: string) => ({ name, type, versions: '0+' })
@@ -71,7 +79,9 @@ export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
   field('groupId', 'string'),
   field('limit', 'int32'),
   field('isQueue', 'bool'),
-  tagged(0, 'isLagOnly', 'bool')
+  tagged(0, 'isLagOnly', 'bool'),
+  tagged(1, 'jobId', 'string'),
+  tagged(2, 'listsSchedules', 'bool')
 ])
 
 export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
@@ -87,5 +97,7 @@ export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
   optionalCount(0, 'finishedLater'),
   optionalCount(1, 'bytesBeforeStart'),
   optionalCount(2, 'bytesToMove'),
-  optionalCount(3, 'failedJobs')
+  optionalCount(3, 'failedJobs'),
+  optionalCount(4, 'runningJobs'),
+  optionalCount(5, 'schedules')
 ])

@@ -108,6 +108,12 @@ export const ExtensionTag = {
    */
   SETTINGS_FOR_NODE: 20_320,
   /**
+   * DescribeConfigs request, empty. The response repeats it if the broker supports job ids and schedules.
+   * Writer: a queue asks, and each broker responds. Reader: the queue.
+   * Without it: the queue refuses ids and schedules.
+   */
+  JOB_IDS: 20_321,
+  /**
    * Fetch, Vote, BeginQuorumEpoch and EndQuorumEpoch of the quorum: the generation of a recovered quorum (uint16).
    * Writer: a node of a recovered quorum. Reader: the other nodes.
    * Without it: a node with metadata from before the recovery is refused, and does not learn why.

@@ -17,6 +17,7 @@ export * from './generated/codecs.ts'
 export * from './generated/tables/enums.ts'
 // types inside messages, which other packages need to name inferred types
 export type * as messages from './generated/types.ts'
+export * from './job-ids.ts'
 export * from './json.ts'
 export * from './queue-topics.ts'
 export * from './records/index.ts'

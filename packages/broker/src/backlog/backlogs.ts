@@ -11,8 +11,9 @@ import type { SharePartitions } from '../share/share-partitions.ts'
 import { shareSettings } from '../share/share-settings.ts'
 import { SharedRecords, type UnfinishedRange } from '../share/shared-records.ts'
 import { findStartOffset } from '../share/start-offset.ts'
-import { DelayedRecords } from './delayed-records.ts'
+import { DelayedRecords, isDecided, listSoonest } from './delayed-records.ts'
 import { FailedJobCounter } from './failed-jobs.ts'
+import { EMPTY_REPORT, isRunning, sortHeld } from './held-jobs.ts'
 import { type ListLimits, type LogView, limitMet, measureBytesBefore, viewLog } from './log-view.ts'
 import { type BlockCounts, countUnfinished, hasFinishedLater, listUnfinished } from './unfinished-records.ts'
 
@@ -28,6 +29,8 @@ export interface BacklogOptions extends ListLimits, Pick<LogView, 'pause'> {
   /** See `BacklogQuery`. */
   readonly isQueue: boolean
   readonly isLagOnly?: boolean | undefined
+  readonly jobId?: string | undefined
+  readonly listsSchedules?: boolean | undefined
 }
 
 interface CountedBlocks {
@@ -74,7 +77,8 @@ export class Backlogs {
       partition.checkLeader(leaderEpoch) === ErrorCode.NONE && partition.logStartOffset === logStartOffset
 
     try {
-      const report = await this.#report(partition, options)
+      const isLookup = Boolean(options.jobId || options.listsSchedules)
+      const report = await (isLookup ? this.#lookUp(partition, options) : this.#report(partition, options))
       return isUnchanged() ? report : undefined
     } catch (error) {
       if (isUnchanged()) throw error
@@ -90,23 +94,30 @@ export class Backlogs {
     // Take the snapshot that the report describes.
     const ranges = progress?.listUnfinished()
     const delivery = findDelivery(partition)
-    const groups = delivery === undefined || isLagOnly ? [] : delivery.listWaiting()
+    const isOwnGroup = groupId === partition.topic
+    const mayHaveDueJobs = isOwnGroup && delivery?.releases !== undefined && delivery.jobs?.isEmpty !== true
+    const groups = delivery === undefined || (isLagOnly && !mayHaveDueJobs) ? [] : delivery.listWaiting()
     if (ranges === undefined || groups === undefined) return undefined
+    const held = sortHeld(groups, { nowMs: this.#sources.cluster.world.clock.now(), isOwnGroup })
     const { logStartOffset, highWatermark, logEndOffset } = log
     const isCommitted = isQueue || shareSettings(this.#sources.cluster, groupId).isCommitted
     const view = { ...viewLog(log, pause), isCommitted }
 
     await log.writer.whenWritten(logEndOffset)
     const blocks = this.#countedBlocks(partition)[isCommitted ? 'committed' : 'all']
-    const delayed = await this.#delayed.describe(view, groups, options)
+    const delayed = await this.#delayed.describe(view, isLagOnly ? [] : held.delayed, options)
+    const due = isLagOnly
+      ? { count: held.due.filter((group) => isDecided(view, group)).length, records: [] }
+      : await this.#delayed.describe(view, held.due, options)
+    if (isQueue) await this.#delayed.describe(view, held.schedules, { limit: 0, bytesMax: 0 })
     const firstUnfinished = Math.min(ranges.at(0)?.firstOffset ?? highWatermark, highWatermark)
     const count = (isAcquired: boolean) => {
       const ofKind = ranges.filter((range) => range.isAcquired === isAcquired)
       return countUnfinished(view, ofKind, blocks)
     }
-    const waiting = await count(false)
+    const waiting = (await count(false)) + due.count
     const acquired = await count(true)
-    const unfinishedRecords = await listUnfinished(view, ranges, options)
+    const unfinishedRecords = await listUnfinished(view, ranges, options, due.records)
 
     const startOffset = progress?.hasBegun ? firstUnfinished : logStartOffset
     const bytesToMove = isQueue ? this.#delayed.measureMove(groups, startOffset) : NOT_REPORTED
@@ -121,6 +132,8 @@ export class Backlogs {
       bytesToMove,
       bytesBeforeStart: bytesToMove > 0 ? await measureBytesBefore(log, startOffset) : NOT_REPORTED,
       failedJobs: failed?.isExact ? failed.count : NOT_REPORTED,
+      runningJobs: NOT_REPORTED,
+      schedules: held.schedules.length > 0 ? held.schedules.length : NOT_REPORTED,
       delayed: delayed.count,
       waiting,
       acquired,
@@ -129,6 +142,27 @@ export class Backlogs {
       delayedLimit: limitMet(delayed.records, delayed.count, options),
       unfinishedLimit: limitMet(unfinishedRecords, waiting + acquired, options)
     }
+  }
+
+  /** Lists the schedules, or the pending job of one id, as delayed records. */
+  async #lookUp(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
+    const { jobId, groupId, pause } = options
+    const { log } = partition
+    const progress = jobId && groupId !== '' ? await this.#openProgress(partition, options) : NO_GROUP
+
+    const ranges = progress?.listUnfinished()
+    const delivery = findDelivery(partition)
+    const jobs = delivery?.jobs
+    if (ranges === undefined || (delivery !== undefined && jobs === undefined)) return undefined
+    const view = viewLog(log, pause)
+    const found = jobId ? [jobs?.find(jobId).job] : (delivery?.listWaiting() ?? []).filter(({ rule }) => rule)
+    const groups = found.filter((group) => group !== undefined).filter((group) => isDecided(view, group))
+    const runningJobs = Number(isRunning(jobs?.running.get(jobId ?? ''), ranges))
+
+    await log.writer.whenWritten(log.logEndOffset)
+    const delayedRecords = await listSoonest(view, groups, options)
+    const delayedLimit = limitMet(delayedRecords, groups.length, options)
+    return { ...EMPTY_REPORT, delayed: groups.length, delayedRecords, delayedLimit, runningJobs }
   }
 
   /**

@@ -1,5 +1,5 @@
 // Counts and lists the records whose `deliverAt` time is still pending, except those in open or aborted transactions.
-import { type BacklogRecord, decodeRecords, iterateBatches } from '@odradek/protocol'
+import { type BacklogRecord, decodeRecords, iterateBatches, withoutJobCommand } from '@odradek/protocol'
 import { decompressedBytesMax } from '@odradek/storage'
 import type { HeldGroup } from '../delivery/delivery-records.ts'
 import { readHeld } from '../delivery/read-held.ts'
@@ -13,7 +13,16 @@ const LISTED_AT_ONCE = 16
  * The bytes that moving a group writes in addition to its batch: the rest of its HELD record, and its DELIVERED entry.
  */
 const MOVE_OVERHEAD_BYTES = 48
+/**
+ * An id is also in the header of HELD and in a new list of ids. The estimate is high, so that the copies alone never
+ * make another deletion worthwhile.
+ */
+const ID_OVERHEAD_BYTES = 64
 const ABORTED = { count: 0, bytes: 0 }
+
+export function isDecided({ isUndecided }: LogView, { producerId, originOffset }: HeldGroup): boolean {
+  return producerId < 0 || !isUndecided({ producerId, offset: originOffset })
+}
 
 export class DelayedRecords {
   /** Caches the sizes of groups that have already been read. */
@@ -23,7 +32,11 @@ export class DelayedRecords {
   measureMove(groups: readonly HeldGroup[], endOffset: number): number {
     let bytes = 0
     for (const group of groups) {
-      if (group.offset < endOffset) bytes += MOVE_OVERHEAD_BYTES + (this.#sizes.get(group)?.bytes ?? 0)
+      if (group.offset >= endOffset) continue
+
+      const { id, rule = '' } = group
+      bytes += MOVE_OVERHEAD_BYTES + (this.#sizes.get(group)?.bytes ?? 0)
+      if (id !== undefined) bytes += ID_OVERHEAD_BYTES + 2 * (Buffer.byteLength(id) + rule.length)
     }
     return bytes
   }
@@ -33,9 +46,7 @@ export class DelayedRecords {
     groups: readonly HeldGroup[],
     limits: ListLimits
   ): Promise<{ count: number; records: BacklogRecord[] }> {
-    const decided = groups.filter(
-      ({ producerId, originOffset }) => !view.isUndecided({ producerId, offset: originOffset })
-    )
+    const decided = groups.filter((group) => isDecided(view, group))
     const count = await this.#count(view, decided)
     return { count, records: limits.limit === 0 ? [] : await listSoonest(view, decided, limits) }
   }
@@ -55,7 +66,8 @@ export class DelayedRecords {
   }
 }
 
-async function listSoonest(
+/** A schedule keeps its command header, which has its rule. Only a job with an id has an offset: that of HELD. */
+export async function listSoonest(
   { log, pause }: LogView,
   groups: readonly HeldGroup[],
   limits: ListLimits
@@ -68,11 +80,19 @@ async function listSoonest(
     const some = soonest.slice(begin, begin + LISTED_AT_ONCE)
     const batches = await readHeld(log, some, (batch) => iterateBatches(Buffer.from(batch))[0])
 
-    for (const { offset, dueMs } of some) {
+    for (const { offset, dueMs, id, rule } of some) {
       const batch = batches.get(offset)
       if (batch === undefined || list.isFull) continue
       for (const record of decodeRecords(batch, { outputBytesMax })) {
-        list.add({ ...record, offset: -1, deliverAt: dueMs, deliveryCount: 0, isAcquired: false })
+        const headers = id === undefined || rule !== undefined ? record.headers : withoutJobCommand(record.headers)
+        list.add({
+          ...record,
+          headers,
+          offset: id === undefined ? -1 : offset,
+          deliverAt: dueMs,
+          deliveryCount: 0,
+          isAcquired: false
+        })
       }
     }
     await pause()

@@ -79,10 +79,12 @@ async function countRecords(view: GroupView, ranges: readonly OffsetRange[]): Pr
   return count
 }
 
+/** `held` are further unfinished records, which follow those in the ranges. */
 export async function listUnfinished(
   view: GroupView,
   ranges: readonly UnfinishedRange[],
-  limits: ListLimits
+  limits: ListLimits,
+  held: readonly BacklogRecord[] = []
 ): Promise<BacklogRecord[]> {
   const list = new RecordList(limits)
   if (list.isFull) return []
@@ -98,6 +100,7 @@ export async function listUnfinished(
       }
     }
   }
+  for (const record of held) list.add({ ...record, timestamp: record.deliverAt, deliverAt: -1 })
   return list.records
 }
 

@@ -3,13 +3,25 @@
 //
 // HELD contains the records for one delivery time, DELIVERED lists delivered groups, and OPEN lists all pending groups.
 // HELD and DELIVERED take effect only if the batch that follows them exists, because a crash may have persisted only
-// the first of the two batches.
+// the first of the two batches. Jobs with ids add headers to those two, and a version to OPEN (docs/internals/job-ids.md).
 import { DecodeError } from '@odradek/base'
-import { ExtensionValue, encodeBatch, openRecords, type RecordBatch } from '@odradek/protocol'
+import {
+  ExtensionValue,
+  encodeBatch,
+  JobLabel,
+  openRecords,
+  type RecordBatch,
+  type RecordHeader,
+  type RecordInput
+} from '@odradek/protocol'
+import { readHeaders } from './deliver-at.ts'
+import { decodeIdList, encodeIdList } from './id-list.ts'
 
 const { HELD_RECORDS: HELD, DELIVERED_RECORDS: DELIVERED, WAITING_LIST: OPEN } = ExtensionValue
 
 const VERSION = 0
+/** The version of an OPEN record with ids. */
+const ID_LIST_VERSION = 1
 const KEY_BYTES = 4
 const VERSION_BYTES = 2
 /** Replaces the CRC in a record that does not depend on the next batch. */
@@ -24,12 +36,21 @@ export interface HeldGroup {
   readonly originOffset: number
   /** The producer of an open transaction; -1 for records without one. */
   readonly producerId: number
+  /** Set for a job with an id and for a schedule. Such a group has exactly one record. */
+  readonly id?: string | undefined
+  /** Set for a schedule. */
+  readonly rule?: string | undefined
 }
 
 export type DeliveryRecord =
   | { readonly type: 'held'; readonly group: HeldGroup; readonly nextCrc: number; readonly records: Buffer }
-  | { readonly type: 'delivered'; readonly offsets: readonly number[]; readonly nextCrc: number }
-  | { readonly type: 'open'; readonly groups: readonly HeldGroup[] }
+  | {
+      readonly type: 'delivered'
+      readonly offsets: readonly number[]
+      readonly nextCrc: number
+      readonly releasedIds?: readonly string[]
+    }
+  | { readonly type: 'open'; readonly groups: readonly HeldGroup[]; readonly running?: ReadonlyMap<string, number> }
 
 export interface ControlPosition {
   readonly baseOffset: number
@@ -37,29 +58,49 @@ export interface ControlPosition {
   readonly now: number
 }
 
-export interface GroupToHold {
-  readonly dueMs: number
-  readonly producerId: number
+export interface GroupToHold extends Pick<HeldGroup, 'dueMs' | 'producerId' | 'id' | 'rule'> {
   /** A batch with the records. */
   readonly records: Buffer
 }
 
-export function encodeHeld(position: ControlPosition, nextCrc: number, groups: readonly GroupToHold[]): Buffer {
-  const values = groups.map(({ dueMs, producerId, records }) => {
+/** `discarded` has the offsets of groups that the same batch replaces or cancels. */
+export function encodeHeld(
+  position: ControlPosition,
+  nextCrc: number,
+  groups: readonly GroupToHold[],
+  discarded: readonly number[] = []
+): Buffer {
+  const key = controlKey(HELD)
+  const held = groups.map(({ dueMs, producerId, records, id, rule }): RecordInput => {
     const fields = new Fields(24)
     fields.write(nextCrc)
     fields.write(dueMs)
     fields.write(producerId)
-    return Buffer.concat([fields.bytes, records])
+
+    const headers = id === undefined ? [] : [{ key: JobLabel.ID as string, value: id }]
+    if (rule !== undefined) headers.push({ key: JobLabel.RULE, value: rule })
+    return { key, value: Buffer.concat([fields.bytes, records]), headers }
   })
-  return encodeControl(position, HELD, values)
+  if (discarded.length > 0) held.push(deliveredRecord(nextCrc, discarded))
+  return encodeControl(position, held)
 }
 
-export function encodeDelivered(position: ControlPosition, nextCrc: number, offsets: readonly number[]): Buffer {
+/** `releasedIds` has the id of each record in the next batch. */
+export function encodeDelivered(
+  position: ControlPosition,
+  nextCrc: number,
+  offsets: readonly number[],
+  releasedIds: readonly string[] = []
+): Buffer {
+  const headers = releasedIds.map((value) => ({ key: JobLabel.ID, value }))
+  return encodeControl(position, [{ ...deliveredRecord(nextCrc, offsets), headers }])
+}
+
+function deliveredRecord(nextCrc: number, offsets: readonly number[]): RecordInput {
   const fields = new Fields(8 + 8 * offsets.length)
   fields.write(nextCrc)
   for (const offset of offsets) fields.write(offset)
-  return encodeControl(position, DELIVERED, [fields.bytes])
+  return { key: controlKey(DELIVERED), value: fields.bytes }
 }
 
 /**
@@ -70,7 +111,18 @@ export function encodeFiller(position: ControlPosition): Buffer {
   return encodeDelivered(position, WITHOUT_NEXT, [])
 }
 
-export function encodeOpen(position: ControlPosition, groups: readonly HeldGroup[]): Buffer {
+/** With `running`, it writes the version with ids. */
+export function encodeOpen(
+  position: ControlPosition,
+  groups: readonly HeldGroup[],
+  running?: ReadonlyMap<string, number>
+): Buffer {
+  if (running !== undefined) {
+    const value = encodeIdList(VERSION_BYTES, { groups, running })
+    value.writeInt16BE(ID_LIST_VERSION, 0)
+    return encodeControl(position, [{ key: controlKey(OPEN), value }])
+  }
+
   const fields = new Fields(32 * groups.length)
   for (const { offset, dueMs, originOffset, producerId } of groups) {
     fields.write(offset)
@@ -78,18 +130,17 @@ export function encodeOpen(position: ControlPosition, groups: readonly HeldGroup
     fields.write(originOffset)
     fields.write(producerId)
   }
-  return encodeControl(position, OPEN, [fields.bytes])
+  return encodeControl(position, [{ key: controlKey(OPEN), value: fields.bytes }])
 }
 
-function encodeControl(
-  { baseOffset, leaderEpoch, now }: ControlPosition,
-  type: number,
-  values: readonly Buffer[]
-): Buffer {
+function controlKey(type: number): Buffer {
   const key = Buffer.alloc(KEY_BYTES)
   key.writeInt16BE(VERSION, 0)
   key.writeInt16BE(type, 2)
-  const records = values.map((value) => ({ key, value }))
+  return key
+}
+
+function encodeControl({ baseOffset, leaderEpoch, now }: ControlPosition, records: readonly RecordInput[]): Buffer {
   return encodeBatch({ records, baseOffset, partitionLeaderEpoch: leaderEpoch, timestamp: now, isControl: true })
 }
 
@@ -113,11 +164,43 @@ export function decodeDeliveryAt(batch: RecordBatch, isWanted: (offset: number) 
     const type = reader.buffer.readInt16BE(reader.keyStart + 2)
     const value = reader.buffer.subarray(reader.valueStart, reader.valueStart + reader.valueLength)
     if (type !== HELD && type !== DELIVERED && type !== OPEN) continue
+    if (type === OPEN && value.length > VERSION_BYTES && value.readInt16BE(0) === ID_LIST_VERSION) {
+      found.push({ type: 'open', ...decodeIdList(value.subarray(VERSION_BYTES)) })
+      continue
+    }
     if (value.length < VERSION_BYTES || value.readInt16BE(0) !== VERSION)
       throw new DecodeError(`the control record at offset ${offset} was written by a later version`)
-    found.push(decodeValue(type, value.subarray(VERSION_BYTES), offset, batch))
+
+    const record = decodeValue(type, value.subarray(VERSION_BYTES), offset, batch)
+    found.push(reader.headerCount === 0 ? record : withLabels(record, readHeaders(reader)))
   }
   return found
+}
+
+/** True for the batch of an OPEN record, which is not decoded. */
+export function isOpenList(batch: RecordBatch): boolean {
+  if (!batch.isControl || batch.hasProducerId || batch.count !== 1) return false
+
+  const reader = openRecords(batch, batch.sizeInBytes)
+  reader.next()
+  return reader.keyLength === KEY_BYTES && reader.buffer.readInt16BE(reader.keyStart + 2) === OPEN
+}
+
+function withLabels(record: DeliveryRecord, headers: readonly RecordHeader[]): DeliveryRecord {
+  const read = (name: string) => headers.filter(({ key }) => key === name).map(({ value }) => String(value))
+  if (record.type === 'delivered') return { ...record, releasedIds: read(JobLabel.ID) }
+  if (record.type === 'open') return record
+
+  const { offset, dueMs, originOffset, producerId } = record.group
+  const group = {
+    offset,
+    dueMs,
+    originOffset,
+    producerId,
+    id: read(JobLabel.ID).at(0),
+    rule: read(JobLabel.RULE).at(0)
+  }
+  return { ...record, group }
 }
 
 function decodeValue(type: number, value: Buffer, offset: number, batch: RecordBatch): DeliveryRecord {

@@ -1,18 +1,23 @@
 // Moves the records that are not yet due out of a client's batch, into control records that precede the batch. The
 // batch is kept even if it becomes empty, so that the producer's sequence has no gap and the producer gets an offset.
+// The commands of jobs with ids are all held, each in its own control record, even those that are discarded at once.
 
 import type { RecordBatch, RecordError, ValidatedRecords } from '@odradek/protocol'
 import {
   ErrorCode,
+  formatJobRefusal,
   iterateBatches,
   openRecords,
+  parseJobCommand,
   RecordBatchBuilder,
   type RecordPart,
   rebuildBatch,
   recordPart
 } from '@odradek/protocol'
-import { headerBytes, readDeliverAt } from './deliver-at.ts'
-import { encodeFiller, encodeHeld, type HeldGroup } from './delivery-records.ts'
+import { headerBytes, jobIdBytes, readDeliverAt, readHeaders } from './deliver-at.ts'
+import { encodeFiller, encodeHeld, type GroupToHold, type HeldGroup } from './delivery-records.ts'
+import { CommandPlan } from './job-commands.ts'
+import type { JobTable } from './job-table.ts'
 
 export interface HoldOptions {
   readonly now: number
@@ -20,11 +25,21 @@ export interface HoldOptions {
   readonly decompressedBytesMax: number
   /** The number of further groups that the partition may store. */
   readonly groupsMax: number
+  /** Only for the partition that has a queue's ids. Returns undefined while the leader is loading them. */
+  readonly findJobs?: (() => JobTable | undefined) | undefined
 }
 
 export interface Held {
   readonly records: ValidatedRecords
   readonly groups: readonly HeldGroup[]
+  /** Defined if the batch has commands: the earlier groups that they replace or cancel. */
+  readonly discarded?: readonly HeldGroup[]
+}
+
+interface Sorted {
+  readonly due: RecordPart[]
+  readonly early: Map<number, RecordPart[]>
+  readonly commands: CommandPlan | undefined
 }
 
 const NOTHING: readonly HeldGroup[] = []
@@ -33,16 +48,31 @@ const LIMIT_REACHED = 'The partition has reached its limit of delayed records: u
 const RECORD_ERRORS_MAX = 1000
 
 export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held {
-  const { now, leaderEpoch, groupsMax } = options
+  const { now, groupsMax, findJobs } = options
   const [batch] = checked.batches
   const reader = openRecords(batch, options.decompressedBytesMax)
-  const source = reader.buffer
-  if (!source.subarray(reader.position, reader.end).includes(headerBytes)) return { records: checked, groups: NOTHING }
+  const bytes = reader.buffer.subarray(reader.position, reader.end)
+  if (!bytes.includes(headerBytes)) return { records: checked, groups: NOTHING }
+
+  const producerId = batch.isTransactional ? batch.producerId : -1
+  const hasIds = findJobs !== undefined && bytes.includes(jobIdBytes)
+  const commands = hasIds ? new CommandPlan({ table: findJobs(), now, producerId }) : undefined
   const due: RecordPart[] = []
   const early = new Map<number, RecordPart[]>()
   const errors: RecordError[] = []
   for (let i = 0; i < batch.count && errors.length < RECORD_ERRORS_MAX; i++) {
     reader.next()
+    const part = recordPart(batch, reader)
+    const hasRoom = early.size + (commands?.growth ?? 0) < groupsMax
+    const headers = commands && readHeaders(reader)
+    const command = headers && parseJobCommand(headers)
+    if (commands && headers && command) {
+      const refusal = commands.add(command, { part, headers }, { hasRoom })
+      if (refusal?.errorCode === ErrorCode.INVALID_RECORD) errors.push({ batchIndex: i, message: refusal.message })
+      else if (refusal !== undefined) return { records: { ...checked, ...refusal }, groups: NOTHING }
+      continue
+    }
+
     const time = readDeliverAt(reader)
     if (time !== undefined && 'refusal' in time) {
       errors.push({ batchIndex: i, message: time.refusal })
@@ -50,25 +80,44 @@ export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held
     }
     const dueMs = time?.ms ?? now
     const group = dueMs <= now ? due : early.get(dueMs)
-    if (group !== undefined) group.push(recordPart(batch, reader))
-    else if (early.size < groupsMax) early.set(dueMs, [recordPart(batch, reader)])
+    if (group !== undefined) group.push(part)
+    else if (hasRoom) early.set(dueMs, [part])
     else errors.push({ batchIndex: i, message: LIMIT_REACHED })
   }
-  if (errors.length > 0) return refused(checked, errors)
-  if (early.size === 0) return { records: checked, groups: NOTHING }
-  const times = [...early.keys()].sort((a, b) => a - b)
+
+  if (errors.length > 0) return refused(checked, errors, { hasIds })
+  if (early.size === 0 && !commands?.held.length) return { records: checked, groups: NOTHING }
+  return rewrite(checked, reader.buffer, { due, early, commands }, options)
+}
+
+function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, { now, leaderEpoch }: HoldOptions): Held {
+  const { due, early, commands } = sorted
+  const [batch] = checked.batches
   const { baseOffset } = batch
-  const originOffset = baseOffset + times.length
   const producerId = batch.isTransactional ? batch.producerId : -1
-  const rest = rebuildBatch(batch, source, due, { baseOffset: originOffset })
-  const [{ crc, nextOffset }] = iterateBatches(rest)
-  const toHold = times.map((dueMs) => ({
+  const times = [...early.keys()].sort((a, b) => a - b)
+  const { held = [], discarded = new Set<HeldGroup>() } = commands ?? {}
+  const originOffset = baseOffset + times.length + held.length + Math.min(1, discarded.size)
+
+  const groups: HeldGroup[] = times.map((dueMs, at) => ({ offset: baseOffset + at, dueMs, originOffset, producerId }))
+  const toHold: GroupToHold[] = times.map((dueMs) => ({
     dueMs,
     producerId,
     records: batchFrom(source, early.get(dueMs) ?? [], batch)
   }))
+  const earlier = [...discarded].filter(({ offset }) => offset >= 0)
+  const discardedOffsets = earlier.map(({ offset }) => offset)
+  for (const { entry, part } of held) {
+    const { dueMs, id, rule } = entry
+    const offset = baseOffset + toHold.length
+    toHold.push({ dueMs, producerId, id, rule, records: batchFrom(source, [part], batch) })
+    if (discarded.has(entry)) discardedOffsets.push(offset)
+    else groups.push({ offset, dueMs, originOffset, producerId, id, rule })
+  }
 
-  const parts = [encodeHeld({ baseOffset, leaderEpoch, now }, crc, toHold), rest]
+  const rest = rebuildBatch(batch, source, due, { baseOffset: originOffset })
+  const [{ crc, nextOffset }] = iterateBatches(rest)
+  const parts = [encodeHeld({ baseOffset, leaderEpoch, now }, crc, toHold, discardedOffsets), rest]
   const endsWithRecord = due.at(-1)?.offsetDelta === batch.lastOffsetDelta
   if (!endsWithRecord) parts.push(encodeFiller({ baseOffset: nextOffset, leaderEpoch, now }))
 
@@ -76,13 +125,21 @@ export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held
   const batches = iterateBatches(records)
   return {
     records: { ...checked, records, batches, lastOffset: batches[batches.length - 1].lastOffset },
-    groups: times.map((dueMs, index) => ({ offset: baseOffset + index, dueMs, originOffset, producerId }))
+    groups,
+    ...(held.length > 0 && { discarded: earlier })
   }
 }
 
-function refused(checked: ValidatedRecords, recordErrors: readonly RecordError[]): Held {
-  const records = { ...checked, errorCode: ErrorCode.INVALID_RECORD, message: recordErrors[0].message, recordErrors }
-  return { records, groups: NOTHING }
+/** The batch's message is the error of the records that have none of their own. */
+function refused(
+  checked: ValidatedRecords,
+  recordErrors: readonly RecordError[],
+  { hasIds }: { hasIds: boolean }
+): Held {
+  const message = hasIds
+    ? formatJobRefusal('neighbour', 'Another job of the batch was rejected')
+    : recordErrors[0].message
+  return { records: { ...checked, errorCode: ErrorCode.INVALID_RECORD, message, recordErrors }, groups: NOTHING }
 }
 
 function batchFrom(source: Buffer, parts: readonly RecordPart[], { compression }: RecordBatch): Buffer {

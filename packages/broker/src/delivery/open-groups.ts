@@ -3,29 +3,41 @@
 import { ErrorCode, iterateBatches, type RecordBatch } from '@odradek/protocol'
 import { type PartitionLog, readAnyTier } from '@odradek/storage'
 import type { Pause } from '@odradek/world'
-import { type DeliveryRecord, decodeDelivery, type HeldGroup, WITHOUT_NEXT } from './delivery-records.ts'
+import { type DeliveryRecord, decodeDelivery, type HeldGroup, isOpenList, WITHOUT_NEXT } from './delivery-records.ts'
 
 const READ_BYTES = 1024 * 1024
 
 /** Groups by the offset of their control record. */
 export type OpenGroups = Map<number, HeldGroup>
 
+interface FoundIds {
+  /** The offset of the last released record of each id, in ascending order. It may have been acknowledged since. */
+  readonly running: Map<string, number>
+  /** The offset of the last list, if it has the version with ids; otherwise -1. */
+  listOffset: number
+}
+
 /**
- * Returns the pending groups at `endOffset`. Each segment starts with a list of the pending groups (see
- * PartitionDelivery), so reading the last one or two segments is enough.
+ * Returns the pending groups at `endOffset`, and fills `ids`. Each segment starts with a list of the pending groups,
+ * so reading the last one or two segments is enough.
  */
-export async function readOpenGroups(log: PartitionLog, endOffset: number, pause: Pause): Promise<OpenGroups> {
+export async function readOpenGroups(
+  log: PartitionLog,
+  endOffset: number,
+  pause: Pause,
+  ids: FoundIds = { running: new Map(), listOffset: -1 }
+): Promise<OpenGroups> {
   const open: OpenGroups = new Map()
   let waiting: DeliveryRecord[] = []
   await walk(log, await findStartOffset(log, endOffset, pause), endOffset, pause, (batch) => {
     for (const record of waiting) {
-      if (nextBatchCrc(record) === batch.crc) apply(open, record)
+      if (nextBatchCrc(record) === batch.crc) apply(open, ids, record, batch)
     }
     waiting = []
     for (const record of decodeDelivery(batch)) {
       // An earlier release may have compacted the delivered batch. A second delivery would overwrite newer values.
       const isCleanedDelivery = record.type === 'delivered' && batch.baseOffset < log.state.cleanedOffset
-      if (isCleanedDelivery || nextBatchCrc(record) === WITHOUT_NEXT) apply(open, record)
+      if (isCleanedDelivery || nextBatchCrc(record) === WITHOUT_NEXT) apply(open, ids, record, batch)
       else waiting.push(record)
     }
   })
@@ -45,14 +57,22 @@ function nextBatchCrc(record: DeliveryRecord): number {
   return record.type === 'open' ? WITHOUT_NEXT : record.nextCrc
 }
 
-function apply(open: OpenGroups, record: DeliveryRecord): void {
+/** `batch` is the one with which the record takes effect: the next one, or else its own. */
+function apply(open: OpenGroups, ids: FoundIds, record: DeliveryRecord, batch: RecordBatch): void {
   if (record.type === 'held') {
     open.set(record.group.offset, record.group)
   } else if (record.type === 'delivered') {
     for (const offset of record.offsets) open.delete(offset)
+    record.releasedIds?.forEach((id, index) => {
+      ids.running.delete(id)
+      ids.running.set(id, batch.baseOffset + index)
+    })
   } else {
     open.clear()
     for (const group of record.groups) open.set(group.offset, group)
+    ids.running.clear()
+    for (const [id, offset] of record.running ?? []) ids.running.set(id, offset)
+    ids.listOffset = record.running === undefined ? -1 : batch.baseOffset
   }
 }
 
@@ -62,7 +82,7 @@ async function findStartOffset(log: PartitionLog, endOffset: number, pause: Paus
   for (const { baseOffset } of log.state.segments.toReversed()) {
     let found: number | undefined
     await walk(log, Math.max(baseOffset, log.logStartOffset), end, pause, (batch) => {
-      if (decodeDelivery(batch).some(({ type }) => type === 'open')) found = batch.baseOffset
+      if (isOpenList(batch)) found = batch.baseOffset
     })
     if (found !== undefined) return found
     end = Math.min(end, baseOffset)

@@ -1,64 +1,46 @@
 // Delivers a partition's delayed records when they are due, while this broker is the leader
 // (docs/internals/delivery-at-a-time.md). All state is in the log, where a new leader finds the pending records.
 //
-// Pending records are moved to the end of the log long before retention would delete them, and before DeleteRecords
-// does. Each segment starts with a list of the pending records, so a new leader does not have to read older segments.
-import { Heap } from '@odradek/base'
-import { BatchLayout, ErrorCode, iterateBatches, openRecords, RecordBatchBuilder, recordPart } from '@odradek/protocol'
+// One loop does all work that reads the log, so deliveries, releases of jobs with ids and moves never overlap. Only
+// clients' appends and DeleteRecords can change the pending records while the loop waits for a read.
+import {
+  ErrorCode,
+  findQueueCandidate,
+  iterateBatches,
+  JOB_ID_PARTITION,
+  openRecords,
+  RecordBatch,
+  RecordBatchBuilder,
+  recordPart
+} from '@odradek/protocol'
 import { type AppendOptions, type AppendResult, decompressedBytesMax, localRetention } from '@odradek/storage'
 import { sleep, type TimerHandle, type World } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
-import {
-  type ControlPosition,
-  encodeDelivered,
-  encodeFiller,
-  encodeHeld,
-  encodeOpen,
-  type GroupToHold,
-  type HeldGroup,
-  WITHOUT_NEXT
-} from './delivery-records.ts'
-import { holdEarly } from './hold-early.ts'
-import { endsWithEmptyBatch, type OpenGroups, readOpenGroups } from './open-groups.ts'
-import { readHeld } from './read-held.ts'
+import { deliveryOptions } from './deliver-at.ts'
+import type { HeldGroup } from './delivery-records.ts'
+import { APPEND_BYTES, APPEND_GROUPS, HeldRecords } from './held-records.ts'
+import { type Held, holdEarly } from './hold-early.ts'
+import { JobReleases } from './job-releases.ts'
+import type { JobTable } from './job-table.ts'
+import { RetentionMoves } from './retention-moves.ts'
 
 const LOGGER = 'kafka.server.DeliveryAtTime'
 /** The largest number of groups in a partition, about 50 MB of memory. */
 const GROUPS_MAX = 250_000
-/** Records that are delivered, or moved, with one append. */
-const APPEND_BYTES = 512 * 1024
 /** The longest time between two checks, because the clock may change and retention continues. */
 const REVIEW_MS = 60_000
 const RETRY_MS = 1_000
 /** How often DeleteRecords checks whether the waiting records have moved. */
 const VACATE_POLL_MS = 20
 
-interface ReadGroup {
-  readonly group: HeldGroup
-  /** Undefined when the records were deleted from the log. */
-  readonly records: Buffer | undefined
-}
-
 export class PartitionDelivery {
+  /** Defined for the partition that can have a queue's ids. The queue's share group has the name of the topic. */
+  readonly releases: JobReleases | undefined
   readonly #world: World
   readonly #partition: Partition
+  readonly #held: HeldRecords
+  readonly #moves: RetentionMoves
   readonly #ignoreProgress: () => void
-  #open: OpenGroups = new Map()
-  readonly #queue = new Heap<HeldGroup>((a, b) => a.dueMs - b.dueMs || a.offset - b.offset)
-  /** The base offset of the last segment for which the list of open groups was written. */
-  #listedSegment = -1
-  /** Until a move or a delivery is committed, the next leader may need the original records. */
-  readonly #uncommittedMarks: { firstOffset: number; endOffset: number }[] = []
-  /** The first offset of the original records whose copies are not yet synced, and could be lost in a power failure. */
-  #unsyncedFrom = Number.POSITIVE_INFINITY
-  /** DeleteRecords is waiting for the pending records below this offset to be moved. */
-  #vacateBelow = 0
-  /**
-   * Retention triggers no moves before this time. Otherwise, pending records that alone exceed the retention limit
-   * would be moved forever.
-   */
-  #nextMoveMs = 0
-  #state: 'loading' | 'loaded' | 'closed' = 'loading'
   /** A loop that is woken while it runs starts again at once. */
   #loop: 'idle' | 'running' | 'woken' = 'idle'
   /** True if the next groups are due but not yet committed. The loop wakes when the high watermark advances. */
@@ -67,54 +49,107 @@ export class PartitionDelivery {
   #timerAtMs = Number.POSITIVE_INFINITY
 
   constructor(world: World, partition: Partition) {
+    const { topic } = partition
     this.#world = world
     this.#partition = partition
+    this.#held = new HeldRecords(world, partition)
+    this.#moves = new RetentionMoves(this.#held)
+    const mayHaveIds = partition.partition === JOB_ID_PARTITION && findQueueCandidate(topic)?.topic === topic
+    this.releases = mayHaveIds ? new JobReleases(this.#held, () => this.#wakeIn(this.#nextDelay())) : undefined
+
     this.#ignoreProgress = partition.listen({
       onHighWatermark: () => {
-        if (this.#waitsForProgress) this.#wakeIn(0)
+        if (this.#waitsForProgress || this.#held.jobs.undecided.size > 0) this.#wakeIn(0)
       },
       onLost: () => this.#reset()
     })
-    partition.log.retainedFrom = () => this.#firstWaitingOffset()
+    partition.log.retainedFrom = () => this.#moves.retainedFrom
     this.#wakeIn(0)
   }
 
   close(): void {
-    this.#state = 'closed'
+    this.#held.state = 'closed'
     this.#ignoreProgress()
     this.#partition.log.retainedFrom = undefined
     this.#timer?.cancel()
   }
 
-  /** Appends a client's batch, without its early records. */
+  /** Appends a client's batch, without its early records and its commands. */
   append(records: Buffer, options: Omit<AppendOptions, 'leaderEpoch'>): AppendResult {
+    const held = this.#held
     const { leaderEpoch, log } = this.#partition
     if (log.config.finishesDeliveries) return this.#partition.append(records, options)
 
-    let groups: readonly HeldGroup[] = []
+    let outcome: Held | undefined
+    /** Set if the batch has to be appended again, after a list of ids. */
+    let validated: AppendOptions['validated']
     const result = this.#partition.append(records, {
       ...options,
       rewrite: (checked) => {
-        const held = holdEarly(checked, {
+        // The log responds to a repeated batch with its first result, whatever its commands would do now.
+        if (!held.jobs.isEmpty && this.#isRepeated(records)) return checked
+
+        outcome = holdEarly(checked, {
           now: options.now,
           leaderEpoch,
           decompressedBytesMax: decompressedBytesMax(log.config),
-          groupsMax: GROUPS_MAX - this.#open.size
+          groupsMax: GROUPS_MAX - this.#countOpen(),
+          findJobs: this.releases && (() => this.#loadedJobs)
         })
-        groups = held.groups
-        return held.records
+        if (outcome.discarded === undefined || !held.needsIdList) return outcome.records
+
+        validated = checked
+        return { ...checked, errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
       }
     })
-    if (result.errorCode === ErrorCode.NONE && !result.duplicate) {
-      for (const group of groups) this.#add(group)
+    if (validated !== undefined) return this.#listIds() ? this.append(records, { ...options, validated }) : result
+    if (outcome === undefined || result.errorCode !== ErrorCode.NONE || result.duplicate) return result
+
+    const { groups, discarded = [] } = outcome
+    held.remove(discarded)
+    for (const group of groups) held.add(group)
+    if (groups.length > 0 && held.state === 'loaded') {
+      // The first group is the earliest one without an id, and may be due before the one that waits for a commit.
+      const firstMs = groups[0].id === undefined ? groups[0].dueMs : Infinity
+      this.#wakeIn(Math.min(this.#nextDelay(), firstMs - this.#world.clock.now()))
     }
     return result
   }
 
+  #isRepeated(records: Buffer): boolean {
+    return this.#partition.log.state.producers.findDuplicate(new RecordBatch(records, 0)) !== undefined
+  }
+
+  #countOpen(): number {
+    if (this.#loadedJobs?.isEmpty === false) this.#held.forgetDeleted()
+    return this.#held.open.size
+  }
+
+  /** Returns false if the log refuses the list. The producer then retries its batch. */
+  #listIds(): boolean {
+    try {
+      this.#held.listIds()
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  get #loadedJobs(): JobTable | undefined {
+    return this.#held.state === 'loaded' ? this.#held.jobs : undefined
+  }
+
+  /** Undefined while the state is being loaded. */
+  get jobs(): Pick<JobTable, 'find' | 'running' | 'isEmpty'> | undefined {
+    this.#countOpen()
+    return this.#loadedJobs
+  }
+
   /** Undefined while the state is being loaded. */
   listWaiting(): HeldGroup[] | undefined {
-    if (this.#state !== 'loaded') return undefined
-    return [...this.#open.values()].filter((group) => !this.#isDeleted(group))
+    const held = this.#held
+    if (held.state !== 'loaded') return undefined
+    return [...held.open.values()].filter((group) => !held.isDeleted(group))
   }
 
   /**
@@ -122,12 +157,13 @@ export class PartitionDelivery {
    * and on the disk, so that the log may start at `offset`. Records behind an open transaction move after its end.
    */
   async vacate(offset: number, { timeoutMs }: { readonly timeoutMs: number }): Promise<number> {
+    const held = this.#held
     const { clock } = this.#world
     const deadlineMs = clock.monotonicMs() + timeoutMs
 
-    while (this.#firstWaitingOffset() < offset) {
-      if (this.#state === 'closed') return ErrorCode.NOT_LEADER_OR_FOLLOWER
-      this.#vacateBelow = Math.max(this.#vacateBelow, offset)
+    while (this.#moves.retainedFrom < offset) {
+      if (held.state === 'closed') return ErrorCode.NOT_LEADER_OR_FOLLOWER
+      this.#moves.request(offset)
       this.#wakeIn(VACATE_POLL_MS / 2)
 
       if (clock.monotonicMs() >= deadlineMs) return ErrorCode.REQUEST_TIMED_OUT
@@ -135,30 +171,24 @@ export class PartitionDelivery {
     }
 
     // Syncs recent deliveries too: after a power loss they could not be repeated without their originals.
-    const isSynced = await this.#partition.log.flush().then(
+    const isSynced = await this.#sync(offset).then(
       () => true,
       () => false
     )
-    if (this.#state !== 'loaded') return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    if (held.state !== 'loaded') return ErrorCode.NOT_LEADER_OR_FOLLOWER
     return isSynced ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR
   }
 
-  #isDeleted({ offset }: HeldGroup): boolean {
-    return offset < this.#partition.log.logStartOffset
-  }
-
-  #add(group: HeldGroup): void {
-    this.#open.set(group.offset, group)
-    this.#queue.add(group)
-    if (this.#state === 'loaded') this.#wakeIn(Math.min(this.#reviewMs(), group.dueMs - this.#world.clock.now()))
+  async #sync(deletedBelow: number): Promise<void> {
+    if (this.releases !== undefined) this.#held.prepareDeletion(deletedBelow)
+    await this.#partition.log.flush()
   }
 
   /** Discards the state after the log has lost records, and schedules a reload. */
   #reset(): void {
-    if (this.#state === 'closed') return
-    this.#state = 'loading'
-    this.#open = new Map()
-    while (this.#queue.first !== undefined) this.#queue.take()
+    if (this.#held.state === 'closed') return
+    this.#held.reset()
+    this.releases?.reset()
     this.#wakeIn(RETRY_MS)
   }
 
@@ -168,7 +198,7 @@ export class PartitionDelivery {
     const { clock, timers } = this.#world
     const delay = Math.min(Math.max(0, delayMs), REVIEW_MS)
     const atMs = clock.monotonicMs() + delay
-    if (this.#state === 'closed' || atMs >= this.#timerAtMs) return
+    if (this.#held.state === 'closed' || atMs >= this.#timerAtMs) return
     this.#timer?.cancel()
     this.#timerAtMs = atMs
     this.#timer = timers.schedule(delay, () => {
@@ -178,21 +208,23 @@ export class PartitionDelivery {
   }
 
   async #run(): Promise<void> {
+    const held = this.#held
     this.#loop = this.#loop === 'idle' ? 'running' : 'woken'
     if (this.#isWoken) return
     let nextMs = REVIEW_MS
     try {
-      if (this.#state === 'loading') await this.#load()
-      if (this.#isServing) {
-        this.#listOpenGroups()
+      if (held.state === 'loading') await held.load()
+      if (held.isServing) {
+        held.listInNewSegment()
         await this.#deliverDue()
-        await this.#moveOldGroups()
+        if (!held.jobs.isEmpty) await this.#serveJobs()
+        await this.#moves.run(this.#reviewMs())
       }
       nextMs = this.#nextDelay()
     } catch (error) {
       nextMs = RETRY_MS
       const { name } = this.#partition.log
-      if (this.#state !== 'closed')
+      if (held.state !== 'closed')
         this.#world.logger.log(
           'WARN',
           LOGGER,
@@ -210,54 +242,39 @@ export class PartitionDelivery {
     return this.#loop === 'woken'
   }
 
-  /** True when records can be delivered: the state is loaded, and this broker leads with enough in-sync replicas. */
-  get #isServing(): boolean {
-    return this.#state === 'loaded' && this.#partition.isLeader && !this.#partition.isUnderMinIsr
-  }
-
   #nextDelay(): number {
-    const next = this.#queue.first
-    if (!this.#isServing) return RETRY_MS
-    const reviewMs = this.#reviewMs()
-    if (next === undefined || this.#waitsForProgress) return reviewMs
-    return Math.min(reviewMs, next.dueMs - this.#world.clock.now())
+    if (!this.#held.isServing) return RETRY_MS
+    const groupMs = this.#waitsForProgress ? undefined : this.#held.queue.first?.dueMs
+    const nextMs = Math.min(groupMs ?? Infinity, this.releases?.nextMs ?? Infinity)
+    return Math.min(this.#reviewMs(), nextMs - this.#world.clock.now())
   }
 
   /** The retention may be short: records are checked several times before it deletes them. */
   #reviewMs(): number {
     const retentionMs = localRetention(this.#partition.log.config).ms
-    return retentionMs < 0 || this.#open.size === 0 ? REVIEW_MS : Math.max(100, Math.min(REVIEW_MS, retentionMs / 8))
+    const isUnlimited = retentionMs < 0 || this.#held.open.size === 0
+    return isUnlimited ? REVIEW_MS : Math.max(100, Math.min(REVIEW_MS, retentionMs / 8))
   }
 
-  async #load(): Promise<void> {
-    const { log } = this.#partition
-    const open = this.#open
-    const endOffset = log.logEndOffset
-    await log.writer.whenWritten(endOffset)
-    const pause = this.#world.scheduler.slices('delivery')
-    const found = await readOpenGroups(log, endOffset, pause)
-    const lacksFiller = found.size > 0 && (await endsWithEmptyBatch(log, endOffset, pause))
-    // records were lost meanwhile, and `#reset` has reset the state
-    if (open !== this.#open || this.#state === 'closed') return
-    for (const group of found.values()) {
-      open.set(group.offset, group)
-      this.#queue.add(group)
+  /** A job of a transaction is moved once that has ended, which either drops it or makes it an ordinary pending job. */
+  async #serveJobs(): Promise<void> {
+    const held = this.#held
+    const isStable = ({ originOffset }: HeldGroup) => originOffset < this.#partition.log.lastStableOffset
+    held.forgetDeleted()
+    while (held.isServing) {
+      const decided = held.jobs.undecided.values().filter(isStable).take(APPEND_GROUPS).toArray()
+      if (decided.length === 0) break
+      await this.#moves.move(decided)
     }
-    this.#state = 'loaded'
-
-    // Retain the entire log until its end is committed, because the previous leader's last moves may be uncommitted.
-    this.#uncommittedMarks.length = 0
-    this.#uncommittedMarks.push({ firstOffset: 0, endOffset })
-
-    // A crash or an earlier release can leave the log without the filler record.
-    if (lacksFiller) this.#append(encodeFiller(this.#controlPosition()))
+    if (held.isServing) await this.releases?.run()
   }
 
   // ---- delivery
 
   async #deliverDue(): Promise<void> {
+    const held = this.#held
     this.#waitsForProgress = false
-    while (this.#isServing) {
+    while (held.isServing) {
       const due = this.#takeDue()
       if (due.length === 0) return
       try {
@@ -265,7 +282,7 @@ export class PartitionDelivery {
       } finally {
         // Groups that did not fit, or whose delivery failed, are scheduled again.
         for (const group of due) {
-          if (this.#open.get(group.offset) === group) this.#queue.add(group)
+          if (held.isOpen(group)) held.queue.add(group)
         }
       }
     }
@@ -273,180 +290,48 @@ export class PartitionDelivery {
 
   /** Groups of a transaction wait until it is decided, and all groups until their producer's batch is committed. */
   #takeDue(): HeldGroup[] {
+    const { queue } = this.#held
     const now = this.#world.clock.now()
     const { lastStableOffset } = this.#partition.log
     const due: HeldGroup[] = []
     const unstable: HeldGroup[] = []
     for (
-      let next = this.#queue.first;
-      next !== undefined && next.dueMs <= now && due.length < 1_000;
-      next = this.#queue.first
+      let next = queue.first;
+      next !== undefined && next.dueMs <= now && due.length < APPEND_GROUPS;
+      next = queue.first
     ) {
-      this.#queue.take()
-      if (this.#open.get(next.offset) !== next) continue
+      queue.take()
+      if (!this.#held.isOpen(next)) continue
       if (next.originOffset < lastStableOffset) due.push(next)
       else unstable.push(next)
     }
-    for (const group of unstable) this.#queue.add(group)
+    for (const group of unstable) queue.add(group)
     this.#waitsForProgress = due.length === 0 && unstable.length > 0
     return due
   }
 
   async #deliver(due: readonly HeldGroup[]): Promise<void> {
-    const { log } = this.#partition
-    const found = await this.#read(due)
-    const offsets: number[] = []
+    const held = this.#held
+    const selected = held.select(due, await held.read(due))
+    if (selected.length === 0) return
+
+    const { config } = this.#partition.log
+    const delivered: HeldGroup[] = []
     let builder: RecordBatchBuilder | undefined
-    const now = this.#world.clock.now()
-    for (const { group, records } of found) {
+    for (const { group, records } of selected) {
+      // Compressed groups grow in the builder.
       if (builder !== undefined && builder.sizeInBytes + (records?.length ?? 0) > APPEND_BYTES) break
-      offsets.push(group.offset)
+      delivered.push(group)
       if (records === undefined) continue
       const [batch] = iterateBatches(records)
-      const { compressionType, messageTimestampType } = log.config
-      builder ??= new RecordBatchBuilder({
-        compression:
-          compressionType === 'producer'
-            ? batch.compression
-            : compressionType === 'uncompressed'
-              ? 'none'
-              : compressionType,
-        ...(messageTimestampType === 'LogAppendTime' ? { logAppendTimeMs: now } : {})
-      })
-      const reader = openRecords(batch, decompressedBytesMax(log.config))
+      builder ??= new RecordBatchBuilder(deliveryOptions(config, batch.compression, this.#world.clock.now()))
+      const reader = openRecords(batch, decompressedBytesMax(config))
       for (let i = 0; i < batch.count; i++) {
         reader.next()
         const { tailStart, tailEnd } = recordPart(batch, reader)
         builder.appendTail(group.dueMs, builder.count, reader.buffer, tailStart, tailEnd)
       }
     }
-    this.#appendAfterMark(offsets, builder?.close())
-  }
-
-  /**
-   * Reads the groups in their order in the log, and returns them in the order given. Groups of aborted transactions
-   * have no records.
-   */
-  async #read(groups: readonly HeldGroup[]): Promise<ReadGroup[]> {
-    const records = await readHeld(this.#partition.log, groups, (batch) => Buffer.from(batch))
-    // DeleteRecords may have cancelled a group during the read.
-    return groups.map((group) => ({ group, records: this.#isDeleted(group) ? undefined : records.get(group.offset) }))
-  }
-
-  /** Appends a batch after the control record that marks the groups as delivered. */
-  #appendAfterMark(offsets: readonly number[], next: Buffer | undefined): void {
-    if (!this.#isServing) return
-    const position = this.#controlPosition()
-    if (next === undefined) this.#append(encodeDelivered(position, WITHOUT_NEXT, offsets))
-    else {
-      next.writeBigInt64BE(BigInt(position.baseOffset + 1), BatchLayout.baseOffset)
-      next.writeInt32BE(position.leaderEpoch, BatchLayout.partitionLeaderEpoch)
-      this.#append(Buffer.concat([encodeDelivered(position, next.readUInt32BE(BatchLayout.crc), offsets), next]))
-    }
-    for (const offset of offsets) this.#open.delete(offset)
-    const firstOffset = offsets.reduce((first, offset) => Math.min(first, offset), Number.POSITIVE_INFINITY)
-    this.#dropCommittedMarks()
-    this.#uncommittedMarks.push({ firstOffset, endOffset: this.#partition.log.logEndOffset })
-  }
-
-  #dropCommittedMarks(): void {
-    const { highWatermark } = this.#partition.log
-    while (this.#uncommittedMarks[0]?.endOffset <= highWatermark) this.#uncommittedMarks.shift()
-  }
-
-  #controlPosition(): ControlPosition {
-    const { leaderEpoch, log } = this.#partition
-    return { baseOffset: log.logEndOffset, leaderEpoch, now: this.#world.clock.now() }
-  }
-
-  /** The records already have their offsets, like those of a follower. */
-  #append(records: Buffer): void {
-    const { errorCode, message } = this.#partition.append(records, {
-      origin: 'replication',
-      now: this.#world.clock.now()
-    })
-    if (errorCode !== ErrorCode.NONE) throw new Error(message ?? `the log refused them with error ${errorCode}`)
-  }
-
-  // ---- state for retention and the next leader
-
-  /** After a jump of the clock or a burst of records, retention can run before the waiting records have moved. */
-  #firstWaitingOffset(): number {
-    if (this.#state !== 'loaded') return 0
-    let first = this.#unsyncedFrom
-    for (const offset of this.#open.keys()) first = Math.min(first, offset)
-    this.#dropCommittedMarks()
-    for (const { firstOffset } of this.#uncommittedMarks) first = Math.min(first, firstOffset)
-    return first
-  }
-
-  #listOpenGroups(): void {
-    const { segments } = this.#partition.log.state
-    const { baseOffset } = segments[segments.length - 1]
-    if (baseOffset === this.#listedSegment) return
-    this.#listedSegment = baseOffset
-    if (segments.length > 1) this.#append(encodeOpen(this.#controlPosition(), [...this.#open.values()]))
-  }
-
-  async #moveOldGroups(): Promise<void> {
-    const { log } = this.#partition
-    const nowMs = this.#world.clock.monotonicMs()
-    const limit = Math.max(this.#vacateBelow, nowMs >= this.#nextMoveMs ? this.#findMoveThreshold() : 0)
-    this.#vacateBelow = 0
-
-    while (this.#isServing && limit > 0) {
-      const old = this.#open
-        .values()
-        .filter(({ offset, originOffset }) => offset < limit && originOffset < log.lastStableOffset)
-        .take(1_000)
-        .toArray()
-      if (old.length === 0) break
-      await this.#move(old)
-    }
-    if (this.#unsyncedFrom === Number.POSITIVE_INFINITY) return
-
-    await log.flush()
-    this.#unsyncedFrom = Number.POSITIVE_INFINITY
-    this.#nextMoveMs = nowMs + this.#reviewMs()
-  }
-
-  /** The offset below which records have used up half of the retention time or size. */
-  #findMoveThreshold(): number {
-    const { config, state } = this.#partition.log
-    const { bytes: retentionBytes, ms: retentionMs } = localRetention(config)
-    const now = this.#world.clock.now()
-    let bytesAfter = 0
-    for (let i = state.segments.length - 1; i >= 0; i--) {
-      const { largestTimestamp, size } = state.segments[i]
-      const isOld = retentionMs >= 0 && now - largestTimestamp > retentionMs / 2
-      if (isOld || (retentionBytes >= 0 && bytesAfter > retentionBytes / 2)) return state.segmentEnd(i)
-      bytesAfter += size
-    }
-    // Pending records in tiered storage would keep remote segments from expiring.
-    return state.localLogStartOffset
-  }
-
-  async #move(old: readonly HeldGroup[]): Promise<void> {
-    const offsets: number[] = []
-    const toHold: GroupToHold[] = []
-    let bytes = 0
-    for (const { group, records } of await this.#read(old)) {
-      if (bytes > APPEND_BYTES) break
-      offsets.push(group.offset)
-      if (records === undefined) continue
-      toHold.push({ dueMs: group.dueMs, producerId: -1, records })
-      bytes += records.length
-    }
-    if (!this.#isServing) return
-    const position = this.#controlPosition()
-    const first = position.baseOffset + 1
-    this.#appendAfterMark(
-      offsets,
-      toHold.length === 0 ? undefined : encodeHeld({ ...position, baseOffset: first }, WITHOUT_NEXT, toHold)
-    )
-    this.#unsyncedFrom = Math.min(this.#unsyncedFrom, ...offsets)
-    toHold.forEach(({ dueMs }, index) => {
-      this.#add({ offset: first + index, dueMs, originOffset: first + index, producerId: -1 })
-    })
+    held.deliver(delivered, builder?.close())
   }
 }

@@ -23,6 +23,7 @@ import {
   ErrorCode,
   ExtensionTag,
   errorByCode,
+  extensionField,
   hasExtension,
   type Input,
   timeField
@@ -81,10 +82,13 @@ function handleDescribeConfigs(
     (one) => one.resourceType === CONFIG_RESOURCE_BROKER && one.resourceName === String(node.nodeId)
   )
   const metrics = describeClusterMetrics(node, own?.configurationKeys ?? [], createGate(node, context))
-  const asksTime = hasExtension(request, ExtensionTag.CLOCK)
+  const unknownTaggedFields = [
+    ...(hasExtension(request, ExtensionTag.CLOCK) ? [timeField(ExtensionTag.CLOCK, node.world.clock.now())] : []),
+    ...(hasExtension(request, ExtensionTag.JOB_IDS) ? [extensionField(ExtensionTag.JOB_IDS)] : [])
+  ]
   let others = 0
   return {
-    ...(asksTime && { unknownTaggedFields: [timeField(ExtensionTag.CLOCK, node.world.clock.now())] }),
+    ...(unknownTaggedFields.length > 0 && { unknownTaggedFields }),
     results: request.resources.map((resource) =>
       resource.resourceType !== CONFIG_RESOURCE_TOPIC && ++others > OTHER_RESOURCES_MAX
         ? failed(resource, TOO_MANY)

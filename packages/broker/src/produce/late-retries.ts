@@ -7,11 +7,12 @@ import {
   decompressedBytesMax,
   iterateBatches,
   openRecords,
+  parseJobCommand,
   RecordBatch,
   type RecordReader
 } from '@odradek/protocol'
 import { type ForgottenBatch, findStoredBatch, type PartitionLog } from '@odradek/storage'
-import { readDeliverAt } from '../delivery/deliver-at.ts'
+import { readDeliverAt, readHeaders } from '../delivery/deliver-at.ts'
 import { decodeDelivery } from '../delivery/delivery-records.ts'
 
 /** A batch as the log stores it. */
@@ -19,6 +20,8 @@ interface StoredRecords {
   readonly batch: RecordBatch
   /** The records that the broker has moved out of the batch to deliver them later, by delivery time. */
   readonly held: ReadonlyMap<number, RecordBatch>
+  /** The commands of jobs with ids, in the order of the batch. Each is held alone. */
+  readonly commands: readonly RecordBatch[]
 }
 
 export async function findOriginal(
@@ -28,36 +31,46 @@ export async function findOriginal(
 ): Promise<RecordBatch | undefined> {
   const batch = await findStoredBatch(log, location)
   if (batch === undefined) return undefined
-  const held = batch.count < retry.count ? await readHeld(log, batch) : new Map()
-  return hasSameRecords(retry, { batch, held }, decompressedBytesMax(log.recordsConfig)) ? batch : undefined
+  const moved = batch.count < retry.count ? await readHeld(log, batch) : { held: new Map(), commands: [] }
+  return hasSameRecords(retry, { batch, ...moved }, decompressedBytesMax(log.recordsConfig)) ? batch : undefined
 }
 
 /** The control batch with the held records directly precedes the client's batch. */
-async function readHeld(log: PartitionLog, { baseOffset }: RecordBatch): Promise<StoredRecords['held']> {
+async function readHeld(log: PartitionLog, { baseOffset }: RecordBatch): Promise<Omit<StoredRecords, 'batch'>> {
   const options = { maxBytes: 1, minOneBatch: true, endOffset: baseOffset, checksCrcs: true }
   const read = await log.read(baseOffset - 1, options)
   const records = iterateBatches(Buffer.concat(read.buffers)).flatMap(decodeDelivery)
   read.release?.()
 
   const held = records.filter((record) => record.type === 'held')
-  return new Map(held.map(({ group, records }) => [group.dueMs, new RecordBatch(records, 0)]))
+  const { byTime = [], byId = [] } = Object.groupBy(held, ({ group }) => (group.id === undefined ? 'byTime' : 'byId'))
+  return {
+    held: new Map(byTime.map(({ group, records }) => [group.dueMs, new RecordBatch(records, 0)])),
+    commands: byId.map(({ records }) => new RecordBatch(records, 0))
+  }
 }
 
 /**
  * Whether every record of the retry is stored, with the same key, value, headers and client timestamp. The CRC alone
  * cannot tell, because the broker may have changed the codec, set the log append time or held records back.
  */
-function hasSameRecords(retry: RecordBatch, { batch, held }: StoredRecords, bytesMax: number): boolean {
+function hasSameRecords(retry: RecordBatch, { batch, held, commands }: StoredRecords, bytesMax: number): boolean {
   if (retry.bytes().subarray(BatchLayout.crc).equals(batch.bytes().subarray(BatchLayout.crc))) return true
 
   // Holding records back replaces the client's timestamps with the log append time.
-  const keepsTimestamps = !batch.isLogAppendTime || held.size === 0
-  const readers = new Map([batch, ...held.values()].map((each) => [each, openRecords(each, bytesMax)]))
+  const keepsTimestamps = !batch.isLogAppendTime || held.size + commands.length === 0
+  const readers = new Map([batch, ...held.values(), ...commands].map((each) => [each, openRecords(each, bytesMax)]))
   const wanted = openRecords(retry, bytesMax)
+  let commandCount = 0
   for (let index = 0; index < retry.count; index++) {
     wanted.next()
     const time = held.size === 0 ? undefined : readDeliverAt(wanted)
-    const source = (time !== undefined && 'ms' in time && held.get(time.ms)) || batch
+    const isCommand = commands.length > 0 && parseJobCommand(readHeaders(wanted)) !== undefined
+    const source = isCommand
+      ? commands.at(commandCount++)
+      : (time !== undefined && 'ms' in time && held.get(time.ms)) || batch
+    if (source === undefined) return false
+
     const found = readers.get(source) as RecordReader
     if (found.isAtEnd) return false
 

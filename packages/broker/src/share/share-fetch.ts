@@ -10,6 +10,8 @@ import { mayHaveDelayedRecords } from '@odradek/storage'
 import { READ, TOPIC } from '../access/access.ts'
 import type { Authorizing } from '../access/gate.ts'
 import { createGate } from '../access/gate.ts'
+import { findDelivery } from '../delivery/deliveries.ts'
+import type { JobReleases } from '../delivery/job-releases.ts'
 import type { FetchPartition } from '../fetch/cursor.ts'
 import type { DelayedFetch, ReadableEnd } from '../fetch/delayed-fetch.ts'
 import type { ReadSources } from '../fetch/read-partitions.ts'
@@ -73,6 +75,8 @@ export class ShareFetch {
   /** The partitions that count this fetch in `fetchingWorkers`. */
   readonly #counted = new Set<SharePartition>()
   readonly #loading = new Map<SharedTopicPartition, SharePartition>()
+  /** Set while the fetch can read the partition that has the ids of its group's queue. */
+  #queue: { readonly releases: JobReleases; readonly progress: SharePartition } | undefined
 
   constructor(broker: ShareFetchSources, session: ShareSession, options: ShareFetchOptions, context: RequestContext) {
     this.#broker = broker
@@ -95,7 +99,22 @@ export class ShareFetch {
     const reads = await (this.#isWorker ? this.#acquireAsWorker() : this.#acquire())
     for (const { topicId, records } of reads) countBytesOut(replicas, topicId, records)
     countTopics(replicas, reads.filter(hasFailed), 'failedShareFetchRequests')
+    this.#reportDemand(reads)
     return reads
+  }
+
+  /** Jobs with ids are released only on demand. A fetch that waits has reported its demand in `#wait`. */
+  #reportDemand(reads: readonly SharedRead[]): void {
+    if (this.#queue === undefined) return
+
+    const { releases, progress } = this.#queue
+    const { maxWaitMs, minBytes, maxRecords } = this.#options
+    let count = 0
+    for (const { acquiredRecords } of reads) {
+      for (const { firstOffset, lastOffset } of acquiredRecords) count += lastOffset - firstOffset + 1
+    }
+    if (count > 0) releases.onAcquired(progress, count)
+    else if (maxWaitMs <= 0 || minBytes <= 0) releases.askOnce(progress, maxRecords)
   }
 
   async #acquireAsWorker(): Promise<SharedRead[]> {
@@ -216,6 +235,7 @@ export class ShareFetch {
     const waiting: SharePartition[] = []
     const errors: SharedRead[] = []
     const gate = createGate(this.#broker, this.#context)
+    this.#queue = undefined
     for (const wanted of this.#session.partitions.values()) {
       const refusal = gate?.codeFor(READ, TOPIC, this.#broker.image.topicById(wanted.topicId)?.name) ?? ErrorCode.NONE
       if (refusal !== ErrorCode.NONE) {
@@ -243,6 +263,10 @@ export class ShareFetch {
       const nextOffset = this.#nextOffset(opened)
       if (nextOffset === undefined) waiting.push(opened)
       else readable.set(opened, nextOffset)
+
+      const isOfQueue = nextOffset !== undefined && opened.groupId === opened.partition.topic
+      const releases = isOfQueue ? findDelivery(opened.partition)?.releases : undefined
+      if (releases !== undefined) this.#queue = { releases, progress: opened }
     }
     return { readable, waiting, errors }
   }
@@ -355,13 +379,17 @@ export class ShareFetch {
   /** Waits for new or released records, or for the timeout. */
   #wait(partitions: readonly SharePartition[], missingBytes: number): Promise<void> {
     return new Promise((resolve) => {
+      const endDemand = this.#queue?.releases.ask(this.#queue.progress, this.#options.maxRecords)
       const parked = this.#broker.replicas.parkFetch({
         partitions: partitions.map(({ partition }) => partition),
         missingBytes,
         end: this.#end,
         atMs: this.#deadlineMs,
         isShared: true,
-        onDone: resolve
+        onDone: () => {
+          endDemand?.()
+          resolve()
+        }
       })
       this.#parked = parked
       for (const partition of partitions) parked.watch(partition)

@@ -4,6 +4,7 @@ import type { ShareStateStore, StateBatch } from '@odradek/coordinator'
 import { ErrorCode, LockAction, type LockRequest, LockResult } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
+import type { WorkerProgress } from '../delivery/job-releases.ts'
 import type { DelayedFetch, FetchSource } from '../fetch/delayed-fetch.ts'
 import type { Partition } from '../replica/partition.ts'
 import { ActiveWorkers, extendOffer } from './offers.ts'
@@ -58,7 +59,7 @@ const WORKER_SPARE_DELIVERIES = 20
 /** A new leader does not know the previous leader's locks. Workers get this long to reclaim them. */
 const RECLAIM_PERIOD_MS = 3000
 
-export class SharePartition implements FetchSource {
+export class SharePartition implements FetchSource, WorkerProgress {
   readonly groupId: string
   readonly partition: Partition
   readonly leaderEpoch: number
@@ -102,6 +103,14 @@ export class SharePartition implements FetchSource {
     return records === undefined
       ? { records: 0, ranges: 0 }
       : { records: records.endOffset - records.startOffset, ranges: records.spanCount }
+  }
+
+  get deliveredEnd(): number {
+    return this.#records?.endOffset ?? 0
+  }
+
+  isFinished(offset: number): boolean {
+    return this.#records?.isFinished(offset) ?? false
   }
 
   /** False while the state is being loaded or written. */

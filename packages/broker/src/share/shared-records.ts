@@ -147,6 +147,11 @@ export class SharedRecords {
     return this.#endOffset
   }
 
+  /** True once the record's final state is stored. */
+  isFinished(offset: number): boolean {
+    return offset < this.#startOffset || (offset < this.#endOffset && isDone(this.#spans[this.#findSpan(offset)]))
+  }
+
   /** The next offset to read; released records come first. */
   get nextOffset(): number {
     return this.findNextOffset({})

@@ -77,6 +77,8 @@ export interface PartitionBacklog extends BacklogCounts {
    * The number of failed jobs. Reported only with `isQueue`, for a failed-jobs topic whose leader has an exact count.
    */
   readonly failedJobs?: number
+  /** The number of a queue's schedules, if the partition has any. They do not count as delayed. */
+  readonly schedules?: number
 }
 
 export interface Backlog extends BacklogCounts {
@@ -126,7 +128,7 @@ export async function describeBacklog(
   )
 }
 
-function askLeaders(
+export function askLeaders(
   cluster: Cluster,
   partitions: readonly TopicPartition[],
   query: BacklogQuery,
@@ -209,7 +211,7 @@ function combine(reports: readonly PartitionReport[], limit: number): Backlog {
 
 function toPartitionBacklog(report: PartitionReport): PartitionBacklog {
   const { partition, logStartOffset, startOffset, delayed, waiting, acquired } = report
-  const { finishedLater, bytesToMove, bytesBeforeStart, failedJobs } = report
+  const { finishedLater, bytesToMove, bytesBeforeStart, failedJobs, schedules } = report
   return {
     partition,
     logStartOffset,
@@ -220,6 +222,7 @@ function toPartitionBacklog(report: PartitionReport): PartitionBacklog {
     ...(finishedLater >= 0 && { hasFinishedLater: finishedLater > 0 }),
     ...(bytesToMove >= 0 && { bytesToMove }),
     ...(bytesBeforeStart >= 0 && { bytesBeforeStart }),
-    ...(failedJobs >= 0 && { failedJobs })
+    ...(failedJobs >= 0 && { failedJobs }),
+    ...(schedules >= 0 && { schedules })
   }
 }

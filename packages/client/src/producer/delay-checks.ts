@@ -1,7 +1,7 @@
 // Warns when records with a `deliverAt` header go to a topic that does not delay them. Such records are not rejected,
 // because on those topics the header is ordinary data, which a mirror may copy or an application's scheduler may read.
 import { errorText } from '@odradek/base'
-import { DELIVER_AT_HEADER, parseDeliverAt } from '@odradek/protocol'
+import { DELIVER_AT_HEADER, JOB_GUARD, parseDeliverAt } from '@odradek/protocol'
 import { findDelayObstacle } from '../admin/configs.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { PreparedRecord } from './prepared-record.ts'
@@ -27,7 +27,8 @@ export class DelayChecks {
   /** Returns 'alone' for a record that the broker may reject, which would also fail the other records in its batch. */
   inspect({ topic, headers }: PreparedRecord): 'alone' | 'batched' {
     const header = headers?.findLast(({ key }) => key === DELIVER_AT_HEADER)
-    if (header === undefined) return 'batched'
+    // The queue has checked that the leader accepts its commands.
+    if (header === undefined || header.value === JOB_GUARD) return 'batched'
 
     const { clock } = this.#cluster.world
     const time = parseDeliverAt(typeof header.value === 'string' ? Buffer.from(header.value) : (header.value ?? null))

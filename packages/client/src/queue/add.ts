@@ -1,6 +1,7 @@
-// Implements `add` and `addMany`: interceptors, serialization, the queue's setup, and the write.
+// Implements `add`, `addMany`, `schedule` and `cancel`: interceptors, serialization, the queue's setup, and the write.
 import { ErrorCode } from '@odradek/protocol'
 import { KafkaError, withOutcome, writeError } from '../errors.ts'
+import { invalidConfig } from '../options.ts'
 import type { Interceptors } from '../producer/interceptors.ts'
 import type { JoinedProducer } from '../producer/joining.ts'
 import { cancellable } from '../producer/signals.ts'
@@ -8,6 +9,7 @@ import type { RecordMetadata } from '../producer/types.ts'
 import { jsonDetails } from '../serdes/json.ts'
 import type { Serializer } from '../serdes/serde.ts'
 import type { CallOptions } from '../types.ts'
+import { type Command, toAddCommand, withId } from './commands.ts'
 import { hasErrorCode, type QueueContext, warn } from './context.ts'
 import { findLostCollection } from './lossy-json.ts'
 import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
@@ -27,11 +29,17 @@ export interface AddHost<In> {
 interface AddCall extends CallOptions {
   readonly producer: JoinedProducer
   readonly isOwnProducer: boolean
+  /** Set by `schedule` and `cancel`, which pass one job. That of a cancellation is ignored. */
+  readonly command?: Command | undefined
 }
+
+const CANCELLATION: JobRecord = { key: undefined, value: null, headers: undefined }
+/** A job with an id is always held, so it needs a delivery time, to which its lineage is bound. */
+const AT_ONCE = { ms: 0, isRelative: false }
 
 export async function addJobs<In>(host: AddHost<In>, jobs: readonly NewJob<In>[], call: AddCall): Promise<void> {
   const { interceptors, context } = host
-  if (interceptors === undefined) return void (await writeInTime(host, jobs, call))
+  if (interceptors === undefined || call.command?.text === 'cancel') return void (await writeInTime(host, jobs, call))
 
   const written = Promise.withResolvers<RecordMetadata[]>()
   const intercepted = [...jobs]
@@ -81,10 +89,18 @@ async function write<In>(
   const { context, setup, pool } = host
   const { producer, isOwnProducer, signal } = call
   const nowMs = context.cluster.world.clock.now()
-  const serialized = jobs.map((job) => serialize(host, job))
-  const dueTimes = jobs.map((job) => toDueTime(job, nowMs))
+  const commands = jobs.map((job) => call.command ?? toAddCommand(job))
+  const hasIds = commands.some((command) => command !== undefined)
+  if (hasIds && !isOwnProducer) throw invalidConfig('A job with an id cannot be added in a transaction')
 
-  const kind = dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
+  const serialized = jobs.map((job, at) => {
+    const command = commands[at]
+    const record = command?.text === 'cancel' ? CANCELLATION : serialize(host, job)
+    return command === undefined ? record : withId(record, command.id)
+  })
+  const dueTimes = jobs.map((job) => toDueTime(job, nowMs) ?? (job.id === undefined ? undefined : AT_ONCE))
+
+  const kind = hasIds ? 'identified' : dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
   const { clockLeadMs } = await cancellable(setup.prepareAdding(kind), signal)
   const records = serialized.map((record, at) => {
     const due = dueTimes[at]
@@ -96,7 +112,8 @@ async function write<In>(
 
   const results = await sendJobs(
     { context, producer, isOwnProducer, signal, progress, fallbackPartitions: pool.fallbackPartitions },
-    records
+    records,
+    commands
   )
 
   const topicId = producer.topicId(context.layout.topic)

@@ -1,12 +1,14 @@
 // The public job types, and the conversion from records to jobs.
 import { isUtf8 } from 'node:buffer'
-import type { RecordHeader } from '@odradek/protocol'
+import { JOB_ID_HEADER, type RecordHeader, readJobId } from '@odradek/protocol'
 import type { Deserializer } from '../serdes/serde.ts'
 import { type JobOrigin, readRetryState, withoutRetryHeader } from './retry-header.ts'
 
 export interface Job<V> {
   /** The job's id, which is the same in every attempt and on every worker. `retryFailed` adds a job with a new id. */
   readonly id: string
+  /** The `id` that `add` or `schedule` gave the job. */
+  readonly customId?: string
   /** The name of the queue. A worker always sets it. */
   readonly queue?: string
   readonly value: V
@@ -18,7 +20,7 @@ export interface Job<V> {
   readonly timestamp: number
 }
 
-export interface ListedJob<V> extends Pick<Job<V>, 'key' | 'rawKey' | 'headers' | 'timestamp'> {
+export interface ListedJob<V> extends Pick<Job<V>, 'customId' | 'key' | 'rawKey' | 'headers' | 'timestamp'> {
   /** Undefined if the queue's serde cannot deserialize the value. */
   readonly value: V | undefined
   readonly rawValue: Buffer | null
@@ -42,6 +44,24 @@ export interface FailedJob<V> extends ListedJob<V> {
   readonly attempts: number
   /** When the job failed, in ms since the epoch. */
   readonly failedAt: number
+}
+
+export interface JobStatus<V> {
+  /** The job that waits for its time, for a worker, or for the running job. `dueAt` is in ms since the epoch. */
+  readonly pending?: { readonly value: V | undefined; readonly dueAt: number }
+  /** True from the moment at which a job is handed to the workers until it has finished or thrown. */
+  readonly isRunning: boolean
+}
+
+export interface Schedule<V> {
+  readonly id: string
+  /** Undefined if the queue's serde cannot deserialize the value. */
+  readonly value: V | undefined
+  readonly cron?: string
+  readonly timeZone?: string
+  readonly everyMs?: number
+  /** In ms since the epoch. */
+  readonly nextRunAt: number
 }
 
 export interface JobCounts {
@@ -75,7 +95,14 @@ export async function toListedJob<V>(raw: RawJob, serde: Deserializer<V>, topic:
   const { timestamp } = readRetryState(raw.headers) ?? raw
   const headers = withoutRetryHeader(raw.headers)
   const value = await readValue(raw, serde, topic).catch(() => undefined)
-  return { key: toKeyText(key), rawKey: key, value, rawValue, headers, timestamp }
+  return withCustomId({ key: toKeyText(key), rawKey: key, value, rawValue, headers, timestamp })
+}
+
+/** Moves the id out of the headers, so that a handler can pass them on to a different job. */
+export function withCustomId<T extends Pick<Job<unknown>, 'headers'>>(job: T): T & Pick<Job<unknown>, 'customId'> {
+  const customId = readJobId(job.headers)
+  if (customId === undefined) return job
+  return { ...job, customId, headers: job.headers.filter(({ key }) => key !== JOB_ID_HEADER) }
 }
 
 async function readValue<V>({ value, headers }: RawJob, serde: Deserializer<V>, topic: string): Promise<V | undefined> {

@@ -38,6 +38,25 @@ export interface JobOptions {
    * rejects.
    */
   readonly at?: Date | number
+  /**
+   * Names the job, in up to 128 bytes. An id has at most one pending job and one running job. Not supported in a
+   * transaction or on Apache Kafka, where the call rejects.
+   */
+  readonly id?: string
+  /**
+   * What happens if the id has a pending job: `'keep'` drops the new job, `'replace'` drops the pending one, and
+   * `'update'` gives the new job the time of the pending one. Default `'keep'`.
+   */
+  readonly ifPending?: 'keep' | 'replace' | 'update'
+}
+
+export interface ScheduleOptions extends Pick<JobOptions, 'key' | 'headers'>, CallOptions {
+  /** A cron expression with five fields, or six if it starts with the seconds. */
+  readonly cron?: string
+  /** The IANA time zone of `cron`, such as 'Europe/Berlin'. Default 'UTC'. */
+  readonly timeZone?: string
+  /** The interval in ms, instead of `cron`. The first run is one interval after the schedule is created. */
+  readonly everyMs?: number
 }
 
 export interface NewJob<In> extends JobOptions {
@@ -83,14 +102,26 @@ const queueNames: NamesOf<QueueOptions> = {
   failedRetentionMs: true,
   interceptorClasses: true
 }
-const jobNames: NamesOf<JobOptions> = { key: true, headers: true, delayMs: true, at: true }
+const jobNames: NamesOf<JobOptions> = { key: true, headers: true, delayMs: true, at: true, id: true, ifPending: true }
 
 export const newJobNames: NamesOf<NewJob<unknown>> = { ...jobNames, value: true }
 export const addManyNames: NamesOf<AddManyOptions> = { transaction: true, ...callNames }
 export const addNames: NamesOf<AddOptions> = { ...jobNames, ...addManyNames }
+export const scheduleNames: NamesOf<ScheduleOptions> = {
+  cron: true,
+  timeZone: true,
+  everyMs: true,
+  key: true,
+  headers: true,
+  ...callNames
+}
+export const scheduleHints = { pattern: 'cron', tz: 'timeZone', every: 'everyMs' }
 /** Maps BullMQ's option names and the `deliverAt` header name to ours, for error suggestions. */
 export const jobHints = {
   data: 'value',
+  jobId: 'id',
+  deduplication: 'id and ifPending',
+  repeat: 'schedule()',
   delay: 'delayMs',
   deliverAt: 'at',
   attempts: 'attempts of work()',

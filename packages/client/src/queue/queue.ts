@@ -19,19 +19,23 @@ import type { ShareConsumer } from '../share/share-consumer.ts'
 import { type Topic, topic } from '../topic.ts'
 import type { CallOptions } from '../types.ts'
 import { type AddHost, addJobs } from './add.ts'
+import { type Command, checkId, toScheduleCommand } from './commands.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
 import { countFailedJobs, indexFailedJobs, readFailedRecords } from './failed-log.ts'
 import {
   type DelayedJob,
   type FailedJob,
   type JobCounts,
+  type JobStatus,
   jobId,
   type ListedJob,
   type RawJob,
+  type Schedule,
   toListedJob,
   type WaitingJob
 } from './jobs.ts'
 import type { QueueLayout } from './layout.ts'
+import { readJobStatus, readSchedules } from './lookups.ts'
 import {
   type AddManyOptions,
   type AddOptions,
@@ -52,7 +56,10 @@ import {
   newJobNames,
   type QueueOptions,
   requireNoThird,
-  requireOptions
+  requireOptions,
+  type ScheduleOptions,
+  scheduleHints,
+  scheduleNames
 } from './options.ts'
 import { readParkedJobs } from './parked-jobs.ts'
 import type { QueueConnections, QueuePool } from './pool.ts'
@@ -128,6 +135,44 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       for (const job of jobs) requireOptions('A job of addMany()', job, newJobNames, jobHints)
       return jobs
     })
+  }
+
+  /**
+   * Creates or changes the schedule `id`, which adds a job with that id at each of its times. If the times are
+   * unchanged, the next run stays as it is, so every instance of a program can call this at startup.
+   */
+  schedule(id: string, value: In, options: ScheduleOptions): Promise<void> {
+    const readJobs = () => {
+      requireOptions('schedule()', options, scheduleNames, scheduleHints)
+      return [{ value, key: options.key, headers: options.headers }]
+    }
+    const call = { signal: options?.signal, timeoutMs: options?.timeoutMs }
+    return this.#add(call, readJobs, () => toScheduleCommand(id, options))
+  }
+
+  /** Removes the pending job and the schedule with this id, if they exist. A running job continues. */
+  cancel(id: string, options: CallOptions = {}): Promise<void> {
+    const readJobs = () => {
+      checkCallOptions('cancel()', options)
+      return [{ value: undefined as In }]
+    }
+    return this.#add(options, readJobs, () => ({ id: checkId(id), text: 'cancel' }))
+  }
+
+  /** Reports the pending job with this id, and whether one is running. */
+  get(id: string, options: CallOptions = {}): Promise<JobStatus<V>> {
+    return this.#within('get()', options, (signal) => readJobStatus(this.#lookup(signal), checkId(id)))
+  }
+
+  /** Lists the schedules, earliest next run first. The default `limit` is 10,000. */
+  async listSchedules(options: ListJobsOptions = {}): Promise<Schedule<V>[]> {
+    const checked = checkListOptions('listSchedules()', options)
+    const { limit, ...call } = { ...checked, limit: options.limit ?? BACKLOG_LIMIT_MAX }
+    const { schedules, limitMet } = await this.#within('listSchedules()', call, (signal) =>
+      readSchedules(this.#lookup(signal), limit)
+    )
+    requireCompleteList(limit, limitMet)
+    return schedules
   }
 
   /** Runs `handler` for each job, at least once. Resolves when the signal aborts or the queue is closed. */
@@ -296,7 +341,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   /** Joins the transaction before anything can fail or wait, so that the transaction never commits without the jobs. */
-  #add(options: AddManyOptions, readJobs: () => readonly NewJob<In>[]): Promise<void> {
+  #add(options: AddManyOptions, readJobs: () => readonly NewJob<In>[], readCommand?: () => Command): Promise<void> {
     try {
       const { transaction = this.#producer }: { transaction?: object & Joinable } = options ?? {}
       if (transaction?.[JOIN] === undefined) {
@@ -310,7 +355,8 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
         const jobs = readJobs()
         const { signal, timeoutMs } = withTimeouts('add()', options)
         const isOwnProducer = options.transaction === undefined
-        const sending = addJobs(this.#addHost, jobs, { producer, isOwnProducer, signal, timeoutMs })
+        const command = readCommand?.()
+        const sending = addJobs(this.#addHost, jobs, { producer, isOwnProducer, signal, timeoutMs, command })
 
         this.#adding.add(sending)
         this.#pool.busy.add(this)
@@ -328,7 +374,8 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     const what = `${action}Failed()`
     return this.#within(what, options, (signal) => {
       checkSelection(what, selection)
-      const prepareRetrying = () => unlessAborted(this.#setup.prepareAdding('retried'), signal)
+      const prepareRetrying: Resolution['prepareRetrying'] = (kind) =>
+        unlessAborted(this.#setup.prepareAdding(kind), signal)
       return resolveFailedJobs(this.#context, { action, selection, signal, prepareRetrying })
     })
   }
@@ -342,6 +389,10 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       const message = `${what} needs current brokers of Odradek: Apache Kafka does not report which jobs wait. Failed ones can be listed (odradek queue jobs --state failed)`
       throw new KafkaError(cause.errorCode, { message, cause })
     }
+  }
+
+  #lookup(signal: AbortSignal) {
+    return { context: this.#context, serde: this.#topic.value, signal }
   }
 
   #toListed(raw: RawJob): Promise<ListedJob<V>> {

@@ -4,7 +4,7 @@
 // All callers use the same transactional id, and read the topic only after acquiring it, so a caller with a stale view
 // is fenced.
 import { errorText } from '@odradek/base'
-import { ErrorCode } from '@odradek/protocol'
+import { DELIVER_AT_HEADER, ErrorCode, JOB_ID_PARTITION, readJobId, toCommandHeaders } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
 import { isTooLarge } from '../failures/copies.ts'
 import { backoffMs, sleep, unlessAborted } from '../network/retry.ts'
@@ -20,7 +20,7 @@ export interface Resolution {
   readonly selection: FailedJobSelection
   readonly signal: AbortSignal
   /** Checks the jobs topic, which may have been altered or deleted since the jobs failed. */
-  readonly prepareRetrying: () => Promise<unknown>
+  readonly prepareRetrying: (kind: 'retried' | 'identified') => Promise<unknown>
 }
 
 interface Progress {
@@ -113,7 +113,7 @@ async function resolvePass(
     const { wanted } = progress
     const entries = failed.filter(({ id }) => wanted.has(id))
     progress.canTrim ||= failed.find(({ id }) => !wanted.has(id))?.offset !== ranges[0].logStartOffset
-    if (resolution.action === 'retry' && entries.length > 0) await resolution.prepareRetrying()
+    if (resolution.action === 'retry' && entries.length > 0) await resolution.prepareRetrying('retried')
 
     for await (const failedRecords of inChunks(readFailedRecords(context, entries, signal)))
       await commitWhatFits(failedRecords)
@@ -129,18 +129,16 @@ async function resolvePass(
   return tooLarge.length > 0
 }
 
-function commit(
+async function commit(
   context: QueueContext,
   producer: Producer,
   failedRecords: readonly FailedRecord[],
-  { action, signal }: Resolution
+  { action, signal, prepareRetrying }: Resolution
 ): Promise<void> {
   const { topic, failedTopic } = context.layout
   const timestamp = Math.floor(context.cluster.world.clock.now())
-  const jobs = failedRecords.map(({ key, value, headers, lineage }) => {
-    const next = lineage && { ...lineage, manualRetries: lineage.manualRetries + 1 }
-    return { key, value, timestamp, headers: [...headers, ...toLineageHeaders(next, timestamp)] }
-  })
+  const jobs = toRetriedJobs(failedRecords, timestamp)
+  if (action === 'retry' && jobs.some((job) => 'partition' in job)) await prepareRetrying('identified')
   const marks = failedRecords.map(({ id }) => createResolutionRecord(id))
 
   const committing = producer.transaction(
@@ -152,6 +150,24 @@ function commit(
     { signal }
   )
   return unlessAborted(committing, signal)
+}
+
+/** Of several jobs with one id, only the last is added, because it supersedes the others. */
+function toRetriedJobs(failedRecords: readonly FailedRecord[], timestamp: number) {
+  const ids = failedRecords.map(({ headers }) => readJobId(headers))
+  const lastOfId = new Map(ids.map((id, at) => [id, at]))
+  const isAdded = (_: unknown, at: number) => ids[at] === undefined || lastOfId.get(ids[at]) === at
+
+  return failedRecords.filter(isAdded).map(({ key, value, headers, lineage }) => {
+    const next = lineage && { ...lineage, manualRetries: lineage.manualRetries + 1 }
+    if (readJobId(headers) === undefined) {
+      return { key, value, timestamp, headers: [...headers, ...toLineageHeaders(next, timestamp)] }
+    }
+
+    const atOnce = [...toLineageHeaders(next, 0), { key: DELIVER_AT_HEADER, value: '0' }]
+    const all = [...headers, ...atOnce, ...toCommandHeaders('keep')]
+    return { key, value, timestamp, partition: JOB_ID_PARTITION, headers: all }
+  })
 }
 
 async function* inChunks(failedRecords: AsyncIterable<FailedRecord>): AsyncGenerator<FailedRecord[]> {

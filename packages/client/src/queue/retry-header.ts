@@ -44,7 +44,7 @@ export function withoutRetryHeader(headers: readonly RecordHeader[]): RecordHead
   return headers.filter(({ key }) => key !== RETRY_HEADER)
 }
 
-/** The headers that the caller of `add` gave the job. */
+/** The headers that the caller of `add` gave the job, and that of its `id`. */
 export function callerHeaders(headers: readonly RecordHeader[]): RecordHeader[] {
   if (headers.length === 0) return []
   return headers.filter(({ key }) => key !== RETRY_HEADER && key !== DELIVER_AT_HEADER)

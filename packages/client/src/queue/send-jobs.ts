@@ -3,13 +3,14 @@
 // A partition holds a limited number of distinct delivery times. Jobs are unordered, even with a key, so jobs that a
 // full partition rejects are retried on each of the other partitions. A rejection aborts a transaction, so in a
 // transaction only the caller's next attempt can use another partition.
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, parseScheduleRule } from '@odradek/protocol'
 import { describeTopics } from '../admin/topics.ts'
 import { isNotDone, KafkaError } from '../errors.ts'
 import { isTooLarge } from '../failures/copies.ts'
 import { DELIVERIES, type JoinedProducer } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { raw } from '../topic.ts'
+import { type Command, sendCommands } from './commands.ts'
 import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { isDelayed, type JobRecord, measure } from './new-jobs.ts'
 import type { QueuePool } from './pool.ts'
@@ -19,7 +20,7 @@ export interface AddProgress {
   writes: number
 }
 
-interface Sending {
+export interface Sending {
   readonly progress: AddProgress
   readonly context: QueueContext
   readonly producer: JoinedProducer
@@ -30,17 +31,33 @@ interface Sending {
 
 const FALLBACK_MS = 60_000
 
-export async function sendJobs(sending: Sending, records: readonly JobRecord[]): Promise<RecordMetadata[]> {
+/** `commands` has an entry for each record with an id. */
+export async function sendJobs(
+  sending: Sending,
+  records: readonly JobRecord[],
+  commands: readonly (Command | undefined)[]
+): Promise<RecordMetadata[]> {
   const { context, fallbackPartitions } = sending
   const { name, topic } = context.layout
   const detour = fallbackPartitions.get(name)
   const partition = detour && context.cluster.world.clock.monotonicMs() < detour.untilMs ? detour.partition : undefined
+  const sendOrdinary = (own: readonly JobRecord[]) => sendWithFallback(sending, own, { partition, attempt: 1 })
+  const sendAll = async (): Promise<RecordMetadata[]> => {
+    const ordinary = records.filter((_, at) => commands[at] === undefined)
+    const withIds = commands.flatMap((command, at) => (command ? [{ command, record: records[at] }] : []))
+    const isAlone = withIds.some(({ command }) => parseScheduleRule(command.text) !== undefined)
+    const sent = await Promise.all([
+      ordinary.length === 0 ? [] : sendOrdinary(ordinary),
+      sendCommands(sending, withIds, { isAlone })
+    ])
+
+    const next = [0, 0]
+    return commands.map((command) => (command === undefined ? sent[0][next[0]++] : sent[1][next[1]++]))
+  }
+
   try {
-    return await explainDenial(
-      context,
-      `Write on the topic ${topic}`,
-      sendWithFallback(sending, records, { partition, attempt: 1 })
-    )
+    const writing = commands.some((command) => command !== undefined) ? sendAll() : sendOrdinary(records)
+    return await explainDenial(context, `Write on the topic ${topic}`, writing)
   } catch (cause) {
     if (!(cause instanceof KafkaError && isTooLarge(cause))) throw cause
 

@@ -16,16 +16,17 @@ import { illegalState, KafkaError } from '../errors.ts'
 import { readPermissions } from '../share/worker/companion-topic.ts'
 import { readClockLeadMs } from './broker-clock.ts'
 import { explainDenial, hasErrorCode, permissionError, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
+import { requireJobIds } from './id-support.ts'
 import type { QueueOptions } from './options.ts'
 import { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS } from './settings.ts'
 
 type Settings = Readonly<Record<string, string>>
 type Entries = ReadonlyMap<string, ConfigEntry>
-type JobKind = 'immediate' | 'delayed' | 'retried' | 'failed'
+type JobKind = 'immediate' | 'delayed' | 'identified' | 'retried' | 'failed'
 type Shape = Pick<QueueOptions, 'partitions' | 'replicationFactor' | 'failedRetentionMs'>
 
 interface Check {
-  /** How far the brokers' clock is ahead. It is only read for delayed jobs. */
+  /** How far the brokers' clock is ahead. It is only read for delayed jobs and those with ids. */
   readonly clockLeadMs: number
 }
 
@@ -45,10 +46,10 @@ const SIZE_SETTING = 'max.message.bytes'
 const ERROR_BYTES = 16 * 1024
 /**
  * How long a check of the topic stays valid, given that the topic may be altered or deleted. A delayed job always needs
- * a new check, because it would run immediately in an auto-created topic, before any later correction. Retried and
- * failed jobs also need one, because no further check may follow.
+ * a new check, because it would run immediately in an auto-created topic, before any later correction. The same
+ * applies to a job with an id. Retried and failed jobs also need one, because no further check may follow.
  */
-const CHECK_VALID_MS = { immediate: 5000, delayed: 0, retried: 0, failed: 0 }
+const CHECK_VALID_MS = { immediate: 5000, delayed: 0, identified: 0, retried: 0, failed: 0 }
 
 const LIMIT_SETTING = 'share.delivery.count.limit'
 const DELIVERIES = 10
@@ -89,7 +90,7 @@ export class Setup {
     const last = this.#checks.get(kind)
     if (last !== undefined && clock.monotonicMs() < last.untilMs) return last.done
 
-    const reading = kind === 'delayed' ? readClockLeadMs(this.#context.cluster) : 0
+    const reading = kind === 'delayed' || kind === 'identified' ? readClockLeadMs(this.#context.cluster) : 0
     const done = Promise.all([reading, this.#checkForAdding(kind)]).then(([clockLeadMs]) => ({ clockLeadMs }))
     this.#checks.set(kind, { done, untilMs: Infinity })
     done.then(
@@ -134,7 +135,8 @@ export class Setup {
       entries = await this.prepareAll()
     }
     await this.#compareShape()
-    if (kind !== 'delayed') return
+    if (kind === 'identified') await requireJobIds(this.#context.cluster)
+    else if (kind !== 'delayed') return
 
     if (!entries.has(DELAY_SETTING)) {
       const message = 'delayMs and at need brokers of Odradek: Apache Kafka would run the job at once'

@@ -1,0 +1,44 @@
+// Reports a queue's jobs with ids, and its schedules (docs/internals/job-ids.md).
+import type { BacklogReport } from '@odradek/protocol'
+import type { HeldGroup } from '../delivery/delivery-records.ts'
+import type { UnfinishedRange } from '../share/shared-records.ts'
+
+type Kind = 'delayed' | 'due' | 'schedules'
+
+/** A due job is held until a worker asks for it. For the queue's group it counts as waiting, and for others as delayed. */
+export function sortHeld(
+  groups: readonly HeldGroup[],
+  { nowMs, isOwnGroup }: { readonly nowMs: number; readonly isOwnGroup: boolean }
+): Record<Kind, HeldGroup[]> {
+  const sorted: Record<Kind, HeldGroup[]> = { delayed: [], due: [], schedules: [] }
+  for (const group of groups) {
+    const isDue = isOwnGroup && group.id !== undefined && group.dueMs <= nowMs
+    sorted[group.rule !== undefined ? 'schedules' : isDue ? 'due' : 'delayed'].push(group)
+  }
+  return sorted
+}
+
+/** `releasedOffset` is that of the id's last released record, if the leader has not yet seen it finished. */
+export function isRunning(releasedOffset: number | undefined, unfinished: readonly UnfinishedRange[]): boolean {
+  if (releasedOffset === undefined) return false
+  return unfinished.some(({ firstOffset, lastOffset }) => firstOffset <= releasedOffset && releasedOffset <= lastOffset)
+}
+
+/** The response to a query for one id or for the schedules, which counts nothing else. */
+export const EMPTY_REPORT: BacklogReport = {
+  logStartOffset: -1,
+  startOffset: -1,
+  delayed: 0,
+  waiting: 0,
+  acquired: 0,
+  delayedRecords: [],
+  unfinishedRecords: [],
+  delayedLimit: 0,
+  unfinishedLimit: 0,
+  finishedLater: -1,
+  bytesBeforeStart: -1,
+  bytesToMove: -1,
+  failedJobs: -1,
+  runningJobs: -1,
+  schedules: -1
+}

@@ -1,0 +1,186 @@
+// The ids of a queue's partition (docs/internals/job-ids.md). It uses no clock, log or promises.
+//
+// An id has at most one pending job, one running job and one schedule. A job is pending while its record is held, and
+// running from its release until the group's acknowledgement of that record is stored.
+import { assert, Heap } from '@odradek/base'
+import type { JobCommand } from '@odradek/protocol'
+import type { HeldGroup } from './delivery-records.ts'
+
+/** A held job, or a schedule if it has a `rule`. */
+export interface JobEntry extends HeldGroup {
+  readonly id: string
+}
+
+/**
+ * - `idle`: no job is pending or running.
+ * - `undecided`: the pending job is from a transaction, which may abort.
+ * - `pending`: the job is released when it is due and a worker asks.
+ * - `running`: a job is released, and none is pending.
+ * - `blocked`: the pending job waits for the running one.
+ */
+export type IdState = 'idle' | 'undecided' | 'pending' | 'running' | 'blocked'
+
+/** The entries of one id. */
+export interface IdEntries {
+  readonly job: JobEntry | undefined
+  readonly schedule: JobEntry | undefined
+}
+
+export interface CommandEffect {
+  /** `drop` discards the command's own record. `inherit` stores it with the due time of the entry that it replaces. */
+  readonly record: 'store' | 'inherit' | 'drop'
+  readonly discarded: readonly JobEntry[]
+}
+
+/** The running job plays no part, so it never swallows a command. */
+export function decideCommand(command: JobCommand, { job, schedule }: IdEntries): CommandEffect {
+  if (command.action === 'cancel') {
+    return { record: 'drop', discarded: [job, schedule].filter((entry) => entry !== undefined) }
+  }
+
+  const existing = command.action === 'schedule' ? schedule : job
+  if (existing === undefined) return { record: 'store', discarded: [] }
+  if (command.action === 'keep') return { record: 'drop', discarded: [] }
+
+  const keepsTime = command.action === 'schedule' ? command.rule === existing.rule : command.action === 'update'
+  return { record: keepsTime ? 'inherit' : 'store', discarded: [existing] }
+}
+
+export function isJobEntry(group: HeldGroup): group is JobEntry {
+  return group.id !== undefined
+}
+
+export class JobTable {
+  readonly #jobs = new DueEntries()
+  readonly #schedules = new DueEntries()
+  readonly #undecided = new Set<JobEntry>()
+  /** The offset of each running job's record, in ascending order. */
+  readonly #running: Map<string, number>
+
+  constructor(running = new Map<string, number>()) {
+    this.#running = running
+  }
+
+  get isEmpty(): boolean {
+    return this.#jobs.byId.size + this.#schedules.byId.size + this.#running.size === 0
+  }
+
+  get running(): ReadonlyMap<string, number> {
+    return this.#running
+  }
+
+  get undecided(): ReadonlySet<JobEntry> {
+    return this.#undecided
+  }
+
+  find(id: string): IdEntries {
+    return { job: this.#jobs.byId.get(id), schedule: this.#schedules.byId.get(id) }
+  }
+
+  state(id: string): IdState {
+    const job = this.#jobs.byId.get(id)
+    if (job === undefined) return this.#running.has(id) ? 'running' : 'idle'
+    if (this.#undecided.has(job)) return 'undecided'
+    return this.#running.has(id) ? 'blocked' : 'pending'
+  }
+
+  add(entry: JobEntry): void {
+    const entries = entry.rule === undefined ? this.#jobs : this.#schedules
+    assert(!entries.byId.has(entry.id), 'an id has at most one pending job and one schedule')
+    entries.byId.set(entry.id, entry)
+    if (entry.producerId >= 0) this.#undecided.add(entry)
+    else entries.enqueue(entry)
+  }
+
+  remove(entry: JobEntry): void {
+    const { byId } = entry.rule === undefined ? this.#jobs : this.#schedules
+    assert(byId.get(entry.id) === entry, 'an entry is released, replaced or cancelled once')
+    byId.delete(entry.id)
+    this.#undecided.delete(entry)
+  }
+
+  /** Call it after removing the job's entry. */
+  start(id: string, offset: number): void {
+    assert(this.state(id) === 'idle', 'an id is released only after its previous job has finished')
+    this.#running.set(id, offset)
+  }
+
+  /** Ends the running jobs before `endOffset` that are finished, which unblocks their ids. */
+  finish(endOffset: number, isFinished: (offset: number) => boolean): void {
+    for (const [id, offset] of this.#running) {
+      if (offset >= endOffset) return
+      if (!isFinished(offset)) continue
+
+      this.#running.delete(id)
+      const next = this.#jobs.byId.get(id)
+      if (next !== undefined && !this.#undecided.has(next)) this.#jobs.enqueue(next)
+    }
+  }
+
+  /** The jobs that may be released at `nowMs`, earliest first. They stay in the table. */
+  listReady(nowMs: number, countMax: number): JobEntry[] {
+    return this.#jobs.listDue(nowMs, countMax, this.#running)
+  }
+
+  listDueSchedules(nowMs: number, countMax: number): JobEntry[] {
+    return this.#schedules.listDue(nowMs, countMax)
+  }
+
+  /** The earliest due time of the jobs that are not blocked, or Infinity. */
+  get nextJobMs(): number {
+    return this.#jobs.findFirst(this.#running)?.dueMs ?? Infinity
+  }
+
+  get nextScheduleMs(): number {
+    return this.#schedules.findFirst()?.dueMs ?? Infinity
+  }
+}
+
+/** The heap is rebuilt when it has this many more elements than twice the number of entries. */
+const STALE_MAX = 1024
+
+const compareDue = (a: JobEntry, b: JobEntry): number => a.dueMs - b.dueMs || a.offset - b.offset
+
+/** Entries by id and by due time. Removed and blocked entries leave the heap when they reach its top. */
+class DueEntries {
+  readonly byId = new Map<string, JobEntry>()
+  #heap = new Heap(compareDue)
+  #heapSize = 0
+
+  /** An entry may be in the heap more than once. */
+  enqueue(entry: JobEntry): void {
+    this.#heap.add(entry)
+    if (++this.#heapSize <= 2 * this.byId.size + STALE_MAX) return
+
+    // An id that is replaced again and again with a long delay would otherwise fill the memory.
+    this.#heap = new Heap(compareDue)
+    this.#heapSize = this.byId.size
+    for (const each of this.byId.values()) this.#heap.add(each)
+  }
+
+  findFirst(blocked?: ReadonlyMap<string, unknown>): JobEntry | undefined {
+    for (let first = this.#heap.first; first !== undefined; first = this.#heap.first) {
+      if (this.byId.get(first.id) === first && first.producerId < 0 && !blocked?.has(first.id)) return first
+      this.#take()
+    }
+    return undefined
+  }
+
+  listDue(nowMs: number, countMax: number, blocked?: ReadonlyMap<string, unknown>): JobEntry[] {
+    const due = new Set<JobEntry>()
+    while (due.size < countMax) {
+      const first = this.findFirst(blocked)
+      if (first === undefined || first.dueMs > nowMs) break
+      due.add(first)
+      this.#take()
+    }
+
+    for (const entry of due) this.enqueue(entry)
+    return [...due]
+  }
+
+  #take(): void {
+    this.#heap.take()
+    this.#heapSize--
+  }
+}

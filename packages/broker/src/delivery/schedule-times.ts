@@ -1,0 +1,48 @@
+// Computes when a schedule is due next. Cron expressions are evaluated by croner, which is loaded on first use.
+import { createRequire } from 'node:module'
+import { errorText } from '@odradek/base'
+import { parseScheduleRule } from '@odradek/protocol'
+import type { Cron } from 'croner'
+
+export type NextRun = { readonly ms: number } | { readonly problem: string }
+
+/**
+ * Returns the first occurrence after both `nowMs` and `lastMs`, so missed occurrences are skipped. An interval counts
+ * from `lastMs`, so that late runs do not make it drift.
+ */
+export function findNextRun(text: string, { lastMs, nowMs }: { lastMs: number; nowMs: number }): NextRun {
+  const rule = parseScheduleRule(text)
+  if (rule === undefined) return { problem: `${JSON.stringify(text)} is not a schedule` }
+
+  const afterMs = Math.max(lastMs, nowMs)
+  if ('everyMs' in rule) return { ms: lastMs + rule.everyMs * (Math.floor((afterMs - lastMs) / rule.everyMs) + 1) }
+
+  const { cron, timeZone } = rule
+  if (!isTimeZone(timeZone)) {
+    return { problem: `The time zone ${JSON.stringify(timeZone)} is unknown: use an IANA name, such as Europe/Berlin` }
+  }
+
+  const subject = `The cron expression ${JSON.stringify(cron)}`
+  // croner would read a string with a colon as a single date.
+  if (cron.includes(':')) return { problem: `${subject} is invalid: 9:30 each day is written "30 9 * * *"` }
+
+  // The load is synchronous, because a simulation cannot wait for real I/O.
+  const croner: { Cron: typeof Cron } = createRequire(import.meta.url)('croner')
+  try {
+    const options = { timezone: timeZone, sloppyRanges: true, fixedTimeRule: 'no-wildcard' } as const
+    const next = new croner.Cron(cron, options).nextRun(new Date(afterMs))
+    return next === null ? { problem: `${subject} has no next run` } : { ms: next.getTime() }
+  } catch (error) {
+    // Foreign text: croner names the field that it cannot parse.
+    return { problem: `${subject} is invalid: ${errorText(error)}` }
+  }
+}
+
+function isTimeZone(timeZone: string): boolean {
+  try {
+    new Intl.DateTimeFormat('en', { timeZone })
+    return true
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,153 @@
+// Builds and sends the commands of jobs with ids and of schedules (docs/internals/job-ids.md). They all go to one
+// partition, in the order of the calls. The leader evaluates cron expressions and time zones.
+import {
+  ErrorCode,
+  formatScheduleRule,
+  JOB_COMMAND_BYTES_MAX,
+  JOB_GUARD,
+  JOB_GUARD_ALONE,
+  JOB_ID_BYTES_MAX,
+  JOB_ID_HEADER,
+  JOB_ID_PARTITION,
+  parseJobRefusal,
+  toCommandHeaders
+} from '@odradek/protocol'
+import { isNotDone, KafkaError, withOutcome } from '../errors.ts'
+import { invalidConfig, quoted } from '../options.ts'
+import { DELIVERIES } from '../producer/joining.ts'
+import type { RecordMetadata } from '../producer/types.ts'
+import { raw } from '../topic.ts'
+import { hasErrorCode } from './context.ts'
+import type { JobRecord } from './new-jobs.ts'
+import type { JobOptions, ScheduleOptions } from './options.ts'
+import type { Sending } from './send-jobs.ts'
+
+export interface Command {
+  readonly id: string
+  /** The value of the command header. */
+  readonly text: string
+}
+
+const IF_PENDING: readonly unknown[] = ['keep', 'replace', 'update']
+/** A hundred years. */
+const EVERY_MS_MAX = 36_500 * 24 * 3_600_000
+
+export function checkId(id: unknown): string {
+  if (typeof id !== 'string' || id === '' || !id.isWellFormed()) {
+    throw invalidConfig(`The id of a job must be a non-empty string of valid Unicode, not ${quoted(id)}`)
+  }
+
+  const bytes = Buffer.byteLength(id)
+  if (bytes <= JOB_ID_BYTES_MAX) return id
+  throw invalidConfig(`The id of a job has at most ${JOB_ID_BYTES_MAX} bytes, not ${bytes}: use a hash of a longer one`)
+}
+
+/** Undefined for a job without an id. */
+export function toAddCommand({ id, ifPending }: JobOptions): Command | undefined {
+  if (id === undefined) {
+    if (ifPending !== undefined) throw invalidConfig('ifPending needs an id')
+    return undefined
+  }
+  if (ifPending !== undefined && !IF_PENDING.includes(ifPending)) {
+    throw invalidConfig(`ifPending must be 'keep', 'replace' or 'update', not ${quoted(ifPending)}`)
+  }
+  return { id: checkId(id), text: ifPending ?? 'keep' }
+}
+
+export function toScheduleCommand(id: string, { cron, timeZone, everyMs }: ScheduleOptions): Command {
+  checkId(id)
+  if ((cron === undefined) === (everyMs === undefined)) throw invalidConfig('A schedule needs either cron or everyMs')
+
+  if (everyMs !== undefined) {
+    if (timeZone !== undefined) throw invalidConfig('timeZone applies to cron, not to everyMs')
+    if (Number.isInteger(everyMs) && everyMs >= 1 && everyMs <= EVERY_MS_MAX) {
+      return { id, text: formatScheduleRule({ everyMs }) }
+    }
+    throw invalidConfig(`everyMs must be a positive integer of at most 100 years, not ${quoted(everyMs)}`)
+  }
+
+  if (typeof cron !== 'string' || cron.trim() === '') {
+    throw invalidConfig(`cron must be an expression such as '0 9 * * *', not ${quoted(cron)}`)
+  }
+  if (timeZone !== undefined && (typeof timeZone !== 'string' || !/^\S+$/.test(timeZone))) {
+    throw invalidConfig(`timeZone must be an IANA name, such as 'Europe/Berlin', not ${quoted(timeZone)}`)
+  }
+
+  const text = formatScheduleRule({ cron: cron.trim().replace(/\s+/g, ' '), timeZone: timeZone ?? 'UTC' })
+  if (Buffer.byteLength(text) <= JOB_COMMAND_BYTES_MAX) return { id, text }
+  throw invalidConfig(`cron and timeZone are too long: together they may have about ${JOB_COMMAND_BYTES_MAX} bytes`)
+}
+
+export function withId(record: JobRecord, id: string): JobRecord {
+  return { ...record, headers: [...(record.headers ?? []), { key: JOB_ID_HEADER, value: id }] }
+}
+
+/**
+ * A leader rejects a batch as a whole. A schedule, which may be invalid, is therefore sent in its own batch, and so is
+ * the second attempt of a command that was rejected only because of its neighbours.
+ */
+export async function sendCommands(
+  sending: Sending,
+  commands: readonly { readonly record: JobRecord; readonly command: Command }[],
+  { isAlone }: { readonly isAlone: boolean }
+): Promise<RecordMetadata[]> {
+  const { context, producer, signal, progress } = sending
+  const records = commands.map(({ record: { key, value, headers = [] }, command }) => ({
+    key,
+    value,
+    partition: JOB_ID_PARTITION,
+    headers: [...headers, ...toCommandHeaders(command.text, isAlone ? JOB_GUARD_ALONE : JOB_GUARD)]
+  }))
+
+  const deliveries: Promise<RecordMetadata>[] = []
+  progress.writes++
+  try {
+    const topic = { name: context.layout.topic, key: raw, value: raw }
+    return await producer.sendBatch(topic, records, { signal, [DELIVERIES]: deliveries })
+  } catch (error) {
+    if (isNotDone(error)) progress.writes--
+    if (!hasErrorCode(error, ErrorCode.INVALID_RECORD) || deliveries.length < records.length) throw error
+  }
+
+  const results = await Promise.allSettled(deliveries)
+  const isInnocent = (result: PromiseSettledResult<unknown>) =>
+    !isAlone && result.status === 'rejected' && readRefusal(result.reason)?.kind === 'neighbour'
+  const innocent = commands.filter((_, at) => isInnocent(results[at]))
+  const resent = innocent.length === 0 ? [] : await sendCommands(sending, innocent, { isAlone: true })
+
+  let resentAt = 0
+  return results.map((result, at) => {
+    if (result.status === 'fulfilled') return result.value
+    if (isInnocent(result)) return resent[resentAt++]
+    throw explainRefusal(result.reason, { queue: context.layout.name, id: commands[at].command.id }, progress)
+  })
+}
+
+function readRefusal(error: unknown): ReturnType<typeof parseJobRefusal> {
+  return hasErrorCode(error, ErrorCode.INVALID_RECORD) ? parseJobRefusal(error.message) : undefined
+}
+
+function explainRefusal(
+  cause: unknown,
+  details: { queue: string; id: string },
+  progress: Sending['progress']
+): unknown {
+  if (!hasErrorCode(cause, ErrorCode.INVALID_RECORD)) return cause
+
+  const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
+  const refusal = readRefusal(cause)
+  if (refusal?.kind === 'invalid') {
+    return withOutcome(new KafkaError(ErrorCode.INVALID_CONFIG, { message: refusal.message, cause }), outcome)
+  }
+  if (refusal?.kind === 'full') {
+    const message = `The queue ${details.queue} cannot take the id ${JSON.stringify(details.id)}: it has reached its limit of 250,000 pending ids, schedules and delivery times. Cancel some jobs, wait until they have run, or use several queues`
+    return withOutcome(new KafkaError(cause.errorCode, { message, cause, reason: 'JOB_IDS_FULL', details }), outcome)
+  }
+  // Foreign text: a leader of an earlier release quotes the guard.
+  return cause.message.includes(JOB_GUARD) ? withOutcome(noJobIds('the leader of the queue'), outcome) : cause
+}
+
+export function noJobIds(broker: string): KafkaError {
+  const message = `Job ids and schedules need Odradek 0.8 or later on every broker, but ${broker} is Apache Kafka or an older Odradek`
+  return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
+}

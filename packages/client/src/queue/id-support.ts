@@ -1,0 +1,38 @@
+// Checks that every broker supports job ids, because any of them may become the leader of the queue. This check only
+// warns early: a leader without support rejects each command anyway (JOB_GUARD).
+import {
+  DescribeConfigsRequest,
+  DescribeConfigsResponse,
+  ExtensionTag,
+  extensionField,
+  hasExtension
+} from '@odradek/protocol'
+import type { Cluster } from '../network/cluster.ts'
+import { noJobIds } from './commands.ts'
+
+const TIMEOUT_MS = 2000
+/** A broker that does not respond is asked again after this time, so that it does not delay every call. */
+const SILENT_MS = 60_000
+
+/** For each client, the time until which a broker need not be asked. */
+const checkedUntil = new WeakMap<Cluster, Map<number, number>>()
+
+export async function requireJobIds(cluster: Cluster): Promise<void> {
+  const { clock } = cluster.world
+  const checked = checkedUntil.get(cluster) ?? new Map<number, number>()
+  checkedUntil.set(cluster, checked)
+
+  const { nodes } = cluster.current.nodes.size > 0 ? cluster.current : await cluster.metadata([])
+  const unchecked = [...nodes.keys()].filter((node) => (checked.get(node) ?? -Infinity) <= clock.monotonicMs())
+  const body = { resources: [], unknownTaggedFields: [extensionField(ExtensionTag.JOB_IDS)] }
+
+  const checks = unchecked.map(async (node) => {
+    const asking = cluster.within('add()', { timeoutMs: TIMEOUT_MS }, (signal) =>
+      cluster.attempt({ node }, DescribeConfigsRequest, DescribeConfigsResponse, body, { signal })
+    )
+    const response = await asking.catch(() => undefined)
+    if (response !== undefined && !hasExtension(response, ExtensionTag.JOB_IDS)) throw noJobIds(`broker ${node}`)
+    checked.set(node, response === undefined ? clock.monotonicMs() + SILENT_MS : Infinity)
+  })
+  await Promise.all(checks)
+}

@@ -1,0 +1,238 @@
+// Job ids and schedules through the public API, on one simulated broker.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type Kafka, PermanentError, type Queue, type SimulatedKafka, simulateKafka } from 'odradek'
+
+interface Scene extends Pick<SimulatedKafka, 'sleep' | 'now' | 'brokers'> {
+  readonly kafka: Kafka
+  readonly queue: Queue<string>
+  /** `id:value` of each run that has started. */
+  readonly runs: string[]
+  work(handle?: (value: string) => unknown, concurrency?: number): void
+}
+
+const config = {
+  'offsets.topic.num.partitions': 1,
+  'transaction.state.log.num.partitions': 1,
+  'share.coordinator.state.topic.num.partitions': 1
+}
+
+function scenario(name: string, body: (scene: Scene) => Promise<void>): void {
+  test(name, () =>
+    simulateKafka({ brokers: 1, config }, async (cluster) => {
+      const warnings: string[] = []
+      await using kafka = cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
+      const queue = kafka.queue<string>('sync')
+      const runs: string[] = []
+      const work: Scene['work'] = (handle, concurrency = 4) =>
+        void queue.work(
+          async ({ customId, value, headers }) => {
+            runs.push(`${customId}:${value}${headers.map(({ key }) => ` ${key}`).join('')}`)
+            await handle?.(value)
+          },
+          { concurrency, attempts: 2 }
+        )
+      await body({ kafka, queue, runs, work, sleep: cluster.sleep, now: cluster.now, brokers: cluster.brokers })
+      assert.deepEqual(
+        warnings.filter((text) => !text.startsWith('The handler failed')),
+        []
+      )
+    })
+  )
+}
+
+const counts = async (queue: Queue<string>) => {
+  const { waiting, active, delayed, failed } = await queue.counts()
+  return [waiting, active, delayed, failed]
+}
+
+scenario('a pending job is kept, replaced, updated or cancelled', async ({ queue, runs, work, sleep, now }) => {
+  assert.deepEqual([await queue.get('a'), await queue.listSchedules()], [{ isRunning: false }, []])
+  await queue.add('first', { id: 'kept', headers: { trace: 't' } })
+  await queue.add('second', { id: 'kept' })
+  await queue.addMany(['first', 'second'].map((value) => ({ value, id: 'replaced', ifPending: 'replace' })))
+  await queue.add('first', { id: 'updated', delayMs: 20_000 })
+  const dueAt = (await queue.get('updated')).pending?.dueAt ?? 0
+  await queue.add('second', { id: 'updated', ifPending: 'update' })
+  await Promise.all([queue.add('first', { id: 'cancelled' }), queue.cancel('cancelled'), queue.cancel('unknown')])
+
+  assert.ok(dueAt > now() + 19_000)
+  assert.deepEqual(await queue.get('updated'), { pending: { value: 'second', dueAt }, isRunning: false })
+  assert.deepEqual(await counts(queue), [2, 0, 1, 0])
+  const listed = [...(await queue.listWaiting()), ...(await queue.listDelayed())]
+  assert.deepEqual(
+    listed.map(({ customId, value }) => `${customId}:${value}`),
+    ['kept:first', 'replaced:second', 'updated:second']
+  )
+
+  work()
+  await sleep(10_000)
+  assert.deepEqual(runs, ['kept:first trace', 'replaced:second'])
+  await queue.add('third', { id: 'kept' })
+  await sleep(12_000)
+  assert.deepEqual(runs.slice(2), ['kept:third', 'updated:second'])
+  assert.deepEqual(await counts(queue), [0, 0, 0, 0])
+})
+
+scenario('a job waits for the running one, and counts as lag', async ({ kafka, queue, runs, work, sleep }) => {
+  work(() => sleep(5000))
+  await queue.add('first', { id: 'a' })
+  await sleep(3000)
+  await queue.add('second', { id: 'a' })
+  await sleep(500)
+
+  const { pending, isRunning } = await queue.get('a')
+  assert.deepEqual([runs, pending?.value, isRunning], [['a:first'], 'second', true])
+  assert.deepEqual(await counts(queue), [1, 1, 0, 0])
+  const [offsets] = (await kafka.admin().listShareGroupOffsets(['sync.jobs'])).values()
+  assert.deepEqual(
+    [...offsets.values()].map(({ lag }) => lag),
+    [2]
+  )
+
+  await sleep(12_000)
+  assert.deepEqual([runs, await queue.get('a')], [['a:first', 'a:second'], { isRunning: false }])
+})
+
+scenario('a job can be cancelled for as long as all workers are busy', async ({ queue, runs, work, sleep }) => {
+  work(() => sleep(5000), 1)
+  await queue.addMany(['a', 'b', 'c'].map((id) => ({ value: 'v', id })))
+  await sleep(4000)
+  await queue.cancel('b')
+  await sleep(15_000)
+  assert.deepEqual(runs, ['a:v', 'c:v'])
+})
+
+scenario('jobs with ids take their turn during a backlog that never ends', async ({ queue, runs, work, sleep }) => {
+  await queue.addMany(Array.from({ length: 5 }, () => ({ value: 'again' })))
+  await queue.addMany(Array.from({ length: 10 }, (_, at) => ({ value: 'once', id: `id${at}` })))
+  work((value) => Promise.all([value === 'again' && queue.add(value), sleep(100)]), 1)
+  while (runs.length < 30) await sleep(100)
+  assert.equal(runs.filter((run) => run.startsWith('id')).length, 10)
+})
+
+scenario('a retry keeps the id, and yields to a pending job', async ({ queue, runs, work, sleep }) => {
+  work(async (value) => {
+    if (value === 'old') await queue.add('new', { id: 'b' })
+    if (value !== 'new') throw new Error('no')
+  })
+  await queue.add('broken', { id: 'a' })
+  await queue.add('old', { id: 'b' })
+  await sleep(10_000)
+
+  assert.deepEqual(runs.sort(), ['a:broken', 'a:broken', 'b:new', 'b:old'])
+  const failed = await queue.listFailed()
+  assert.deepEqual(
+    failed.map(({ customId, headers }) => [customId, headers]),
+    [['a', []]]
+  )
+})
+
+scenario('retryFailed yields to a pending job, in a queue with added partitions', async (scene) => {
+  const { kafka, queue, runs, work, sleep } = scene
+  let isBroken = true
+  work(() => (isBroken ? Promise.reject(new PermanentError('no')) : undefined))
+  await queue.add('failed', { id: 'a' })
+  await queue.add('older', { id: 'b' })
+  await sleep(5000)
+  await kafka.admin().createPartitions({ 'sync.jobs': { totalCount: 4 } })
+  await queue.add('newer', { id: 'b' })
+  await sleep(2000)
+
+  isBroken = false
+  runs.length = 0
+  await queue.add('pending', { id: 'a', delayMs: 3000 })
+  assert.equal(await queue.retryFailed('all'), 3)
+  await sleep(6000)
+  assert.deepEqual(
+    [runs, await counts(queue)],
+    [
+      ['b:newer', 'a:pending'],
+      [0, 0, 0, 0]
+    ]
+  )
+})
+
+scenario('a schedule keeps its time when it is declared again', async ({ queue, runs, work, sleep }) => {
+  await queue.schedule('tick', 'old', { everyMs: 10_000 })
+  await queue.schedule('daily', 'v', { cron: '0  9 * * *', timeZone: 'Europe/Berlin' })
+  const [tick, { nextRunAt: _, ...daily }] = await queue.listSchedules()
+  assert.deepEqual(daily, { id: 'daily', value: 'v', cron: '0 9 * * *', timeZone: 'Europe/Berlin' })
+  await sleep(4000)
+  await queue.schedule('tick', 'new', { everyMs: 10_000 })
+  assert.deepEqual((await queue.listSchedules())[0], {
+    id: 'tick',
+    value: 'new',
+    everyMs: 10_000,
+    nextRunAt: tick.nextRunAt
+  })
+  assert.deepEqual(await counts(queue), [0, 0, 0, 0])
+
+  await sleep(28_000)
+  assert.deepEqual(await counts(queue), [1, 0, 0, 0], 'three occurrences without a worker are one job')
+  work()
+  await sleep(12_000)
+  await queue.cancel('tick')
+  await sleep(20_000)
+  assert.deepEqual([runs, (await queue.listSchedules()).length], [['tick:new', 'tick:new'], 1])
+})
+
+scenario('cleanup removes replaced jobs, keeps the others, and then rests', async ({ kafka, queue, work, sleep }) => {
+  const readRange = () =>
+    Promise.all(
+      (['earliest', 'latest'] as const).map(async (spec) => {
+        const [{ offset }] = (await kafka.admin().listOffsets([{ topic: 'sync.jobs', partition: 0, spec }])).values()
+        return offset
+      })
+    )
+  await queue.schedule('yearly', 'v', { everyMs: 1e10 })
+  await queue.addMany(
+    Array.from({ length: 300 }, (_, at) => ({ value: `v${at}`, id: 'a', delayMs: 1e9, ifPending: 'replace' }))
+  )
+  work()
+  await sleep(35_000)
+
+  const [start, end] = await readRange()
+  assert.ok(end - start <= 6, `${start} to ${end}`)
+  await sleep(65_000)
+  assert.deepEqual(await readRange(), [start, end])
+  assert.deepEqual([(await queue.get('a')).pending?.value, (await queue.listSchedules()).length], ['v299', 1])
+})
+
+scenario('an emptied queue has forgotten its ids', async ({ kafka, queue }) => {
+  await queue.add('old', { id: 'a', delayMs: 1e9 })
+  await queue.schedule('a', 'v', { everyMs: 1e9 })
+  await kafka.admin().deleteRecords([{ topic: 'sync.jobs', partition: 0, beforeOffset: -1 }], { cancelDelayed: true })
+  await queue.add('new', { id: 'a' })
+  assert.deepEqual([(await queue.get('a')).pending?.value, await queue.listSchedules()], ['new', []])
+})
+
+scenario('invalid ids and schedules are refused, and nothing is stored', async ({ kafka, queue }) => {
+  await queue.setUp()
+  const calls: [() => Promise<unknown>, RegExp][] = [
+    [() => queue.add('v', { id: '' }), /non-empty/],
+    [() => queue.add('v', { id: 'é'.repeat(65) }), /at most 128 bytes, not 130/],
+    [() => queue.cancel(7 as never), /non-empty string/],
+    [() => queue.add('v', { ifPending: 'replace' }), /needs an id/],
+    [() => queue.add('v', { id: 'a', ifPending: 'drop' as never }), /ifPending must be/],
+    [() => queue.add('v', { headers: { 'odradek.job.id': 'a' } }), /option id/],
+    [() => queue.schedule('a', 'v', {}), /either cron or everyMs/],
+    [() => queue.schedule('a', 'v', { everyMs: 0 }), /positive integer/],
+    [() => queue.schedule('a', 'v', { cron: '61 * * * *' }), /^The cron expression "61 \* \* \* \*" is invalid/],
+    [() => queue.schedule('a', 'v', { cron: '2030-01-01T09:00:00' }), /is invalid/],
+    [() => queue.schedule('a', 'v', { cron: '0 0 30 2 *' }), /has no next run/],
+    [() => queue.schedule('a', 'v', { cron: '0 9 * * *', timeZone: 'Europe/Bonn' }), /"Europe\/Bonn" is unknown/],
+    [
+      () =>
+        kafka.producer({ transactionalId: 't' }).transaction((transaction) => queue.add('v', { id: 'a', transaction })),
+      /in a transaction/
+    ]
+  ]
+  for (const [call, message] of calls) await assert.rejects(call, { code: 'INVALID_CONFIG', message })
+
+  const [{ offset }] = (
+    await kafka.admin().listOffsets([{ topic: 'sync.jobs', partition: 0, spec: 'latest' }])
+  ).values()
+  assert.equal(offset, 0)
+  await queue.add('v', { id: 'é'.repeat(64) })
+})

@@ -1,0 +1,115 @@
+// The headers by which a record of a queue names a job or a schedule, and says what the leader should do with it
+// (docs/internals/job-ids.md). Clients write them; leaders and restores read them.
+import { isUtf8 } from 'node:buffer'
+import { DELIVER_AT_HEADER } from './deliver-at.ts'
+
+/** Stays with the job in its retries and dead letters. */
+export const JOB_ID_HEADER = 'odradek.job.id'
+/** Is followed by a guard: a `deliverAt` that is not a time, so that a leader without job ids rejects the record. */
+export const JOB_COMMAND_HEADER = 'odradek.job.command'
+export const JOB_GUARD = 'a job command'
+/** A guard for which the producer sends the record in a separate batch, as it does for any invalid `deliverAt`. */
+export const JOB_GUARD_ALONE = `${JOB_GUARD}, alone`
+export const JOB_ID_BYTES_MAX = 128
+export const JOB_COMMAND_BYTES_MAX = 512
+/** All jobs with ids are in this partition of the queue's topic. */
+export const JOB_ID_PARTITION = 0
+
+/** The headers of the control records HELD and DELIVERED. */
+export const JobLabel = { ID: 'id', RULE: 'rule' } as const
+
+const RETRY_HEADER = 'queue.retry'
+const OPENING_BRACE = 0x7b
+
+export type ScheduleRule = { readonly cron: string; readonly timeZone: string } | { readonly everyMs: number }
+
+/** The first three add a job, and differ in what happens to a pending one. `rule` is a formatted ScheduleRule. */
+export type JobCommand =
+  | { readonly action: 'keep' | 'replace' | 'update' | 'cancel'; readonly id: string }
+  | { readonly action: 'schedule'; readonly id: string; readonly rule: string }
+
+interface Header {
+  readonly key: string
+  readonly value: Buffer | null
+}
+
+export function formatScheduleRule(rule: ScheduleRule): string {
+  return 'everyMs' in rule ? `every ${rule.everyMs}` : `cron ${rule.timeZone} ${rule.cron}`
+}
+
+export function parseScheduleRule(text: string): ScheduleRule | undefined {
+  const interval = /^every ([1-9]\d{0,14})$/.exec(text)
+  if (interval !== null) return { everyMs: Number(interval[1]) }
+
+  const cron = /^cron (\S+) (.+)$/.exec(text)
+  return cron === null ? undefined : { cron: cron[2], timeZone: cron[1] }
+}
+
+/** The headers that end a command. They follow the id, and the job's own `deliverAt`. */
+export function toCommandHeaders(command: string, guard: string = JOB_GUARD): { key: string; value: string }[] {
+  return [
+    { key: JOB_COMMAND_HEADER, value: command },
+    { key: DELIVER_AT_HEADER, value: guard }
+  ]
+}
+
+/** The headers that the job has after its release. */
+export function withoutJobCommand<H extends Header>(headers: readonly H[]): readonly H[] {
+  const at = findBeforeTime(headers, JOB_COMMAND_HEADER)
+  return at < 0 ? headers : headers.toSpliced(at, 2)
+}
+
+export function readJobId(headers: readonly Header[]): string | undefined {
+  return headers.findLast(({ key }) => key === JOB_ID_HEADER)?.value?.toString()
+}
+
+/**
+ * Returns undefined for an ordinary record. A retry has no command header, because workers of release 0.7 write none,
+ * and counts as `keep`. An id alone is not a command, because those workers may copy it to unrelated jobs.
+ */
+export function parseJobCommand(headers: readonly Header[]): JobCommand | 'invalid' | undefined {
+  const idBytes = headers.findLast(({ key }) => key === JOB_ID_HEADER)?.value
+  if (idBytes == null) return undefined
+
+  const isValidId = idBytes.length > 0 && idBytes.length <= JOB_ID_BYTES_MAX && isUtf8(idBytes)
+  const id = isValidId ? idBytes.toString() : undefined
+  const at = findBeforeTime(headers, JOB_COMMAND_HEADER)
+  if (at < 0) {
+    const isRetry = headers[findBeforeTime(headers, RETRY_HEADER)]?.value?.[0] === OPENING_BRACE
+    return isRetry && id !== undefined ? { action: 'keep', id } : undefined
+  }
+
+  const { value } = headers[at]
+  if (id === undefined || value === null || value.length > JOB_COMMAND_BYTES_MAX) return 'invalid'
+  const text = value.toString()
+  if (text === 'keep' || text === 'replace' || text === 'update' || text === 'cancel') return { action: text, id }
+  return parseScheduleRule(text) === undefined ? 'invalid' : { action: 'schedule', id, rule: text }
+}
+
+/** The index of the last header with this name, if `deliverAt` follows it; otherwise -1. */
+function findBeforeTime(headers: readonly Header[], name: string): number {
+  const at = headers.findLastIndex(({ key }) => key === name)
+  return at >= 0 && headers.at(at + 1)?.key === DELIVER_AT_HEADER ? at : -1
+}
+
+/** The headers of a schedule's job: the schedule's own, and a lineage (client/src/queue/lineage.ts) with its time. */
+export function toOccurrenceHeaders(schedule: readonly Header[], lineageId: string, dueMs: number): Header[] {
+  return [
+    ...withoutJobCommand(schedule),
+    { key: RETRY_HEADER, value: Buffer.from(`${lineageId} ${dueMs} 0 ${dueMs}`) },
+    { key: DELIVER_AT_HEADER, value: Buffer.from(String(dueMs)) }
+  ]
+}
+
+/** Why a leader rejected a command. `neighbour` means that only other records of the batch were at fault. */
+export type JobRefusal = 'full' | 'invalid' | 'neighbour'
+
+/** Produce has one error code for a whole batch, so the cause is a prefix of the record's error message. */
+export function formatJobRefusal(kind: JobRefusal, message: string): string {
+  return `[job ${kind}] ${message}`
+}
+
+export function parseJobRefusal(text: string): { readonly kind: JobRefusal; readonly message: string } | undefined {
+  const match = /\[job (full|invalid|neighbour)\] (.*)$/s.exec(text)
+  return match === null ? undefined : { kind: match[1] as JobRefusal, message: match[2] }
+}
