@@ -1,7 +1,7 @@
 // Runs a kafkajs consumer from `run` until it stops. One native consumer is polled continuously, so that it stays in
 // the group however long handlers take. A partition is paused in the native consumer from the delivery of a batch until
 // its handler has finished. Resolved messages are committed, and the others are fetched again.
-// With `exactFailures`, it leaves the group while a handler hangs, and crashes in an outage (liveness.ts).
+// With `exactFailures`, it leaves the group while a handler hangs, and crashes in an outage (heartbeats.ts).
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { errorText, isError } from '@odradek/base'
@@ -14,9 +14,12 @@ import {
   type TopicPartition
 } from '@odradek/client'
 import { findSupervision, type Work } from '@odradek/client/health'
+import { worldOf } from '@odradek/client/world'
 import { ErrorCode } from '@odradek/protocol'
+import type { Clock } from '@odradek/world'
 import type { GroupRole } from './assigners.ts'
-import { backoffMs, type Retries, retryBudgetMs, TIMER_MAX_MS } from './config.ts'
+import { Commits, type CommitsInit, isRebalanceError } from './commits.ts'
+import { backoffMs } from './config.ts'
 import { endsWithin, WORK_MS } from './connection.ts'
 import {
   KafkaJSError,
@@ -25,27 +28,17 @@ import {
   KafkaJSProtocolError,
   toKafkaJSError
 } from './errors.ts'
-import { consumerEvents, type EventPayloads, type Events } from './events.ts'
-import { Liveness } from './liveness.ts'
-import { parseOffset, parsePartition } from './numbers.ts'
+import { consumerEvents, type EventPayloads } from './events.ts'
+import { Heartbeats, type HeartbeatsInit } from './heartbeats.ts'
 import { PartitionWork, toBatch, toKafkaMessage } from './partition-work.ts'
 import type { Offsets } from './topic-offsets.ts'
-import type { Batch, ConsumerRunConfig, EachBatchPayload, Logger, TopicPartitionOffsetAndMetadata } from './types.ts'
+import type { Batch, EachBatchPayload, TopicPartitionOffsetAndMetadata } from './types.ts'
 
-export interface RunnerInit {
-  readonly native: NativeConsumer
-  readonly groupId: string
+export interface RunnerInit extends Omit<CommitsInit & HeartbeatsInit, 'clock'> {
   readonly topics: ReadonlyMap<string, { readonly fromBeginning: boolean }>
   /** True if only some of the topics have `fromBeginning`. */
   readonly isMixed: boolean
-  readonly config: ConsumerRunConfig
-  readonly retries: Retries
   readonly rebalanceTimeoutMs: number
-  readonly heartbeatIntervalMs: number
-  readonly exactFailures?: { readonly sessionTimeoutMs: number }
-  readonly events: Events<typeof consumerEvents>
-  readonly logger: Logger
-  readonly isPaused: (topic: string, partition: number) => boolean
   readonly pause: (topic: string, partition: number) => () => void
   readonly role: GroupRole
   readonly onCrash: (error: Error) => void
@@ -58,18 +51,12 @@ const STOP_MS = 9_000
 const OWN_HANDLER_MS = 500
 /** Identifies the partition whose handler is running in the current async context. */
 const currentPartition = new AsyncLocalStorage<PartitionWork | undefined>()
-/** The errors that mean that the group has rebalanced without this member, which recovers by rejoining. */
-const rebalanceErrors = new Set([
-  'REBALANCE_IN_PROGRESS',
-  'ILLEGAL_GENERATION',
-  'UNKNOWN_MEMBER_ID',
-  'FENCED_INSTANCE_ID'
-])
 /** As in kafkajs, programming errors are not retried. */
 const programmingErrors = new Set(['RangeError', 'ReferenceError', 'SyntaxError', 'TypeError'])
 
 export class ConsumerRunner {
   readonly #init: RunnerInit
+  readonly #clock: Clock
   readonly #works = new Map<string, PartitionWork>()
   readonly #seeks = new Map<string, { readonly target: TopicPartition; readonly offset: number }>()
   readonly #waiting = new Set<PartitionWork>()
@@ -77,21 +64,34 @@ export class ConsumerRunner {
   readonly #joined = Promise.withResolvers<void>()
   /** The partitions whose batch is being processed, including those that this member has lost. */
   readonly #active = new Set<PartitionWork>()
-  readonly #liveness = new Liveness()
-  /** True from the time at which a handler exceeds the session timeout until all handlers have returned. */
-  #isExpired = false
+  readonly #commits: Commits
+  readonly #heartbeats: Heartbeats
   /** Ends the wait of a rebalance for handlers. */
   #onExpired: (() => void) | undefined
   /** True while `stop` waits for handlers without a time limit. */
   #isDraining = false
-  #lastCommitMs = Date.now()
-  #joinStartMs = Date.now()
+  #joinStartMs: number
   #loop: Promise<void> | undefined
-  #heartbeats: ReturnType<typeof setInterval> | undefined
   #failure: Error | undefined
 
   constructor(init: RunnerInit) {
     this.#init = init
+    const { clock } = findSupervision(init.native)?.world ?? worldOf({})
+    this.#clock = clock
+    this.#joinStartMs = clock.now()
+    this.#commits = new Commits({ ...init, clock }, this.#works, this.#stopping.signal)
+    this.#heartbeats = new Heartbeats(
+      { ...init, clock },
+      {
+        works: () => [...this.#active.union(new Set(this.#works.values()))],
+        onHeartbeat: () => {
+          const groupGenerationId = init.native.groupMetadata().generationId
+          init.events.emit(consumerEvents.HEARTBEAT, { ...this.#member(), groupGenerationId })
+        },
+        onOutage: (cause) => this.#crash(this.#retriesExceededError(toKafkaJSError(cause), init.retries.retries)),
+        onExpired: () => this.#onExpired?.()
+      }
+    )
   }
 
   get isRunning(): boolean {
@@ -100,7 +100,7 @@ export class ConsumerRunner {
 
   /** Resolves when the consumer has joined the group, or has crashed or stopped. */
   start(): Promise<void> {
-    const { native, topics, heartbeatIntervalMs, groupId, logger } = this.#init
+    const { native, topics, groupId, logger } = this.#init
     if (topics.size === 0) {
       // As in kafkajs, this is not an error. NestJS runs a reply consumer even if there are no reply topics.
       logger.info('The consumer has no topics: it reads nothing', { groupId })
@@ -108,17 +108,7 @@ export class ConsumerRunner {
     }
     this.#subscribe()
     findSupervision(native)?.work.watch(() => this.#runningHandlers())
-    let beats = this.#heartbeatTotal()
-    this.#heartbeats = setInterval(
-      () => {
-        const total = this.#heartbeatTotal()
-        const isAlive = this.#checkLiveness(total > beats)
-        if (total > beats && isAlive)
-          this.#init.events.emit(consumerEvents.HEARTBEAT, { ...this.#member(), groupGenerationId: this.#generation() })
-        beats = total
-      },
-      Math.min(TIMER_MAX_MS, heartbeatIntervalMs)
-    )
+    this.#heartbeats.start()
     this.#loop = this.#run()
     return this.#joined.promise
   }
@@ -138,34 +128,12 @@ export class ConsumerRunner {
     }
   }
 
-  /** Applies `exactFailures`. Returns false if kafkajs would not have sent a heartbeat since the last check. */
-  #checkLiveness(hasResponse: boolean): boolean {
-    const { native, exactFailures, retries, logger, groupId } = this.#init
-    if (exactFailures === undefined) return true
-    if (this.#isExpired) return false
-
-    const nowMs = performance.now()
-    const obstacle = findSupervision(native)?.obstacle
-    if (this.#liveness.measureOutageMs(obstacle !== undefined && !hasResponse, nowMs) >= retryBudgetMs(retries))
-      this.#crash(this.#retriesExceededError(toKafkaJSError(obstacle), retries.retries))
-
-    const silent = this.#liveness.findSilent(this.#active, nowMs)
-    if (silent !== undefined && silent.silentMs >= exactFailures.sessionTimeoutMs) {
-      const { topic, partition, handling: offset } = silent.work
-      const message = `A handler has neither returned nor called heartbeat() within sessionTimeout (${exactFailures.sessionTimeoutMs} ms). The consumer leaves its group until the handler returns`
-      logger.error(message, { groupId, topic, partition, offset })
-      this.#isExpired = true
-      this.#onExpired?.()
-    }
-    return silent === undefined
-  }
-
   /** Releases the partitions to other members, and joins again when no handler is running. */
   async #leaveUntilIdle(): Promise<void> {
     await this.#init.native.unsubscribe()
     while (this.isRunning && this.#active.size > 0) await this.#sleep(POLL_MS)
     if (!this.isRunning) return
-    this.#isExpired = false
+    this.#heartbeats.isExpired = false
     this.#subscribe()
   }
 
@@ -174,7 +142,7 @@ export class ConsumerRunner {
     const { native, rebalanceTimeoutMs } = this.#init
     this.#isDraining = true
     while (!(await endsWithin(handlers, rebalanceTimeoutMs / 3))) {
-      if (this.#isExpired) continue
+      if (this.#heartbeats.isExpired) continue
       native.pause(native.assignment())
       // The final commit reports a failure that persists.
       await native.poll({ timeoutMs: 0 }).catch(() => {})
@@ -185,7 +153,7 @@ export class ConsumerRunner {
   /** Waits for handlers, commits resolved messages and leaves the group. */
   async stop(): Promise<void> {
     const { exactFailures } = this.#init
-    const deadlineMs = Date.now() + STOP_MS
+    const deadlineMs = this.#clock.now() + STOP_MS
     this.#stopping.abort()
     this.#joined.resolve()
     const own = currentPartition.getStore()
@@ -198,9 +166,11 @@ export class ConsumerRunner {
       exactFailures ? this.#drain(handlers) : endsWithin(handlers, WORK_MS),
       own !== undefined && works.includes(own) && endsWithin(ownEnd, OWN_HANDLER_MS)
     ])
-    clearInterval(this.#heartbeats)
+    this.#heartbeats.stop()
     // Closing revokes the partitions, which commits resolved messages.
-    await this.#init.native.close({ timeoutMs: exactFailures ? STOP_MS : Math.max(0, deadlineMs - Date.now()) })
+    await this.#init.native.close({
+      timeoutMs: exactFailures ? STOP_MS : Math.max(0, deadlineMs - this.#clock.now())
+    })
     await this.#loop
   }
 
@@ -209,7 +179,7 @@ export class ConsumerRunner {
   seek(target: TopicPartition, offset: number): void {
     const work = this.#works.get(partitionKey(target.topic, target.partition))
     // A revoked partition loses its position, unless that is committed.
-    const isPending = work === undefined || (work.isLeaving && (offset < 0 || !this.#autoCommits))
+    const isPending = work === undefined || (work.isLeaving && (offset < 0 || !this.#commits.isAutomatic))
     if (isPending) this.#seeks.set(partitionKey(target.topic, target.partition), { target, offset })
     if (work !== undefined) this.#seekNow(work, offset)
   }
@@ -223,58 +193,12 @@ export class ConsumerRunner {
     return [...this.#works.values()]
   }
 
-  uncommitted(): Offsets {
-    const byTopic = Map.groupBy(this.#works.values(), ({ topic }) => topic)
-    const topics = [...byTopic].map(([topic, works]) => ({
-      topic,
-      partitions: works.flatMap(({ uncommitted }) => uncommitted ?? [])
-    }))
-    return { topics: topics.filter(({ partitions }) => partitions.length > 0) }
-  }
-
-  async commit(offsets: Offsets = this.uncommitted(), signal?: AbortSignal): Promise<void> {
-    const list = offsets.topics.flatMap(({ topic, partitions }) =>
-      partitions.map(({ partition, offset }) => ({ topic, partition, offset }))
-    )
-    await this.commitOffsets(list, signal)
-  }
-
-  /** `signal` aborts the wait, after which the outcome of the commit is unknown. */
-  async commitOffsets(offsets: readonly TopicPartitionOffsetAndMetadata[], signal?: AbortSignal): Promise<void> {
-    if (offsets.length === 0) return
-    this.#lastCommitMs = Date.now()
-    const native = offsets.map(({ topic, partition, offset, metadata }) => ({
-      topic,
-      partition: parsePartition(partition),
-      offset: parseOffset(offset),
-      metadata: metadata ?? ''
-    }))
-    try {
-      await this.#init.native.commitSync(native, { signal })
-    } catch (error) {
-      throw toKafkaJSError(error)
-    }
-    this.onCommitted(this.#init.groupId, native)
-    const byTopic = Map.groupBy(offsets, ({ topic }) => topic)
-    const topics = [...byTopic].map(([topic, list]) => ({
-      topic,
-      partitions: list.map(({ partition, offset }) => ({ partition, offset: String(offset) }))
-    }))
-    this.#init.events.emit(consumerEvents.COMMIT_OFFSETS, {
-      ...this.#member(),
-      groupGenerationId: this.#generation(),
-      topics
-    })
+  commitOffsets(offsets: readonly TopicPartitionOffsetAndMetadata[]): Promise<void> {
+    return this.#commits.commitOffsets(offsets)
   }
 
   onCommitted(groupId: string, offsets: readonly (TopicPartition & { readonly offset: number })[]): void {
-    if (groupId !== this.#init.groupId) return
-    for (const { topic, partition, offset } of offsets) {
-      const work = this.#works.get(partitionKey(topic, partition))
-      if (work === undefined) continue
-      work.committed = offset
-      work.resolvedCount = 0
-    }
+    if (groupId === this.#init.groupId) this.#commits.onCommitted(offsets)
   }
 
   // ---- the loop
@@ -284,7 +208,7 @@ export class ConsumerRunner {
     const { signal } = this.#stopping
     for (let failures = 0; this.isRunning; ) {
       try {
-        if (this.#isExpired) await this.#leaveUntilIdle()
+        if (this.#heartbeats.isExpired) await this.#leaveUntilIdle()
         else await this.#poll(native, signal)
         failures = 0
       } catch (error) {
@@ -300,13 +224,13 @@ export class ConsumerRunner {
 
   async #poll(native: NativeConsumer, signal: AbortSignal): Promise<void> {
     const { events } = this.#init
-    const startMs = Date.now()
+    const startMs = this.#clock.now()
     // The native client does not expose which broker a fetch goes to.
     events.emit(consumerEvents.FETCH_START, { nodeId: -1 })
     const records = await native.poll({ timeoutMs: POLL_MS, signal })
     events.emit(consumerEvents.FETCH, {
       numberOfBatches: records.partitions.length,
-      duration: Date.now() - startMs,
+      duration: this.#clock.now() - startMs,
       nodeId: -1
     })
     const positions = native.consumedOffsets()
@@ -367,10 +291,10 @@ export class ConsumerRunner {
       events.emit(consumerEvents.END_BATCH_PROCESS, { ...payload, duration: 0 })
       if (work.next === to) topics.push({ topic, partitions: [{ partition, offset: String(to) }] })
     }
-    if (!this.#autoCommits || topics.length === 0) return
-    await this.#commitUnlessRebalancing({ topics }).catch((error) =>
-      this.#warn('The commit of the offset after a transaction failed', error)
-    )
+    if (!this.#commits.isAutomatic || topics.length === 0) return
+    await this.#commits
+      .commitUnlessRebalancing({ topics })
+      .catch((error) => this.#warn('The commit of the offset after a transaction failed', error))
   }
 
   #pump(): void {
@@ -413,7 +337,7 @@ export class ConsumerRunner {
     const { events, config } = this.#init
     const { version, records } = work
     work.records = []
-    const startMs = Date.now()
+    const startMs = this.#clock.now()
     const payload = { ...eventPayload(batch), batchSize: batch.messages.length + records.length }
     const from = Number(payload.firstOffset)
     try {
@@ -425,8 +349,8 @@ export class ConsumerRunner {
       } else {
         for (const { offset } of batch.messages) work.resolve(offset, version)
       }
-      events.emit(consumerEvents.END_BATCH_PROCESS, { ...payload, duration: Date.now() - startMs })
-      if (this.#autoCommits) await this.#commitUnlessRebalancing()
+      events.emit(consumerEvents.END_BATCH_PROCESS, { ...payload, duration: this.#clock.now() - startMs })
+      if (this.#commits.isAutomatic) await this.#commits.commitUnlessRebalancing()
       work.failures = 0
     } catch (error) {
       work.handling = undefined
@@ -454,8 +378,8 @@ export class ConsumerRunner {
       work.handling = undefined
       work.resolve(message.offset, version)
       // The commit and its event listeners are not part of the handler.
-      if (this.#autoCommits && this.#isCommitDue())
-        await currentPartition.run(undefined, () => this.#commitUnlessRebalancing())
+      if (this.#commits.isAutomatic && this.#commits.isDue())
+        await currentPartition.run(undefined, () => this.#commits.commitUnlessRebalancing())
       if (isPaused(topic, partition)) return
     }
   }
@@ -468,8 +392,8 @@ export class ConsumerRunner {
       resolveOffset: (offset) => work.resolve(offset, version),
       heartbeat: () => this.#heartbeat(work),
       pause: () => this.#init.pause(topic, partition),
-      commitOffsetsIfNecessary: (offsets) => (offsets ? this.commit(offsets) : this.#commitIfNecessary()),
-      uncommittedOffsets: () => this.uncommitted(),
+      commitOffsetsIfNecessary: (offsets) => (offsets ? this.#commits.commit(offsets) : this.#commits.commitIfDue()),
+      uncommittedOffsets: () => this.#commits.uncommitted(),
       isRunning: () => this.isRunning,
       isStale: () => work.version !== version
     }
@@ -487,7 +411,7 @@ export class ConsumerRunner {
   async #heartbeat(work: PartitionWork): Promise<void> {
     work.progress++
     if (!work.isLeaving) return
-    if (this.#autoCommits) await this.#commitUnlessRebalancing()
+    if (this.#commits.isAutomatic) await this.#commits.commitUnlessRebalancing()
     throw new KafkaJSProtocolError(
       Object.assign(new Error('The group is rebalancing, so a rejoin is needed'), {
         type: 'REBALANCE_IN_PROGRESS',
@@ -500,10 +424,12 @@ export class ConsumerRunner {
   async #failed(work: PartitionWork, error: unknown): Promise<void> {
     const { retries, logger } = this.#init
     const failure = isError(error) ? error : new KafkaJSError(String(error))
-    if (this.#autoCommits) this.#resolveStartOffsets([work])
-    if (this.#autoCommits)
-      await this.#commitUnlessRebalancing().catch((reason) => this.#warn('The commit after a failure failed', reason))
-    if (work.isLeaving || rebalanceErrors.has(String((failure as { type?: string }).type))) return
+    if (this.#commits.isAutomatic) this.#resolveStartOffsets([work])
+    if (this.#commits.isAutomatic)
+      await this.#commits
+        .commitUnlessRebalancing()
+        .catch((reason) => this.#warn('The commit after a failure failed', reason))
+    if (work.isLeaving || isRebalanceError(failure)) return
     const { topic, partition } = work
     if (!(failure instanceof KafkaJSError))
       logger.error('Error when calling the handler', {
@@ -549,35 +475,6 @@ export class ConsumerRunner {
     })
   }
 
-  // ---- commits
-
-  get #autoCommits(): boolean {
-    return this.#init.config.autoCommit ?? true
-  }
-
-  async #commitIfNecessary(): Promise<void> {
-    if (this.#isCommitDue()) await this.#commitUnlessRebalancing()
-  }
-
-  #isCommitDue(): boolean {
-    const { autoCommitInterval, autoCommitThreshold } = this.#init.config
-    if (typeof autoCommitInterval === 'number' && Date.now() >= this.#lastCommitMs + autoCommitInterval) return true
-    if (typeof autoCommitThreshold !== 'number') return false
-    return this.partitions().reduce((sum, { resolvedCount }) => sum + resolvedCount, 0) >= autoCommitThreshold
-  }
-
-  async #commitUnlessRebalancing(offsets?: Offsets): Promise<void> {
-    // Stopping aborts the wait without an error, because a final commit follows, and a missing response must not delay
-    // the shutdown.
-    const ending = this.isRunning ? this.#stopping.signal : undefined
-    try {
-      await this.commit(offsets, ending)
-    } catch (error) {
-      if (ending?.aborted) return
-      if (!rebalanceErrors.has((error as { type?: string }).type ?? '')) throw error
-    }
-  }
-
   // ---- the group
 
   async #assigned(partitions: readonly TopicPartition[]): Promise<void> {
@@ -619,7 +516,7 @@ export class ConsumerRunner {
       isLeader,
       memberAssignment,
       groupProtocol: protocol,
-      duration: Date.now() - this.#joinStartMs
+      duration: this.#clock.now() - this.#joinStartMs
     }
     logger.namespace('ConsumerGroup').info('Consumer has joined the group', join)
     events.emit(consumerEvents.GROUP_JOIN, join)
@@ -633,24 +530,26 @@ export class ConsumerRunner {
       this.#recordStartOffsets(this.#init.native.consumedOffsets())
       this.#init.events.emit(consumerEvents.REBALANCING, this.#member())
     }
-    if ((this.isRunning || this.#isDraining) && !this.#isExpired) {
+    if ((this.isRunning || this.#isDraining) && !this.#heartbeats.isExpired) {
       const expired = Promise.withResolvers<void>()
       this.#onExpired = expired.resolve
       const handlers = Promise.all(works.map(({ busy }) => busy))
       await endsWithin(Promise.race([handlers, expired.promise]), this.#init.rebalanceTimeoutMs)
     }
     this.#resolveStartOffsets(works)
-    if (this.#autoCommits)
-      await this.#commitUnlessRebalancing().catch((error) => this.#warn('The commit before a rebalance failed', error))
+    if (this.#commits.isAutomatic)
+      await this.#commits
+        .commitUnlessRebalancing()
+        .catch((error) => this.#warn('The commit before a rebalance failed', error))
     this.#forget(works)
-    this.#joinStartMs = Date.now()
+    this.#joinStartMs = this.#clock.now()
   }
 
   async #lost(partitions: readonly TopicPartition[]): Promise<void> {
     const works = partitions.flatMap(({ topic, partition }) => this.#works.get(partitionKey(topic, partition)) ?? [])
     for (const work of works) work.isLeaving = true
     this.#forget(works)
-    this.#joinStartMs = Date.now()
+    this.#joinStartMs = this.#clock.now()
   }
 
   #forget(works: readonly PartitionWork[]): void {
@@ -670,24 +569,17 @@ export class ConsumerRunner {
     if (offset >= 0) native.seek(work, offset)
     else if (offset === -2) native.seekToBeginning([work])
     else native.seekToEnd([work])
-    if (offset >= 0 && this.#autoCommits)
-      this.#commitUnlessRebalancing({
-        topics: [{ topic: work.topic, partitions: [{ partition: work.partition, offset: String(offset) }] }]
-      }).catch((error) => this.#warn('The commit of a seek failed', error))
+    if (offset >= 0 && this.#commits.isAutomatic)
+      this.#commits
+        .commitUnlessRebalancing({
+          topics: [{ topic: work.topic, partitions: [{ partition: work.partition, offset: String(offset) }] }]
+        })
+        .catch((error) => this.#warn('The commit of a seek failed', error))
     this.#updatePause(work)
   }
 
   #member(): { groupId: string; memberId: string } {
     return { groupId: this.#init.groupId, memberId: this.#init.native.groupMetadata().memberId }
-  }
-
-  #generation(): number {
-    return this.#init.native.groupMetadata().generationId
-  }
-
-  #heartbeatTotal(): number {
-    const found = [...this.#init.native.metrics()].find(({ name }) => name === 'heartbeat-total')
-    return Number(found?.value ?? 0)
   }
 
   #warn(message: string, error: unknown): void {

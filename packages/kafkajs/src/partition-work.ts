@@ -28,6 +28,8 @@ export class PartitionWork {
   #last: number | undefined
   /** The offset at which reading continues after the last message, past any transaction markers and aborted records. */
   end: number | undefined
+  /** The end of the log at the last fetch that had messages. */
+  highWatermark = 0
   /** The number of messages resolved since the last commit. */
   resolvedCount = 0
   /** Increases with each seek: messages fetched before it are outdated. */
@@ -56,6 +58,7 @@ export class PartitionWork {
     // After an offset reset, a retry from the old position would be reset again, and would skip this batch.
     else if (this.next < first) this.next = first
     this.batch = batch
+    this.highWatermark = Number(batch.highWatermark)
     this.records = records
     this.#last = Number((records.at(-1) ?? batch.messages.at(-1))?.offset)
     this.end = end

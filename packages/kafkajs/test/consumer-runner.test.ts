@@ -199,7 +199,10 @@ for (const code of [
     await until(() => commitSync.mock.callCount() > 0)
     runner.onCommitted('another group', [{ ...PARTITION, offset: END }])
     assert.equal(runner.isRunning, code !== 'GROUP_AUTHORIZATION_FAILED')
-    assert.deepEqual(runner.uncommitted().topics, [{ topic: 'a', partitions: [{ partition: 0, offset: '3' }] }])
+    assert.deepEqual(
+      runner.partitions().flatMap(({ uncommitted }) => uncommitted ?? []),
+      [{ partition: 0, offset: '3' }]
+    )
   })
 
 /** The handler has resolved its first message, and waits. */

@@ -9,7 +9,9 @@ import type { ApplicationMetric, MetricsSnapshot } from './client-metrics.ts'
 const clusters = new WeakMap<object, Cluster>()
 
 /** Returns what a wrapper needs to apply its own failure rules to a client, or undefined for any other object. */
-export function findSupervision(client: object): Pick<Cluster, 'work' | 'obstacle' | 'retryBudgetMs'> | undefined {
+export function findSupervision(
+  client: object
+): Pick<Cluster, 'work' | 'obstacle' | 'retryBudgetMs' | 'world' | 'current' | 'findLeader'> | undefined {
   return clusters.get(client)
 }
 
