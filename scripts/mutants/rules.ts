@@ -3,6 +3,26 @@ import type { Mutant } from './mutant.ts'
 
 export const ruleMutants: readonly Mutant[] = [
   {
+    name: 'client: an abandoned transaction function is no longer recognized',
+    breaks: 'the isolation of transactions',
+    file: 'packages/client/src/producer/transaction-runner.ts',
+    edits: [[' && this.#abandonedCount === 0', '']],
+    killedBy: {
+      file: 'packages/client/test/producer/transaction-runner.sim.ts',
+      title: 'an abandoned function cannot write into a later explicit transaction'
+    }
+  },
+  {
+    name: 'client: a loop body runs while its member joins',
+    breaks: 'commits from a loop',
+    file: 'packages/client/src/consumer/run/stream.ts',
+    edits: [['timeoutMs: POLL_MS,', 'timeoutMs: max === 0 ? 0 : POLL_MS,']],
+    killedBy: {
+      file: 'packages/client/test/consumer/rebalance-matrix.sim.ts',
+      title: 'every way to consume and commit survives members that join and leave'
+    }
+  },
+  {
     name: 'fetch: a parked fetch is decoded again',
     breaks: 'the work per record',
     file: 'packages/broker/src/fetch/fetch-scope.ts',

@@ -10,6 +10,9 @@ export interface LogMethods {
   error?(message: string, error?: unknown): void
 }
 
+/** pino logs an error only if it is the first argument. */
+type PinoMethods = Partial<Record<keyof LogMethods, (error: Error, message: string) => void>>
+
 const methods: Readonly<Record<LogLevel, keyof LogMethods>> = {
   TRACE: 'debug',
   DEBUG: 'debug',
@@ -18,6 +21,8 @@ const methods: Readonly<Record<LogLevel, keyof LogMethods>> = {
   ERROR: 'error',
   FATAL: 'error'
 }
+
+const CAUSES_MAX = 5
 
 const standardError: LogMethods = {
   warn: (message, error) => console.error(`WARN ${message}`, ...(error === undefined ? [] : [error])),
@@ -31,9 +36,28 @@ export function toLogger(given: Logger | LogMethods = standardError): Logger {
     // The error's message is appended too, because some loggers ignore the second argument.
     log(level, logger, message, error) {
       const details = isError(error) && given !== standardError ? `${message}: ${error.message}` : message
-      return given[methods[level]]?.(`${details} (${logger})`, error)
+      const line = `${details} (${logger})`
+      const method = methods[level]
+      if (isError(error) && isPino(given))
+        return (given as unknown as PinoMethods)[method]?.(copyWithoutFields(error), line)
+      // `console` would print an undefined argument.
+      return error === undefined && method === 'debug' ? given.debug?.(line) : given[method]?.(line, error)
     }
   }
+}
+
+function isPino(given: object): boolean {
+  return Symbol.for('pino.serializers') in given
+}
+
+/**
+ * Keeps an error's name, message, code, stack and causes. pino would also log every other field, such as the request of
+ * an HTTP client with its credentials and body.
+ */
+function copyWithoutFields(error: Error, causesLeft = CAUSES_MAX): Error {
+  const { name, message, stack, cause } = error
+  const options = isError(cause) && causesLeft > 0 ? { cause: copyWithoutFields(cause, causesLeft - 1) } : undefined
+  return Object.assign(new Error(message, options), { name, stack, code: Reflect.get(error, 'code') })
 }
 
 /** A logger that throws or rejects loses its message, and has no other effect. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { inspect } from 'node:util'
 import { toLogger } from '../src/logging.ts'
 import { worldOf } from '../src/open-world.ts'
 
@@ -31,4 +32,19 @@ test('a logger that throws or rejects does not affect the client', async (t) => 
     await setImmediate()
     assert.equal(log.mock.callCount(), 2)
   }
+})
+
+test('pino gets the error first, with its stack and causes but without its other fields', () => {
+  const calls: unknown[][] = []
+  const pino = { [Symbol.for('pino.serializers')]: {}, warn: (...args: unknown[]) => calls.push(args) }
+  const cause = Object.assign(new Error('refused'), { code: 'ECONNREFUSED', password: 'secret' })
+  const error = Object.assign(new TypeError('fetch failed', { cause }), { headers: { authorization: 'secret' } })
+  cause.cause = error
+  toLogger(pino).log('WARN', 'a', 'The handler failed', error)
+
+  const [[logged, message]] = calls as [Error, string][]
+  assert.equal(message, 'The handler failed: fetch failed (a)')
+  assert.deepEqual([logged.stack, (logged.cause as Error).stack], [error.stack, cause.stack])
+  assert.match(inspect(logged), /ECONNREFUSED/)
+  assert.doesNotMatch(inspect(logged, { depth: null }), /secret/)
 })

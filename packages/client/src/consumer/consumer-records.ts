@@ -29,6 +29,16 @@ export function keepRecords<R>(
   })
 }
 
+/** The state of a loop over the records of one poll. It does not refer to them, so that it keeps no batch in memory. */
+const loops = new WeakMap<object, { isRunning: boolean }>()
+
+/** Returns a function that lists `item` while a loop has started to iterate over `records`, and has not ended. */
+export function listWhileIterated<T>(records: object, item: T): () => T[] {
+  const loop = { isRunning: false }
+  loops.set(records, loop)
+  return () => (loop.isRunning ? [item] : [])
+}
+
 export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<ConsumerRecord<K, V>> {
   /** The offset ranges that this poll skipped because they contain only transaction markers or aborted records. */
   readonly skipped: readonly SkippedOffsets[]
@@ -74,9 +84,12 @@ export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<Consume
   *[Symbol.iterator](): Generator<ConsumerRecord<K, V>, void, undefined> {
     const records = this.#records
     let at = 0
+    const loop = loops.get(this)
+    if (loop !== undefined) loop.isRunning = true
     try {
       for (; at < records.length; at++) yield records[at]
     } finally {
+      if (loop !== undefined) loop.isRunning = false
       this.#finish(at)
     }
   }

@@ -6,7 +6,7 @@ import type { ConsumerSettings } from '@odradek/config'
 import type { World } from '@odradek/world'
 import { listConsumerGroupOffsets } from '../admin/group-offsets.ts'
 import { publish } from '../diagnostics.ts'
-import { closedError, illegalState, type KafkaError } from '../errors.ts'
+import { closedError, illegalState, type KafkaError, writeError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import type { Work } from '../health/work-tracker.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
@@ -22,7 +22,7 @@ import type { Topic } from '../topic.ts'
 import { type CallOptions, type Named, type TopicName, type TopicPartition, toTopicName, withNames } from '../types.ts'
 import { Assignment } from './assignment.ts'
 import { ConsumerMetrics } from './consumer-metrics.ts'
-import { ConsumerRecords, type RecordRange } from './consumer-records.ts'
+import { ConsumerRecords, listWhileIterated, type RecordRange } from './consumer-records.ts'
 import { Fetcher, fetcherSettings } from './fetch/fetcher.ts'
 import { type Isolation, listLogOffsets, offsetsForTimes } from './fetch/log-offsets.ts'
 import type { PartitionState } from './fetch/partition-state.ts'
@@ -85,8 +85,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #handover: Handover
   readonly #wait: PollWait
   #isPolling = false
-  /** The first record of the last `poll`, until the next poll. */
-  #polled: Work | undefined
+  /** Lists the work of the last `poll`, until the next poll. */
+  #polled: (() => Work[]) | undefined
   #pollCount = 0
   #unwatchPolls: (() => void) | undefined
   /** The rebalance that the current poll is waiting for. */
@@ -266,8 +266,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       // Commits stop at the first record of each range until the iteration has passed it. A partition may have several
       // ranges, and the program may leave its loop between them.
       for (const { state, from } of taken) state.unfinished.add(records[from].offset)
-      if (records.length > 0 && this.#subscriber.isAutomatic) this.#watchPoll(records[0])
-      return new ConsumerRecords(records, taken, this.#assignment.takeSkipped())
+      const result = new ConsumerRecords(records, taken, this.#assignment.takeSkipped())
+      if (records.length > 0) this.#watchPoll(records[0], result)
+      return result
     } finally {
       this.#isPolling = false
     }
@@ -443,7 +444,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    */
   async commitSync(offsets?: readonly Named<TopicPartitionOffset>[], options: CallOptions = {}): Promise<void> {
     const given = this.#commits.prepare(offsets)
-    await this.#wakeable(options, (own) => this.#commits.store.commit(given, own))
+    await this.#wakeable(options, (own) => this.#commits.store.commit(given, own)).catch((error) => {
+      // `wakeup()` ends the wait, but the request may have been sent.
+      throw error?.code === 'WAKEUP' ? writeError(error, 'unknown', options.signal) : error
+    })
     this.#assignment.recordCommitted(given)
   }
 
@@ -527,10 +531,14 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   // ---- internals
 
-  /** A group member must poll again. Streams and Connect report their own callbacks, which are more specific. */
-  #watchPoll({ topic, partition, offset }: ConsumerRecord<K, V>): void {
-    this.#polled = { kind: 'poll loop', topic, partition, offset, attempt: ++this.#pollCount }
-    this.#unwatchPolls ??= this.#cluster.work.watch(() => (this.#polled ? [this.#polled] : []), { isFallback: true })
+  /**
+   * A group member must poll again. With `assign`, a program may stop polling, so only its loop over the records is
+   * work. Streams and Connect report their own callbacks, which are more specific.
+   */
+  #watchPoll({ topic, partition, offset }: ConsumerRecord<K, V>, result: ConsumerRecords<K, V>): void {
+    const work = { kind: 'poll loop', topic, partition, offset, attempt: ++this.#pollCount }
+    this.#polled = this.#subscriber.isAutomatic ? () => [work] : listWhileIterated(result, work)
+    this.#unwatchPolls ??= this.#cluster.work.watch(() => this.#polled?.() ?? [], { isFallback: true })
   }
 
   #createHost(): MembershipHost {
@@ -550,6 +558,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       groupId,
       identity: () => membership.identity(),
       isConsumerProtocol: () => membership.kind === 'consumer' && membership.identity().generationId > 0,
+      isRejoining: () => membership.isRejoining === true,
       onCommitted: (offsets) => this.#interceptors.committed(offsets),
       onFenced: (error) => this.#subscriber.isAutomatic && membership.onFenced(error),
       findTopicId: (topicPartition) => this.#findTopicId(topicPartition)

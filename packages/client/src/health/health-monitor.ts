@@ -23,6 +23,7 @@ export interface Health {
 export interface MonitoredClient {
   /** The monotonic time since which a call has been waiting for the cluster, or Infinity. */
   readonly waitingSinceMs: number
+  readonly work: Pick<WorkTracker, 'sendWaits'>
   /** Requests metadata on a temporary connection. */
   probe(signal: AbortSignal): Promise<void>
 }
@@ -139,6 +140,7 @@ export class HealthMonitor implements Sampler {
     const waitingSinceMs = Math.min(...[...this.#clients].map((client) => client.waitingSinceMs))
     const contact = { respondedAtMs: this.#respondedAtMs, failedAtMs: this.#failedAtMs, waitingSinceMs }
     const state = classifyCluster(contact, this.#world.clock.monotonicMs())
-    for (const tracker of this.#active) tracker.check(state)
+    const missingTopicMs = Math.max(0, ...[...this.#clients].map(({ work }) => work.sendWaits().missingTopicMs))
+    for (const tracker of this.#active) tracker.check(state, missingTopicMs)
   }
 }

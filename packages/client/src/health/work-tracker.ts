@@ -30,11 +30,21 @@ export interface Sampler {
 /** `slow` means that a call is waiting for the cluster, and `down` that no broker has responded for a while. */
 export type ClusterState = 'up' | 'slow' | 'down'
 
+/** What a producer's unfinished sends are waiting for. */
+export interface SendWaits {
+  /** The monotonic time since which a send has been waiting for the cluster, or Infinity. */
+  readonly sinceMs: number
+  /** How long a send may wait for a topic that the cluster does not have, or 0 if no send does. */
+  readonly missingTopicMs: number
+}
+
 interface Item {
   readonly work: Work
   readonly startMs: number
   checkedAtMs: number
   stalledMs: number
+  /** The time that was not charged because a send was waiting for a missing topic. */
+  excusedMs: number
   /** True if `abandon` has already listed the item, or never lists it. */
   isReported: boolean
 }
@@ -56,8 +66,7 @@ export class WorkTracker {
   #isClosed = false
   /** max.poll.interval.ms, or its default in a client without that setting. */
   warnAfterMs = 300_000
-  /** Returns the monotonic time since which a send has been waiting for the cluster, or Infinity. */
-  oldestSendMs: () => number = () => Infinity
+  sendWaits: () => SendWaits = () => ({ sinceMs: Infinity, missingTopicMs: 0 })
 
   constructor(world: World, clientId: string, sampler: Sampler) {
     this.#world = world
@@ -103,13 +112,19 @@ export class WorkTracker {
     }))
   }
 
-  /** Charges the time since the last check to the application or to the cluster, and warns of old work. */
-  check(cluster: ClusterState): void {
+  /**
+   * Charges the time since the last check to the application or to the cluster, and warns of old work. Work that awaits
+   * a send to a missing topic gets an error within `missingTopicMs`, so such sends excuse no work for longer.
+   */
+  check(cluster: ClusterState, missingTopicMs = 0): void {
     const items = this.#sample()
     const now = this.#world.clock.monotonicMs()
     for (const item of items) {
-      if (cluster === 'up') item.stalledMs += now - item.checkedAtMs
-      else if (cluster === 'down') item.stalledMs = 0
+      if (cluster === 'down') item.stalledMs = 0
+      else if (cluster === 'up') {
+        const account = item.excusedMs < missingTopicMs ? 'excusedMs' : 'stalledMs'
+        item[account] += now - item.checkedAtMs
+      }
       item.checkedAtMs = now
     }
 
@@ -152,6 +167,7 @@ export class WorkTracker {
           startMs: now,
           checkedAtMs: now,
           stalledMs: 0,
+          excusedMs: 0,
           isReported: source.isFallback
         }
         source.items.set(key, item)

@@ -2,7 +2,8 @@
 // connection events for node:diagnostics_channel.
 import { ApiKey } from '@odradek/protocol'
 import type { ClientConnection, ConnectionObserver } from '@odradek/transport'
-import { publish } from '../diagnostics.ts'
+import type { World } from '@odradek/world'
+import { publish, trace } from '../diagnostics.ts'
 import type { ClientMetrics } from './client-metrics.ts'
 import type { Sensor } from './sensor.ts'
 
@@ -12,6 +13,7 @@ export type ResponseListener = (latencyMs: number, bytes: number, throttleTimeMs
 const SETUP_APIS: ReadonlySet<number> = new Set([ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE])
 
 export class NetworkMetrics {
+  readonly #world: World
   readonly #metrics: ClientMetrics
   readonly #kafka: object | undefined
   readonly #opened: Sensor
@@ -31,7 +33,8 @@ export class NetworkMetrics {
   #count = 0
 
   /** `kafka` is the object that created the client. Listeners of events use it to tell clients apart. */
-  constructor(metrics: ClientMetrics, kafka?: object) {
+  constructor(world: World, metrics: ClientMetrics, kafka?: object) {
+    this.#world = world
     this.#metrics = metrics
     this.#kafka = kafka
     const group = `${metrics.kind}-metrics`
@@ -68,18 +71,18 @@ export class NetworkMetrics {
     const { address } = connection
     this.#opened.record(1)
     this.#count++
-    publish('connection:open', () => ({ clientId, address }))
+    trace(this.#world, 'connection:open', { clientId, address })
     connection.onClose((error) => {
       this.#closed.record(1)
       this.#count--
       const reason = connection.isClosedByUs ? undefined : error
-      publish('connection:close', () => ({ clientId, address, error: reason }))
+      trace(this.#world, 'connection:close', { clientId, address, error: reason })
     })
     this.onOpen?.(connection)
   }
 
   failed(address: string, error: unknown): void {
-    publish('connection:error', () => ({ clientId: this.#metrics.clientId, address, error }))
+    trace(this.#world, 'connection:error', { clientId: this.#metrics.clientId, address, error })
   }
 
   /** The observer of a connection to `address`. */
@@ -104,7 +107,7 @@ export class NetworkMetrics {
         })
       },
       onTimeout: ({ apiName: api, apiKey, apiVersion, correlationId }, waitedMs) => {
-        publish('network:timeout', () => ({
+        trace(this.#world, 'network:timeout', {
           kafka: this.#kafka,
           clientId,
           address,
@@ -113,12 +116,12 @@ export class NetworkMetrics {
           apiVersion,
           correlationId,
           waitedMs
-        }))
+        })
       },
       onAuthenticated: (latencyMs, isAgain) => {
         if (isAgain) this.#reauthenticationLatency.record(latencyMs)
         ;(isAgain ? this.#reauthenticated : this.#authenticated).record(1)
-        publish('connection:authenticate', () => ({ clientId, address, latencyMs, isAgain }))
+        trace(this.#world, 'connection:authenticate', { clientId, address, latencyMs, isAgain })
       },
       onAuthenticationFailed: (isAgain) => (isAgain ? this.#refusedAgain : this.#refused).record(1)
     }

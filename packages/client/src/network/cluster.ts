@@ -7,7 +7,7 @@ import { formatAddress, type Uuid } from '@odradek/base'
 import { ErrorCode, type Input, type MessageCodec } from '@odradek/protocol'
 import type { ClientConnection, ClientSecurity, SendOptions } from '@odradek/transport'
 import type { SocketBuffers, TimerHandle, World } from '@odradek/world'
-import { publish } from '../diagnostics.ts'
+import { publish, trace } from '../diagnostics.ts'
 import { closedError, KafkaError } from '../errors.ts'
 import { HealthMonitor } from '../health/health-monitor.ts'
 import { WorkTracker } from '../health/work-tracker.ts'
@@ -99,6 +99,11 @@ export interface AttemptOptions
 export interface RequestOptions<R> extends AttemptOptions, CallOptions {
   /** Extracts the response's top-level error, if any. A retriable error is retried, and any other is thrown. */
   readonly findError?: (response: R) => KafkaError | undefined
+}
+
+export interface ClusterCallOptions extends CallOptions {
+  /** True if no application code waits for the call, so that it excuses no unfinished work in the health check. */
+  readonly isBackground?: boolean
 }
 
 export interface MetadataOptions extends CallOptions {
@@ -207,7 +212,7 @@ export class Cluster {
       sensors: options.sensors,
       now
     })
-    this.networkMetrics = new NetworkMetrics(this.metrics, options.kafka)
+    this.networkMetrics = new NetworkMetrics(world, this.metrics, options.kafka)
     this.#options = options
     this.#health = options.health ?? new HealthMonitor(world)
     this.work = this.#trackWork()
@@ -274,7 +279,7 @@ export class Cluster {
   /** The monotonic time at which the oldest running call or send began, or Infinity. */
   get waitingSinceMs(): number {
     const [call] = this.#calls
-    return Math.min(call?.startMs ?? Infinity, this.work.oldestSendMs())
+    return Math.min(call?.startMs ?? Infinity, this.work.sendWaits().sinceMs)
   }
 
   /** Tries the known brokers too, because the bootstrap brokers may be the only ones that are down. */
@@ -521,7 +526,7 @@ export class Cluster {
   }
 
   /** Retries `attempt` with this client's backoff, until the deadline passes or the signal aborts. */
-  retry<T>(what: string, options: CallOptions, attempt: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  retry<T>(what: string, options: ClusterCallOptions, attempt: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.#retry(what, options, attempt)
   }
 
@@ -572,9 +577,9 @@ export class Cluster {
 
   #retry<T>(
     what: string,
-    { signal, timeoutMs }: CallOptions,
+    { signal, timeoutMs, isBackground }: ClusterCallOptions,
     attempt: (signal: AbortSignal) => Promise<T>,
-    { retries = this.retries, needsCluster = true } = {}
+    { retries = this.retries, needsCluster = !isBackground } = {}
   ): Promise<T> {
     if (this.isClosed) return Promise.reject(closedError())
     const { world, backoff } = this
@@ -586,9 +591,10 @@ export class Cluster {
     const onObstacle = (listener: () => void) => this.onSilence(listener)
     const call = { startMs: world.clock.monotonicMs() }
     if (needsCluster) this.#calls.add(call)
-    return retrying({ world, what, ...limits, signal, closing, backoff, obstacle, onObstacle }, attempt).finally(() =>
-      this.#calls.delete(call)
-    )
+    const onRetry = (error: KafkaError): void =>
+      trace(world, 'network:retry', { clientId: this.metrics.clientId, call: what, error })
+    const options = { world, what, ...limits, signal, closing, backoff, obstacle, onObstacle, onRetry }
+    return retrying(options, attempt).finally(() => this.#calls.delete(call))
   }
 
   async #connect(target: Target, signal?: AbortSignal): Promise<ClientConnection> {

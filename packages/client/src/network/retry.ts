@@ -58,6 +58,7 @@ export interface RetryOptions {
    * is still waiting.
    */
   readonly obstacle?: () => KafkaError | undefined
+  readonly onRetry?: (error: KafkaError) => void
 }
 
 /**
@@ -94,6 +95,7 @@ export async function retrying<T>(
       }
       checkBudget(last)
       controller.signal.throwIfAborted()
+      options.onRetry?.(last)
       const leftMs = Math.max(0, budgetEndMs - world.clock.monotonicMs()) + 1
       await sleep(world, Math.min(leftMs, backoffMs(backoff, failures, world)), controller.signal)
     }

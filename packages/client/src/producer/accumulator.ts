@@ -102,6 +102,15 @@ export class Accumulator {
     return first.attempts > 0 ? first.retryAtMs : first.createdMs + this.#options.lingerMs
   }
 
+  /** The time since which the batch has been waiting for the cluster, or Infinity while it lingers. */
+  dueSinceMs(batch: ProducerBatch, now: number): number {
+    const lingerEndMs = batch.createdMs + this.#options.lingerMs
+    if (now >= lingerEndMs) return lingerEndMs
+
+    // The time at which a batch has stopped lingering early is not recorded, so all of its age counts.
+    return batch.isSealed || this.isReady(batch.queue, now) ? batch.createdMs : Infinity
+  }
+
   deadlineMs(batch: ProducerBatch): number {
     return batch.createdMs + this.#options.deliveryTimeoutMs
   }

@@ -66,10 +66,9 @@ export class PendingSends {
     return this.#all.size
   }
 
-  /** The monotonic time since which a record has been waiting, or Infinity. */
-  get oldestMs(): number {
-    const [oldest] = this.#all
-    return oldest?.sinceMs ?? Infinity
+  /** The waiting records, oldest first. */
+  get all(): ReadonlySet<WaitingSend> {
+    return this.#all
   }
 
   /** True when records wait for memory. */

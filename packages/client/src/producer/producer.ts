@@ -36,6 +36,7 @@ import { PendingSends } from './pending-sends.ts'
 import { type PreparedRecord, RecordPreparer, refusePromise, topicName } from './prepared-record.ts'
 import type { Bytes } from './producer-batch.ts'
 import { ProducerMetrics } from './producer-metrics.ts'
+import { findSendWaits } from './send-waits.ts'
 import { Sender } from './sender.ts'
 import { checkInterceptors, checkPartitioner, defaultBatching, producerConfig, stickyPartitioning } from './settings.ts'
 import { SHARING, type Sharing } from './sharing.ts'
@@ -239,10 +240,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     this.#cluster.onSilence(() => {
       if (this.#cluster.retryBudgetMs < Infinity) this.#sender.wake()
     })
-    this.#cluster.work.oldestSendMs = () => {
-      const [oldest] = this.#accumulator.incomplete
-      return Math.min(oldest?.createdMs ?? Infinity, this.#waiting.oldestMs)
-    }
+    const sends = { accumulator: this.#accumulator, waiting: this.#waiting, settings: this.#settings }
+    this.#cluster.work.sendWaits = () => findSendWaits(this.#cluster, sends)
     metrics.watch({
       bufferTotalBytes: this.#settings['buffer.memory'],
       bufferAvailableBytes: () => this.#accumulator.availableBytes,

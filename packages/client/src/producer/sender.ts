@@ -9,7 +9,7 @@ import { ErrorCode, ProduceRequest, ProduceResponse } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
 import { describeProducers, type ProducerState } from '../admin/transactions.ts'
-import { publish } from '../diagnostics.ts'
+import { publish, trace } from '../diagnostics.ts'
 import { KafkaError, toKafkaError, withOutcome } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { LeaderHint } from '../network/metadata.ts'
@@ -448,6 +448,7 @@ export class Sender {
       batch.retryAtMs = Math.min(this.#now() + delayMs, budgetEndMs)
       batch.attempts++
       this.#metrics.retried(batch)
+      this.#trace('producer:retry', batch, error)
       this.#lastError = error
       accumulator.requeue(batch)
       this.#spendBudget([queue], this.#now())
@@ -530,14 +531,12 @@ export class Sender {
     batch.fail(error)
     this.#release(batch)
 
-    const { topic, partition } = queue
-    publish('producer:error', () => ({
-      clientId: this.#options.clientId,
-      topic,
-      partition,
-      records: batch.count,
-      error
-    }))
+    this.#trace('producer:error', batch, error)
+  }
+
+  #trace(event: 'producer:retry' | 'producer:error', batch: ProducerBatch, error: KafkaError): void {
+    const { topic, partition } = batch.queue
+    trace(this.#world, event, { clientId: this.#options.clientId, topic, partition, records: batch.count, error })
   }
 
   #release(batch: ProducerBatch): void {

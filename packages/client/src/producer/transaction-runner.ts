@@ -182,11 +182,17 @@ export class TransactionRunner {
       }
 
       advance(call, 'failed')
+      const hasFailedWrite = control.manager.isAbortable || control.manager.fatalError !== undefined
       // The signal does not cancel the abort, but limits how long the caller waits for it.
       const aborting = control.orphan(options.timeoutMs)
       await cancellable(aborting, options.signal).catch(() => endsWithin(this.#cluster.world, aborting, GRACE_MS))
       advance(call, 'released')
-      throw error === options.signal?.reason ? error : this.#explain(call, error)
+      if (error === options.signal?.reason) throw error
+
+      // A send of this transaction may be in the log, but it is never committed.
+      const explained = this.#explain(call, error)
+      const isSendInDoubt = hasFailedWrite && explained instanceof KafkaError && explained.outcome === 'unknown'
+      throw isSendInDoubt ? withOutcome(explained, 'not-done') : explained
     }
   }
 

@@ -22,6 +22,7 @@ import {
 } from '@odradek/protocol'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
 import { describeTransactions } from '../admin/transactions.ts'
+import { trace } from '../diagnostics.ts'
 import { errorForCode, KafkaError, toKafkaError, withOutcome } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import { unlessAborted } from '../network/retry.ts'
@@ -152,7 +153,7 @@ export class TransactionManager implements SenderTransactions {
     this.#throwIfFatal()
     if (!this.isUninitialized) return
     await this.#initProducerId({ producerId: -1, producerEpoch: -1 }, options)
-    this.#state = 'ready'
+    this.#enter('ready')
   }
 
   /** True if the coordinator no longer knows this producer, so that `renew` may help. */
@@ -184,8 +185,8 @@ export class TransactionManager implements SenderTransactions {
    */
   resume(): void {
     assert(this.isResumable, 'a fenced producer stays fenced')
-    if (this.#identity.current === undefined) this.#state = 'uninitialized'
-    else this.#state = this.#commitsInDoubt > 0 ? 'undecided' : 'abortable'
+    if (this.#identity.current === undefined) this.#enter('uninitialized')
+    else this.#enter(this.#commitsInDoubt > 0 ? 'undecided' : 'abortable')
     if (!this.isAbortable) this.#error = undefined
   }
 
@@ -204,7 +205,7 @@ export class TransactionManager implements SenderTransactions {
 
   begin(): void {
     this.#expect('ready', 'begin a transaction')
-    this.#state = 'inTransaction'
+    this.#enter('inTransaction')
   }
 
   /** Called before each record. */
@@ -248,12 +249,12 @@ export class TransactionManager implements SenderTransactions {
     this.#throwIfFailed()
     if (this.#state !== 'undecided') this.#expect('inTransaction', 'commit')
     this.#beforeCommit = this.#state
-    this.#state = 'committing'
+    this.#enter('committing')
   }
 
   /** Continues the transaction after a cancelled flush. */
   cancelCommit(): void {
-    if (this.#state === 'committing') this.#state = this.#beforeCommit
+    if (this.#state === 'committing') this.#enter(this.#beforeCommit)
   }
 
   /** Called after a flush: throws earlier failures, and the transaction then remains open for an abort. */
@@ -277,7 +278,7 @@ export class TransactionManager implements SenderTransactions {
     if (!this.isInTransaction && this.#state !== 'aborting') this.#expect('inTransaction', 'abort')
     // An EndTxn request without a response may still arrive. A new epoch prevents it from ending a later transaction.
     if (this.#state === 'undecided' || this.#state === 'aborting') this.#needsEpoch = true
-    this.#state = 'aborting'
+    this.#enter('aborting')
   }
 
   /** Called after unsent batches were dropped and the sent ones are done. */
@@ -515,6 +516,15 @@ export class TransactionManager implements SenderTransactions {
     this.#commitsInDoubt = 0
   }
 
+  /** The only method that changes the state. `error` is the cause of the change. */
+  #enter(state: State, error?: unknown): void {
+    const { transactionalId } = this
+    const { world, metrics } = this.#cluster
+    const from = this.#state
+    this.#state = state
+    trace(world, 'producer:transaction', { clientId: metrics.clientId, transactionalId, from, to: state, error })
+  }
+
   #becomeReady(): void {
     this.#commitsInDoubt = 0
     this.#isStarted = false
@@ -522,7 +532,7 @@ export class TransactionManager implements SenderTransactions {
     this.#added.clear()
     this.#toAdd.clear()
     this.#error = undefined
-    this.#state = 'ready'
+    this.#enter('ready')
   }
 
   get #current(): ProducerIdentity {
@@ -572,8 +582,10 @@ export class TransactionManager implements SenderTransactions {
     const error = this.#fatalOrSame(cause)
     if (this.#state !== 'committing') return error
     // A call that timed out or was cancelled may be repeated.
-    if (!(error instanceof KafkaError) || error.errorCode === ErrorCode.REQUEST_TIMED_OUT) this.#state = 'undecided'
-    else if (this.#commitsInDoubt > 0 && error.errorCode !== ErrorCode.TRANSACTION_ABORTABLE) this.#state = 'undecided'
+    if (!(error instanceof KafkaError) || error.errorCode === ErrorCode.REQUEST_TIMED_OUT)
+      this.#enter('undecided', error)
+    else if (this.#commitsInDoubt > 0 && error.errorCode !== ErrorCode.TRANSACTION_ABORTABLE)
+      this.#enter('undecided', error)
     else this.#becomeAbortable(error)
     return error
   }
@@ -592,14 +604,14 @@ export class TransactionManager implements SenderTransactions {
   #becomeFatal(error: KafkaError): void {
     const isRenewalFenced = this.#renewing !== undefined && error.errorCode === ErrorCode.PRODUCER_FENCED
     if (this.#state === 'fatal' && !isRenewalFenced) return
-    this.#state = 'fatal'
+    this.#enter('fatal', error)
     this.#error = error
     if (this.isExpired) this.#error = expiredError(this.transactionalId, error)
     this.#onFailure(this.#error, true)
   }
 
   #becomeAbortable(error: KafkaError): void {
-    this.#state = 'abortable'
+    this.#enter('abortable', error)
     this.#error ??= error
     this.#onFailure(this.#abortableError(), false)
   }

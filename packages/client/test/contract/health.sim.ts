@@ -139,3 +139,86 @@ for (const groupId of [undefined, 'g']) {
     }
   )
 }
+
+const NEIGHBOURS: Record<string, { stalledByMs: number; start: (scene: Scene) => Promise<() => unknown> }> = {
+  'a lingering producer': {
+    stalledByMs: 18_000,
+    async start({ kafka, cluster }) {
+      await cluster.admin.createTopics([{ name: 'wide', numPartitions: 6 }])
+      const producer = kafka.producer({ lingerMs: 5000 })
+      let count = 0
+      return () => producer.send('wide', { partition: count++ % 6, value: 'typing' })
+    }
+  },
+  'a producer whose topic is missing': {
+    stalledByMs: 28_000,
+    async start({ kafka }) {
+      const producer = kafka.producer({ maxBlockMs: 10_000 })
+      return () => producer.send('missing', { value: 'lost' })
+    }
+  },
+  'a group that waits for an open transaction': {
+    stalledByMs: 18_000,
+    async start(scene) {
+      const producer = scene.cluster.kafka.producer({ transactionalId: 'open' })
+      await producer.initTransactions()
+      producer.beginTransaction()
+      await producer.sendOffsetsToTransaction([{ ...FIRST, offset: 1 }], 'waiting')
+      scene.follow(scene.consumer({ groupId: 'waiting' }).run('t', () => assert.fail('the group has no position')))
+      return () => {}
+    }
+  }
+}
+
+for (const [name, { stalledByMs, start }] of Object.entries(NEIGHBOURS)) {
+  scenario(`${name} does not hide a hung handler`, async (scene) => {
+    const { kafka, cluster } = scene
+    const step = await start(scene)
+    scene.follow(scene.consumer().run('t', never))
+    for (let elapsedMs = 0; elapsedMs < stalledByMs; elapsedMs += 1000) {
+      scene.follow(Promise.resolve(step()))
+      await cluster.sleep(1000)
+    }
+    assert.partialDeepStrictEqual(kafka.health(LIMIT), { isStalled: true, oldest: { kind: 'handler' } })
+  })
+}
+
+const WAITS: Record<string, (scene: Scene) => Promise<unknown>> = {
+  'a send to a missing topic': ({ kafka }) => kafka.producer({ maxBlockMs: 30_000 }).send('missing', { value: 'a' }),
+  'a full batch that is refused before its linger ends'({ kafka, cluster }) {
+    cluster.inject('Produce', { error: 'NOT_ENOUGH_REPLICAS' })
+    return kafka.producer({ lingerMs: 60_000, batchSize: 10 }).send('out', { value: 'a'.repeat(100) })
+  }
+}
+
+for (const [name, wait] of Object.entries(WAITS)) {
+  scenario(`a handler that awaits ${name} is not stalled`, async (scene) => {
+    scene.follow(scene.consumer().run('t', () => wait(scene)))
+    await scene.cluster.sleep(28_000)
+    assert.partialDeepStrictEqual(scene.kafka.health(LIMIT), { isStalled: false, oldest: { kind: 'handler' } })
+  })
+}
+
+scenario(
+  'with assign, a hung loop over polled records is stalled, but a reader that has stopped is not',
+  async (scene) => {
+    const { kafka, cluster } = scene
+    const poll = () => {
+      const consumer = scene.consumer({ groupId: undefined })
+      consumer.assign([FIRST])
+      return consumer.poll(5000)
+    }
+    assert.equal((await poll()).toArray().length, ALL.length)
+    const [first] = await poll()
+    assert.equal(first.offset, 0)
+    await cluster.sleep(20_000)
+    assert.equal(kafka.health(LIMIT).oldest, undefined)
+
+    const hang = async (): Promise<void> => {
+      for (const _ of await poll()) await never()
+    }
+    scene.follow(hang())
+    await cluster.sleep(20_000)
+    assert.partialDeepStrictEqual(kafka.health(LIMIT), { isStalled: true, oldest: { kind: 'poll loop', ...FIRST } })
+  }
+)

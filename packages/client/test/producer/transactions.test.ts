@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import { EndTxnRequest, ErrorCode, InitProducerIdRequest, TxnOffsetCommitRequest } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
 import { KafkaError } from '../../src/errors.ts'
+import { toLogger } from '../../src/logging.ts'
 import { SequenceManager } from '../../src/producer/identity.ts'
 import { PartitionQueue } from '../../src/producer/partition-queue.ts'
 import { classifyProduceError } from '../../src/producer/produce-errors.ts'
@@ -25,6 +26,8 @@ async function begin(onRequest: (request: unknown) => unknown = () => undefined)
     return { producerId: 1, producerEpoch, topics: [] }
   }
   const cluster = {
+    world: { logger: toLogger({}) },
+    metrics: { clientId: 'c' },
     retry: (_: string, __: unknown, attempt: () => unknown) => attempt(),
     coordinator: () => 1,
     connection: () => ({ versionFor: () => 5, features: new Map() }),

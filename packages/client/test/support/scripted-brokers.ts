@@ -14,7 +14,7 @@ import {
 import { partial, type Some } from '@odradek/testkit/partial'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { ClientConnection, type ClientConnectionOptions, type SendOptions } from '@odradek/transport'
-import { unlessAborted, type World } from '@odradek/world'
+import { type LogLevel, unlessAborted, type World } from '@odradek/world'
 import { KafkaError } from '../../src/errors.ts'
 import { Kafka } from '../../src/kafka.ts'
 import { Cluster, type ClusterOptions } from '../../src/network/cluster.ts'
@@ -57,6 +57,13 @@ interface Request {
 }
 
 export class ScriptedBrokers extends VirtualWorld {
+  /** Debug messages are left out of `lines`. */
+  override readonly logger = {
+    log: (level: LogLevel, _logger: string, message: string, error?: unknown): void => {
+      if (level !== 'DEBUG') this.lines.push({ level, message, error })
+    },
+    isEnabled: (): boolean => true
+  }
   readonly world: World
   readonly topics: Record<
     string,

@@ -37,6 +37,7 @@ export class Positions {
   readonly #busy = new Map<PartitionState, number>()
   readonly #resets = new Set<Promise<void>>()
   readonly #closing = new AbortController()
+  readonly #callOptions = { signal: this.#closing.signal, isBackground: true }
   readonly #backoffTimers: BackoffTimers
   /** Partitions with no committed offset and no reset strategy. Each poll retries them, and reports the error again. */
   readonly #withoutOffset = new WeakSet<PartitionState>()
@@ -179,7 +180,7 @@ export class Positions {
     }
     this.#run(states, async () => {
       const versions = new Map(states.map((state) => [state, state.version]))
-      const committed = await offsets.fetch(states, { signal: this.#closing.signal })
+      const committed = await offsets.fetch(states, this.#callOptions)
       for (const state of states) {
         if (state.isGone || state.phase !== 'initializing' || state.version !== versions.get(state)) continue
         const found = committed.get(state.key)
@@ -243,10 +244,7 @@ export class Positions {
     const versions = new Map(states.map((state) => [state, state.version]))
     const queries = states.map(({ topic, partition, reset }) => ({ topic, partition, spec: resetOffsetSpec(reset) }))
     const isolationLevel = isReadCommitted ? 'read_committed' : 'read_uncommitted'
-    const { values, errors } = await listOffsets(cluster, queries, {
-      isolationLevel,
-      signal: this.#closing.signal
-    }).outcomes()
+    const { values, errors } = await listOffsets(cluster, queries, { ...this.#callOptions, isolationLevel }).outcomes()
     const failure = [...errors.values()].find(({ fatal }) => fatal) ?? [...errors.values()][0]
 
     for (const state of states) {

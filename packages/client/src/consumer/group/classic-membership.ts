@@ -133,6 +133,11 @@ export class ClassicMembership implements Membership {
     return this.#member.hasLostPartitions
   }
 
+  get isRejoining(): boolean {
+    const { phase, isMember, hasLostPartitions } = this.#member
+    return phase === 'joining' && isMember && !hasLostPartitions
+  }
+
   onPollTimeout(): void {
     const { groupInstanceId } = this.#options
     const { memberId, generationId } = this.#member

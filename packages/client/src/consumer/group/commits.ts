@@ -2,7 +2,7 @@
 // sends the requests.
 
 import type { ConsumerSettings } from '@odradek/config'
-import { closedError, toKafkaError } from '../../errors.ts'
+import { closedError, toKafkaError, withOutcome } from '../../errors.ts'
 import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { invalidConfig } from '../../options.ts'
@@ -56,7 +56,7 @@ export class Commits {
     const { cluster, assignment, usesPoll } = this.#options
     const offsets = withNames<TopicPartitionOffset>(given)
     // Listeners may commit while the consumer closes.
-    if (cluster.isClosed) throw closedError()
+    if (cluster.isClosed) throw withOutcome(closedError(), 'not-done')
     requireOffsets(offsets)
     assignment.finishBefore(offsets, usesPoll())
     return offsets

@@ -142,6 +142,10 @@ class ChosenMembership implements Membership {
     return this.#inner?.hasLostPartitions ?? false
   }
 
+  get isRejoining(): boolean {
+    return this.#inner?.isRejoining ?? false
+  }
+
   onPollTimeout(): void {
     this.#inner?.onPollTimeout()
   }

@@ -1,7 +1,7 @@
 // Assigns and revokes partitions. A revocation waits for the handlers, commits the finished records, and then calls the
 // listeners. It runs inside `poll` (membership.ts), or while the consumer leaves its group, in which case all steps
 // share one deadline (network/shutdown-deadline.ts).
-import { publish } from '../../diagnostics.ts'
+import { trace } from '../../diagnostics.ts'
 import type { KafkaError } from '../../errors.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { endsWithin, unlessAborted } from '../../network/retry.ts'
@@ -169,6 +169,7 @@ export class Handover {
   }
 
   #report(event: 'consumer:assign' | 'consumer:revoke' | 'consumer:lose', partitions: readonly TopicPartition[]): void {
-    publish(event, () => ({ clientId: this.#options.cluster.metrics.clientId, partitions }))
+    const { world, metrics } = this.#options.cluster
+    trace(world, event, { clientId: metrics.clientId, partitions })
   }
 }

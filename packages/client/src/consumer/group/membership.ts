@@ -39,6 +39,8 @@ export interface Membership {
   readonly kind: 'classic' | 'consumer'
   /** True from the loss of the membership until a poll reports it to the listener. */
   readonly hasLostPartitions: boolean
+  /** True while a classic member waits for its next generation, which the coordinator may already have started. */
+  readonly isRejoining?: boolean
   identity(): ConsumerGroupMetadata
   /** Joins the group during the next poll, or sends the changed subscription. */
   subscribe(subscription: Subscription): void

@@ -9,9 +9,9 @@ import {
   OffsetFetchResponse
 } from '@odradek/protocol'
 import { UNKNOWN_TOPIC_MS } from '../../admin/driver.ts'
-import { publish } from '../../diagnostics.ts'
-import { KafkaError } from '../../errors.ts'
-import type { Cluster } from '../../network/cluster.ts'
+import { trace } from '../../diagnostics.ts'
+import { KafkaError, writeError } from '../../errors.ts'
+import type { Cluster, ClusterCallOptions } from '../../network/cluster.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../../types.ts'
 import type { ConsumerGroupMetadata, OffsetAndMetadata, TopicPartitionOffset } from '../types.ts'
 
@@ -22,6 +22,8 @@ export interface OffsetStoreOptions {
   readonly identity: () => ConsumerGroupMetadata
   /** True for a member of a KIP-848 group. */
   readonly isConsumerProtocol: () => boolean
+  /** True while the coordinator may have started a generation that includes this member, but has not reported it. */
+  readonly isRejoining?: () => boolean
   readonly onCommitted: (offsets: readonly TopicPartitionOffset[]) => void
   /** Called when the group does not recognize this member, or has fenced its epoch. */
   readonly onFenced: (error: KafkaError) => void
@@ -57,6 +59,19 @@ const fenced: ReadonlySet<number> = new Set([
   ErrorCode.FENCED_INSTANCE_ID,
   ErrorCode.STALE_MEMBER_EPOCH
 ])
+
+/** A coordinator can return the errors other than NONE after it has appended the offsets to its log. */
+const possiblyStored: ReadonlySet<number> = new Set([
+  ErrorCode.NONE,
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  ErrorCode.UNKNOWN_SERVER_ERROR
+])
+
+function isRefused({ topics }: OffsetCommitResponse): boolean {
+  return topics.every(({ partitions }) => partitions.every(({ errorCode }) => !possiblyStored.has(errorCode)))
+}
 
 /** True if the group has rebalanced without this commit, so that other members will repeat the work. */
 export function isFenced(error: unknown): boolean {
@@ -102,7 +117,7 @@ export class OffsetStore {
 
   async fetch(
     partitions: readonly TopicPartition[],
-    options: CallOptions = {}
+    options: ClusterCallOptions = {}
   ): Promise<Map<string, OffsetAndMetadata | undefined>> {
     const { cluster, groupId } = this.#options
     const target = { coordinator: groupId, type: 'group' } as const
@@ -150,10 +165,8 @@ export class OffsetStore {
     const topicDeadlineMs = cluster.world.clock.monotonicMs() + UNKNOWN_TOPIC_MS
     let tries = options.tries ?? Infinity
     let sent = asked
-    const isStill = (): boolean => {
-      const { memberId, generationId } = this.#options.identity()
-      return memberId === sent.memberId && generationId === sent.generationId
-    }
+    let attemptsInDoubt = 0
+    const onSend = (): void => void attemptsInDoubt++
     try {
       await cluster.retry(`Committing offsets of group ${groupId}`, options, async (signal) => {
         tries--
@@ -170,7 +183,8 @@ export class OffsetStore {
         // Offsets of a deleted topic are invalid for a new topic with its name.
         const offsets = owned.filter((each) => !isOfEarlierTopic(cluster, each))
         if (offsets.length === 0) return
-        const response = await this.#sendCommit(offsets, current, signal)
+        const response = await this.#sendCommit(offsets, current, { signal, onSend })
+        if (isRefused(response)) attemptsInDoubt--
         const unknown = response.topics.filter(({ partitions }) =>
           partitions.some(({ errorCode }) => unknownTopic.has(errorCode))
         )
@@ -179,33 +193,42 @@ export class OffsetStore {
         const isIgnoredTopic = (topic: string): boolean => options.isAutomatic === true && goneTopics.has(topic)
         const error = commitError(response, this.#options.isConsumerProtocol(), isIgnoredTopic)
         if (error === undefined) {
-          publish('consumer:commit', () => ({ clientId: cluster.metrics.clientId, groupId, offsets }))
+          trace(cluster.world, 'consumer:commit', { clientId: cluster.metrics.clientId, groupId, offsets })
           return
         }
         cluster.noticeError(target, error)
-        // The commit was sent just before a new generation started. This member is part of that generation, and owns
-        // its partitions until it revokes them.
-        const { memberId } = current
-        const isOvertaken =
-          error.errorCode === ErrorCode.ILLEGAL_GENERATION &&
-          !isStill() &&
-          this.#options.identity().memberId === memberId
         const isHopeless = unknownTopic.has(error.errorCode) && cluster.world.clock.monotonicMs() > topicDeadlineMs
-        const retriable = tries > 0 && !isHopeless && (error.retriable || isOvertaken)
+        const retriable = tries > 0 && !isHopeless && (error.retriable || this.#isOvertaken(error, current))
         throw retriable === error.retriable
           ? error
           : new KafkaError(error.errorCode, { message: error.message, cause: error, retriable })
       })
     } catch (error) {
-      if (isFenced(error) && isStill()) this.#options.onFenced(error as KafkaError)
-      throw error
+      if (isFenced(error) && this.#isStill(sent) && !this.#isOvertaken(error as KafkaError, sent))
+        this.#options.onFenced(error as KafkaError)
+      throw writeError(error, attemptsInDoubt > 0 ? 'unknown' : 'not-done', options.signal)
     }
+  }
+
+  #isStill(sent: ConsumerGroupMetadata): boolean {
+    const { memberId, generationId } = this.#options.identity()
+    return memberId === sent.memberId && generationId === sent.generationId
+  }
+
+  /**
+   * True if the commit was sent just before a new generation started. This member is part of that generation, and owns
+   * its partitions until it revokes them. The rejection can be handled before or after the response to the join.
+   */
+  #isOvertaken(error: KafkaError, sent: ConsumerGroupMetadata): boolean {
+    const { identity, isRejoining } = this.#options
+    if (error.errorCode !== ErrorCode.ILLEGAL_GENERATION || identity().memberId !== sent.memberId) return false
+    return !this.#isStill(sent) || isRejoining?.() === true
   }
 
   async #sendCommit(
     offsets: readonly OwnedOffset[],
     identity: ConsumerGroupMetadata,
-    signal: AbortSignal
+    { signal, onSend }: { readonly signal: AbortSignal; readonly onSend: () => void }
   ): Promise<OffsetCommitResponse> {
     const { cluster, groupId } = this.#options
     // A deleted topic keeps its old id here, so that the broker rejects its offsets even if it has just been recreated.
@@ -223,7 +246,11 @@ export class OffsetStore {
     }))
 
     const { memberId, generationId, groupInstanceId } = identity
-    const body = { groupId, generationIdOrMemberEpoch: generationId, memberId, groupInstanceId, topics }
+    // Called once there is a connection.
+    const body = () => {
+      onSend()
+      return { groupId, generationIdOrMemberEpoch: generationId, memberId, groupInstanceId, topics }
+    }
     const bounds = { signal, minVersion: 2, maxVersion: ids === undefined ? 9 : undefined }
     const target = { coordinator: groupId, type: 'group' } as const
 
