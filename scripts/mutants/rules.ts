@@ -13,6 +13,16 @@ export const ruleMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'client: a commit that a join overtakes is not repeated',
+    breaks: 'commits from a handler',
+    file: 'packages/client/src/consumer/group/offsets.ts',
+    edits: [[' || isRejoining?.() === true', '']],
+    killedBy: {
+      file: 'packages/client/test/consumer/rebalance-matrix.sim.ts',
+      title: 'every way to consume and commit survives members that join and leave'
+    }
+  },
+  {
     name: 'client: a loop body runs while its member joins',
     breaks: 'commits from a loop',
     file: 'packages/client/src/consumer/run/stream.ts',

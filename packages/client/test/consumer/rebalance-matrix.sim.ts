@@ -58,6 +58,8 @@ async function runGroup(application: Application, protocol: string, reader: stri
   const groupId = `${reader}, ${commit}`
   const problems: string[] = []
   const handled = new Set<string>()
+  // A loop rebalances only between two records. With KIP-848, any heartbeat can raise the epoch.
+  const keepsGeneration = reader.startsWith('stream') && PROTOCOLS[protocol].groupProtocol === 'classic'
 
   function startMember(name: string): () => Promise<void> {
     const enableAutoCommit = commit === 'automatic'
@@ -65,7 +67,10 @@ async function runGroup(application: Application, protocol: string, reader: stri
     let producer: Producer | undefined
     const openProducer = () => (producer ??= kafka.producer({ transactionalId: `${groupId}, ${name}` }))
     const handle: Handle = async ({ topic, partition, offset }) => {
+      const { generationId } = consumer.groupMetadata()
       await cluster.sleep(WORK_MS)
+      if (keepsGeneration && consumer.groupMetadata().generationId !== generationId)
+        problems.push(`${groupId}: the generation changed during a loop body`)
       handled.add(`${partition}@${offset}`)
       await COMMITS[commit](consumer, [{ topic, partition, offset: offset + 1 }], openProducer)
     }
