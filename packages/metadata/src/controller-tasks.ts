@@ -17,13 +17,15 @@ export interface ControllerTasksOptions {
   readonly config: BrokerConfig
   readonly sessions: BrokerSessions
   propose(handle: (state: ControllerState) => ControllerOutcome<unknown>): void
-  /** Called after a broker was fenced because its session expired. */
+  /** Called once the brokers have had time to learn that another one was fenced because its session expired. */
   onExpired?(): void
 }
 
 /** The pause between two batches of elections. */
 const BATCH_PAUSE_MS = 10
 const QUORUM_CHECK_MS = 2000
+/** Brokers fetch the metadata log within this time, whereas finding a new controller can take them seconds. */
+const ANNOUNCE_MS = 500
 
 export class ControllerTasks {
   readonly #options: ControllerTasksOptions
@@ -99,7 +101,10 @@ export class ControllerTasks {
         hasFenced = 'records' in outcome && outcome.records.length > 0
         return outcome
       })
-      if (hasFenced) this.#options.onExpired?.()
+      if (hasFenced) {
+        this.#timers.get('expired')?.cancel()
+        this.#once('expired', ANNOUNCE_MS, () => this.#options.onExpired?.())
+      }
       this.#scheduleFencing()
     })
   }

@@ -211,7 +211,10 @@ export class QuorumController {
     this.#hasExpiredSession = false
     if (!shouldHandOver(this.#state())) return
 
-    const refusal = await this.#committed(quorum.logEndOffset - 1, this.#controllerOptions.brokerSessionTimeoutMs)
+    // A successor could drop fencing that is not committed. The wait also lets the current heartbeat finish.
+    const offset = quorum.logEndOffset - 1
+    const timeoutMs = this.#controllerOptions.brokerSessionTimeoutMs
+    const refusal = await (offset < quorum.highWatermark ? undefined : this.#committed(offset, timeoutMs))
     if (refusal !== undefined || !this.#isActive) return
     world.logger.log('INFO', LOGGER, 'This controller resigns, because another voter may reach the fenced brokers')
     quorum.handOver()

@@ -5,9 +5,13 @@ import { testSeeds } from '@odradek/testkit'
 import { findRegressions } from './compare.ts'
 import { drawScenario } from './scenario.ts'
 
+async function assertNeverWorse(seed: number): Promise<void> {
+  const scenario = drawScenario(seed)
+  assert.deepEqual(await findRegressions(scenario), [], `SEEDS=${seed} ${JSON.stringify(scenario)}`)
+}
+
 test('our failover rules are never worse than the plain rules', async () => {
-  for (const seed of testSeeds(12)) {
-    const scenario = drawScenario(seed)
-    assert.deepEqual(await findRegressions(scenario), [], `SEEDS=${seed} ${JSON.stringify(scenario)}`)
-  }
+  for (const seed of testSeeds(10)) await assertNeverWorse(seed)
 })
+
+test('brokers learn of a fencing although the quorum is lost just after it', () => assertNeverWorse(245))

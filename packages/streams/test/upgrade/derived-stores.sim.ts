@@ -115,7 +115,7 @@ scenario('a count is not replayed a second time after an old instance has run it
   await cluster.send('users', rows('Oslo'))
   const admin = cluster.kafka.admin()
   const { offsets } = (await admin.listConsumerGroupOffsets(['app'])).get('app') ?? assert.fail()
-  const moved = [...offsets.values()].filter(({ topic }) => topic === 'users')
+  const moved = [...offsets.values()].flatMap((each) => (each?.topic === 'users' ? each : []))
   await admin.alterConsumerGroupOffsets(
     'app',
     moved.map(({ topic, partition, offset, metadata }) => ({ topic, partition, metadata, offset: 2 * offset }))
