@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import { join } from 'node:path'
-import type { Action, Group } from './groups/group.ts'
+import { type Action, type Group, requiredState } from './groups/group.ts'
 import { type Message, messages, partitions } from './messages.ts'
 
 const FILES = new Map([
@@ -58,10 +58,10 @@ async function route(services: Services, request: IncomingMessage): Promise<Repl
 }
 
 async function control({ groups }: Services, path: string): Promise<Reply> {
-  const [, name, action] = /^\/groups\/(\w+)\/(start|stop|rewind)$/.exec(path) ?? []
+  const [, name, action] = /^\/groups\/(\w+)\/(start|stop|rewind|break|replay)$/.exec(path) ?? []
   const group = groups.find(({ id }) => id === name)
   if (group === undefined) return NOT_FOUND
   if (!(await group.act(action as Action)))
-    return [409, `The group must be ${action === 'stop' ? 'running' : 'stopped'} for this.`]
+    return [409, `The group must be ${requiredState(action as Action)} for this.`]
   return [204, '']
 }

@@ -33,7 +33,7 @@ async function main(signal: AbortSignal): Promise<void> {
     search: async () => {
       const server = running.use(await startElasticsearch(signal))
       services.find = (text) => find(server, text)
-      return search(worker, server)
+      return search(kafka, server)
     },
     archive: async () => {
       const bucket = await createBucket(running.use(await startS3(signal)), 'archive')

@@ -17,7 +17,7 @@ import { repositoryRoot } from '../interop/support/toolchains.ts'
 const GROUPS = ['search', 'notifications', 'analytics', 'archive']
 const readme = readFileSync(join(repositoryRoot, 'examples/collaboration/README.md'), 'utf8')
 const [startCommand, consumeCommand] = [...readme.matchAll(/```sh\n\s*(.*)/g)].map(([, line]) => line)
-const [first, second, third] = [...readme.matchAll(/[Ss]end `(.*?)`/g)].map(([, text]) => text)
+const [first, second, third, fourth] = [...readme.matchAll(/[Ss]end `(.*?)`/g)].map(([, text]) => text)
 const missing =
   program === undefined
     ? 'Chromium'
@@ -164,14 +164,26 @@ describe('the chat example', { skip: missing !== undefined && `${missing} is not
     assert.deepEqual(read.sort(), [`general: ${first}`, `releases: ${second}`, `releases: ${third}`].sort())
   })
 
+  test('8. a dead letter is replayed without a second notification', async () => {
+    await click('#search [value=break]')
+    await eventually(async () => assert.match(await (await fetch(`${url}groups/search`)).text(), /"running"/))
+    await send(fourth)
+    await shows('#notifications li p', [first, fourth])
+    await allShow('running, up to date')
+    await shows('#search li p', [first, third])
+    await click('#search [value=replay]')
+    await shows('#search li p', [first, third, fourth])
+    await shows('#notifications li p', [first, fourth])
+  })
+
   test('markup stays text, foreign records stop no group, and a narrow screen is enough', async () => {
     await using kafka = new Kafka({ brokers })
     for (const value of ['no JSON', null]) await kafka.producer().send('messages', { key: 'releases', value })
     const markup = `<img src=x> ready @Ops ${'w'.repeat(100)}`
     await send(markup)
-    await shows('#search li p', [first, third, markup])
-    await shows('#notifications li p', [first, markup])
-    await shows('#legend li', ['dev 2', 'ops 2'])
+    await shows('#search li p', [first, third, fourth, markup])
+    await shows('#notifications li p', [first, fourth, markup])
+    await shows('#legend li', ['dev 2', 'ops 3'])
     await allShow('running, up to date')
     await resize(360)
     await browser.until('document.documentElement.scrollWidth <= 360')

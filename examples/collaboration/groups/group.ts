@@ -1,4 +1,4 @@
-// A consumer group with the three buttons of the page. For Kafka a stopped group is only one offset for each partition.
+// A consumer group with the buttons of the page. For Kafka a stopped group is only one offset for each partition.
 import { setTimeout } from 'node:timers/promises'
 import type { Admin } from 'odradek'
 import { partitions } from '../messages.ts'
@@ -12,9 +12,15 @@ export interface Reader {
   /** Deletes the results, so that the page shows how a rewind builds them again. */
   forget(): Promise<void>
   results(): unknown
+  /** Makes the group fail its records, which become dead letters. */
+  break?(): Promise<void>
+  /** Ends that failure, and replays the dead letters. */
+  replay?(): Promise<void>
 }
 
-export type Action = 'start' | 'stop' | 'rewind'
+export type Action = 'start' | 'stop' | 'rewind' | 'break' | 'replay'
+
+export const requiredState = (action: Action) => (action === 'start' || action === 'rewind' ? 'stopped' : 'running')
 
 export class Group {
   readonly id: string
@@ -43,11 +49,11 @@ export class Group {
   /** False if the group's state does not allow the action. */
   async act(action: Action): Promise<boolean> {
     let state = this.#state
-    if (this.#reader === undefined || state !== (action === 'stop' ? 'running' : 'stopped')) return false
+    if (this.#reader === undefined || state !== requiredState(action)) return false
     this.#state = 'busy'
     try {
-      await (action === 'rewind' ? this.#rewind(this.#reader) : this.#reader[action]())
-      state = action === 'start' ? 'running' : 'stopped'
+      await (action === 'rewind' ? this.#rewind(this.#reader) : this.#reader[action]?.())
+      state = action === 'stop' || action === 'rewind' ? 'stopped' : 'running'
       return true
     } finally {
       this.#state = state

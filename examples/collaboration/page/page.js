@@ -160,7 +160,7 @@ async function watchGroup(id) {
     const { state, problem = '', results } = groups[id]
     card.dataset.state = state
     card.querySelector('.problem').textContent = problem
-    for (const button of buttons) button.disabled = state !== (button.value === 'stop' ? 'running' : 'stopped')
+    for (const button of buttons) button.disabled = state !== (['start', 'rewind'].includes(button.value) ? 'stopped' : 'running')
     drawResults[id](results)
     drawOffsets()
   }

@@ -41,9 +41,9 @@ export function checkCalls<C extends object>(
       try {
         for (const [index, fields] of Object.entries(lists ?? {})) requireList(method, args[Number(index)], fields)
         // Each call of an invalid handler would fail, and its records would be discarded as dead letters.
-        if (method === 'run' && typeof args[1] !== 'function')
+        if ((method === 'run' || method === 'runBatch') && typeof args[1] !== 'function')
           throw invalidConfig(
-            `run(topic, handler) takes a function as its second argument, not ${describeType(args[1])}`
+            `${method}(topic, handler) takes a function as its second argument, not ${describeType(args[1])}`
           )
         const last = args[count - 1]
         // assign has no options, and poll also accepts a number.

@@ -39,6 +39,7 @@ const adminCalls: Calls<Admin> = {
   deleteShareGroups: [2, call, { 0: [] }],
   deleteStreamsGroups: [2, call, { 0: [] }],
   listConsumerGroupOffsets: [2, { ...call, requireStable: true }, { 0: [] }],
+  describeGroupLag: [2, { ...call, topics: true, isolationLevel: true }],
   alterConsumerGroupOffsets: [3, call, { 1: [...partitions, 'offset'] }],
   deleteConsumerGroupOffsets: [3, call, { 1: partitions }],
   listStreamsGroupOffsets: [2, { ...call, requireStable: true }, { 0: [] }],
@@ -106,6 +107,18 @@ const producerCalls: Calls<Producer> = {
 }
 
 const listener = { onAssigned: true, onRevoked: true, onLost: true } as const
+const run = {
+  signal: true,
+  concurrency: true,
+  retry: true,
+  deadLetter: true,
+  deadLetterStack: true,
+  replayTopics: true,
+  onFailure: true,
+  listener: true,
+  timeoutMs: true,
+  endTimeoutMs: true
+} as const
 
 const consumerCalls: Calls<Consumer> = {
   subscribe: [2, listener],
@@ -113,19 +126,9 @@ const consumerCalls: Calls<Consumer> = {
   unsubscribe: [1, call],
   poll: [1, call],
   stream: [2, { signal: true, ack: true, listener: true }],
-  run: [
-    3,
-    {
-      signal: true,
-      concurrency: true,
-      retry: true,
-      deadLetter: true,
-      onFailure: true,
-      listener: true,
-      timeoutMs: true,
-      endTimeoutMs: true
-    }
-  ],
+  run: [3, run],
+  runBatch: [3, { ...run, maxRecords: true, maxBytes: true, maxWaitMs: true }],
+  ready: [1, call],
   position: [2, call],
   beginningOffsets: [2, call, { 0: partitions }],
   endOffsets: [2, call, { 0: partitions }],

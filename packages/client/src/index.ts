@@ -124,8 +124,9 @@ export type { ConsumerInterceptor } from './consumer/interceptors.ts'
 export type { ConsumerOptions } from './consumer/options.ts'
 export type { ConsumerRecord } from './consumer/record.ts'
 export { retryTopics } from './consumer/run/retry-topics.ts'
-export { backoff, type Handler, type HandlerContext } from './consumer/run/run.ts'
+export { type BatchHandler, backoff, type Handler, type HandlerContext } from './consumer/run/run.ts'
 export type {
+  BatchOptions,
   HandlerFailure,
   RetryPolicy,
   RetryTopics,
@@ -148,6 +149,8 @@ export type {
 } from './consumer/types.ts'
 export { KafkaError, PartialFailureError, type WriteOutcome } from './errors.ts'
 export { PermanentError } from './failures/failures.ts'
+export type { ReplayOptions, ReplayResult } from './failures/replay.ts'
+export type { GroupLag, GroupLagOptions, GroupPartitionLag } from './admin/group-lag.ts'
 export type { TopicConfigs } from './generated/options.ts'
 export type { Health, HealthOptions } from './health/health-monitor.ts'
 export type { UnfinishedWork } from './health/work-tracker.ts'

@@ -25,6 +25,7 @@ import {
   TransactionalWork
 } from './consumer/run/transactional-work.ts'
 import { createDeadLetterSender, type DeadLetterSender } from './failures/copies.ts'
+import { type ReplayOptions, type ReplayResult, replayDeadLetters } from './failures/replay.ts'
 import { type Health, HealthMonitor, type HealthOptions } from './health/health-monitor.ts'
 import type { LogMethods } from './logging.ts'
 import type { FindBrokers } from './network/bootstrap.ts'
@@ -53,7 +54,7 @@ import { type TypedSecurity, warnOfSecurityNames } from './security/security.ts'
 import { ownShareConsumerOptions, type ShareConsumerOptions } from './share/options.ts'
 import { ShareConsumer } from './share/share-consumer.ts'
 import { startTelemetry, type TelemetrySettings } from './telemetry/telemetry.ts'
-import type { CallOptions } from './types.ts'
+import { type CallOptions, type TopicName, toTopicName } from './types.ts'
 
 export interface KafkaOptions extends ClientOptions<Omit<AdminSettings, 'bootstrap.servers'>>, TypedSecurity {
   /**
@@ -262,6 +263,17 @@ export class Kafka implements AsyncDisposable {
       work = made
     }
     return work.run(body, withTimeouts('transaction()', options))
+  }
+
+  /**
+   * Replays the dead letters of one group to that group alone. It skips those that an earlier call has replayed, so a
+   * second call resumes an interrupted replay.
+   */
+  async replayDeadLetters(topic: TopicName, options: ReplayOptions): Promise<ReplayResult> {
+    await using admin = this.admin()
+    const sender = this.#deadLetters()
+    const clients = { admin, send: sender.send, openConsumer: this.consumer.bind(this), world: this.#world }
+    return await replayDeadLetters(clients, toTopicName(topic), options).finally(() => sender.close(0))
   }
 
   /** Stops tracking a client, so that the component that uses it can close it after its own shutdown. */

@@ -43,7 +43,7 @@ export {
   readBroker,
   readCluster
 } from './cluster/cluster.ts'
-export { type Replayed, replay, replayAll, type Skip, skipRecord } from './cluster/dead-letters.ts'
+export { type Replayed, replay, replayAll, replayToGroup, type Skip, skipRecord } from './cluster/dead-letters.ts'
 export {
   describeGroup,
   firstCause,

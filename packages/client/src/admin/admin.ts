@@ -8,6 +8,7 @@ import * as acls from './acls.ts'
 import * as backlog from './backlog.ts'
 import * as clusterInfo from './cluster-info.ts'
 import * as configs from './configs.ts'
+import * as groupLag from './group-lag.ts'
 import * as groupOffsets from './group-offsets.ts'
 import * as groups from './groups.ts'
 import * as offsets from './offsets.ts'
@@ -190,6 +191,14 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     ...args: Rest<typeof groupOffsets.listConsumerGroupOffsets>
   ): ReturnType<typeof groupOffsets.listConsumerGroupOffsets> {
     return groupOffsets.listConsumerGroupOffsets(this.#cluster, ...args)
+  }
+
+  /**
+   * Returns a consumer group's lag, in total and by partition: the number of offsets between its committed offsets and
+   * the ends of the logs.
+   */
+  describeGroupLag(...args: Rest<typeof groupLag.describeGroupLag>): ReturnType<typeof groupLag.describeGroupLag> {
+    return groupLag.describeGroupLag(this.#cluster, ...args)
   }
 
   /** Sets the committed offsets of a group. The group must have no members. */

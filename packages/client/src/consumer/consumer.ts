@@ -41,12 +41,14 @@ import { Subscriber, type SubscribeTo } from './group/subscriber.ts'
 import { ConsumerInterceptors } from './interceptors.ts'
 import type { ConsumerInit } from './options.ts'
 import { PollWait } from './poll-wait.ts'
+import { awaitReady } from './readiness.ts'
 import type { ConsumerRecord } from './record.ts'
+import { readBatchLimits } from './run/batches.ts'
 import { type ConsumerEngine, POLL_TIMED_OUT, type TakeOptions } from './run/engine.ts'
 import { withFormerRetryTopics } from './run/former-retry-topics.ts'
 import { withRetryTopics } from './run/retry-topics.ts'
-import { type Handler, runHandlers } from './run/run.ts'
-import { type RunOptions, validateRunOptions } from './run/run-options.ts'
+import { type BatchHandler, type Batching, type Handler, runHandlers } from './run/run.ts'
+import { type BatchOptions, type RunOptions, validateRunOptions } from './run/run-options.ts'
 import { RecordStream, type StreamOptions } from './run/stream.ts'
 import type {
   CloseOptions,
@@ -61,6 +63,7 @@ import type {
 } from './types.ts'
 
 const POLL_TIMEOUT_MS = 1000
+const READY_STEP_MS = 50
 const LEAVE_UNCONFIRMED =
   'The coordinator could not be notified that this member left, and may not have its last offsets'
 
@@ -91,6 +94,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   #unwatchPolls: (() => void) | undefined
   /** The rebalance that the current poll is waiting for. */
   #groupWork: Promise<void> | undefined
+  /** The group work that `ready` does while no poll runs. A poll that starts meanwhile waits for it. */
+  #joining: Promise<void> | undefined
   #isUpdateDue = false
   /**
    * Aborts the next wait for group work. It is reused until then, because creating a signal for each poll is costly.
@@ -300,6 +305,51 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     handler: Handler<NoInfer<SK>, NoInfer<SV>>,
     options: RunOptions = {}
   ): Promise<void> {
+    return this.#run(to as SubscribeTo | undefined, handler, options)
+  }
+
+  /**
+   * Like `run`, but calls `handler` with an array of records, which may come from several partitions. A batch that
+   * fails is split in half until a record fails alone, and only that record is retried or becomes a dead letter.
+   */
+  async runBatch<SK = K, SV = V>(
+    to: Topic<SK, SV, never, never> | SubscribeTo | undefined,
+    handler: BatchHandler<NoInfer<SK>, NoInfer<SV>>,
+    options: BatchOptions = {}
+  ): Promise<void> {
+    const limits = readBatchLimits(options, this.#settings['max.poll.records'])
+    return this.#run(to as SubscribeTo | undefined, { handler, limits }, options)
+  }
+
+  /**
+   * Resolves when the consumer has its partitions and a position in each, so that it receives every record that is sent
+   * afterwards, even with `auto.offset.reset=latest`. Call it after `subscribe`, `assign`, `stream` or `run`.
+   */
+  ready(options: CallOptions = {}): Promise<void> {
+    const advance = async (signal: AbortSignal): Promise<void> => {
+      // Without partitions, no record is being processed, so it is safe to join outside a poll.
+      const isLeaving = this.#closed !== undefined || this.#shutdown !== undefined
+      if (!this.#isPolling && !isLeaving && this.assignment().length === 0) {
+        this.#joining ??= this.#workForGroup(this.#now() + READY_STEP_MS, undefined).finally(() => {
+          this.#joining = undefined
+        })
+        await unlessAborted(this.#joining, signal)
+      }
+      this.#positions.update()
+      await this.#wait.changed(READY_STEP_MS, signal)
+      this.#ensureOpen()
+      // A running poll reports the failure itself.
+      if (!this.#isPolling) this.#wait.throwFailure()
+    }
+    const readiness = { cluster: this.#cluster, assignment: this.#assignment, membership: this.#membership, advance }
+    return awaitReady(readiness, options)
+  }
+
+  #run<SK, SV>(
+    to: SubscribeTo | undefined,
+    handler: Handler<SK, SV> | Batching<SK, SV>,
+    options: RunOptions
+  ): Promise<void> {
     const cluster = this.#cluster
     const groupId = this.#settings['group.id'] ?? ''
     const listGroupOffsets = async (signal: AbortSignal) => {
@@ -307,9 +357,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       return [...offsets.values()].filter((offset) => offset !== null)
     }
 
-    return withRetryTopics(cluster, groupId, to as SubscribeTo | undefined, validateRunOptions(options), (retries) => {
+    return withRetryTopics(cluster, groupId, to, validateRunOptions(options), (retries) => {
       this.#deserializers.retries = retries
-      if (to !== undefined) this.subscribe(to as SubscribeTo, options.listener)
+      if (to !== undefined) this.subscribe(to, options.listener)
 
       const running = runHandlers<SK, SV>(this.#engine<SK, SV>(), handler, options, this.#deadLetters, retries)
       return withFormerRetryTopics(running, { cluster, subscriber: this.#subscriber, retries, listGroupOffsets })
@@ -624,6 +674,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     const findDeserializers = this.#deserializers.find
     this.#metrics.polled()
     this.#armPollTimer()
+    if (this.#joining !== undefined) await unlessAborted(this.#joining, signal)
 
     for (;;) {
       signal?.throwIfAborted()

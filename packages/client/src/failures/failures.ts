@@ -7,6 +7,7 @@ import { isRetryTopics, type RetryTopicsRun } from '../consumer/run/retry-topics
 import type { HandlerFailure, RunOptions } from '../consumer/run/run-options.ts'
 import { KafkaError } from '../errors.ts'
 import { invalidConfig } from '../options.ts'
+import { errorDetailHeaders } from '../queue/error-details.ts'
 import { toTopicName } from '../types.ts'
 import { type DeadLetter, type DeadLetterSender, describeFailure, isTooLarge } from './copies.ts'
 
@@ -17,7 +18,7 @@ export class PermanentError extends Error {
   override name = 'PermanentError'
 }
 
-export interface FailuresOptions extends Pick<RunOptions, 'retry' | 'deadLetter' | 'onFailure'> {
+export interface FailuresOptions extends Pick<RunOptions, 'retry' | 'deadLetter' | 'deadLetterStack' | 'onFailure'> {
   readonly world: World
   readonly groupId: string
   readonly loggerName: string
@@ -76,7 +77,7 @@ export class Failures {
   }
 
   async sendDeadLetter(topic: string, failed: FailedAttempt, details?: DeadLetterDetails): Promise<void> {
-    const { retries, groupId } = this.#options
+    const { retries, groupId, deadLetterStack } = this.#options
     const { record, error, attempt } = failed
     const reason = describeFailure(error)
     const origin = details?.origin ?? retries?.readOrigin(record) ?? record
@@ -95,7 +96,7 @@ export class Failures {
       { key: 'dlq.group.id', value: groupId },
       { key: 'dlq.error.name', value: reason.name },
       { key: 'dlq.error.message', value: reason.message },
-      ...(details?.errorHeaders ?? []),
+      ...(details?.errorHeaders ?? (deadLetterStack ? errorDetailHeaders(error) : [])),
       { key: 'dlq.original.timestamp', value: String(origin.timestamp) },
       { key: 'dlq.attempts', value: String(attempt) }
     ]

@@ -29,6 +29,7 @@ import {
   type Redirect,
   withQuery
 } from './page-parts.ts'
+import { groupReplayButton, groupReplayPage } from './group-replay-page.ts'
 import { sendForm } from './record-pages.ts'
 import { fieldCell, recordRow } from './record-row.ts'
 import { retentionText } from './settings-table.ts'
@@ -37,7 +38,8 @@ const COLUMNS_MAX = 12
 
 export const recordListRoutes: readonly Route<Page | Redirect>[] = [
   { method: 'GET', path: '/topics/{topic}/records', run: listPage },
-  { method: 'POST', path: '/topics/{topic}/replay', run: replayPage }
+  { method: 'POST', path: '/topics/{topic}/replay', run: replayPage },
+  { method: 'POST', path: '/topics/{topic}/replay/{group}', run: groupReplayPage }
 ]
 
 async function listPage(call: Call): Promise<Page> {
@@ -125,11 +127,12 @@ function toolbar(
     isLive &&
     html`<p data-live="${rooted(api)}/live?${liveQuery}" data-after="${endId}"><button type="button">Follow live</button><output></output></p>`
   const hasDeadLetters = records.some((record) => readDeadLetter(record) !== undefined)
+  const groupIds = new Set(records.flatMap((record) => readDeadLetter(record)?.groupId ?? []))
   const replay =
     hasDeadLetters &&
     html`<form method="post" action="${rooted(address('topics', topic, 'replay'))}"><button>Send all dead letters back…</button></form>`
   return html`<div class="buttons">${follow}
-${replay}
+${Array.from(groupIds, (groupId) => groupReplayButton({ topic, groupId }))}${replay}
 ${!INTERNAL_TOPICS.has(topic) && [action('Send a record', sendForm(address('topics', topic, 'records'), undefined, { more })), action('Import', importForm)]}
 <span class="hint export">Export as ${download('jsonl', 'JSON lines')}, ${download('xlsx', 'Excel')} or ${download('csv', 'CSV')}</span></div>`
 }

@@ -18,6 +18,7 @@ import { requireNoFailedJob } from '@odradek/operations/queues'
 import { recordAt } from '../api/requests.ts'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
+import { groupReplayButton } from './group-replay-page.ts'
 import { type Html, html, rooted } from './html.ts'
 import { action, address, counted, type Page, parseForm, type Redirect, table, timeAt } from './page-parts.ts'
 import { blankLabel, shown, showReason } from './record-row.ts'
@@ -216,7 +217,7 @@ function recordPage(topic: string, record: RecordView): Page {
 ${
   letter &&
   html`<div class="note warning">A dead letter from <a href="${rooted(address('topics', letter.topic))}">${letter.topic}</a><br>${showReason(record)}
-<form method="post" action="${rooted(base)}/replay"><button class="main">Send it back</button></form></div>`
+<form method="post" action="${rooted(base)}/replay"><button class="main">Send it back</button></form>${letter.groupId !== undefined && groupReplayButton({ topic, groupId: letter.groupId })}</div>`
 }
 <div data-record="${rooted(base)}">${contentPart('Key', key)}${contentPart('Value', value)}</div>
 ${

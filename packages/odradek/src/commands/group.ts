@@ -1,7 +1,7 @@
-// odradek group: ls, describe, reset, delete.
+// odradek group: ls, describe, reset, replay, delete.
 
 import { topicPartitionKey } from '@odradek/base'
-import type { Admin, TopicPartition } from '@odradek/client'
+import type { Admin, ReplayResult, TopicPartition } from '@odradek/client'
 import {
   alterOffsets,
   checkMove,
@@ -125,6 +125,46 @@ async function targets(
   return found
 }
 
+const replay: Verb = {
+  spec: {
+    usage: 'group replay ID --topic TOPIC',
+    about:
+      "Replays a group's dead letters to that group alone, whose run needs replayTopics: true. Run it again to resume an interrupted replay.",
+    options: {
+      topic: { short: 't', value: 'TOPIC', help: 'the dead letter topic' },
+      'dry-run': { help: 'count the dead letters without replaying them' }
+    },
+    least: 1,
+    most: 1
+  },
+  run: (args, io) => {
+    const [groupId] = args.rest
+    const topic = args.text('topic')
+    if (topic === undefined) throw usageError(`usage: odradek ${replay.spec.usage}`)
+
+    const dryRun = args.has('dry-run')
+    return withKafka(args, io, async (kafka) => {
+      try {
+        const result = await kafka.replayDeadLetters(topic, { groupId, dryRun, signal: io.signal })
+        const done = `${dryRun ? 'would replay' : 'replayed'} to ${groupId}`
+        io.out(`${done}: ${result.replayed}; other records: ${result.skipped}\n`)
+        printPositions('may be repeated after an interrupted replay', result.mayRepeat, io)
+        printPositions('too large to replay, so resend them in the console', result.tooLarge, io)
+        return result.tooLarge.length === 0 ? 0 : 1
+      } catch (error) {
+        if (!dryRun) io.err('The replay stopped. The same command resumes it, and lists what it may repeat.\n')
+        if (io.signal.aborted) return 1
+        throw error
+      }
+    })
+  }
+}
+
+function printPositions(label: string, positions: ReplayResult['mayRepeat'], io: CommandIo): void {
+  const listed = positions.map(({ partition, offset }) => `${partition}:${offset}`)
+  if (listed.length > 0) io.err(`${label} (partition:offset): ${listed.join(' ')}\n`)
+}
+
 const remove: Verb = {
   spec: {
     usage: 'group delete ID...',
@@ -162,4 +202,4 @@ async function simulateDeletion(admin: Admin, groupIds: readonly string[]) {
   return { values, errors }
 }
 
-export const verbs: Readonly<Record<string, Verb>> = { ls, describe, reset, delete: remove }
+export const verbs: Readonly<Record<string, Verb>> = { ls, describe, reset, replay, delete: remove }

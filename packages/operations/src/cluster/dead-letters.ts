@@ -2,6 +2,8 @@
 // letter topic.
 
 import { topicPartitionKey } from '@odradek/base'
+import type { ReplayResult } from '@odradek/client'
+import { replayDeadLetters } from '@odradek/client/replay'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'
 import { createViewer, type RecordView } from '../records/contents.ts'
 import { readDeadLetter } from '../records/dead-letter.ts'
@@ -118,6 +120,30 @@ export async function replayAll(
 const SAVE_EVERY = 100
 
 export const replayGroup = (topic: string): string => `odradek-console-replay-${topic}`
+
+/** Replays the dead letters of one group to that group alone. */
+export async function replayToGroup(
+  clients: Clients,
+  { topic, groupId, isDryRun }: { readonly topic: string; readonly groupId: string; readonly isDryRun: boolean },
+  signal: AbortSignal
+): Promise<ReplayResult> {
+  const { admin, producer, world } = clients
+  await readPartitions(admin, topic)
+  await requireNoQueueTopic(admin, topic)
+
+  return await replayDeadLetters(
+    {
+      admin,
+      world,
+      openConsumer: (settings) => clients.openConsumer(settings),
+      send: async ({ topic: to, ...copy }) => producer.send(to, copy)
+    },
+    topic,
+    { groupId, dryRun: isDryRun, signal }
+  ).catch((error) => {
+    throw error?.code === 'ILLEGAL_STATE' ? new Refusal('CONFLICT', error.message) : error
+  })
+}
 
 export interface Skip extends Partition {
   readonly group: string

@@ -6,6 +6,8 @@ export interface DeadLetter {
   /** Undefined if the headers do not include it. */
   readonly partition: number | undefined
   readonly reason: string | undefined
+  /** The group that failed the record. Only the dead letters of Odradek's consumer have it. */
+  readonly groupId?: string
   /** The record without the failure headers. */
   readonly record: RecordView
   /**
@@ -34,7 +36,9 @@ export function readDeadLetter(record: RecordView): DeadLetter | undefined {
     // The report that follows an oversized dead letter also contains nothing of the original record.
     const isReportOnly = header('report.only') !== undefined
     const offsetName = isReportOnly ? 'original.offset' : 'offset'
+    const groupId = prefix === 'dlq.' ? header('group.id')?.text : undefined
     return {
+      ...(groupId && { groupId }),
       topic,
       partition: parsePartition(header(names.partition)),
       reason: header(names.reason)?.text,

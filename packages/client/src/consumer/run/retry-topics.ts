@@ -2,7 +2,8 @@
 // a delay. The original is finished only when the copy is acknowledged, so nothing is lost, but a crash in between
 // duplicates the record. A retry partition waits through `isHeld` while polling continues. The topic name determines
 // the retry number. Any producer can write the headers, so they supply only the origin and the due time, and no record
-// waits longer than its topic's delay.
+// waits longer than its topic's delay. A replay topic is the retry topic of attempt 0: it has no delay, and its records
+// start again with all their retries.
 import { ErrorCode } from '@odradek/protocol'
 import { type TimerHandle, warnOfNames } from '@odradek/world'
 import { type ConfigEntry, describeConfigs } from '../../admin/configs.ts'
@@ -31,6 +32,8 @@ const DELAY_MAX_MS = 2 ** 31 - 1
 /** A new retry topic keeps a record at least this long after it is due. It is Kafka's default retention. */
 const RETENTION_MS_MIN = 7 * 86_400_000
 const INHERITED_SETTINGS = ['min.insync.replicas', 'max.message.bytes']
+/** A replay topic accepts larger records than its original topic, because a copy has additional headers. */
+const REPLAY_HEADER_BYTES = 16_384
 
 const header = {
   topic: 'retry.original.topic',
@@ -67,6 +70,21 @@ function defaultName(topic: string, attempt: number): string {
   return `${topic}.retry.${attempt}`
 }
 
+function replayTopicName(topic: string): string {
+  return `${topic}.replay`
+}
+
+/** The copy of a dead letter for the replay topic of `origin.topic`. Only the group `origin.groupId` handles it. */
+export function createReplayCopy(
+  content: Omit<DeadLetter, 'topic'>,
+  origin: Readonly<Record<keyof Origin | 'groupId', string>>
+): DeadLetter {
+  const topic = replayTopicName(origin.topic)
+  const facts = Object.entries({ ...origin, attempt: '0', retryTopic: topic })
+  const added = facts.map(([name, value]) => ({ key: header[name as keyof typeof header], value }))
+  return { ...content, topic, headers: [...content.headers, ...added] }
+}
+
 export function isRetryTopics(retry: object | undefined): retry is RetryTopics {
   return retry !== undefined && 'delaysMs' in retry
 }
@@ -76,15 +94,14 @@ export function withRetryTopics(
   cluster: Cluster,
   groupId: string,
   to: SubscribeTo | undefined,
-  { retry, signal }: Pick<RunOptions, 'retry' | 'signal'>,
+  { retry, replayTopics, signal }: Pick<RunOptions, 'retry' | 'replayTopics' | 'signal'>,
   start: (retries: RetryTopicsRun) => Promise<void>
 ): Promise<void> {
   // A run without retry topics may still have to drain the retry topics of an earlier run.
-  if (!isRetryTopics(retry)) {
-    return start(new RetryTopicsRun(cluster, groupId, { delaysMs: [], topic: defaultName, create: false }))
-  }
+  const topics = isRetryTopics(retry) ? retry : { delaysMs: [], topic: defaultName, create: false }
+  const retries = new RetryTopicsRun(cluster, groupId, topics, replayTopics)
+  if (!isRetryTopics(retry) && !replayTopics) return start(retries)
 
-  const retries = new RetryTopicsRun(cluster, groupId, retry)
   // Closing the consumer ends a run without an error, also while it creates its topics.
   return retries.prepare(to, signal).then(
     () => start(retries),
@@ -97,6 +114,7 @@ export class RetryTopicsRun {
   readonly #cluster: Cluster
   readonly #groupId: string
   readonly #topics: RetryTopics
+  readonly #readsReplays: boolean
   readonly #origins = new Map<string, RetryStage>()
   readonly #created = new Map<string, Promise<void>>()
   /** Each topic's retry topics, followed by any that remain from an earlier run with more delays. */
@@ -107,10 +125,11 @@ export class RetryTopicsRun {
   /** The due times of records that had to wait. */
   readonly #dueMs = new WeakMap<AnyRecord, number>()
 
-  constructor(cluster: Cluster, groupId: string, topics: RetryTopics) {
+  constructor(cluster: Cluster, groupId: string, topics: RetryTopics, readsReplays = false) {
     this.#cluster = cluster
     this.#groupId = groupId
     this.#topics = topics
+    this.#readsReplays = readsReplays
   }
 
   /** Called before the subscription, which could make brokers create missing topics with other settings. */
@@ -130,7 +149,9 @@ export class RetryTopicsRun {
       const waiting = { signal, timeoutMs: Infinity }
       const all = to instanceof RegExp ? (await this.#cluster.metadata(undefined, waiting)).topics.keys() : []
       const origins = [...names, ...[...all].filter((name) => name.search(to as RegExp) >= 0)]
-      await Promise.all(origins.map((name) => this.#findFormerTopics(name, waiting)))
+      const hasDelays = this.#topics.delaysMs.length > 0
+      if (hasDelays) await Promise.all(origins.map((name) => this.#findFormerTopics(name, waiting)))
+      if (this.#readsReplays) await this.#createReplayTopics(origins, waiting)
     } catch (error) {
       if (!signal?.aborted) throw error
     }
@@ -193,9 +214,11 @@ export class RetryTopicsRun {
     return this.#origins.has(topic) ? { kind: 'earliest' } : undefined
   }
 
-  /** All retry topics that the run reads for a topic. */
-  #namesFor(topic: string): string[] {
-    return this.#withFormer.get(topic) ?? this.#namesOfDelays(topic)
+  /** All retry topics that the run reads for a topic, each with its attempt. */
+  #stagesFor(topic: string): (readonly [string, number])[] {
+    const names = this.#withFormer.get(topic) ?? this.#namesOfDelays(topic)
+    const stages = names.map((name, at) => [name, at + 1] as const)
+    return this.#readsReplays ? [...stages, [replayTopicName(topic), 0]] : stages
   }
 
   #namesOfDelays(topic: string): string[] {
@@ -206,18 +229,18 @@ export class RetryTopicsRun {
    * Adds each topic's retry topics. A pattern may also match retry topics, and those get no retry topics themselves.
    */
   expand(names: readonly string[]): string[] {
-    const retries = new Set(names.flatMap((name) => this.#namesFor(name)))
+    const retries = new Set(names.flatMap((name) => this.#stagesFor(name)).map(([name]) => name))
     const origins = names.filter((name) => !retries.has(name))
     if (origins.length === 0 && names.length > 0)
       throw invalidConfig('A retry topic must not have the same name as its original topic')
     const all = new Set(origins)
     for (const origin of origins) {
-      this.#namesFor(origin).forEach((name, at) => {
+      for (const [name, attempt] of this.#stagesFor(origin)) {
         if (all.has(name))
           throw invalidConfig(`"${name}" would be the retry topic of two topics or attempts: each needs its own`)
         all.add(name)
-        this.#origins.set(name, { origin, attempt: at + 1 })
-      })
+        this.#origins.set(name, { origin, attempt })
+      }
     }
     return [...all].sort()
   }
@@ -232,9 +255,10 @@ export class RetryTopicsRun {
     const known = this.#origins.get(record.topic)
     if (known === undefined) return false
 
-    // A former retry topic is identified only by its name, so its records must carry this group's id.
+    // A replay topic or a former retry topic is identified only by its name, so its records must carry this group's id.
     const groupId = record.header(header.groupId)
-    return groupId === undefined ? known.attempt > this.#topics.delaysMs.length : String(groupId) !== this.#groupId
+    if (groupId === undefined) return known.attempt === 0 || known.attempt > this.#topics.delaysMs.length
+    return String(groupId) !== this.#groupId
   }
 
   /** The original topic, partition, offset and timestamp of the record. */
@@ -359,20 +383,39 @@ export class RetryTopicsRun {
     return created
   }
 
-  async #createAll(origin: string, signal: AbortSignal | undefined): Promise<boolean> {
+  /** Existing topics are left out, so that a run needs no permission to create them. */
+  async #createReplayTopics(subscribed: readonly string[], options: CallOptions): Promise<void> {
+    const names = this.expand(subscribed).filter((name) => this.#origins.get(name)?.attempt === 0)
+    const { topics } = await this.#cluster.metadata(names, { ...options, allowAutoTopicCreation: false })
+    for (const name of names) {
+      if (topics.get(name)?.errorCode === ErrorCode.NONE) continue
+      await this.#createAll(this.findOrigin(name) as string, options.signal, name)
+    }
+  }
+
+  /**
+   * Creates the retry topics of `origin`, or else the given replay topic. While `origin` is missing, the retry topics
+   * wait for its first failure, but the replay topic gets the brokers' defaults.
+   */
+  async #createAll(origin: string, signal: AbortSignal | undefined, replayTopic?: string): Promise<boolean> {
     const { topics } = await this.#cluster.metadata([origin], { signal, refresh: true })
     const partitions = topics.get(origin)?.partitions ?? []
-    if (partitions.length === 0) return false
-    const shape = { numPartitions: partitions.length, replicationFactor: partitions[0].replicas.length || undefined }
-    const names = this.#namesOfDelays(origin)
+    if (partitions.length === 0 && replayTopic === undefined) return false
+    const replicationFactor = partitions.at(0)?.replicas.length || undefined
+    const shape = { numPartitions: partitions.length || undefined, replicationFactor }
+    const names = replayTopic === undefined ? this.#namesOfDelays(origin) : [replayTopic]
+    const delaysMs = replayTopic === undefined ? this.#topics.delaysMs : [0]
 
     const settings = await this.#readSettings(origin, signal)
     const own = INHERITED_SETTINGS.filter((name) => settings?.get(name)?.source === 'DYNAMIC_TOPIC_CONFIG')
     const inherited = Object.fromEntries(own.map((name) => [name, String(settings?.get(name)?.value)]))
+    const bytesMax = Number(settings?.get('max.message.bytes')?.value) + REPLAY_HEADER_BYTES
+    if (replayTopic !== undefined && bytesMax < 2 ** 31) inherited['max.message.bytes'] = String(bytesMax)
+
     const keptMs = Number(settings?.get('retention.ms')?.value ?? 0)
     const wanted = names.map((name, at) => {
       const isEndless = keptMs < 0 || keptMs > Number.MAX_SAFE_INTEGER
-      const retentionMs = isEndless ? -1 : Math.max(keptMs, RETENTION_MS_MIN) + this.#topics.delaysMs[at]
+      const retentionMs = isEndless ? -1 : Math.max(keptMs, RETENTION_MS_MIN) + delaysMs[at]
       return { name, ...shape, configs: { ...inherited, 'retention.ms': String(retentionMs) } }
     })
 

@@ -57,6 +57,16 @@ export interface RunOptions {
    */
   readonly deadLetter?: string | { readonly name: string }
   /**
+   * Adds the error's stack and causes to each dead letter, as the headers `dlq.error.stack` and `dlq.error.cause`.
+   * Default false.
+   */
+  readonly deadLetterStack?: boolean
+  /**
+   * Also reads `${topic}.replay` for each subscribed topic, through which `replayDeadLetters` returns dead letters to
+   * this group. A missing replay topic is created. Default false.
+   */
+  readonly replayTopics?: boolean
+  /**
    * Called for each failure that does not stop the run, with `(error, record, { attempt, next, topic })`. `next` is
    * `retry`, `retryTopic` or `deadLetter`. Each such failure is also logged as a warning.
    */
@@ -76,6 +86,16 @@ export interface RunOptions {
    * handlers take longer, `run` rejects and their records stay uncommitted. Default 9,000.
    */
   readonly endTimeoutMs?: number
+}
+
+/** The options of `runBatch`, in addition to those of `run`. */
+export interface BatchOptions extends RunOptions {
+  /** The maximum number of records in a batch. Default: `max.poll.records`, which is 500 by default. */
+  readonly maxRecords?: number
+  /** The maximum size of a batch's keys and values. A larger record is a batch of its own. Default 1 MiB. */
+  readonly maxBytes?: number
+  /** How long an idle handler waits for a batch to fill, in ms. Default 100. */
+  readonly maxWaitMs?: number
 }
 
 /** Throws INVALID_CONFIG, before anything is subscribed. */

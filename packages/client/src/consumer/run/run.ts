@@ -1,21 +1,23 @@
 // Implements `run`. Handlers run concurrently, but in order within a lane, which is a partition or a key. A record is
 // finished when its handler has succeeded or its dead letter has been written, and commits never skip an unfinished
 // record. If a record exhausts its retries and there is no dead letter topic, the run rejects with its error, and the
-// record stays uncommitted.
+// record stays uncommitted. `runBatch` differs only in that a handler takes several records at once (batches.ts).
 
 import { exactBackoffMs, warnOfNames, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
-import { Failures, type NextStep, PermanentError } from '../../failures/failures.ts'
+import { describeRecord, Failures, type NextStep, PermanentError } from '../../failures/failures.ts'
 import { withTimeLimit } from '../../failures/time-limit.ts'
+import { warnAsConsumer } from '../../logging.ts'
 import { EventLoopTurn } from '../../network/event-loop-turn.ts'
-import { sleep, unlessAborted } from '../../network/retry.ts'
+import { linked, sleep, unlessAborted } from '../../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS } from '../../network/shutdown-deadline.ts'
 import { toTopicName } from '../../types.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import { reloadDeserializers } from '../fetch/preload.ts'
 import { type ConsumerRecord, copyRecord } from '../record.ts'
-import type { ConsumerEngine } from './engine.ts'
+import { Batcher, type BatchLimits } from './batches.ts'
+import type { ConsumerEngine, TakeOptions } from './engine.ts'
 import { HandlerBacklog } from './handler-backlog.ts'
 import { LinkedQueue } from './linked-queue.ts'
 import { awaitSchema, type Waiting, writeCopy } from './outages.ts'
@@ -31,6 +33,14 @@ export interface HandlerContext {
 }
 
 export type Handler<K, V> = (record: ConsumerRecord<K, V>, context: HandlerContext) => unknown
+
+/** `records` is never empty. The batch succeeds or fails as a whole. */
+export type BatchHandler<K, V> = (records: ConsumerRecord<K, V>[], context: HandlerContext) => unknown
+
+export interface Batching<K, V> {
+  readonly handler: BatchHandler<K, V>
+  readonly limits: BatchLimits
+}
 
 /**
  * A retry policy with exponential backoff: the delay starts at `initialMs` and doubles with each retry, up to `maxMs`.
@@ -55,6 +65,7 @@ interface Work<K, V> {
   readonly version: number
   readonly record: ConsumerRecord<K, V>
   readonly lane: Lane<K, V>
+  batchMax: number | undefined
   next: Work<K, V> | undefined
 }
 
@@ -68,15 +79,22 @@ interface Lane<K, V> {
 /** One of the concurrent handlers, with its current work. */
 interface Worker<K, V> {
   work: Work<K, V>
+  /** All records of a batch of several, of which `work` is the first. */
+  readonly batch?: readonly Work<K, V>[]
   /** The number of the running attempt, or 0 between two attempts. */
   attempt: number
 }
 
 const POLL_MS = 1000
 
+/** True after a seek, or the loss of the partition. */
+function isStale<K, V>({ state, version }: Work<K, V>): boolean {
+  return state.isGone || state.version !== version
+}
+
 export async function runHandlers<K, V>(
   engine: ConsumerEngine<K, V>,
-  handler: Handler<K, V>,
+  handler: Handler<K, V> | Batching<K, V>,
   options: RunOptions,
   deadLetters: (() => DeadLetterSender) | undefined,
   retries?: RetryTopicsRun
@@ -88,6 +106,7 @@ export async function runHandlers<K, V>(
 class Runner<K, V> {
   readonly #engine: ConsumerEngine<K, V>
   readonly #handler: Handler<K, V>
+  readonly #batches: { readonly handler: BatchHandler<K, V>; readonly batcher: Batcher } | undefined
   readonly #options: RunOptions
   readonly #max: number
   readonly #usesRecordsAgain: boolean
@@ -108,14 +127,20 @@ class Runner<K, V> {
 
   constructor(
     engine: ConsumerEngine<K, V>,
-    handler: Handler<K, V>,
+    handler: Handler<K, V> | Batching<K, V>,
     options: RunOptions,
     max: number,
     deadLetters: (() => DeadLetterSender) | undefined,
     retries: RetryTopicsRun | undefined
   ) {
     this.#engine = engine
-    this.#handler = withTimeLimit(engine.world, 'handler', handler, options.timeoutMs)
+    if (typeof handler === 'function') {
+      this.#handler = withTimeLimit(engine.world, 'handler', handler, options.timeoutMs)
+    } else {
+      const limited = withTimeLimit(engine.world, 'handler', handler.handler, options.timeoutMs)
+      this.#handler = (record, context) => limited([record], context)
+      this.#batches = { handler: limited, batcher: new Batcher(engine.world, handler.limits, () => this.#dispatch()) }
+    }
     this.#options = options
     this.#max = max
     this.#usesRecordsAgain = options.retry !== undefined || options.deadLetter !== undefined
@@ -149,8 +174,8 @@ class Runner<K, V> {
     const unwatch = this.#engine.work.watch(() =>
       [...this.#running]
         .filter(({ attempt }) => attempt > 0 || this.#stop.signal.aborted)
-        .map(({ work: { record }, attempt }) => ({
-          kind: attempt > 0 ? 'handler' : 'failed record',
+        .map(({ work: { record }, batch, attempt }) => ({
+          kind: batch ? `handler of ${batch.length} records` : attempt > 0 ? 'handler' : 'failed record',
           topic: record.topic,
           partition: record.partition,
           offset: record.offset,
@@ -214,8 +239,7 @@ class Runner<K, V> {
       const { records, taken } = await this.#engine.take({
         timeoutMs: POLL_MS,
         signal: this.#stop.signal,
-        max: Number.POSITIVE_INFINITY,
-        partitionLimit: this.#backlog.capacities(hadIdleHandler && this.#options.concurrency?.by === 'key'),
+        ...this.#demand(hadIdleHandler),
         until: () => (!hadIdleHandler && this.#hasIdleHandler) || [...this.#held].some((lane) => !this.#isHeld(lane))
       })
       for (const { state, from, to } of taken) this.#enqueue(state, records.slice(from, to))
@@ -226,6 +250,16 @@ class Runner<K, V> {
     } catch (error) {
       if (!this.#stop.signal.aborted) this.#fail(error)
     }
+  }
+
+  /** An idle batch handler waits for its batch to fill, so one partition may exceed its share of the backlog. */
+  #demand(hasIdleHandler: boolean): Pick<TakeOptions, 'max' | 'partitionLimit'> {
+    if (this.#batches !== undefined && hasIdleHandler) {
+      const { maxRecords } = this.#batches.batcher.limits
+      return { max: this.#engine.maxPollRecords, partitionLimit: (state) => maxRecords - state.waitingCount }
+    }
+    const isUrgent = hasIdleHandler && this.#options.concurrency?.by === 'key'
+    return { max: Number.POSITIVE_INFINITY, partitionLimit: this.#backlog.capacities(isUrgent) }
   }
 
   /**
@@ -252,7 +286,7 @@ class Runner<K, V> {
       const record = records[at]
       const lane = common ?? this.#lane(state, record.rawKey)
       unfinished.add(record.offset)
-      lane.works.push({ state, version, record, lane, next: undefined })
+      lane.works.push({ state, version, record, lane, batchMax: undefined, next: undefined })
     }
   }
 
@@ -282,12 +316,103 @@ class Runner<K, V> {
       if (!this.#isHeld(lane) && this.#held.delete(lane)) this.#ready.push(lane)
     }
     while (this.#hasIdleHandler) {
-      const work = this.#takeWork()
+      const works = this.#batches && this.#takeBatch(this.#batches.batcher)
+      const work = works === undefined ? this.#takeWork() : works.at(0)
       if (work === undefined) return
-      const worker = { work, attempt: 1 }
+      const batch = works !== undefined && works.length > 1 ? works : undefined
+      const worker = { work, batch, attempt: 1 }
       this.#running.add(worker)
-      this.#engine.closing.runHandlers(() => this.#runWorker(worker))
+      this.#engine.closing.runHandlers(() => (batch ? this.#runBatch(worker, batch) : this.#runWorker(worker)))
     }
+  }
+
+  /** Like `#takeWork`, this removes the lanes of the returned work from `#ready` until its handler has finished. */
+  #takeBatch(batcher: Batcher): Work<K, V>[] {
+    for (const { works } of this.#ready.toArray()) {
+      for (; works.first !== undefined && isStale(works.first); works.shift()) this.#backlog.add(works.first.state, -1)
+    }
+    for (const lane of this.#ready.remove((each) => each.works.first === undefined || this.#isHeld(each))) {
+      if (lane.works.first === undefined) this.#lanes.delete(lane.name)
+      else this.#held.add(lane)
+    }
+
+    const batch = batcher.next(this.#dueWork(), ({ state }) => state.isLeaving || this.#stop.signal.aborted)
+    if (batch.length === 0) return batch
+
+    for (const { lane, state } of batch) {
+      lane.works.shift()
+      this.#backlog.add(state, -1)
+    }
+    const lanes = new Set(batch.map(({ lane }) => lane))
+    this.#ready.remove((lane) => lanes.has(lane))
+    this.#wake()
+    return batch
+  }
+
+  /** The work of the ready lanes, in each lane up to the first retry that is not due. */
+  *#dueWork(): Generator<Work<K, V>> {
+    for (let lane = this.#ready.first; lane !== undefined; lane = lane.next) {
+      for (let work = lane.works.first; work !== undefined; work = work.next) {
+        if ((this.#retries?.waitMs(work.record) ?? 0) > 0) break
+        yield work
+      }
+    }
+  }
+
+  async #runBatch(worker: Worker<K, V>, batch: readonly Work<K, V>[]): Promise<void> {
+    const lanes = new Set(batch.map(({ lane }) => lane))
+    const states = new Set(batch.map(({ state }) => state))
+    const { controller, unlink } = linked(...Array.from(states, (state) => this.#signals.next(state)))
+    try {
+      // A handler that throws at once is awaited too, so that splitting does not recurse.
+      await this.#callBatch(batch, controller.signal)
+      for (const work of batch) {
+        if (!isStale(work)) work.state.unfinished.finish(work.record.offset)
+      }
+      for (const lane of lanes) this.#release(lane)
+    } catch (error) {
+      // The worker ends first, so that `#split` can delete the lanes that it empties.
+      this.#running.delete(worker)
+      this.#split(batch, lanes, error)
+    }
+    unlink()
+    this.#endWorker(worker)
+  }
+
+  /** The handler receives copies, because a failed batch is handled again. */
+  async #callBatch(batch: readonly Work<K, V>[], signal: AbortSignal): Promise<unknown> {
+    const retries = this.#retries
+    const own = batch.map(({ record }) => record).filter((record) => !retries?.isForeign(record))
+    if (own.length === 0) return undefined
+
+    const records = own.map(copyRecord).map((record) => retries?.withOriginalTimestamp(record) ?? record)
+    const attempt = 1 + own.reduce((most, record) => Math.max(most, retries?.attemptsBefore(record) ?? 0), 0)
+    const { closing } = this.#engine
+    closing.isInHandler = true
+    try {
+      return this.#batches?.handler(records, { signal, attempt })
+    } finally {
+      closing.isInHandler = false
+    }
+  }
+
+  /** Returns a failed batch to the front of its lanes, to be handled in halves. */
+  #split(batch: readonly Work<K, V>[], lanes: ReadonlySet<Lane<K, V>>, error: unknown): void {
+    const isStopped = this.#stop.signal.aborted
+    if (!isStopped && batch.some(({ batchMax }) => batchMax === undefined)) {
+      const what = `a batch of ${batch.length} records, starting with ${describeRecord(batch[0].record)}`
+      warnAsConsumer(this.#engine, `The handler failed for ${what}: it is handled again in smaller batches`, error)
+    }
+
+    for (const work of batch.toReversed()) {
+      work.batchMax = Math.ceil(batch.length / 2)
+      work.lane.works.unshift(work)
+      this.#backlog.add(work.state, 1)
+    }
+    for (const lane of [...lanes].reverse()) this.#ready.unshift(lane)
+
+    // The next owner of a partition reads its unfinished records again.
+    this.#forgetQueued(({ lane, state }) => lanes.has(lane) && (isStopped || state.isLeaving))
   }
 
   #takeWork(): Work<K, V> | undefined {
@@ -304,7 +429,7 @@ class Runner<K, V> {
         continue
       }
       if (this.#backlog.add(work.state, -1) === 0) this.#wake()
-      if (!work.state.isGone && work.state.version === work.version) return work
+      if (!isStale(work)) return work
       this.#ready.unshift(lane)
     }
   }
@@ -327,7 +452,17 @@ class Runner<K, V> {
       }
     } while (this.#advance(worker))
 
+    this.#endWorker(worker)
+  }
+
+  #release(lane: Lane<K, V>): void {
+    if (lane.works.first !== undefined) this.#ready.push(lane)
+    else this.#lanes.delete(lane.name)
+  }
+
+  #endWorker(worker: Worker<K, V>): void {
     this.#running.delete(worker)
+    if (this.#batches !== undefined) this.#dispatch()
     if (this.#running.size === this.#max - 1) this.#wake()
     this.#checkIdle()
   }
@@ -336,8 +471,9 @@ class Runner<K, V> {
   #advance(worker: Worker<K, V>): boolean {
     const { state, lane } = worker.work
     if (this.#held.size > 0) this.#dispatch()
-    if (lane.works.first !== undefined) this.#ready.push(lane)
-    else this.#lanes.delete(lane.name)
+    this.#release(lane)
+    if (this.#batches !== undefined) return false
+
     const work = this.#takeWork()
     if (this.#hasIdleHandler && this.#backlog.isHalfEmpty(state)) this.#wake()
     if (work === undefined) return false
@@ -425,7 +561,7 @@ class Runner<K, V> {
       this.#checkIdle()
     })
     const isQueued = (): boolean => this.#queued().some(({ state }) => isRemoved(state))
-    await this.#whenIdle(() => ![...this.#running].some(({ work }) => isRemoved(work.state)) && !isQueued())
+    await this.#whenIdle(() => !this.#inProgress().some(({ state }) => isRemoved(state)) && !isQueued())
     timer.cancel()
   }
 
@@ -438,10 +574,14 @@ class Runner<K, V> {
     for (const { state } of this.#queued()) {
       if (!last.has(state)) last.set(state, state.unfinished.lastDone)
     }
-    for (const { work } of this.#running) last.set(work.state, Math.max(work.record.offset, last.get(work.state) ?? -1))
+    for (const work of this.#inProgress()) last.set(work.state, Math.max(work.record.offset, last.get(work.state) ?? -1))
     this.#forgetQueued(({ state, record }) => {
       return isRemoved(state) && (record.offset > (last.get(state) ?? -1) || state.isPaused || state.isHeld)
     })
+  }
+
+  #inProgress(): Work<K, V>[] {
+    return [...this.#running].flatMap(({ work, batch }) => batch ?? work)
   }
 
   #queued(): Work<K, V>[] {
@@ -449,9 +589,10 @@ class Runner<K, V> {
   }
 
   #forgetQueued(isRemoved: (work: Work<K, V>) => boolean): void {
+    const busy = new Set(this.#inProgress().map(({ lane }) => lane))
     for (const lane of this.#lanes.values()) {
       for (const { state } of lane.works.remove(isRemoved)) this.#backlog.add(state, -1)
-      if (lane.works.first === undefined && ![...this.#running].some(({ work }) => work.lane === lane)) {
+      if (lane.works.first === undefined && !busy.has(lane)) {
         this.#lanes.delete(lane.name)
         this.#held.delete(lane)
       }
