@@ -46,6 +46,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/broker/test/disks/damaged-files.slow.test.ts',
   'packages/cli/test/server-heap.slow.test.ts',
   'packages/client/test/admin/backlog.sim.ts',
+  'packages/client/test/consumer/run/batches-and-replay.sim.ts',
   'packages/client/test/consumer/run/former-retry-topics.sim.ts',
   'packages/client/test/faults/every-failure.sim.ts',
   'packages/client/test/hostile/leaks.sim.ts',

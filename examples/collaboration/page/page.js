@@ -160,7 +160,8 @@ async function watchGroup(id) {
     const { state, problem = '', results } = groups[id]
     card.dataset.state = state
     card.querySelector('.problem').textContent = problem
-    for (const button of buttons) button.disabled = state !== (['start', 'rewind'].includes(button.value) ? 'stopped' : 'running')
+    for (const button of buttons)
+      button.disabled = state !== (['start', 'rewind'].includes(button.value) ? 'stopped' : 'running')
     drawResults[id](results)
     drawOffsets()
   }

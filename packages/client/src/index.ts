@@ -25,6 +25,7 @@ export {
   configResourceKey,
   type ResourceConfig
 } from './admin/configs.ts'
+export type { GroupLag, GroupLagOptions, GroupPartitionLag } from './admin/group-lag.ts'
 export type { CommittedOffset, GroupOffsets, GroupOffsetsSpec, OffsetToCommit } from './admin/group-offsets.ts'
 export type {
   ClassicGroupDescription,
@@ -150,7 +151,6 @@ export type {
 export { KafkaError, PartialFailureError, type WriteOutcome } from './errors.ts'
 export { PermanentError } from './failures/failures.ts'
 export type { ReplayOptions, ReplayResult } from './failures/replay.ts'
-export type { GroupLag, GroupLagOptions, GroupPartitionLag } from './admin/group-lag.ts'
 export type { TopicConfigs } from './generated/options.ts'
 export type { Health, HealthOptions } from './health/health-monitor.ts'
 export type { UnfinishedWork } from './health/work-tracker.ts'

@@ -45,9 +45,7 @@ export interface ReplayClients {
   readonly world: Pick<World, 'clock'>
 }
 
-export type ReplayStep =
-  | { readonly kind: 'skip' | 'tooLarge' }
-  | { readonly kind: 'send'; readonly copy: DeadLetter }
+export type ReplayStep = { readonly kind: 'skip' | 'tooLarge' } | { readonly kind: 'send'; readonly copy: DeadLetter }
 
 /** An interrupted replay repeats at most this many dead letters. */
 const BATCH_MAX = 100

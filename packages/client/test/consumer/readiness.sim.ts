@@ -30,7 +30,10 @@ for (const groupProtocol of ['classic', 'consumer']) {
     const members = [0, 1].map(() => kafka.consumer({ groupId: 'g', groupProtocol }))
     for (const member of members) void member.run('t', () => {})
     await Promise.all(members.map((member) => member.ready({ timeoutMs: 30_000 })))
-    assert.deepEqual(members.flatMap((member) => member.assignment()), [FIRST])
+    assert.deepEqual(
+      members.flatMap((member) => member.assignment()),
+      [FIRST]
+    )
   })
 }
 

@@ -15,6 +15,7 @@ import { readDeadLetter } from '@odradek/operations/dead-letter'
 import { parseRecordQuery } from '../api/requests.ts'
 import type { Call, Route } from '../router.ts'
 import { delayedTable, readDelayed } from './delayed-records.ts'
+import { groupReplayButton, groupReplayPage } from './group-replay-page.ts'
 import { type Html, html, rooted } from './html.ts'
 import {
   action,
@@ -29,7 +30,6 @@ import {
   type Redirect,
   withQuery
 } from './page-parts.ts'
-import { groupReplayButton, groupReplayPage } from './group-replay-page.ts'
 import { sendForm } from './record-pages.ts'
 import { fieldCell, recordRow } from './record-row.ts'
 import { retentionText } from './settings-table.ts'

@@ -574,7 +574,8 @@ class Runner<K, V> {
     for (const { state } of this.#queued()) {
       if (!last.has(state)) last.set(state, state.unfinished.lastDone)
     }
-    for (const work of this.#inProgress()) last.set(work.state, Math.max(work.record.offset, last.get(work.state) ?? -1))
+    for (const work of this.#inProgress())
+      last.set(work.state, Math.max(work.record.offset, last.get(work.state) ?? -1))
     this.#forgetQueued(({ state, record }) => {
       return isRemoved(state) && (record.offset > (last.get(state) ?? -1) || state.isPaused || state.isHeld)
     })

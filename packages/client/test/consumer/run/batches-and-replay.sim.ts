@@ -89,7 +89,10 @@ async function runModel(application: Application, seed: number): Promise<void> {
     const values = Array.from({ length: pick(1, 12) }, (_, at) => `${pick(...'uvwxyz')}${sent.length + at}`)
     for (const { bad } of groups) for (const value of values) if (random.chance(0.15)) bad.add(value)
     sent.push(...values)
-    await producer.sendBatch('t', values.map((value) => ({ key: value[0], value })))
+    await producer.sendBatch(
+      't',
+      values.map((value) => ({ key: value[0], value }))
+    )
 
     const group = pick(...groups)
     await cluster.sleep(pick(10, 60, 700))
@@ -152,8 +155,14 @@ scenario('a batch fills beyond max.poll.records, and the rest waits for maxWaitM
   void consumer.runBatch('t', handler, { maxRecords: 10, maxWaitMs: 2000 })
 
   await application.cluster.until(() => batches.length === 3)
-  assert.deepEqual(batches.map(({ count }) => count), [10, 10, 5])
-  assert.deepEqual(batches.map(({ atMs }) => Math.round((atMs - batches[0].atMs) / 100)), [0, 0, 20])
+  assert.deepEqual(
+    batches.map(({ count }) => count),
+    [10, 10, 5]
+  )
+  assert.deepEqual(
+    batches.map(({ atMs }) => Math.round((atMs - batches[0].atMs) / 100)),
+    [0, 0, 20]
+  )
 })
 
 scenario('without a dead letter topic, the run commits up to the bad record and rejects', async (application) => {
@@ -184,30 +193,39 @@ scenario('a batch that hangs is a stall, and stays uncommitted after the shutdow
   await cluster.until(() => kafka.health({ stalledAfterMs: 3000 }).isStalled)
   stop.abort()
   await assert.rejects(running, { code: 'REQUEST_TIMED_OUT' })
-  assert.deepEqual(signals.map(({ aborted }) => aborted), [true])
+  assert.deepEqual(
+    signals.map(({ aborted }) => aborted),
+    [true]
+  )
   assert.equal(await application.committed(FIRST), 0)
 })
 
-scenario('a replay needs a group that reads it, and a record that fails again keeps its origin', async (application) => {
-  const { kafka, cluster } = application
-  await application.fill({ topic: 't', partition: 2 }, 1)
-  const fail = () => Promise.reject(new Error('fetch failed', { cause: new RangeError('no route') }))
-  const first = kafka.consumer(GROUP)
-  void first.run('t', fail, { deadLetter: 'dlq' })
-  await cluster.until(async () => (await cluster.read('dlq')).length === 1)
-  await first.close()
-  await assert.rejects(kafka.replayDeadLetters('dlq', { groupId: 'g' }), { code: 'ILLEGAL_STATE' })
+scenario(
+  'a replay needs a group that reads it, and a record that fails again keeps its origin',
+  async (application) => {
+    const { kafka, cluster } = application
+    await application.fill({ topic: 't', partition: 2 }, 1)
+    const fail = () => Promise.reject(new Error('fetch failed', { cause: new RangeError('no route') }))
+    const first = kafka.consumer(GROUP)
+    void first.run('t', fail, { deadLetter: 'dlq' })
+    await cluster.until(async () => (await cluster.read('dlq')).length === 1)
+    await first.close()
+    await assert.rejects(kafka.replayDeadLetters('dlq', { groupId: 'g' }), { code: 'ILLEGAL_STATE' })
 
-  const second = kafka.consumer(GROUP)
-  void second.run('t', fail, { deadLetter: 'dlq', replayTopics: true, deadLetterStack: true })
-  await second.ready()
-  const result = await kafka.replayDeadLetters('dlq', { groupId: 'g' })
-  assert.deepEqual(result, { replayed: 1, skipped: 0, mayRepeat: [], tooLarge: [] })
-  await cluster.until(async () => (await cluster.read('dlq')).length === 2)
+    const second = kafka.consumer(GROUP)
+    void second.run('t', fail, { deadLetter: 'dlq', replayTopics: true, deadLetterStack: true })
+    await second.ready()
+    const result = await kafka.replayDeadLetters('dlq', { groupId: 'g' })
+    assert.deepEqual(result, { replayed: 1, skipped: 0, mayRepeat: [], tooLarge: [] })
+    await cluster.until(async () => (await cluster.read('dlq')).length === 2)
 
-  const [plain, detailed] = (await cluster.read('dlq')).sort((x, y) => x.timestamp - y.timestamp)
-  const isDetail = ({ key }: { key: string }) => /stack|cause/.test(key)
-  assert.deepEqual(detailed.headers.filter((header) => !isDetail(header)), plain.headers)
-  assert.match(String(detailed.header('dlq.error.stack')), /batches-and-replay/)
-  assert.equal(String(detailed.header('dlq.error.cause')), 'RangeError: no route')
-})
+    const [plain, detailed] = (await cluster.read('dlq')).sort((x, y) => x.timestamp - y.timestamp)
+    const isDetail = ({ key }: { key: string }) => /stack|cause/.test(key)
+    assert.deepEqual(
+      detailed.headers.filter((header) => !isDetail(header)),
+      plain.headers
+    )
+    assert.match(String(detailed.header('dlq.error.stack')), /batches-and-replay/)
+    assert.equal(String(detailed.header('dlq.error.cause')), 'RangeError: no route')
+  }
+)

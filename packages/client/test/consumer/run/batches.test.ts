@@ -12,7 +12,16 @@ const rows: [title: string, queued: (number | [number, number])[], count: number
   ['a batch with maxBytes is full', [50, 50], 2, false],
   ['a record that exceeds maxBytes is left, and is not overtaken', [50, 51, 1], 1, false],
   ['an oversized record is a batch of its own', [101, 1], 1, false],
-  ['a failed batch is limited to its half', [[1, 2], [1, 2], [1, 2]], 2, false],
+  [
+    'a failed batch is limited to its half',
+    [
+      [1, 2],
+      [1, 2],
+      [1, 2]
+    ],
+    2,
+    false
+  ],
   ['the rest of a failed batch does not wait', [[1, 2]], 1, false],
   ['a record that must be alone does not join a batch', [1, 1, [1, 1]], 2, false],
   ['no record joins one that must be alone', [[1, 1], 1], 1, false]
