@@ -83,13 +83,13 @@ export async function replayDeadLetters(
 
   await using consumer = clients.openConsumer({
     // A topic name has no colon, so two pairs of topic and group cannot share this id.
-    groupId: `odradek-replay:${topic}:${options.groupId}`,
-    enableAutoCommit: false,
-    autoOffsetReset: 'earliest',
-    isolationLevel: 'read_committed',
-    allowAutoCreateTopics: false,
-    maxPollRecords: BATCH_MAX,
-    fetchMaxWaitMs: 50
+    'group.id': `odradek-replay:${topic}:${options.groupId}`,
+    'enable.auto.commit': false,
+    'auto.offset.reset': 'earliest',
+    'isolation.level': 'read_committed',
+    'allow.auto.create.topics': false,
+    'max.poll.records': BATCH_MAX,
+    'fetch.max.wait.ms': 50
   })
   return await new Replay(clients, consumer, options).run(topic)
 }
