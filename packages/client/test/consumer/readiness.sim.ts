@@ -5,7 +5,7 @@ import { scenariosOn } from '../support/application.ts'
 const scenario = scenariosOn({ topics: { t: 1, wide: 2 }, settings: { 'auto.create.topics.enable': 'false' } })
 const FIRST = { topic: 't', partition: 0 }
 
-for (const groupProtocol of ['classic', 'consumer']) {
+for (const groupProtocol of ['classic', 'consumer'] as const) {
   scenario(`a record that is sent after ready() is received (${groupProtocol})`, async ({ kafka, cluster }) => {
     const producer = kafka.producer()
     await producer.send('t', { value: 'before' })
