@@ -1,4 +1,5 @@
 // The few functions of Node's modules that work in a browser tab. The build lets all others throw an error that names them.
+import { Cron } from 'croner'
 import { RE2JS } from 're2js'
 
 export const randomFillSync = (buffer) => crypto.getRandomValues(buffer)
@@ -8,6 +9,7 @@ export const { setImmediate, setTimeout, clearTimeout, performance } = globalThi
 export const channel = () => ({ hasSubscribers: false })
 export const inspect = { custom: Symbol('inspect') }
 export const createRequire = () => (name) => {
+  if (name === 'croner') return { Cron }
   if (name !== 're2js') throw new Error(`${name} is not available in a browser tab`)
   return { RE2JS }
 }

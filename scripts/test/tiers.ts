@@ -53,6 +53,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/client/test/hostile/lying-broker.sim.ts',
   'packages/client/test/share/worker/share-worker.sim.ts',
   'packages/connect/test/worker/contract.sim.ts',
+  'packages/client/test/queue/ids/year.sim.ts',
   'packages/console/test/broker-metrics.slow.test.ts',
   'packages/kafkajs/test/kafkajs-types.slow.test.ts',
   'packages/odradek/test/declared/start-kafka.slow.test.ts',

@@ -38,6 +38,8 @@ export class JobReleases {
   readonly #unreadable: { readonly endOffset: number; readonly count: number }[] = []
   /** The offsets of released jobs that no fetch has acquired yet. */
   readonly #unfetched = new Set<number>()
+  /** That of the last fetch. A former view of the group is safe to use, because finished records stay finished. */
+  #progress: WorkerProgress | undefined
 
   constructor(held: HeldRecords, wake: () => void) {
     this.#held = held
@@ -78,9 +80,15 @@ export class JobReleases {
 
   #onDemand(progress: WorkerProgress): void {
     const { jobs, world } = this.#held
-    jobs.finish(progress.deliveredEnd, (offset) => progress.isFinished(offset))
+    this.#progress = progress
+    this.#finishJobs()
     if (jobs.nextJobMs > world.clock.now()) this.#credit = 0
     if (!jobs.isEmpty) this.#wake()
+  }
+
+  #finishJobs(): void {
+    const progress = this.#progress
+    if (progress !== undefined) this.#held.jobs.finish(progress.deliveredEnd, (offset) => progress.isFinished(offset))
   }
 
   /** When `run` has work next, or Infinity. */
@@ -108,9 +116,10 @@ export class JobReleases {
   /** Makes at most one append for schedules and one for jobs. `nextMs` indicates whether more is due. */
   async run(): Promise<void> {
     const held = this.#held
-    if (held.jobs.isEmpty) return
-
     const { clock } = held.world
+    // A fetch may have begun to wait before the ids were loaded.
+    this.#finishJobs()
+
     const schedules = held.jobs.listDueSchedules(clock.now(), SCHEDULES_AT_ONCE)
     if (schedules.length > 0) this.#addOccurrences(schedules, await this.#read(schedules))
 

@@ -38,6 +38,7 @@ export class PartitionDelivery {
   readonly releases: JobReleases | undefined
   readonly #world: World
   readonly #partition: Partition
+  readonly #groupsMax: number
   readonly #held: HeldRecords
   readonly #moves: RetentionMoves
   readonly #ignoreProgress: () => void
@@ -48,9 +49,10 @@ export class PartitionDelivery {
   #timer: TimerHandle | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
 
-  constructor(world: World, partition: Partition) {
+  constructor(world: World, partition: Partition, groupsMax = GROUPS_MAX) {
     const { topic } = partition
     this.#world = world
+    this.#groupsMax = groupsMax
     this.#partition = partition
     this.#held = new HeldRecords(world, partition)
     this.#moves = new RetentionMoves(this.#held)
@@ -93,7 +95,7 @@ export class PartitionDelivery {
           now: options.now,
           leaderEpoch,
           decompressedBytesMax: decompressedBytesMax(log.config),
-          groupsMax: GROUPS_MAX - this.#countOpen(),
+          groupsMax: this.#groupsMax - this.#countOpen(),
           findJobs: this.releases && (() => this.#loadedJobs)
         })
         if (outcome.discarded === undefined || !held.needsIdList) return outcome.records
@@ -121,8 +123,12 @@ export class PartitionDelivery {
   }
 
   #countOpen(): number {
-    if (this.#loadedJobs?.isEmpty === false) this.#held.forgetDeleted()
+    this.#forgetDeletedJobs()
     return this.#held.open.size
+  }
+
+  #forgetDeletedJobs(): void {
+    if (this.#loadedJobs?.isEmpty === false) this.#held.forgetDeleted()
   }
 
   /** Returns false if the log refuses the list. The producer then retries its batch. */
@@ -141,7 +147,7 @@ export class PartitionDelivery {
 
   /** Undefined while the state is being loaded. */
   get jobs(): Pick<JobTable, 'find' | 'running' | 'isEmpty'> | undefined {
-    this.#countOpen()
+    this.#forgetDeletedJobs()
     return this.#loadedJobs
   }
 

@@ -29,6 +29,7 @@ export function findNextRun(text: string, { lastMs, nowMs }: { lastMs: number; n
   // The load is synchronous, because a simulation cannot wait for real I/O.
   const croner: { Cron: typeof Cron } = createRequire(import.meta.url)('croner')
   try {
+    // A list of times such as `30 2,14 * * *` follows the same rules at a clock change as a single time.
     const options = { timezone: timeZone, sloppyRanges: true, fixedTimeRule: 'no-wildcard' } as const
     const next = new croner.Cron(cron, options).nextRun(new Date(afterMs))
     return next === null ? { problem: `${subject} has no next run` } : { ms: next.getTime() }

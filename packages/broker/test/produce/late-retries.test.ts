@@ -1,11 +1,18 @@
 // Subjects: packages/broker/src/produce/late-retries.ts, packages/storage/src/producers/batch-search.ts
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DELIVER_AT_HEADER, ErrorCode, encodeBatch, type ProduceResponse } from '@odradek/protocol'
+import {
+  DELIVER_AT_HEADER,
+  ErrorCode,
+  encodeBatch,
+  JOB_ID_HEADER,
+  type ProduceResponse,
+  toCommandHeaders
+} from '@odradek/protocol'
 import { type LogConfig, parseProducerSnapshot } from '@odradek/storage'
 import { PartitionDelivery } from '../../src/delivery/partition-delivery.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
-import { callHandler } from '../support/virtual-handlers.ts'
+import { callHandler, contextFor } from '../support/virtual-handlers.ts'
 import { TOPIC_ID, VirtualNode } from '../support/virtual-node.ts'
 
 const { NONE, OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, REQUEST_TIMED_OUT } = ErrorCode
@@ -28,12 +35,17 @@ async function openLeader(replicas: number[], settings: Record<string, string> =
 
   async function send(records: Buffer, acks = -1) {
     const topicData = [{ topicId: TOPIC_ID, partitionData: [{ index: 0, records }] }]
-    const response = callHandler<ProduceResponse>(produceHandler, broker, {
-      acks,
-      transactionalId: null,
-      timeoutMs: 1000,
-      topicData
-    })
+    const response = callHandler<ProduceResponse>(
+      produceHandler,
+      broker,
+      {
+        acks,
+        transactionalId: null,
+        timeoutMs: 1000,
+        topicData
+      },
+      contextFor(produceHandler.api.key, produceHandler.maxVersion, { now: node.world.clock.now() })
+    )
     await node.world.advance(1000)
     const { errorCode, baseOffset } = (await response).responses[0].partitionResponses[0]
     return [errorCode, baseOffset]
@@ -160,4 +172,30 @@ test('without a quorum and followers, acks=1 succeeds only with odradek.acks.one
     assert.deepEqual(await produce(0, { acks: 1 }), [isEnabled ? NONE : REQUEST_TIMED_OUT, 0])
     assert.deepEqual(await produce(2), [REQUEST_TIMED_OUT, 2])
   }
+})
+
+test('a late retry of a batch with job commands is recognized, whatever became of them', async () => {
+  const { broker, partition, send, startMs } = await openLeader([1])
+  const delivery = new PartitionDelivery(broker.world, Object.assign(partition, { topic: 'sync.jobs' }))
+  partition.clientLog = delivery
+  await broker.world.advance(0)
+
+  const time = { key: DELIVER_AT_HEADER, value: String(startMs + 1e7) }
+  const command = (text: string) => [{ key: JOB_ID_HEADER, value: 'a' }, time, ...toCommandHeaders(text)]
+  const allHeaders = [command('replace'), [time], command('keep'), [], command('cancel'), command('update')]
+  const batch = (index: number, changed = -1) => {
+    const records = allHeaders.map((headers, at) => ({ value: at === changed ? 'other' : `v${at}`, headers }))
+    return encodeBatch({ producerId: 7, producerEpoch: 0, baseSequence: 6 * index, timestamp: startMs, records })
+  }
+
+  const results = []
+  for (let index = 0; index < 8; index++) results.push(await send(batch(index)))
+  assert.deepEqual(new Set(results.map(([errorCode]) => errorCode)), new Set([NONE]))
+  assert.equal(delivery.listWaiting()?.length, 8 + 1)
+  for (const index of [0, 1]) {
+    assert.deepEqual(await send(batch(index)), [NONE, results[index][1]])
+    for (const at of allHeaders.keys())
+      assert.deepEqual(await send(batch(index, at)), [OUT_OF_ORDER_SEQUENCE_NUMBER, -1])
+  }
+  delivery.close()
 })

@@ -1,0 +1,184 @@
+// Commands that arrive while the leader loads its ids or reads a held job, and crashes between the batches of an append.
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { encodeEndMarker } from '@odradek/coordinator'
+import {
+  decodeRecords,
+  ErrorCode,
+  encodeBatch,
+  iterateBatches,
+  JOB_ID_HEADER,
+  toCommandHeaders
+} from '@odradek/protocol'
+import { decodeDelivery } from '../../src/delivery/delivery-records.ts'
+import type { WorkerProgress } from '../../src/delivery/job-releases.ts'
+import { readOpenGroups } from '../../src/delivery/open-groups.ts'
+import { PartitionDelivery } from '../../src/delivery/partition-delivery.ts'
+import { VirtualNode } from '../support/virtual-node.ts'
+
+const { NONE, NOT_ENOUGH_REPLICAS, INVALID_RECORD } = ErrorCode
+const UNFINISHED: WorkerProgress = { deliveredEnd: Infinity, isFinished: () => false }
+const FINISHED: WorkerProgress = { deliveredEnd: Infinity, isFinished: () => true }
+
+async function openQueue({ topic = 'sync.jobs', groupsMax = 100 } = {}) {
+  const node = await VirtualNode.open()
+  const { world } = node
+  const partition = Object.assign(await node.addReplica({ replicas: [1] }), { topic })
+  const { log } = partition
+  let delivery = new PartitionDelivery(world, partition, groupsMax)
+  await world.advance(0)
+
+  const readBatches = async () => {
+    await world.advance(100)
+    const files = await Promise.all(log.state.segments.map(({ file }) => world.disk.readFile(file.path)))
+    return iterateBatches(Buffer.concat(files))
+  }
+  return {
+    world,
+    partition,
+    log,
+    readBatches,
+    delivery: () => delivery,
+    send(command: string, value: string, { id = 'a', ...producer }: Record<string, unknown> = {}) {
+      const now = world.clock.now()
+      const records = [{ value, headers: [{ key: JOB_ID_HEADER, value: String(id) }, ...toCommandHeaders(command)] }]
+      return delivery.append(encodeBatch({ timestamp: now, records, ...producer }), { origin: 'client', now }).errorCode
+    },
+    elect() {
+      delivery.close()
+      delivery = new PartitionDelivery(world, partition, groupsMax)
+    },
+    /** Asks for jobs, and returns the values of all that have been released so far. */
+    async fetch(progress: WorkerProgress) {
+      const end = delivery.releases?.ask(progress, 10)
+      const batches = (await readBatches()).filter(({ isControl }) => !isControl)
+      end?.()
+      return batches.flatMap((batch) => decodeRecords(batch).map(({ value }) => String(value)))
+    }
+  }
+}
+type Bench = Awaited<ReturnType<typeof openQueue>>
+
+/** Calls `action` between the next read of the log and the use of its result. */
+function duringRead(t: TestContext, { log }: Bench, action: () => void): void {
+  const read = log.read.bind(log)
+  const mocked: typeof read = async (...parameters) => {
+    const result = await read(...parameters)
+    action()
+    return result
+  }
+  t.mock.method(log, 'read', mocked, { times: 1 })
+}
+
+test('a new leader refuses commands until it knows the pending job', async (t) => {
+  const bench = await openQueue()
+  bench.send('keep', 'old')
+  bench.elect()
+  const codes = [bench.send('cancel', '')]
+  duringRead(t, bench, () => codes.push(bench.send('replace', 'early')))
+  await bench.world.advance(100)
+
+  assert.deepEqual([...codes, bench.send('replace', 'new')], [NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS, NONE])
+  assert.deepEqual(await bench.fetch(FINISHED), ['new'])
+})
+
+for (const source of ['the log', 'a list'] as const) {
+  test(`a new leader finds the running job in ${source}, and releases the next one when it has finished`, async () => {
+    const bench = await openQueue()
+    const { world, log } = bench
+    bench.send('keep', 'first')
+    await bench.fetch(UNFINISHED)
+    bench.send('keep', 'second')
+    if (source === 'a list')
+      await bench
+        .delivery()
+        .vacate(1, { timeoutMs: 0 })
+        .then(() => world.advance(0))
+    if (source === 'a list')
+      assert.equal(decodeDelivery((await bench.readBatches()).at(-1) ?? assert.fail())[0].type, 'open')
+
+    bench.elect()
+    assert.deepEqual(await bench.fetch(UNFINISHED), ['first'])
+    const released = bench.delivery().jobs?.running.get('a') ?? log.logEndOffset
+    assert.equal((await bench.readBatches()).find(({ baseOffset }) => baseOffset === released)?.isControl, false)
+    bench.elect()
+    assert.deepEqual(await bench.fetch(FINISHED), ['first', 'second'])
+  })
+}
+
+const READERS = {
+  release: (bench: Bench) => bench.fetch(FINISHED),
+  move: (bench: Bench) =>
+    Promise.all([bench.delivery().vacate(bench.log.logEndOffset, { timeoutMs: 50 }), bench.world.advance(100)])
+}
+
+for (const [name, read] of Object.entries(READERS)) {
+  for (const [command, expected] of [
+    ['cancel', []],
+    ['replace', ['new']]
+  ] as const) {
+    test(`a ${name} skips a job that the command ${command} has removed during its read`, async (t) => {
+      const bench = await openQueue()
+      bench.send('keep', 'old')
+      await bench.world.advance(100)
+      const codes: number[] = []
+      duringRead(t, bench, () => codes.push(bench.send(command, 'new')))
+      await read(bench)
+
+      bench.elect()
+      assert.deepEqual([codes, await bench.fetch(FINISHED)], [[NONE], expected])
+    })
+  }
+}
+
+test('a schedule that is cancelled during its read adds no job', async (t) => {
+  const bench = await openQueue()
+  bench.send('every 1000', 'tick')
+  await bench.world.advance(900)
+  duringRead(t, bench, () => bench.send('cancel', ''))
+  await bench.world.advance(2000)
+  assert.deepEqual([await bench.fetch(FINISHED), bench.delivery().listWaiting()], [[], []])
+})
+
+test('a crash after any batch leaves exactly one pending job, or one running job', async () => {
+  const bench = await openQueue()
+  bench.send('keep', 'old')
+  const startOffset = bench.log.logEndOffset
+  bench.send('replace', 'new')
+  bench.send('keep', 'dropped')
+  await bench.fetch(FINISHED)
+
+  for (const { nextOffset } of (await bench.readBatches()).filter((batch) => batch.nextOffset >= startOffset)) {
+    const ids = { running: new Map<string, number>(), listOffset: -1 }
+    const open = await readOpenGroups(bench.log, nextOffset, () => undefined, ids)
+    assert.deepEqual([open.size + ids.running.size, ids.listOffset], [1, 0], `at ${nextOffset}`)
+  }
+})
+
+for (const isCommit of [true, false]) {
+  test(`a job of a transaction swallows a later one only after a commit (${isCommit})`, async () => {
+    const bench = await openQueue()
+    const producer = { producerId: 5, producerEpoch: 0, baseSequence: 0, isTransactional: true }
+    const codes = [bench.send('keep', 'manual', producer), bench.send('keep', 'manual', producer)]
+    assert.deepEqual(
+      [...codes, bench.send('keep', 'later'), await bench.fetch(FINISHED)],
+      [NONE, NONE, NOT_ENOUGH_REPLICAS, []]
+    )
+
+    const now = bench.world.clock.now()
+    bench.partition.append(encodeEndMarker({ ...producer, coordinatorEpoch: 0, isCommit }, 0, now), {
+      origin: 'coordinator',
+      now
+    })
+    await bench.world.advance(100)
+    assert.deepEqual(
+      [bench.send('keep', 'later'), await bench.fetch(FINISHED)],
+      [NONE, [isCommit ? 'manual' : 'later']]
+    )
+  })
+}
+
+test('a topic that is not a queue rejects a command, as an older leader does', async () => {
+  const bench = await openQueue({ topic: 'events' })
+  assert.deepEqual([bench.send('cancel', ''), bench.log.logEndOffset], [INVALID_RECORD, 0])
+})

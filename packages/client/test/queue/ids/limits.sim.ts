@@ -1,0 +1,59 @@
+// A full table of ids, and brokers without ids.
+import assert from 'node:assert/strict'
+import { Kafka, type Queue } from '@odradek/client'
+import { sweepSeeds } from '@odradek/testkit'
+import { hostOf, PORT, SimCluster } from '../../../../../test/cluster/sim-cluster.ts'
+
+type Delivery = { close(): void; constructor: new (...parameters: unknown[]) => Delivery }
+
+/** Gives the queue's partition a leader with room for three entries. */
+function scenario(title: string, body: (queue: Queue<string>, delivery: Delivery) => Promise<void>): void {
+  sweepSeeds(title, { seeds: 1 }, async (sim) => {
+    const settings = { 'share.coordinator.state.topic.num.partitions': '1' }
+    const [broker] = (await SimCluster.start(sim, { brokers: 1, isCombined: true, settings })).brokers
+    const kafka = new Kafka({ brokers: `${hostOf(1)}:${PORT}`, world: sim.node('client').world })
+    const queue = kafka.queue<string>('sync')
+    await sim.complete(queue.setUp())
+
+    const partition = broker.server?.replicas.get('sync.jobs', 0) ?? assert.fail()
+    const original = partition.clientLog as unknown as Delivery
+    original.close()
+    const delivery = new original.constructor(broker.node.world, partition, 3)
+    Object.assign(partition, { clientLog: delivery })
+    await sim.complete(body(queue, delivery))
+  })
+}
+
+scenario('a full table refuses new ids, but not the other commands of their batch', async (queue) => {
+  await queue.addMany(['a', 'b'].map((id) => ({ value: 'old', id })))
+  await queue.schedule('c', 'old', { everyMs: 1e9 })
+
+  const full = {
+    code: 'INVALID_RECORD',
+    reason: 'JOB_IDS_FULL',
+    details: { queue: 'sync', id: 'd' },
+    outcome: 'not-done'
+  }
+  await Promise.all([
+    queue.add('new', { id: 'a', ifPending: 'replace' }),
+    assert.rejects(queue.add('new', { id: 'd' }), full),
+    queue.add('new', { id: 'b' }),
+    queue.add('ordinary')
+  ])
+  await assert.rejects(queue.schedule('d', 'new', { everyMs: 1e9 }), full)
+  await queue.schedule('c', 'new', { everyMs: 2e9 })
+  const values = async () => (await queue.listWaiting()).map(({ customId, value }) => `${customId}:${value}`).sort()
+  assert.deepEqual(await values(), ['a:new', 'b:old', 'undefined:ordinary'])
+
+  await Promise.all([queue.cancel('b'), queue.add('new', { id: 'd' })])
+  assert.deepEqual(await values(), ['a:new', 'd:new', 'undefined:ordinary'])
+})
+
+scenario('a leader without ids stores no command', async (queue, delivery) => {
+  Object.assign(delivery, { releases: undefined })
+  const unsupported = { code: 'UNSUPPORTED_VERSION', outcome: 'not-done' }
+  await assert.rejects(queue.cancel('a'), unsupported)
+  await assert.rejects(queue.add('v', { id: 'a' }), unsupported)
+  await assert.rejects(queue.schedule('a', 'v', { everyMs: 1000 }), unsupported)
+  assert.deepEqual([await queue.listWaiting(), await queue.listDelayed()], [[], []])
+})

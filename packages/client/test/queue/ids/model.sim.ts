@@ -1,0 +1,254 @@
+// The model-based test of job ids and schedules. Handlers trigger most faults, so that these fall between a job's
+// release, its retry and its acknowledgement. SIM_LOG=INFO shows the steps.
+import assert from 'node:assert/strict'
+import type { Prng } from '@odradek/base'
+import { type Job, type JobContext, Kafka, PermanentError, type Queue } from '@odradek/client'
+import { sweepSeeds } from '@odradek/testkit'
+import { sleep } from '@odradek/world'
+import type { SimNode, Simulation } from '@odradek/world/sim'
+import { hostOf, PORT, SimCluster } from '../../../../../test/cluster/sim-cluster.ts'
+import { type Kind, Model } from './model.ts'
+
+const TOPIC = 'sync.jobs'
+const IDS = ['a', 'b', 'c']
+const KINDS: readonly Kind[] = ['quick', 'slow', 'slow', 'flaky', 'flaky', 'invalid']
+const STEP_COUNT = 24
+const FAULTS_MAX = 3
+const DRAIN_MS_MAX = 120_000
+
+const simulation = { network: { segmentBytes: [4096, 65_536] } } as const
+
+sweepSeeds('no id overlaps, no job is lost, and no cancelled job runs', { seeds: 4, simulation }, async (sim, seed) => {
+  // Two brokers and a separate controller are the cheapest cluster that can change its leader.
+  const brokers = seed % 10 === 0 ? 3 : 2
+  const options = { brokers, isCombined: brokers === 3, replicationFactor: 1, settings: brokerSettings(brokers) }
+  await sim.complete(new Scenario(await SimCluster.start(sim, options)).run())
+})
+
+class Scenario {
+  readonly #cluster: SimCluster
+  readonly #sim: Simulation
+  readonly #random: Prng
+  readonly #model = new Model()
+  readonly #workers = new Set<SimNode>()
+  readonly #kafka: Kafka
+  readonly #queue: Queue<string>
+  #machines = 0
+  #faultsLeft: number
+  #isInFault = false
+  #isBugFixed = false
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster
+    this.#sim = cluster.sim
+    this.#random = cluster.sim.prng.fork('ids')
+    this.#faultsLeft = this.#random.pick([0, 2, FAULTS_MAX, FAULTS_MAX, FAULTS_MAX])
+    this.#kafka = this.#connect().kafka
+    this.#queue = this.#kafka.queue('sync', { partitions: this.#random.pick([1, 1, 2]) })
+  }
+
+  async run(): Promise<void> {
+    const random = this.#random
+    await this.#queue.setUp()
+    // Short segments make new leaders start from a list.
+    const ops = [{ name: 'segment.ms', value: String(random.pick([500, 2000, 1e9])) }]
+    await this.#kafka.admin().incrementalAlterConfigs([{ type: 'TOPIC', name: TOPIC, ops }])
+    for (let left = random.between(1, 2); left > 0; left--) this.#startWorker()
+
+    for (let step = 0; step < STEP_COUNT; step++) {
+      if (random.chance(0.04)) this.#injectFault()
+      await this.#takeStep(random.pick(IDS))
+      await this.#sleep(random.pick([0, 0, 10, 100, 400]))
+    }
+    await this.#drain()
+    assert.deepEqual(this.#model.listLost(), [])
+  }
+
+  get #nowMs(): number {
+    return Math.floor(this.#sim.startMs + this.#sim.nowMs)
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.#sim.at(ms, 'sleep', resolve))
+  }
+
+  #log(text: string): void {
+    this.#sim.node('admin').world.logger.log('INFO', 'scenario', text)
+  }
+
+  #connect(): { kafka: Kafka; node: SimNode } {
+    const node = this.#sim.node(`client${++this.#machines}`)
+    const brokers = this.#cluster.brokers.map(({ id }) => `${hostOf(id)}:${PORT}`)
+    return { kafka: new Kafka({ brokers, world: node.world }), node }
+  }
+
+  async #takeStep(id: string): Promise<void> {
+    const random = this.#random
+    const model = this.#model
+    const queue = this.#queue
+    const step = random.pick([
+      ...(['keep', 'keep', 'keep', 'replace', 'replace', 'replace', 'update', 'update'] as const),
+      ...(['cancel', 'cancel', 'schedule', 'retryFailed', 'trim', 'ordinary'] as const)
+    ])
+    this.#log(`${step} ${id}`)
+
+    if (step === 'trim') {
+      await queue.trim().catch((error) => assert.ok(model.hasHadFault, error))
+    } else if (step === 'ordinary') {
+      await queue.add('ordinary', { delayMs: random.pick([0, 300]) })
+    } else if (step === 'retryFailed') {
+      await this.#retryFailed()
+    } else if (step === 'cancel') {
+      await queue.cancel(id)
+      model.onCancelled(id, this.#nowMs)
+      const { pending, isRunning } = await queue.get(id)
+      if (pending === undefined && !isRunning) model.onIdle(id)
+    } else if (step === 'schedule') {
+      const everyMs = random.pick([700, 1500])
+      const added = model.create({ id, kind: random.pick(['quick', 'flaky']), notBeforeMs: 0, everyMs })
+      await queue.schedule(id, added.name, { everyMs })
+      model.endSchedules(id, this.#nowMs, added)
+    } else {
+      const delayMs = random.pick([0, 0, 200, 1500])
+      const added = model.create({ id, kind: random.pick(KINDS), notBeforeMs: this.#nowMs + delayMs })
+      const onResolved = model.beginAdd(added, step)
+      await queue.add(added.name, { id, delayMs, ifPending: step })
+      onResolved(this.#nowMs)
+    }
+  }
+
+  async #retryFailed(): Promise<void> {
+    const failed = await this.#queue.listFailed()
+    if (failed.length === 0) return
+
+    const ends = failed.map(({ value }) => this.#model.beginRetry(this.#model.find(String(value))))
+    const count = await this.#queue.retryFailed(failed.map(({ id }) => id)).catch((error) => {
+      assert.ok(this.#model.hasHadFault, error)
+    })
+    if (count !== failed.length) return
+    for (const end of ends) end()
+  }
+
+  /** Ends the schedules, and waits until the queue is empty. */
+  async #drain(): Promise<void> {
+    const queue = this.#queue
+    this.#faultsLeft = 0
+    this.#isBugFixed = true
+    for (const { id } of await queue.listSchedules()) {
+      // A cancellation also removes the pending job, so the jobs that are owed run first.
+      await this.#until(() => !this.#model.listLost().some((text) => text.startsWith(id)))
+      await queue.cancel(id)
+      this.#model.onCancelled(id, this.#nowMs)
+    }
+
+    await this.#until(async () => {
+      const { waiting, active, delayed, failed } = await queue.counts()
+      if (failed > 0) await this.#retryFailed()
+      return waiting + active + delayed + failed === 0
+    })
+  }
+
+  async #until(isDone: () => boolean | Promise<boolean>): Promise<void> {
+    const endMs = this.#nowMs + DRAIN_MS_MAX
+    for (let pauseMs = 400; !(await isDone()); pauseMs = Math.min(2 * pauseMs, 3000)) {
+      assert.ok(this.#nowMs < endMs, `the queue is stuck, and owes ${this.#model.listLost()}`)
+      await this.#sleep(pauseMs)
+    }
+  }
+
+  #startWorker(): void {
+    const { kafka, node } = this.#connect()
+    const options = {
+      concurrency: this.#random.pick([1, 4]),
+      attempts: 3,
+      backoff: { initialMs: this.#random.pick([0, 200]) }
+    }
+    this.#workers.add(node)
+    kafka
+      .queue<string>('sync')
+      .work((job, context) => this.#handle(node, job, context), options)
+      .catch((error) => this.#sim.fail(error))
+  }
+
+  async #handle(node: SimNode, job: Job<string>, { attempt }: JobContext): Promise<void> {
+    if (job.customId === undefined) return
+
+    const added = this.#model.find(job.value)
+    let onEnd = () => {}
+    this.#log(`${node.name} starts attempt ${attempt} of ${job.customId}: ${job.value} (${job.id})`)
+    try {
+      assert.equal(job.customId, added.id)
+      onEnd = this.#model.onStart(added, { jobId: job.id, attempt, timestamp: job.timestamp, nowMs: this.#nowMs })
+    } catch (error) {
+      this.#sim.fail(error)
+    }
+
+    if (this.#random.chance(0.08)) this.#injectFault()
+    await sleep(node.world, added.kind === 'slow' ? this.#random.pick([300, 1200]) : 5)
+    if (this.#random.chance(0.15)) this.#sim.at(this.#random.below(8), 'a fault', () => this.#injectFault())
+
+    onEnd()
+    if (added.kind === 'flaky' && attempt === 1) throw new Error('try again')
+    if (added.kind === 'invalid' && !this.#isBugFixed) throw new PermanentError('a bug')
+  }
+
+  #injectFault(): void {
+    const sim = this.#sim
+    const random = this.#random
+    const cluster = this.#cluster
+    const leader = cluster.brokers.find(({ id }) => id === cluster.image.partition(TOPIC, 0)?.leader)
+    const isCalm = !this.#isInFault && cluster.isInSync && cluster.brokers.every(({ isUp }) => isUp)
+    if (this.#faultsLeft === 0 || leader === undefined || !isCalm) return
+
+    const fault = random.pick(['kill', 'kill', 'restart', 'restart', 'isolate', 'kill worker', 'isolate worker'])
+    const broker = random.chance(0.8) ? leader : random.pick(cluster.brokers)
+    const worker = random.pick([...this.#workers])
+    const durationMs = random.between(100, 2500)
+    const afterwards = (end: () => void) =>
+      sim.at(durationMs, 'a fault ends', () => {
+        this.#isInFault = false
+        end()
+      })
+    this.#log(`fault: ${fault}, broker ${broker.id} or ${worker.name}, for ${durationMs} ms`)
+    this.#faultsLeft--
+    this.#isInFault = true
+    this.#model.hasHadFault = true
+    this.#model.hasHadSplit ||= fault.startsWith('isolate')
+
+    if (fault === 'kill') {
+      broker.node.kill()
+      afterwards(() => broker.boot(broker.node.restart()))
+    } else if (fault === 'restart') {
+      broker.restartCleanly(100)
+      afterwards(() => {})
+    } else if (fault === 'kill worker') {
+      worker.kill()
+      this.#workers.delete(worker)
+      afterwards(() => this.#startWorker())
+    } else {
+      sim.network.isolate(fault === 'isolate' ? broker.node.name : worker.name)
+      afterwards(() => sim.network.heal())
+    }
+  }
+}
+
+function brokerSettings(brokers: number): Record<string, string> {
+  const minIsr = String(brokers - 1)
+  const ofInternalTopics = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic'].flatMap(
+    (name) => [
+      [`${name}.num.partitions`, '1'],
+      [`${name}.replication.factor`, String(brokers)]
+    ]
+  )
+
+  return {
+    ...Object.fromEntries(ofInternalTopics),
+    'default.replication.factor': String(brokers),
+    'min.insync.replicas': minIsr,
+    'transaction.state.log.min.isr': minIsr,
+    'share.coordinator.state.topic.min.isr': minIsr,
+    'broker.session.timeout.ms': '1500',
+    'metadata.max.idle.interval.ms': '0',
+    'group.share.record.lock.duration.ms': '15000'
+  }
+}
