@@ -32,7 +32,8 @@ const standardError: LogMethods = {
 export function toLogger(given: Logger | LogMethods = standardError): Logger {
   if (isLogger(given)) return given
   return {
-    isEnabled: (level) => given[methods[level]] !== undefined,
+    // `console` has no level that would turn the debug log off, so it needs `{ ...console }` to get it.
+    isEnabled: (level) => given[methods[level]] !== undefined && !(given === console && methods[level] === 'debug'),
     // The error's message is appended too, because some loggers ignore the second argument.
     log(level, logger, message, error) {
       const details = isError(error) && given !== standardError ? `${message}: ${error.message}` : message

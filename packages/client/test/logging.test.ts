@@ -48,3 +48,9 @@ test('pino gets the error first, with its stack and causes but without its other
   assert.match(inspect(logged), /ECONNREFUSED/)
   assert.doesNotMatch(inspect(logged, { depth: null }), /secret/)
 })
+
+test('console gets the debug log only as a copy, because it has no level of its own', () => {
+  const levels = (given: object) => (['DEBUG', 'INFO'] as const).map((level) => toLogger(given).isEnabled(level, 'x'))
+  assert.deepEqual(levels(console), [false, true])
+  assert.deepEqual(levels({ ...console }), [true, true])
+})

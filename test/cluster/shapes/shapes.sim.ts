@@ -14,4 +14,6 @@ test('our failover rules are never worse than the plain rules', async () => {
   for (const seed of testSeeds(10)) await assertNeverWorse(seed)
 })
 
+test('a leader that was fenced early releases its clients within three seconds', () => assertNeverWorse(1287))
+
 test('brokers learn of a fencing although the quorum is lost just after it', () => assertNeverWorse(245))

@@ -17,8 +17,11 @@ export interface RedirectFacts {
   leadsBlockedPartition(): boolean
 }
 
-/** Longer than a controller election, during which no broker hears the quorum. */
-const REDIRECT_AFTER_MS = 4000
+/**
+ * Longer than a usual controller election, during which no broker hears the quorum. But a leader that was fenced early
+ * must release its clients within 3 s (X4).
+ */
+const REDIRECT_AFTER_MS = 3000
 
 export function shouldRedirect(facts: RedirectFacts): boolean {
   if (facts.isolatedMs < REDIRECT_AFTER_MS || !facts.hasOtherBrokers) return false
