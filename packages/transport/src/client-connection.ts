@@ -20,7 +20,14 @@ import {
   type Input,
   type MessageCodec
 } from '@odradek/protocol'
-import { isTlsError, type Socket, type SocketBuffers, type TimerHandle, type World } from '@odradek/world'
+import {
+  isTlsError,
+  type Socket,
+  type SocketBuffers,
+  type TimerHandle,
+  unlessAborted,
+  type World
+} from '@odradek/world'
 import { BrokerApiVersions, checkingApiVersionsVersion, newestApiVersionsVersion } from './api-versions.ts'
 import {
   connectionBusy,
@@ -175,11 +182,17 @@ export class ClientConnection {
       .catch((error) => {
         throw connectionFailed(`${host}:${port}`, error, tls !== undefined)
       })
-    const socket = await unlessAborted(connecting, signal, (late) => late.destroy())
+    const socket = await unlessAborted(connecting, signal).catch((error: unknown) => {
+      connecting.then(
+        (late) => late.destroy(),
+        () => {}
+      )
+      throw error
+    })
     const connection = new ClientConnection(options, socket)
     try {
       await connection.#handshake(options)
-      if (security.sasl !== undefined) await unlessAborted(connection.#authenticate(security.sasl), signal, () => {})
+      if (security.sasl !== undefined) await unlessAborted(connection.#authenticate(security.sasl), signal)
     } catch (error) {
       // A frozen peer would never close its side.
       if (signal?.aborted) connection.destroy()
@@ -697,26 +710,5 @@ function attempt<T>(decode: () => T): { value?: T; error?: OdradekError } {
   } catch (error) {
     if (error instanceof OdradekError) return { error }
     throw error
-  }
-}
-
-async function unlessAborted<T>(
-  promise: Promise<T>,
-  signal: AbortSignal | undefined,
-  discard: (value: T) => void
-): Promise<T> {
-  if (signal === undefined) return promise
-  let onAbort = (): void => {}
-  const aborted = new Promise<never>((_, reject) => {
-    onAbort = () => {
-      promise.then(discard, () => {})
-      reject(signal.reason)
-    }
-    signal.addEventListener('abort', onAbort, { once: true })
-  })
-  try {
-    return await Promise.race([promise, aborted])
-  } finally {
-    signal.removeEventListener('abort', onAbort)
   }
 }

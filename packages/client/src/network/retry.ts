@@ -1,20 +1,9 @@
 // Sleep, backoff and retry helpers, each bounded by a deadline or a signal.
 import { OdradekError } from '@odradek/base'
-import { type Backoff, backoffMs, sleep, unlessAborted, type World } from '@odradek/world'
+import { type Backoff, backoffMs, endsWithin, onAbort, sleep, unlessAborted, type World } from '@odradek/world'
 import { type KafkaError, timedOut, toKafkaError } from '../errors.ts'
 
-export { type Backoff, backoffMs, sleep, unlessAborted }
-
-/** Resolves to false when the promise has not settled within the timeout. */
-export async function endsWithin(world: World, promise: Promise<unknown>, timeoutMs: number): Promise<boolean> {
-  const { promise: over, resolve } = Promise.withResolvers<boolean>()
-  const timer = world.timers.schedule(timeoutMs, () => resolve(false))
-  try {
-    return await Promise.race([promise.then(() => true), over])
-  } finally {
-    timer.cancel()
-  }
-}
+export { type Backoff, backoffMs, endsWithin, sleep, unlessAborted }
 
 /**
  * Returns a controller that aborts when any of the signals does. Call `unlink` to release it. Some Node versions keep
@@ -25,15 +14,9 @@ export function linked(...signals: readonly (AbortSignal | undefined)[]): {
   unlink: () => void
 } {
   const controller = new AbortController()
-  const links = signals.flatMap((signal) =>
-    signal === undefined ? [] : [{ signal, onAbort: () => controller.abort(signal.reason) }]
-  )
-  for (const { signal, onAbort } of links) {
-    if (signal.aborted) onAbort()
-    else signal.addEventListener('abort', onAbort, { once: true })
-  }
+  const links = signals.map((signal) => onAbort(signal, () => controller.abort(signal?.reason)))
   const unlink = (): void => {
-    for (const { signal, onAbort } of links) signal.removeEventListener('abort', onAbort)
+    for (const unlisten of links) unlisten()
   }
   return { controller, unlink }
 }

@@ -1,9 +1,9 @@
 // The result of one send, as a thenable that creates a real promise only on demand. An application that sends a million
 // records and awaits only `flush` allocates one small object per record. With `await` there is one promise per record,
 // and all promises of a batch resolve together.
+import { unlessAborted } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
 import type { BatchWait, ProducerBatch } from './producer-batch.ts'
-import { cancellable } from './signals.ts'
 import type { RecordMetadata, SendCallback } from './types.ts'
 
 export class Delivery implements Promise<RecordMetadata> {
@@ -174,7 +174,7 @@ export function settle<A = RecordMetadata, B = never>(
 /** Returns the wait that the batch's records with this signal share. */
 export function waitFor(batch: ProducerBatch, signal: AbortSignal, onCancel?: (reason: unknown) => void): BatchWait {
   if (batch.lastWait?.signal !== signal) {
-    batch.lastWait = { signal, done: cancellable(batch.done(), signal) }
+    batch.lastWait = { signal, done: unlessAborted(batch.done(), signal) }
     batch.lastWait.done.catch((reason) => onCancel?.(reason))
   }
   return batch.lastWait

@@ -1,11 +1,10 @@
 // Implements `sendBatch`. A list's records are forwarded only while buffer.memory has space, so that max.block.ms does
 // not limit a long list. Later calls must not overtake the remaining records, so lists are queued, and `drain` forwards
 // the remainder immediately.
-import type { World } from '@odradek/world'
+import { unlessAborted, type World } from '@odradek/world'
 import { isNotDone, writeError } from '../errors.ts'
 import { observe, settleAll } from './delivery.ts'
 import type { PendingSends } from './pending-sends.ts'
-import { cancellable } from './signals.ts'
 import type { RecordMetadata } from './types.ts'
 
 interface List {
@@ -46,9 +45,9 @@ export class ListSender {
     const list: List = { topic, length, send, deliveries, onPassed }
     this.#lists.add(list)
     if (!this.#isWaiting) this.#pump()
-    if (this.#lists.has(list)) await cancellable(passed, signal).finally(() => this.#lists.delete(list))
+    if (this.#lists.has(list)) await unlessAborted(passed, signal).finally(() => this.#lists.delete(list))
     try {
-      return await cancellable(settleAll(deliveries), signal)
+      return await unlessAborted(settleAll(deliveries), signal)
     } catch (error) {
       const isTrueOfAll = length === 1 || !isNotDone(error) || (await this.#isNoneDone(deliveries))
       throw isTrueOfAll ? error : writeError(error, 'unknown', signal)

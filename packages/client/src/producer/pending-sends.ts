@@ -7,11 +7,10 @@
 // gets a result.
 
 import { ErrorCode } from '@odradek/protocol'
-import type { TimerHandle, World } from '@odradek/world'
+import { onAbort, type TimerHandle, type World } from '@odradek/world'
 import { KafkaError, timedOut, withOutcome, writeError } from '../errors.ts'
 import { PendingDelivery } from './delivery.ts'
 import { type PreparedRecord, withCopiedBytes } from './prepared-record.ts'
-import { onAbort } from './signals.ts'
 import type { RecordMetadata } from './types.ts'
 
 export interface WaitingSend {

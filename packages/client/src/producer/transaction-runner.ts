@@ -6,14 +6,13 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { ErrorCode } from '@odradek/protocol'
-import type { TimerHandle } from '@odradek/world'
+import { onAbort, type TimerHandle, unlessAborted } from '@odradek/world'
 import { closedError, KafkaError, withOutcome, writeError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { endsWithin } from '../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS, workBudgetMs } from '../network/shutdown-deadline.ts'
 import type { CallOptions } from '../types.ts'
 import { acceptsWrites, type CallEvent, type CallState, nextCallState } from './call-state.ts'
-import { cancellable, onAbort } from './signals.ts'
 import type { TransactionControl } from './transaction-control.ts'
 import { stateError } from './transactions.ts'
 
@@ -185,7 +184,7 @@ export class TransactionRunner {
       const hasFailedWrite = control.manager.isAbortable || control.manager.fatalError !== undefined
       // The signal does not cancel the abort, but limits how long the caller waits for it.
       const aborting = control.orphan(options.timeoutMs)
-      await cancellable(aborting, options.signal).catch(() => endsWithin(this.#cluster.world, aborting, GRACE_MS))
+      await unlessAborted(aborting, options.signal).catch(() => endsWithin(this.#cluster.world, aborting, GRACE_MS))
       advance(call, 'released')
       if (error === options.signal?.reason) throw error
 

@@ -1,10 +1,11 @@
 // Implements `add`, `addMany`, `schedule` and `cancel`: interceptors, serialization, the queue's setup, and the write.
+
 import { ErrorCode } from '@odradek/protocol'
+import { unlessAborted } from '@odradek/world'
 import { KafkaError, withOutcome, writeError } from '../errors.ts'
 import { invalidConfig } from '../options.ts'
 import type { Interceptors } from '../producer/interceptors.ts'
 import type { JoinedProducer } from '../producer/joining.ts'
-import { cancellable } from '../producer/signals.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { jsonDetails } from '../serdes/json.ts'
 import type { Serializer } from '../serdes/serde.ts'
@@ -101,7 +102,7 @@ async function write<In>(
   const dueTimes = jobs.map((job) => toDueTime(job, nowMs) ?? (job.id === undefined ? undefined : AT_ONCE))
 
   const kind = hasIds ? 'identified' : dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
-  const { clockLeadMs } = await cancellable(setup.prepareAdding(kind), signal)
+  const { clockLeadMs } = await unlessAborted(setup.prepareAdding(kind), signal)
   const records = serialized.map((record, at) => {
     const due = dueTimes[at]
     if (due === undefined) return record
@@ -117,8 +118,8 @@ async function write<In>(
   )
 
   const topicId = producer.topicId(context.layout.topic)
-  await cancellable(setup.confirmTopic(topicId), signal)
-  if (!isOwnProducer && records.length > 0) await cancellable(setup.requireOwnTopic(topicId), signal)
+  await unlessAborted(setup.confirmTopic(topicId), signal)
+  if (!isOwnProducer && records.length > 0) await unlessAborted(setup.requireOwnTopic(topicId), signal)
   return results
 }
 

@@ -1,11 +1,11 @@
 // A connector and its tasks on a standalone worker, with their target and current states.
 
+import { endsWithin } from '@odradek/world'
 import type { Connector } from '../connector.ts'
 import type { Settings } from '../settings.ts'
 import { createTask } from '../worker/create-task.ts'
 import { type RunningTask, stopTaskGracefully, type TaskHost } from '../worker/task.ts'
 import { taskConfigs } from '../worker/task-configs.ts'
-import { endsWithin } from '../worker/waiting.ts'
 
 export type TargetState = 'RUNNING' | 'PAUSED' | 'STOPPED'
 export type State = 'UNASSIGNED' | 'RUNNING' | 'PAUSED' | 'FAILED' | 'RESTARTING' | 'STOPPED'

@@ -1,9 +1,9 @@
 // The health endpoints. /health reports whether the worker can handle a request within the timeout, which may depend on
 // the cluster. /health/tasks is for liveness probes: it fails only if the code of a task on this worker is stalled.
 
+import { endsWithin } from '@odradek/world'
 import type { Herder } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'
-import { endsWithin } from '../worker/waiting.ts'
 import type { RestResponse } from './api.ts'
 
 const TIMEOUT_MS = 10_000

@@ -6,6 +6,7 @@
 import { SerialQueue } from '@odradek/base'
 import type { Producer, SendCallback } from '@odradek/client'
 import { KafkaError } from '@odradek/client'
+import { endsWithin } from '@odradek/world'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord } from '../connector.ts'
 import { DataError } from '../data/schema.ts'
 import type { ConnectObject } from '../data/value.ts'
@@ -21,7 +22,6 @@ import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
 import { SourceTopicCreator } from './topic-creation.ts'
 import { createTopicLookups } from './topic-lookups.ts'
-import { endsWithin } from './waiting.ts'
 
 /** The limit on unacknowledged records. `buffer.memory` alone would not account for the overhead of each record. */
 const RECORDS_MAX = 10_000

@@ -2,12 +2,11 @@
 
 import type { Admin, Kafka } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
-import { unlessAborted, type World } from '@odradek/world'
+import { endsWithin, unlessAborted, type World } from '@odradek/world'
 import type { TaskOffsets } from '../offsets/offset-store.ts'
 import type { Plugins } from '../plugins.ts'
 import type { Settings } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
-import { endsWithin } from './waiting.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 /** Sources yield large batches. With the producer's default of 16 KiB, request overhead would dominate. */

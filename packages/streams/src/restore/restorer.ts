@@ -9,7 +9,7 @@ import {
   partitionKey,
   type TopicPartition
 } from '@odradek/client'
-import type { World } from '@odradek/world'
+import { untilAborted, type World } from '@odradek/world'
 import { requireSynchronous } from '../errors.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import { StoreBase } from '../state/store-base.ts'
@@ -225,13 +225,4 @@ async function restoreOnce(
   } finally {
     await consumer.close()
   }
-}
-
-/** Resolves early when the signal is aborted. */
-export async function untilAborted(promise: Promise<unknown> | undefined, signal: AbortSignal): Promise<void> {
-  if (promise === undefined) return
-  const { promise: aborted, resolve } = Promise.withResolvers<unknown>()
-  signal.addEventListener('abort', resolve)
-  if (signal.aborted) resolve(undefined)
-  await Promise.race([promise, aborted]).finally(() => signal.removeEventListener('abort', resolve))
 }
