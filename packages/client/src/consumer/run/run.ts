@@ -81,6 +81,8 @@ interface Worker<K, V> {
   work: Work<K, V>
   /** All records of a batch of several, of which `work` is the first. */
   readonly batch?: readonly Work<K, V>[]
+  /** In `runBatch`, the partitions of the records. */
+  readonly states?: ReadonlySet<PartitionState>
   /** The number of the running attempt, or 0 between two attempts. */
   attempt: number
 }
@@ -252,11 +254,17 @@ class Runner<K, V> {
     }
   }
 
-  /** An idle batch handler waits for its batch to fill, so one partition may exceed its share of the backlog. */
+  /**
+   * An idle batch handler waits for its batch to fill, so one partition may exceed its share of the backlog. Records
+   * behind a running batch may be unable to start, so `maxBytes` would not limit them.
+   */
   #demand(hasIdleHandler: boolean): Pick<TakeOptions, 'max' | 'partitionLimit'> {
     if (this.#batches !== undefined && hasIdleHandler) {
       const { maxRecords } = this.#batches.batcher.limits
-      return { max: this.#engine.maxPollRecords, partitionLimit: (state) => maxRecords - state.waitingCount }
+      const max = this.#engine.maxPollRecords
+      const isBusy = (state: PartitionState) => [...this.#running].some(({ states }) => states?.has(state))
+      const limit = (state: PartitionState) => (maxRecords > max && isBusy(state) ? max : maxRecords)
+      return { max, partitionLimit: (state) => limit(state) - state.waitingCount }
     }
     const isUrgent = hasIdleHandler && this.#options.concurrency?.by === 'key'
     return { max: Number.POSITIVE_INFINITY, partitionLimit: this.#backlog.capacities(isUrgent) }
@@ -320,7 +328,7 @@ class Runner<K, V> {
       const work = works === undefined ? this.#takeWork() : works.at(0)
       if (work === undefined) return
       const batch = works !== undefined && works.length > 1 ? works : undefined
-      const worker = { work, batch, attempt: 1 }
+      const worker = { work, batch, states: works && new Set(works.map(({ state }) => state)), attempt: 1 }
       this.#running.add(worker)
       this.#engine.closing.runHandlers(() => (batch ? this.#runBatch(worker, batch) : this.#runWorker(worker)))
     }
@@ -361,8 +369,7 @@ class Runner<K, V> {
 
   async #runBatch(worker: Worker<K, V>, batch: readonly Work<K, V>[]): Promise<void> {
     const lanes = new Set(batch.map(({ lane }) => lane))
-    const states = new Set(batch.map(({ state }) => state))
-    const { controller, unlink } = linked(...Array.from(states, (state) => this.#signals.next(state)))
+    const { controller, unlink } = linked(...Array.from(worker.states ?? [], (state) => this.#signals.next(state)))
     try {
       // A handler that throws at once is awaited too, so that splitting does not recurse.
       await this.#callBatch(batch, controller.signal)

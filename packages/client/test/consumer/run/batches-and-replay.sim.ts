@@ -229,3 +229,18 @@ scenario(
     assert.equal(String(detailed.header('dlq.error.cause')), 'RangeError: no route')
   }
 )
+
+scenario('an idle handler does not queue a whole partition behind its running batch', async (application) => {
+  await application.fill(FIRST, 200)
+  const consumer = application.kafka.consumer({ ...GROUP, maxPollRecords: 10 })
+  const stored = Promise.withResolvers<void>()
+  const concurrency = { by: 'partition', max: 2 } as const
+  void consumer.runBatch('t', () => stored.promise, { maxRecords: Infinity, maxBytes: 20, concurrency })
+
+  await consumer.ready()
+  await application.cluster.sleep(2000)
+  const position = await consumer.position(FIRST)
+  stored.resolve()
+  assert.ok(position <= 20, `${position} records are in memory`)
+  await application.cluster.until(async () => (await application.committed(FIRST)) === 200)
+})
