@@ -56,6 +56,11 @@ export class Assignment {
     throw illegalState(`${key} is not assigned to this consumer`)
   }
 
+  /** The `order` of the next partition to be added. */
+  get addedCount(): number {
+    return this.#addedCount
+  }
+
   /** Adds partitions and returns those that were new. */
   add(partitions: readonly TopicPartition[]): PartitionState[] {
     const added: PartitionState[] = []

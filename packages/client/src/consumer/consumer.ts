@@ -9,6 +9,7 @@ import { publish } from '../diagnostics.ts'
 import { closedError, illegalState, type KafkaError, writeError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import type { Work } from '../health/work-tracker.ts'
+import { metadataSources } from '../metadata-sources.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import { CloseCoordinator } from '../network/close-coordinator.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -17,7 +18,6 @@ import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS, ShutdownDeadline } from '../network/shutdown-deadline.ts'
 import { invalidConfig } from '../options.ts'
 import { requireOffset } from '../partition-checks.ts'
-import { readTopicIds } from '../read-topic-ids.ts'
 import type { Topic } from '../topic.ts'
 import { type CallOptions, type Named, type TopicName, type TopicPartition, toTopicName, withNames } from '../types.ts'
 import { Assignment } from './assignment.ts'
@@ -37,6 +37,7 @@ import { Handover } from './group/handover.ts'
 import { HAS_LOST_PARTITIONS, type Membership, type MembershipHost } from './group/membership.ts'
 import { isFenced, OffsetStore } from './group/offsets.ts'
 import { PollTimer } from './group/poll-timer.ts'
+import { createRenewal } from './group/renewal.ts'
 import { Subscriber, type SubscribeTo } from './group/subscriber.ts'
 import { ConsumerInterceptors } from './interceptors.ts'
 import type { ConsumerInit } from './options.ts'
@@ -523,7 +524,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (this.#membership === undefined) throw invalidConfig('This consumer has no group.id')
 
     const metadata = this.#membership.identity()
-    readTopicIds.set(metadata, (partition) => this.#findTopicId(partition))
+    const renew = createRenewal(metadata, this.#membership, this.#assignment)
+    metadataSources.set(metadata, { findTopicId: (partition) => this.#findTopicId(partition), renew })
     return metadata
   }
 

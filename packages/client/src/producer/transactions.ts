@@ -24,9 +24,9 @@ import type { OffsetToCommit } from '../admin/group-offsets.ts'
 import { describeTransactions } from '../admin/transactions.ts'
 import { trace } from '../diagnostics.ts'
 import { errorForCode, KafkaError, toKafkaError, withOutcome } from '../errors.ts'
+import { findReadTopicIds, metadataSources } from '../metadata-sources.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import { unlessAborted } from '../network/retry.ts'
-import { findReadTopicIds } from '../read-topic-ids.ts'
 import type { CallOptions } from '../types.ts'
 import type { SequenceManager } from './identity.ts'
 import { OffsetTopicIds } from './offset-topic-ids.ts'
@@ -409,7 +409,8 @@ export class TransactionManager implements SenderTransactions {
 
   async #commitOffsets(offsets: readonly OffsetToCommit[], group: GroupMetadata, options: CallOptions): Promise<void> {
     const byTopic = Map.groupBy(offsets, ({ topic }) => topic)
-    const { groupId, generationId = -1, memberId = '', groupInstanceId = null } = group
+    const { groupId, memberId = '', groupInstanceId = null } = group
+    let { generationId = -1 } = group
     const readIds = findReadTopicIds(group, offsets)
     const producer = { transactionalId: this.transactionalId, groupId, ...this.#current }
     const isNamed = generationId >= 0 || memberId !== ''
@@ -443,7 +444,12 @@ export class TransactionManager implements SenderTransactions {
       if (error === undefined) return undefined
       if (code === ErrorCode.UNKNOWN_TOPIC_ID) this.#topicIds?.forget()
       cluster.noticeError(target, error)
-      throw error
+      if (error.errorCode !== ErrorCode.ILLEGAL_GENERATION) throw error
+
+      const renewed = metadataSources.get(group)?.renew(offsets, generationId)
+      if (renewed === undefined) throw error
+      generationId = renewed
+      throw new KafkaError(error.errorCode, { message: error.message, cause: error, retriable: true })
     })
 
     if (recreatedTopic !== undefined) {
