@@ -244,3 +244,37 @@ scenario('an idle handler does not queue a whole partition behind its running ba
   assert.ok(position <= 20, `${position} records are in memory`)
   await application.cluster.until(async () => (await application.committed(FIRST)) === 200)
 })
+
+scenario('a batch that ends after a seek does not finish the records that are read again', async (application) => {
+  const { kafka, cluster } = application
+  await application.fill(FIRST, 4)
+  const consumer = kafka.consumer(GROUP)
+  const pending: (() => void)[] = []
+  void consumer.runBatch('t', () => new Promise<void>((resolve) => pending.push(resolve)))
+  await cluster.until(() => pending.length === 1)
+
+  consumer.seek(FIRST, 0)
+  await cluster.sleep(1500)
+  pending[0]()
+  await cluster.until(() => pending.length === 2)
+  await cluster.sleep(1500)
+  const committed = await application.committed(FIRST)
+  pending[1]()
+  assert.equal(committed, 0)
+})
+
+scenario('a replay leaves the records that arrive after its start for the next one', async (application) => {
+  const { kafka, cluster } = application
+  const letters = { topic: 'dlq', partition: 0 }
+  await application.fill(letters, 2)
+
+  // The replay reads its progress after the end offsets.
+  const delay = cluster.inject('OffsetFetch', { delayMs: 1000 })
+  const replaying = kafka.replayDeadLetters('dlq', { groupId: 'g' })
+  await cluster.sleep(500)
+  await application.fill(letters, 3)
+  delay[Symbol.dispose]()
+
+  assert.equal((await replaying).skipped, 2)
+  assert.equal((await kafka.replayDeadLetters('dlq', { groupId: 'g' })).skipped, 3)
+})
