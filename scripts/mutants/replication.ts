@@ -109,13 +109,8 @@ export const replicationMutants: MutantsBySimulation = {
     {
       name: 'a follower cuts its log at its high watermark',
       breaks: 'L4',
-      file: 'packages/broker/src/replica/partition.ts',
-      edits: [
-        [
-          'if (leaderEnd.endOffset < 0) return this.truncateTo(log.highWatermark)',
-          'if (leaderEnd.endOffset > -2) return this.truncateTo(log.highWatermark)'
-        ]
-      ],
+      file: 'packages/broker/src/replica/truncation.ts',
+      edits: [['if (leaderEnd.endOffset < 0)', 'if (leaderEnd.endOffset > -2)']],
       killedBy: {
         file: 'packages/broker/test/replica/partition.test.ts',
         title: 'a follower truncates its log to the end of the last common epoch'

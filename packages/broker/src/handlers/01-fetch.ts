@@ -2,19 +2,18 @@
 //
 // The handler finds the partitions (of the request, or of its session, KIP-227) and reads them. With enough bytes it
 // responds at once. Otherwise the request is parked until there are enough or its wait is over; then the handler is
-// called with `isResumed`, and responds with what there is. fetch/read-partitions.ts does the reading.
+// called with `isResumed`, and responds with what there is. fetch/ has the reading and the response.
 
-import { ErrorCode, ExtensionValue, FetchRequest, FetchResponse, type Input, ReplicaId } from '@odradek/protocol'
+import { ErrorCode, ExtensionValue, FetchRequest, FetchResponse, ReplicaId } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
-import type { FileRegion } from '@odradek/world'
 import { byHandler, CLUSTER, CLUSTER_ACTION, READ, TOPIC } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
-import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import { isNodeClientId } from '../cluster/node-client-id.ts'
 import { type Backlogs, type ReadPlan, SMALL_BACKLOG_BYTES } from '../fetch/bulk-limit.ts'
 import { Cursor, type FetchPartition } from '../fetch/cursor.ts'
 import type { ReadableEnd } from '../fetch/delayed-fetch.ts'
-import { keepDecoded, openScope, SESSIONS_VERSION, TOPIC_IDS_VERSION } from '../fetch/fetch-scope.ts'
+import { buildResponse, countBytes, failAll, type Response } from '../fetch/fetch-response.ts'
+import { keepDecoded, openScope, TOPIC_IDS_VERSION } from '../fetch/fetch-scope.ts'
 import { type FetchScope, INVALID_SESSION_ID, recordOutcome } from '../fetch/fetch-session.ts'
 import {
   availableBytes,
@@ -32,11 +31,8 @@ import { isRackAware } from '../replica/replica-selector.ts'
 import { CLOSE_CONNECTION, defineHandler, type RequestContext } from '../request/handler.ts'
 import type { PARKED, Parking } from '../request/parking.ts'
 
-type FetchResponseFetchableTopicResponse = FetchResponse['responses'][number]
-
 /** The first version in which brokers send their epoch (KIP-903). */
 const REPLICA_STATE_VERSION = 15
-const NODE_ENDPOINTS_VERSION = 16
 /** The first version in which clients send their rack and may read from followers. */
 const FETCH_FROM_FOLLOWERS_VERSION = 11
 const READ_COMMITTED = 1
@@ -52,7 +48,6 @@ export const fetchHandler = defineHandler<BrokerContext, FetchRequest, FetchResp
   }
 )
 
-type Response = Input<FetchResponse, FileRegion>
 type Reply = Response | typeof CLOSE_CONNECTION
 type Outcome = Reply | typeof PARKED
 
@@ -367,7 +362,7 @@ class Fetch {
     // The record buffers belong to the logs, and are released once the socket has sent them.
     const lent = reads.filter(({ release }) => release !== undefined)
     if (lent.length > 0) this.#context.whenSent(() => releaseBuffers(lent))
-    this.#countBytes(reads)
+    countBytes(this.#broker, reads, this.#limits.replicaId)
 
     const { session } = this.#scope
     if (session === undefined) return this.#respondInFull(reads)
@@ -385,30 +380,7 @@ class Fetch {
       if (offsets !== undefined && recordOutcome(cursor, offsets)) included.push(offsets)
     }
     session.bulkLimit?.onResponse(this.#broker.world.clock.monotonicMs())
-    return this.#buildResponse(session.id, included)
-  }
-
-  #countBytes(reads: readonly PartitionRead[]): void {
-    const { replicas } = this.#broker
-    const { replicaId } = this.#limits
-    for (const { entry, partition, sizeInBytes } of reads) {
-      const topic = replicas.topic(entry.topic)
-      if (topic?.partitions[entry.partition] !== undefined) {
-        replicas.traffic.fetchRequests++
-        topic.traffic.fetchRequests++
-      }
-
-      if (sizeInBytes === 0 || partition === undefined) continue
-      if (replicaId !== undefined) {
-        partition.onCopied(replicaId, sizeInBytes)
-        replicas.traffic.replicationBytesOut += sizeInBytes
-        if (partition.isAdding(replicaId)) replicas.traffic.reassignmentBytesOut += sizeInBytes
-        continue
-      }
-      partition.readBytes += sizeInBytes
-      replicas.traffic.bytesOut += sizeInBytes
-      if (topic !== undefined) topic.traffic.bytesOut += sizeInBytes
-    }
+    return buildResponse(this.#broker, this.#context, session.id, included)
   }
 
   /** Responds with every partition, and creates the session that the request may have asked for. */
@@ -427,25 +399,7 @@ class Fetch {
         this.#context.identity.owner
       )
     }
-    return this.#buildResponse(sessionId, reads)
-  }
-
-  #buildResponse(sessionId: number, reads: readonly PartitionRead[]): Response {
-    const response: Response = { errorCode: ErrorCode.NONE, sessionId, responses: byTopic(reads) }
-    if (this.#context.apiVersion < NODE_ENDPOINTS_VERSION) return response
-    if (!reads.some(({ errorCode }) => isLeaderError(errorCode))) return response
-
-    // The new leader of each partition that has moved saves the client a Metadata request (KIP-951).
-    const leaderIds: number[] = []
-    for (const read of reads) {
-      const topic = this.#broker.image.topicById(read.entry.topicId)
-      if (topic === undefined || !isLeaderError(read.errorCode)) continue
-      // A redirected consumer must not be pointed back to this broker.
-      if (read.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER && read.partition?.isLeader) continue
-      read.currentLeader = currentLeader(this.#broker, topic.name, read.entry.partition)
-      if (read.currentLeader !== undefined) leaderIds.push(read.currentLeader.leaderId)
-    }
-    return { ...response, nodeEndpoints: leaderEndpoints(this.#broker, leaderIds, this.#context) }
+    return buildResponse(this.#broker, this.#context, sessionId, reads)
   }
 }
 
@@ -473,34 +427,4 @@ function isLoadingRemote({ remoteLoad }: PartitionRead): boolean {
 
 function releaseBuffers(reads: readonly PartitionRead[]): void {
   for (const { release } of reads) release?.()
-}
-
-/** Groups consecutive partitions of a topic into one entry; the order stays that of the request. */
-function byTopic(reads: readonly PartitionRead[]): Input<FetchResponseFetchableTopicResponse, FileRegion>[] {
-  const topics: { topic: string; topicId: string; partitions: PartitionRead[] }[] = []
-  let last: { topic: string; topicId: string; partitions: PartitionRead[] } | undefined
-  for (const read of reads) {
-    const { entry } = read
-    if (last === undefined || last.topic !== entry.topic || last.topicId !== entry.topicId) {
-      last = { topic: entry.topic, topicId: entry.topicId, partitions: [] }
-      topics.push(last)
-    }
-    last.partitions.push(read)
-  }
-  return topics
-}
-
-function failAll(request: FetchRequest, errorCode: number, context: RequestContext): Input<FetchResponse> {
-  if (context.apiVersion >= SESSIONS_VERSION) return { errorCode, sessionId: INVALID_SESSION_ID, responses: [] }
-  const responses = request.topics.map(({ topic, partitions }) => ({
-    topic,
-    partitions: partitions.map(({ partition }) => ({
-      partitionIndex: partition,
-      errorCode,
-      highWatermark: -1,
-      abortedTransactions: null,
-      records: Buffer.alloc(0)
-    }))
-  }))
-  return { responses }
 }

@@ -7,13 +7,12 @@
 // lowers it. Waiting requests are notified in the same event loop turn. The class owns no timer; the log reports
 // progress and failures.
 
-import { assert, deletableEnd, type Uuid } from '@odradek/base'
-import { DIRECTORY_LOST, epochGeneration } from '@odradek/metadata'
+import { assert, type Uuid } from '@odradek/base'
+import { DIRECTORY_LOST } from '@odradek/metadata'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 import {
   type AppendOptions,
   type AppendResult,
-  copyToStray,
   isDiskFull,
   type LogConfig,
   type LogHistory,
@@ -29,6 +28,7 @@ import { type FetchTimes, MissedRemovals, REMOVAL_HOLD_MS } from './missed-remov
 import { type OffsetWaiter, OffsetWaiters } from './offset-waiters.ts'
 import type { ReplicaEvents } from './replica-events.ts'
 import { findQuota, type Quotas } from './replication-quota.ts'
+import { type EpochEnd, findCommonEnd, truncateFollower } from './truncation.ts'
 
 export interface PartitionState {
   /** -1 without a leader. */
@@ -535,69 +535,15 @@ export class Partition implements RestingSource {
     this.wakeFetches()
   }
 
-  /**
-   * Removes everything after the last epoch that this log shares with the leader's. If this log has an epoch that the
-   * leader's response skips, the next fetch finds the logs diverged again (KIP-279).
-   */
-  truncateToMatch(leaderEnd: { readonly epoch: number; readonly endOffset: number }): Promise<void> {
-    const { log } = this
-    if (leaderEnd.endOffset < 0) return this.truncateTo(log.highWatermark)
-
-    const own = log.endOffsetForEpoch(leaderEnd.epoch)
-    if (own.epoch < 0) return this.truncateTo(leaderEnd.endOffset)
-    return this.truncateTo(own.epoch === leaderEnd.epoch ? Math.min(own.endOffset, leaderEnd.endOffset) : own.endOffset)
+  /** Removes everything after the last epoch that this log shares with the leader's. */
+  truncateToMatch(leaderEnd: EpochEnd): Promise<void> {
+    return this.truncateTo(findCommonEnd(this.log, leaderEnd))
   }
 
   /** Drops everything at or after `offset`. */
   truncateTo(offset: number): Promise<void> {
-    const { leaderEpochs, localLogStartOffset, logEndOffset } = this.log
-    const firstDropped = Math.max(offset, localLogStartOffset)
-    const epoch = leaderEpochs.findLast(({ startOffset }) => startOffset <= firstDropped)?.epoch ?? this.log.latestEpoch
-
-    const predatesRecovery = firstDropped < logEndOffset && epochGeneration(epoch) < epochGeneration(this.leaderEpoch)
-    return predatesRecovery ? this.#keepAndDropFrom(offset, { offset: firstDropped, epoch }) : this.#dropFrom(offset)
-  }
-
-  /**
-   * Copies the records to a stray log first, because a lost quorum may have acknowledged them, even above the stored
-   * high watermark.
-   */
-  async #keepAndDropFrom(offset: number, firstDropped: { offset: number; epoch: number }): Promise<void> {
-    const { log, leaderEpoch } = this
-    const folder = await copyToStray(log, firstDropped)
-    this.#host.events.write(
-      'keptAsStray',
-      `${log.name} has records from before the recovery of the quorum that its leader lacks. To get them back, run ` +
-        `odradek topic salvage NAME ${folder} --from-offset ${firstDropped.offset}`
-    )
-
-    // A leader that was elected during the copy may have these records. The next fetch tells.
-    if (this.leaderEpoch === leaderEpoch && !this.isLeader) await this.#dropFrom(offset)
-  }
-
-  #dropFrom(offset: number): Promise<void> {
-    const { name, highWatermark, logStartOffset, logEndOffset } = this.log
-    const leader = `broker ${this.leaderId}, the leader in epoch ${this.leaderEpoch}, does not have them`
-    const lostFrom = Math.max(offset, logStartOffset)
-    const dropped = { startOffset: Math.min(lostFrom, logEndOffset), endOffset: logEndOffset }
-
-    // Only an unclean election makes a follower give up committed records.
-    const uncommitted = { startOffset: highWatermark, endOffset: Infinity }
-    const dropsCommitted = deletableEnd(dropped, { unwanted: [uncommitted] }) < logEndOffset
-    if (dropsCommitted) {
-      this.#host.events.write(
-        'committedLost',
-        `Truncating ${name} to offset ${offset}, below its high watermark ${highWatermark}: ` +
-          `the committed records at offsets ${lostFrom} to ${highWatermark - 1} are lost, because ${leader}`
-      )
-    } else if (offset < logEndOffset) {
-      this.#host.events.write(
-        'truncated',
-        `Truncating ${name} from offset ${logEndOffset} to ${offset}: the records were not committed, and ${leader}`
-      )
-    }
-
-    return this.#truncate(() => this.log.truncateTo(offset))
+    const drop = (): Promise<void> => this.#truncate(() => this.log.truncateTo(offset))
+    return truncateFollower(this, offset, { events: this.#host.events, drop })
   }
 
   /** Drops all records; the log continues at `offset`. */
