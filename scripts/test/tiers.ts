@@ -42,6 +42,7 @@ export const GATE_END_TO_END: readonly string[] = [
 export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/backup/test/backup/evidence.sim.ts',
   'packages/backup/test/crashes.sim.ts',
+  'packages/backup/test/model/job-ids.sim.ts',
   'packages/backup/test/restore/restore.sim.ts',
   'packages/broker/test/disks/damaged-files.slow.test.ts',
   'packages/cli/test/server-heap.slow.test.ts',

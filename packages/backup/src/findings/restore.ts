@@ -128,6 +128,7 @@ export interface RestoreFindings {
   SCHEMAS_NOT_RESTORED: { subject: string; cause: keyof typeof UNCHECKED_SCHEMAS }
   GROUP_NOT_FOUND: { group: string }
   JOBS_UNDATED: { topic: string; count: number }
+  JOBS_MAYBE_CANCELLED: { topic: string; count: number }
   JOBS_UNCHECKED: { topic: string; failedTopic: string; backup: number }
 
   JOBS_RECOVERED: { topic: string; count: number }
@@ -323,6 +324,12 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
     severity: 'warning',
     when: '`--skip-group` matches nothing.',
     message: ({ group }) => `--skip-group ${group} matches no group with saved offsets.`
+  },
+  JOBS_MAYBE_CANCELLED: {
+    severity: 'warning',
+    when: 'Jobs with ids or schedules were pending in the backup before `--as-of`, and queue cleanup deleted the records that show until when.',
+    message: ({ topic, count }) =>
+      `${topic} gets ${counted(count, 'job')} with an id or a schedule from the earlier backup that may have been cancelled, replaced or run by that time. Before you start workers, review them with odradek queue jobs and odradek queue schedules, and remove unwanted ones with odradek queue cancel.`
   },
   JOBS_UNDATED: {
     severity: 'warning',

@@ -17,6 +17,25 @@ function form(
 
 const lineage = (manualRetries = 0, addedMs = 500) => ({ id: 'first', addedMs, manualRetries })
 
+/** A job with the custom id "x". */
+function custom(name: string, kind: JobForm['kind'], atTime: JobForm['atTime'], addedMs: number, manualRetries = 0) {
+  const id = `${name} ${kind === 'delayed' ? 'held' : 'released'} ${manualRetries}`
+  const attempts = Number(kind !== 'delayed' && kind !== 'first')
+  return form(kind, atTime, {
+    id,
+    addedMs,
+    attempts,
+    lineage: { id: name, addedMs, manualRetries },
+    custom: { id: 'x' }
+  })
+}
+
+/** The earlier backup has it, and cleanup has deleted what happened to it. */
+const UNPROVEN: JobForm = {
+  ...custom('old', 'delayed', 'pending', 100),
+  custom: { id: 'x', writtenMs: 100, isEarly: true, isUnproven: true }
+}
+
 /** The expected lists are indexes into the forms. */
 const ROWS: [title: string, forms: JobForm[], expected: Record<string, number[]>][] = [
   [
@@ -50,6 +69,48 @@ const ROWS: [title: string, forms: JobForm[], expected: Record<string, number[]>
     'a later job without a lineage may continue an unsaved one',
     [form('first', 'absent', { addedMs: 1500, mayBeOlder: true, isOpen: true })],
     { undated: [0] }
+  ],
+  ['a saved job with a custom id is unproven if nothing shows its end', [UNPROVEN], { unproven: [0] }],
+  ['its release after the time proves it', [UNPROVEN, custom('old', 'first', 'absent', 100)], {}],
+  [
+    'a newer job of its id had replaced it, and is held instead',
+    [UNPROVEN, custom('new', 'first', 'absent', 500)],
+    { recovered: [1], held: [1], superseded: [0] }
+  ],
+  [
+    'a job that was added after the time does not replace it',
+    [UNPROVEN, custom('new', 'first', 'absent', 1500)],
+    { unproven: [0] }
+  ],
+  [
+    'the job that was running ahead of it does not replace it, whatever its clock says',
+    [UNPROVEN, { ...custom('ahead', 'first', 'pending', 110), custom: { id: 'x', isEarly: true } }],
+    { unproven: [0] }
+  ],
+  [
+    'a recovered job is not held if its id has a pending job',
+    [custom('running', 'failed', 'absent', 300), custom('next', 'delayed', 'pending', 500)],
+    { recovered: [0] }
+  ],
+  [
+    'only the newest recovered job of an id is held',
+    [custom('new', 'first', 'absent', 500), custom('running', 'failed', 'absent', 300)],
+    { recovered: [0, 1], held: [0] }
+  ],
+  [
+    'a failed job is superseded by its held retry',
+    [custom('a', 'failed', 'pending', 300), custom('a', 'delayed', 'pending', 300, 1)],
+    { superseded: [0] }
+  ],
+  [
+    'a job is recovered from a retry by hand that is still held',
+    [custom('a', 'delayed', 'absent', 300, 1)],
+    { recovered: [0], held: [0] }
+  ],
+  [
+    'a later update is not dated by the due time that it inherited',
+    [{ ...custom('new', 'retry', 'absent', 1500), origin: { partition: 0, offset: 0, timestamp: 500 } }],
+    {}
   ]
 ]
 

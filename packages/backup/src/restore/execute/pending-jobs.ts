@@ -3,14 +3,15 @@
 
 import { findJobsTopic, SET_ASIDE_STATE_HEADER, type Uuid } from '@odradek/base'
 import { readRetryState } from '@odradek/client/admin'
-import { decodeRecords, encodeBatch, type KafkaRecord, RecordBatch } from '@odradek/protocol'
+import { decodeRecords, ExtensionValue, encodeBatch, JobLabel, type KafkaRecord, RecordBatch } from '@odradek/protocol'
 import { coversTopic } from '../../catalog/coverage.ts'
 import type { Job } from '../../job.ts'
 import { appendBatches, type LogName } from '../../leaders.ts'
 import { leftOutTopics } from '../plan/history.ts'
 import type { PlannedTopic } from '../plan/plan.ts'
-import { ANY_SIZE, type Selection } from '../plan/selection.ts'
-import { HELD, readPendingDelays } from '../read/delayed-records.ts'
+import { ANY_SIZE, type JobRecord, type Selection } from '../plan/selection.ts'
+import { readPendingDelays } from '../read/delayed-records.ts'
+import { encodeControlKey, encodeHeldValue, encodeRunningIds, HELD, readHeldBatch } from '../read/held-layout.ts'
 import { heldJobId } from '../read/job-forms.ts'
 import { isObsolete, type JobState, readParkedJobs } from '../read/parked-jobs.ts'
 import { readPieces } from '../read/pieces.ts'
@@ -56,15 +57,17 @@ export async function rewriteParkedJobs(job: Job, topics: readonly PlannedTopic[
 /** Writes the delayed records that were pending at the requested time, and returns the new end offset. */
 export async function rewriteDelayedRecords(job: Job, at: LogName & { selection: Selection }, asOfMs: number) {
   const { log, jobs } = at.selection
-  const pending = await readPendingDelays(readPieces(job.archive, log.pieces), at.selection, asOfMs)
-  if (pending.size === 0) return log.endOffset
+  const { pending, ids } = await readPendingDelays(readPieces(job.archive, log.pieces), at.selection, asOfMs)
+  const hasIds = ids.size + jobs.withIds.length + jobs.running.size > 0
+  if (pending.size === 0 && !hasIds) return log.endOffset
 
   const unwritten = new Set(pending.values())
-  return await appendAgain(job, at, (record) => {
+  const first = hasIds ? encodeIds(at.selection, asOfMs) : []
+  return await appendAgain(job, { ...at, first }, (record) => {
     const groupHash = pending.get(record.offset) ?? ''
     if (record.value === null || !unwritten.delete(groupHash)) return undefined
 
-    const held = new RecordBatch(record.value, HELD.records)
+    const held = readHeldBatch(record.value)
     const records = decodeRecords(held, ANY_SIZE).filter(
       (each) =>
         (readRetryState(each.headers)?.attempts ?? 0) > (jobs.supersededAttempts.get(heldJobId(groupHash, each)) ?? -1)
@@ -72,20 +75,44 @@ export async function rewriteDelayedRecords(job: Job, at: LogName & { selection:
     if (records.length === 0) return undefined
 
     const bytes = records.length === held.count ? held.bytes() : encodeBatch({ records, compression: held.compression })
-    const value = Buffer.concat([record.value.subarray(0, HELD.records), bytes])
-      .fill(0xff, HELD.nextCrc, HELD.dueMs)
-      .fill(0xff, HELD.producerId, HELD.records)
-    return { ...record, value }
+    const dueMs = ids.get(record.offset)?.dueMs ?? Number(record.value.readBigInt64BE(HELD.dueMs))
+    return { ...record, value: encodeHeldValue(dueMs, bytes) }
   })
+}
+
+/**
+ * A list of the running ids, and then the recovered jobs with ids. The list makes pending jobs wait for the running
+ * ones, and stops a leader of a release without ids.
+ */
+function encodeIds({ log, jobs }: Selection, timestamp: number): RecordBatch[] {
+  const running = new Map(jobs.running)
+  const encode = (baseOffset: number, record: JobRecord, { isControl }: { isControl: boolean }) =>
+    new RecordBatch(encodeBatch({ baseOffset, records: [record], isControl }), 0)
+
+  const recovered = jobs.withIds.map(({ id, record, dueMs }, index) => {
+    const offset = log.endOffset + 1 + index
+    if (dueMs === undefined) {
+      running.set(id, offset)
+      return encode(offset, record, { isControl: false })
+    }
+
+    const key = encodeControlKey(ExtensionValue.HELD_RECORDS)
+    const value = encodeHeldValue(dueMs, encodeBatch({ records: [record] }))
+    const headers = [{ key: JobLabel.ID, value: Buffer.from(id) }]
+    return encode(offset, { key, value, headers, timestamp }, { isControl: true })
+  })
+
+  const list = { key: encodeControlKey(ExtensionValue.WAITING_LIST), value: encodeRunningIds(running) }
+  return [encode(log.endOffset, { ...list, headers: [], timestamp }, { isControl: true }), ...recovered]
 }
 
 async function appendAgain(
   { archive, cluster }: Job,
-  at: LogName & { selection: Selection },
+  { first = [], ...at }: LogName & { selection: Selection; first?: RecordBatch[] },
   rewrite: (record: KafkaRecord) => KafkaRecord | undefined
 ): Promise<number> {
   const { pieces, endOffset } = at.selection.log
-  let baseOffset = endOffset
+  let baseOffset = endOffset + first.length
   const encode = (batch: RecordBatch): RecordBatch[] =>
     decodeRecords(batch)
       .flatMap((record) => rewrite(record) ?? [])
@@ -96,6 +123,7 @@ async function appendAgain(
       })
 
   async function* read(): AsyncGenerator<RecordBatch[]> {
+    yield first
     for await (const batches of readPieces(archive, pieces)) yield batches.flatMap(encode)
   }
   const append = (records: Buffer) => appendBatches(cluster, at, records)

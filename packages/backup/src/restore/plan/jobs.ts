@@ -4,6 +4,8 @@
 // A job keeps its id through retries, parking and failure. It gets a new id when its delay ends and when it is retried
 // by hand. Across those two steps, only its lineage identifies it. A job without a lineage may be repeated, but is
 // never dropped.
+//
+// A custom id, which the caller of `add` chooses, has at most one pending job. A newer job may have replaced a saved one.
 import type { JobOrigin, Lineage } from '@odradek/client/admin'
 
 /** One saved record of a job. */
@@ -20,9 +22,22 @@ export interface JobForm {
   readonly isOpen: boolean
   /** The job may continue an unsaved one, because a client that records no lineage may have delayed or retried it. */
   readonly mayBeOlder: boolean
+  readonly custom?: CustomId | undefined
 }
 
-interface JobsPlan {
+/** Describes a form of a job with a custom id. */
+export interface CustomId {
+  readonly id: string
+  /** The offset and the time of the record, if it is in the jobs topic. */
+  readonly offset?: number
+  readonly writtenMs?: number
+  /** The record precedes the offsets that are in no backup. */
+  readonly isEarly?: boolean
+  /** It is held, and may have been released, replaced or cancelled at one of those offsets. */
+  readonly isUnproven?: boolean
+}
+
+interface JobPlan {
   /** One form of each job that existed at the time, and that the restored records lack. */
   readonly recovered: JobForm[]
   /** The same for jobs that may have existed. */
@@ -31,21 +46,65 @@ interface JobsPlan {
   readonly superseded: JobForm[]
 }
 
+interface JobsPlan extends JobPlan {
+  /** The recovered jobs that become the pending job of their custom id. The others run before the pending one. */
+  readonly held: JobForm[]
+  /** The restored jobs that may have been released, replaced or cancelled by then. */
+  readonly unproven: JobForm[]
+}
+
 /** The forms of a job that have the same id. */
 type Stage = ReturnType<typeof describeStage>
 
 export function planJobs(forms: readonly JobForm[], asOfMs: number): JobsPlan {
-  const stages = Array.from(Map.groupBy(forms, ({ id }) => id).values(), (own) => describeStage(own, asOfMs))
+  const displaced = findDisplaced(forms, asOfMs)
+  const current = forms.map((form): JobForm => (displaced.has(form) ? { ...form, atTime: 'settled' } : form))
+  const stages = Array.from(Map.groupBy(current, ({ id }) => id).values(), (own) => describeStage(own, asOfMs))
   const jobs = Map.groupBy(stages, ({ lineage, form }) => (lineage ?? form).id)
   const plans = Array.from(jobs.values(), (own) => planJob(own, asOfMs))
+  const recovered = plans.flatMap((plan) => plan.recovered)
+  const superseded = new Set([...displaced, ...plans.flatMap((plan) => plan.superseded)])
+
+  const pending = forms.filter((form) => form.custom && isHeld(form) && !superseded.has(form))
+  const savedLater = new Set(forms.filter((form) => form.custom && form.atTime === 'absent').map(identify))
   return {
-    recovered: plans.flatMap((plan) => plan.recovered),
+    recovered,
     undated: plans.flatMap((plan) => plan.undated),
-    superseded: plans.flatMap((plan) => plan.superseded)
+    superseded: [...superseded],
+    held: chooseHeld(recovered, pending),
+    unproven: pending.filter((form) => form.custom?.isUnproven && !savedLater.has(identify(form)))
   }
 }
 
-function planJob(own: readonly Stage[], asOfMs: number): JobsPlan {
+const identify = ({ id, lineage }: JobForm): string => lineage?.id ?? id
+const findAddedMs = ({ lineage, origin }: JobForm): number => lineage?.addedMs ?? origin.timestamp
+const isHeld = ({ kind, atTime }: JobForm) => atTime === 'pending' && (kind === 'delayed' || kind === 'backoff')
+
+/** A saved job is not pending any more once its custom id has accepted another job. */
+function findDisplaced(forms: readonly JobForm[], asOfMs: number): Set<JobForm> {
+  const early = new Set(forms.filter(({ custom }) => custom?.isEarly).map(identify))
+  const lastAddedMs = new Map<string, number>()
+  for (const form of forms) {
+    const { custom, lineage } = form
+    if (custom === undefined || lineage === undefined || lineage.addedMs > asOfMs || early.has(identify(form))) continue
+    lastAddedMs.set(custom.id, Math.max(lineage.addedMs, lastAddedMs.get(custom.id) ?? 0))
+  }
+
+  const isDisplaced = ({ custom }: JobForm) =>
+    custom?.isUnproven && (lastAddedMs.get(custom.id) ?? 0) >= (custom.writtenMs ?? Infinity)
+  return new Set(forms.filter(isDisplaced))
+}
+
+/** The newest recovered job of each custom id that has no pending job. */
+function chooseHeld(recovered: readonly JobForm[], pending: readonly JobForm[]): JobForm[] {
+  const oldestFirst = recovered.toSorted((a, b) => findAddedMs(a) - findAddedMs(b))
+  const newest = new Map(oldestFirst.map((form) => [form.custom?.id, form]))
+  newest.delete(undefined)
+  for (const { custom } of pending) newest.delete(custom?.id)
+  return [...newest.values()]
+}
+
+function planJob(own: readonly Stage[], asOfMs: number): JobPlan {
   const stages = own.toSorted((a, b) => a.order - b.order)
   const currentOrder = stages.findLast(({ existed }) => existed)?.order ?? -Infinity
   const current = stages.filter(({ order }) => order === currentOrder)
@@ -64,7 +123,7 @@ function planJob(own: readonly Stage[], asOfMs: number): JobsPlan {
 
   // If the record that `add` wrote is saved, the selection has decided that the job is later.
   const { form, lineage } = next
-  const isOriginal = form.kind === 'delayed' || lineage?.id === form.id
+  const isOriginal = (form.kind === 'delayed' && !lineage?.manualRetries) || lineage?.id === form.id
   const existed = current.length > 0 || (!isOriginal && lineage !== undefined && lineage.addedMs <= asOfMs)
   if (existed) return { ...plan, recovered: [form] }
   return form.mayBeOlder && stages.some((stage) => stage.mayBeUnfinished) ? { ...plan, undated: [form] } : plan
@@ -81,7 +140,9 @@ function describeStage(own: readonly JobForm[], asOfMs: number) {
   const form = first ?? forms[0]
   const latest = forms.findLast(({ atTime }) => atTime !== 'absent')
   // If the first record is saved, the selection has decided, because it also knows when a transaction committed.
-  const existed = latest !== undefined || (first === undefined && form.origin.timestamp <= asOfMs)
+  // A job that updated another one has that job's due time, which can precede its own addition.
+  const startMs = Math.max(form.origin.timestamp, form.custom ? findAddedMs(form) : 0)
+  const existed = latest !== undefined || (first === undefined && startMs <= asOfMs)
 
   const isSuperseded = (each: JobForm) => each.kind === 'backoff' && rank(each) < rank(latest ?? each)
   const restored = forms.filter(({ atTime }) => atTime === 'pending')
@@ -92,7 +153,8 @@ function describeStage(own: readonly JobForm[], asOfMs: number) {
   return {
     form,
     lineage,
-    order: form.kind === 'delayed' ? -1 : (lineage?.manualRetries ?? 0),
+    // A job with a custom id is held again when it is retried by hand.
+    order: 2 * (lineage?.manualRetries ?? 0) - Number(form.kind === 'delayed'),
     existed,
     pending,
     // A resolved failed job may have been retried under an id that nothing links to this one.

@@ -33,7 +33,7 @@ interface ProducerParts {
   droppedFrom: number
 }
 
-type JobRecord = Pick<KafkaRecord, 'key' | 'value' | 'headers' | 'timestamp'>
+export type JobRecord = Pick<KafkaRecord, 'key' | 'value' | 'headers' | 'timestamp'>
 
 /** The changes to a queue's saved records (read/queues.ts). */
 interface JobChanges {
@@ -42,6 +42,10 @@ interface JobChanges {
   readonly appended: JobRecord[]
   /** By job id: its delayed records with up to this many attempts are omitted. */
   readonly supersededAttempts: Map<string, number>
+  /** The recovered jobs with a custom id. One with `dueMs` becomes the pending job of its id. */
+  readonly withIds: { readonly id: string; readonly record: JobRecord; readonly dueMs?: number }[]
+  /** By custom id: the offset of the restored record that was released and had not finished. */
+  readonly running: Map<string, number>
   /** Where the saved batches resume. A batch can begin before the log start offset. */
   resumeOffset: number
 }
@@ -69,6 +73,8 @@ export class Selection {
     inserted: new Map(),
     appended: [],
     supersededAttempts: new Map(),
+    withIds: [],
+    running: new Map(),
     resumeOffset: Infinity
   }
   readonly #commits: Commits

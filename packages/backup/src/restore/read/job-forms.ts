@@ -13,16 +13,21 @@ import {
   decodeRecords,
   ExtensionValue,
   FailedJobIndex,
+  JobLabel,
   type KafkaRecord,
   parseFailedJob,
-  RecordBatch
+  parseJobCommand,
+  type RecordBatch,
+  readJobId,
+  withoutJobCommand
 } from '@odradek/protocol'
 import type { Archive } from '../../archive/archive.ts'
 import { type GroupPosition, isAcknowledged } from '../plan/groups.ts'
-import type { JobForm } from '../plan/jobs.ts'
+import type { CustomId, JobForm } from '../plan/jobs.ts'
 import { ANY_SIZE, Selection } from '../plan/selection.ts'
 import { Commits } from '../plan/transactions.ts'
-import { HELD, hashHeld, readPendingDelays } from './delayed-records.ts'
+import { readPendingDelays } from './delayed-records.ts'
+import { hashHeld, readDelivered, readHeldBatch, readLabels } from './held-layout.ts'
 import { readParkedJobs } from './parked-jobs.ts'
 import { readPieces } from './pieces.ts'
 
@@ -42,7 +47,7 @@ export interface SavedQueue {
 export type JobContents = Pick<KafkaRecord, 'key' | 'value' | 'headers'>
 type Visit = (form: JobForm, contents: JobContents) => void
 type Add = (
-  form: Pick<JobForm, 'kind' | 'origin' | 'atTime' | 'isOpen'> & Partial<JobForm>,
+  form: Pick<JobForm, 'kind' | 'origin' | 'atTime' | 'isOpen'> & Partial<JobForm> & { record?: Omit<CustomId, 'id'> },
   record: JobContents
 ) => void
 
@@ -56,7 +61,10 @@ export async function visitJobForms(queue: SavedQueue, visit: Visit): Promise<vo
     // A worker cannot distinguish a new job from one that an older client retried by hand.
     const mayBeOlder = form.kind !== 'delayed' && (!lineage || queue.manualRetries?.includes(lineage.addedMs) === true)
     const attempts = retry?.attempts ?? 0
-    visit({ id: jobId(origin), mayBeOlder, ...form, origin, lineage, attempts }, { key, value, headers })
+    const customId = readJobId(headers)
+    const custom = customId === undefined ? undefined : { id: customId, ...form.record }
+    const { record: _, ...given } = form
+    visit({ id: jobId(origin), mayBeOlder, ...given, origin, lineage, attempts, custom }, { key, value, headers })
   }
 
   for (const selection of queue.jobs) await visitJobs(queue, selection, add)
@@ -74,7 +82,7 @@ export function heldJobId(groupHash: string, { offset, headers }: KafkaRecord): 
 async function visitRecords(
   archive: Archive,
   selection: Selection,
-  visit: (record: KafkaRecord, batch: RecordBatch) => void
+  visit: (record: KafkaRecord, batch: RecordBatch, last: KafkaRecord) => void
 ) {
   const { log } = selection
   const committed = new Selection(log, new Commits(Infinity))
@@ -88,7 +96,8 @@ async function visitRecords(
 
   for await (const batches of readPieces(archive, log.pieces)) {
     for (const batch of batches.filter((each) => each.baseOffset < committed.keptBelow(each))) {
-      for (const record of decodeRecords(batch, ANY_SIZE)) visit(record, batch)
+      const records = decodeRecords(batch, ANY_SIZE)
+      for (const record of records) visit(record, batch, records[records.length - 1])
     }
   }
 }
@@ -101,17 +110,22 @@ async function visitJobs(queue: SavedQueue, selection: Selection, add: Add): Pro
   const { partition, pieces, unsaved, later = selection.log } = selection.log
   const position = queue.positions.find((each) => each.partition === partition)
   const laterPosition = queue.laterPositions.find((each) => each.partition === partition)
-  const pending = await readPendingDelays(readPieces(archive, pieces), selection, asOfMs)
-  const open = await readPendingDelays(readPieces(archive, pieces), { keptBelow: () => Infinity }, Infinity)
+  const { pending, ids } = await readPendingDelays(readPieces(archive, pieces), selection, asOfMs)
+  const everything = { log: selection.log, keptBelow: () => Infinity }
+  const { pending: open } = await readPendingDelays(readPieces(archive, pieces), everything, Infinity)
+  /** What the commands of the current control batch discarded, which its last record lists. */
+  let discarded = new Set<number>()
 
-  await visitRecords(archive, selection, (record, batch) => {
+  await visitRecords(archive, selection, (record, batch, last) => {
     const { offset, timestamp, key, value, headers } = record
     const isKept = offset < selection.keptBelow(batch)
+    const saved = { offset, writtenMs: timestamp, isEarly: offset < (unsaved?.startOffset ?? 0) }
+    if (batch.isControl && offset === batch.baseOffset) discarded = new Set(readDelivered(last))
 
     if (!batch.isControl) {
       const atTime = stateAtTime({ isKept, isPending: !isAcknowledged(position, offset) })
       const isOpen = offset >= later.startOffset && !isAcknowledged(laterPosition, offset)
-      const form = { origin: { partition, offset, timestamp }, atTime, isOpen }
+      const form = { origin: { partition, offset, timestamp }, atTime, isOpen, record: saved }
       const lineage = readLineage({ ...form.origin, headers })
       const wasRetried = manualRetries && (manualRetries.producerIds?.has(batch.producerId) ?? batch.isTransactional)
       if (readRetryState(headers)) add({ ...form, kind: 'retry' }, record)
@@ -122,9 +136,10 @@ async function visitJobs(queue: SavedQueue, selection: Selection, add: Add): Pro
       const groupHash = hashHeld(value)
       const form = {
         atTime: pending.has(offset) ? 'pending' : stateAtTime({ isKept, isPending: false }),
-        isOpen: offset >= later.startOffset && open.has(offset)
+        isOpen: offset >= later.startOffset && open.has(offset),
+        record: { ...saved, isUnproven: ids.get(offset)?.evidence === 'unproven' }
       }
-      for (const held of decodeRecords(new RecordBatch(value, HELD.records), ANY_SIZE)) {
+      for (const held of readHeldJobs(record, value, { isDiscarded: discarded.has(offset) })) {
         const kind = readRetryState(held.headers) ? 'backoff' : 'delayed'
         add(
           { ...form, kind, id: heldJobId(groupHash, held), origin: { partition, offset, timestamp: held.timestamp } },
@@ -133,6 +148,19 @@ async function visitJobs(queue: SavedQueue, selection: Selection, add: Add): Pro
       }
     }
   })
+}
+
+/** Omits schedules, cancellations, and new jobs that were discarded at once. */
+function readHeldJobs(record: KafkaRecord, value: Buffer, { isDiscarded }: { isDiscarded: boolean }): KafkaRecord[] {
+  const records = decodeRecords(readHeldBatch(value), ANY_SIZE)
+  if (readLabels(record, JobLabel.ID).length === 0) return records
+
+  const command = parseJobCommand(records[0].headers)
+  if (command === 'invalid' || command?.action === 'schedule' || command?.action === 'cancel') return []
+
+  const job = { ...records[0], headers: [...withoutJobCommand(records[0].headers)] }
+  const isNew = !readRetryState(job.headers) && !readLineage({ ...job, partition: 0 })?.manualRetries
+  return isDiscarded && isNew ? [] : [job]
 }
 
 async function visitParked({ archive, jobs }: SavedQueue, selection: Selection, add: Add): Promise<void> {

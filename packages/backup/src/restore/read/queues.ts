@@ -5,6 +5,7 @@ import { toRetryHeaders } from '@odradek/client/admin'
 import {
   decodeRecords,
   decodeVersioned,
+  JOB_ID_PARTITION,
   type queueNames,
   RESOLUTION_HEADER,
   TransactionLogKey,
@@ -21,9 +22,10 @@ import { Selection } from '../plan/selection.ts'
 import type { Source } from '../plan/sources.ts'
 import { KEEP_EVERYTHING } from '../plan/targets.ts'
 import { Commits } from '../plan/transactions.ts'
+import { readPendingDelays } from './delayed-records.ts'
 import { readLogs } from './evidence.ts'
 import { type JobContents, type SavedQueue, visitJobForms } from './job-forms.ts'
-import { scanPieces, unlessDamaged, visitUntil } from './pieces.ts'
+import { readPieces, scanPieces, unlessDamaged, visitUntil } from './pieces.ts'
 import { replayPositions } from './positions.ts'
 
 /** How far the clock of a client that retries failed jobs may differ from the transaction coordinator's. */
@@ -62,7 +64,8 @@ export async function recoverJobs(context: Context & { archive: Archive }, scan:
     laterPositions: (await readLaterPositions(archive, manifest, topic)).filter(isOwn),
     manualRetries: hasUnsaved(failed) ? await readManualRetries(archive, manifest, transactionalId) : undefined
   }
-  const { recovered, undated, superseded } = planJobs(await readForms(queue), asOfMs)
+  const forms = await readForms(queue)
+  const { recovered, undated, superseded, held, unproven } = planJobs(forms, asOfMs)
 
   for (const { kind, id, attempts, origin } of superseded) {
     const headers = [{ key: RESOLUTION_HEADER, value: Buffer.from(id) }]
@@ -71,11 +74,19 @@ export async function recoverJobs(context: Context & { archive: Archive }, scan:
   }
   if (!scan.selections.includes(queue.jobs[0])) return
 
+  for (const { kind, atTime, custom, origin } of forms) {
+    const isRunning = atTime === 'pending' && (kind === 'first' || kind === 'retry')
+    if (isRunning && custom?.offset !== undefined && origin.partition === JOB_ID_PARTITION) {
+      queue.jobs[JOB_ID_PARTITION].jobs.running.set(custom.id, custom.offset)
+    }
+  }
+
+  const toHold = new Set(held)
   const wanted = new Map([...recovered, ...undated].map((form) => [form.id, form]))
   if (wanted.size > 0) {
     await visitJobForms(queue, ({ id }, contents) => {
       const form = wanted.get(id)
-      if (form !== undefined) placeJob(queue, form, copyContents(contents))
+      if (form !== undefined) placeJob(queue, form, copyContents(contents), { isHeld: toHold.has(form) })
       wanted.delete(id)
     })
   }
@@ -84,6 +95,17 @@ export async function recoverJobs(context: Context & { archive: Archive }, scan:
   if (recovered.length > 0) findings.push({ code: 'JOBS_RECOVERED', topic, count: recovered.length })
   if (undated.length > 0) findings.push({ code: 'JOBS_UNDATED', topic, count: undated.length })
   if (failed.isIncomplete) findings.push({ code: 'JOBS_UNCHECKED', topic, failedTopic, backup })
+
+  const count = unproven.length + (await countUnprovenSchedules(queue))
+  if (count > 0) findings.push({ code: 'JOBS_MAYBE_CANCELLED', topic, count })
+}
+
+async function countUnprovenSchedules({ archive, jobs, asOfMs }: SavedQueue): Promise<number> {
+  const selection = jobs[JOB_ID_PARTITION]
+  if (selection.log.unsaved === undefined) return 0
+
+  const { ids } = await readPendingDelays(readPieces(archive, selection.log.pieces), selection, asOfMs)
+  return [...ids.values()].filter(({ rule, evidence }) => rule !== undefined && evidence === 'unproven').length
 }
 
 async function selectTopic(context: Context & { archive: Archive }, scan: QueueScan, name: string) {
@@ -149,8 +171,8 @@ async function readLaterPositions(archive: Archive, manifest: Manifest, topic: s
 
 /** Omits the jobs that have only their first record, so that a backlog needs no memory. */
 async function readForms(queue: SavedQueue): Promise<JobForm[]> {
-  const isOrdinary = ({ id, kind, lineage, mayBeOlder }: JobForm) =>
-    kind === 'first' && (lineage?.id ?? id) === id && !mayBeOlder
+  const isOrdinary = ({ id, kind, lineage, mayBeOlder, custom }: JobForm) =>
+    kind === 'first' && custom === undefined && (lineage?.id ?? id) === id && !mayBeOlder
   const forms: JobForm[] = []
   await visitJobForms(queue, (form) => {
     if (!isOrdinary(form)) forms.push(form)
@@ -171,7 +193,12 @@ function copyContents({ key, value, headers }: JobContents): JobContents {
 }
 
 /** A job that was waiting returns to its own offset, and one that had been attempted becomes a retry. Both keep their id. */
-function placeJob({ jobs, positions, asOfMs }: SavedQueue, { origin }: JobForm, contents: JobContents): void {
+function placeJob(
+  { jobs, positions, asOfMs }: SavedQueue,
+  { origin, custom }: JobForm,
+  contents: JobContents,
+  { isHeld }: { isHeld: boolean }
+): void {
   const { partition, offset, timestamp } = origin
   const { log, counts, jobs: changes } = jobs[partition] ?? jobs[0]
   const { startOffset = 0, endOffset = 0 } = log.unsaved ?? {}
@@ -179,14 +206,20 @@ function placeJob({ jobs, positions, asOfMs }: SavedQueue, { origin }: JobForm, 
   const position = positions.find((each) => each.partition === log.partition)
   counts.records++
 
-  if (timestamp > asOfMs) {
-    changes.appended.push({ ...contents, timestamp: asOfMs })
+  // The backups do not show how many attempts it had used by then.
+  const retryHeaders = toRetryHeaders({ ...origin, attempts: 1, crashes: 0, dueMs: Math.floor(asOfMs) })
+  const asRetry = { ...contents, headers: [...contents.headers, ...retryHeaders], timestamp: asOfMs }
+  const asNew = { ...contents, timestamp: asOfMs }
+
+  if (custom !== undefined && log.partition === JOB_ID_PARTITION && log.unsaved !== undefined) {
+    const hadRun = timestamp <= asOfMs && (!isHeld || isAcknowledged(position, offset))
+    changes.withIds.push({ id: custom.id, record: hadRun ? asRetry : asNew, ...(isHeld && { dueMs: timestamp }) })
+  } else if (timestamp > asOfMs) {
+    changes.appended.push(asNew)
   } else if (isFree && offset < changes.resumeOffset && !isAcknowledged(position, offset)) {
     changes.inserted.set(offset, { ...contents, timestamp })
     log.startOffset = Math.min(log.startOffset, offset)
   } else {
-    // The backups do not show how many attempts it had used by then.
-    const headers = toRetryHeaders({ ...origin, attempts: 1, crashes: 0, dueMs: Math.floor(asOfMs) })
-    changes.appended.push({ ...contents, headers: [...contents.headers, ...headers], timestamp: asOfMs })
+    changes.appended.push(asRetry)
   }
 }

@@ -94,7 +94,8 @@ async function scanQueues(
   }
 
   for (const { log, jobs } of selected.selections) {
-    for (const batch of encodeJobs([...jobs.inserted, ...jobs.appended.entries()])) {
+    const appended = [...jobs.appended, ...jobs.withIds.map(({ record }) => record)]
+    for (const batch of encodeJobs([...jobs.inserted, ...appended.entries()])) {
       scanning.finders.get(log.topic)?.add(batch, Infinity)
     }
   }
