@@ -1,4 +1,4 @@
-// Finds delayed records and parked jobs, which MirrorMaker cannot replicate to the target cluster.
+// Finds delayed records, schedules and parked jobs, which MirrorMaker cannot replicate to the target cluster.
 
 import { setAsideTopic } from '@odradek/base'
 import { type Admin, KafkaError } from '@odradek/client'
@@ -15,6 +15,7 @@ interface Source {
 interface UncopiedJobs {
   readonly delayedCount: number
   readonly parkedCount: number
+  readonly scheduleCount: number
 }
 
 export async function countUncopiedJobs(
@@ -22,15 +23,20 @@ export async function countUncopiedJobs(
   { topic, configs, existing }: { topic: string; configs: Configs; existing: ReadonlyMap<string, unknown> }
 ): Promise<UncopiedJobs> {
   const canDelay = configs['odradek.deliver.at.enable'] === 'true'
+  // Without a group, the delayed records include the jobs with ids that are due, and wait for a worker.
+  const backlog = canDelay ? await admin.describeBacklog(topic) : undefined
   return {
-    delayedCount: canDelay ? (await admin.describeBacklog(topic)).delayed : 0,
+    delayedCount: backlog?.delayed ?? 0,
+    scheduleCount: backlog?.partitions.reduce((sum, { schedules = 0 }) => sum + schedules, 0) ?? 0,
     parkedCount: existing.has(setAsideTopic(topic)) ? await countLiveKeys(committed, setAsideTopic(topic)) : 0
   }
 }
 
-export function* checkUncopiedJobs(topic: string, { delayedCount, parkedCount }: UncopiedJobs): Generator<Finding> {
+export function* checkUncopiedJobs(topic: string, jobs: UncopiedJobs): Generator<Finding> {
+  const { delayedCount, parkedCount, scheduleCount } = jobs
   if (delayedCount > 0) yield createFinding('DELAYED_RECORDS', { topic, count: delayedCount })
   if (parkedCount > 0) yield createFinding('PARKED_JOBS', { topic, count: parkedCount })
+  if (scheduleCount > 0) yield createFinding('QUEUE_SCHEDULES', { topic, count: scheduleCount })
 }
 
 /** Skips what cannot be read, because copying and monitoring must work without the permissions for these reads. */

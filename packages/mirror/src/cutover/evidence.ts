@@ -26,6 +26,7 @@ export interface TopicEvidence {
   readonly partitions: readonly PartitionEvidence[]
   readonly delayedCount: number
   readonly parkedCount: number
+  readonly scheduleCount: number
 }
 
 /** A group's offset in one source partition. Except for `sourceOffset`, these are offsets in the target partition. */

@@ -30,6 +30,7 @@ interface Fields {
   ABORTED_RECORDS: InPartitions & { source: string; isCertain: boolean }
   DELAYED_RECORDS: { topic: string; count: number }
   PARKED_JOBS: { topic: string; count: number }
+  QUEUE_SCHEDULES: { topic: string; count: number }
   SETTING_LESS_SAFE: { topic: string; copy: string; setting: string; required: string; actual: string }
   FEWER_REPLICAS: { topic: string; sourceFactor: number; copyFactor: number }
   GROUP_ACTIVE: { group: string }
@@ -133,12 +134,16 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
     `Set ${fields.source}.consumer.isolation.level=read_committed. If the topic was already copied, ${START_OVER}.`
   ],
   DELAYED_RECORDS: ({ topic, count }) => [
-    `${topic} has delayed records or queue jobs (${count}), which are not copied until they are due.`,
-    `Wait until they are due, or migrate with backup and restore. Or use --accept DELAYED_RECORDS:${topic}, and add them again after the switch.`
+    `${topic} has delayed records or queue jobs (${count}), which are not copied until they are due. A job with an id is not copied until a worker takes it.`,
+    `Wait until they are due and the workers have taken those with ids, or migrate with backup and restore. Or use --accept DELAYED_RECORDS:${topic}, and add them again after the switch.`
   ],
   PARKED_JOBS: ({ topic, count }) => [
     `${topic} has parked jobs (${count}), which workers in the target cluster will not run.`,
     'Let the workers in the source cluster finish them, or migrate with backup and restore.'
+  ],
+  QUEUE_SCHEDULES: ({ topic, count }) => [
+    `${topic} has schedules (${count}), which are not copied, so they will not run in the target cluster.`,
+    `List them with odradek queue schedules ${topic.replace(/\.jobs$/, '')}. Use --accept QUEUE_SCHEDULES:${topic}, and call schedule() for each in the target cluster after the switch. Or migrate with backup and restore.`
   ],
   SETTING_LESS_SAFE: ({ copy, setting, required, actual }) => [
     `The copy ${copy} has ${setting}=${actual}, but needs ${required} to be as safe as its source.`,

@@ -127,6 +127,21 @@ scenario(
   SHARE_GROUPS
 )
 
+scenario(
+  'schedules and due jobs with ids are reported, because they are not copied',
+  async (flow) => {
+    const queue = flow.west.kafka.queue('mail', { partitions: 1 })
+    await queue.add('due', { id: 'a' })
+    await queue.schedule('digest', 'daily', { everyMs: 86_400_000 })
+
+    await flow.start(MIGRATION)
+    const { findings } = await flow.expectFindings(['DELAYED_RECORDS', 'QUEUE_SCHEDULES'])
+    for (const { fields } of findings) assert.deepEqual(fields, { topic: 'mail.jobs', count: 1 })
+    assert.deepEqual(await flow.east.values('mail.jobs'), [])
+  },
+  SHARE_GROUPS
+)
+
 scenario('a schema id that both registries have assigned is a conflict, even under the same subject', async (flow) => {
   const register = (side: 'west' | 'east', subject: string, id: number) =>
     flow[side].kafka.producer().send('_schemas', {

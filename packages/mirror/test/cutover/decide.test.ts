@@ -17,7 +17,8 @@ const topic = (name: string): TopicEvidence => ({
   copy: facts,
   partitions: [],
   delayedCount: 0,
-  parkedCount: 0
+  parkedCount: 0,
+  scheduleCount: 0
 })
 const schema = { subject: 'a-value', version: 1, id: 1, digest: 'x' }
 const healthy: Evidence = {
@@ -107,4 +108,6 @@ test('accepting a finding affects only its code and name', () => {
   const queue = withTopic({ delayedCount: 1, parkedCount: 1 })
   assert.equal(decide(queue, ['PARKED_JOBS']), 'DELAYED_RECORDS (PARKED_JOBS)')
   assert.equal(decide(queue, ['DELAYED_RECORDS:a', 'PARKED_JOBS:b']), '(DELAYED_RECORDS) PARKED_JOBS')
+  assert.equal(decide(withTopic({ scheduleCount: 1 }), ['DELAYED_RECORDS']), 'QUEUE_SCHEDULES')
+  assert.equal(decide(withTopic({ scheduleCount: 1 }), ['QUEUE_SCHEDULES:a']), '(QUEUE_SCHEDULES)')
 })
