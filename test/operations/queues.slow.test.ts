@@ -122,6 +122,45 @@ test('the jobs of a queue are shown, and a failed one runs again once, whichever
   )
 })
 
+test('schedules and jobs with ids are listed, cancelled and emptied', async () => {
+  await using queue = kafka.queue<string>('sync', { partitions: 1 })
+  const odd = '<b>\u001b[0m'
+  await queue.add('due', { id: odd })
+  for (const id of ['later', 'digest']) await queue.add('delayed', { id, delayMs: 86_400_000 })
+  await queue.schedule('digest', '<i>daily', { cron: '0 9 29 2 *', timeZone: 'Europe/Berlin' })
+  for (const id of ['poll', 'spare']) await queue.schedule(id, 'often', { everyMs: 86_400_000 })
+
+  assert.match(await succeeds('odradek queue jobs sync -o table'), /<b>\\u001b\[0m +waiting.*later +delayed/s)
+  assert.match(
+    await succeeds('odradek queue schedules sync -o table'),
+    /digest +0 9 29 2 \* \(Europe\/Berlin\) +\d{4}-02-29T08:00/
+  )
+  assert.match(await succeeds('odradek queue schedules sync -o json'), /"everyMs": ?86400000/)
+  assert.match(await succeeds('GET /api/queues/sync/schedules'), /"timeZone": ?"Europe\/Berlin"/)
+  for (const state of ['waiting', 'delayed', 'schedules']) {
+    const page = await succeeds(`GET /queues/sync?state=${state}`)
+    assert.match(page, /sync\/cancel/)
+    assert.doesNotMatch(page, /<[bi]>/)
+  }
+
+  await isRefused('odradek queue cancel sync unknown', /neither a pending job nor a schedule/)
+  await isRefused(`odradek queue cancel sync later ${'x'.repeat(200)}`, /128/)
+  await isRefused('odradek queue schedules sync --limit 0', /limit/)
+  const both = 'the pending job and the schedule of digest\n'
+  assert.equal(await succeeds('odradek queue cancel sync digest --dry-run'), `would cancel ${both}`)
+  assert.equal(await succeeds('odradek queue cancel sync digest'), `cancelled ${both}`)
+  await succeeds(`POST /queues/sync/cancel id=${encodeURIComponent(odd)}`)
+  assert.match(await succeeds('POST /api/queues/sync/cancel {"id":"poll"}'), /"hadSchedule": ?true/)
+  assert.doesNotMatch((await bench.run('odradek doctor', '')).text, /\bsync\.jobs/)
+
+  assert.equal(
+    await succeeds('odradek queue empty sync'),
+    'emptied sync (0 waiting, 0 active, 1 delayed, 0 failed, 1 schedule)\n'
+  )
+  assert.deepEqual([await queue.listSchedules(), await queue.get('later')], [[], { isRunning: false }])
+  await succeeds('odradek queue delete sync')
+})
+
 test('failed jobs are paged and reported, and a queue is emptied and deleted', async () => {
   const queue = kafka.queue('paged')
   await queue.addMany([{ value: 'now' }, { value: 'later', delayMs: 86_400_000 }])

@@ -1,12 +1,14 @@
 // The HTTP API routes for job queues.
 import { wholeNumber } from '@odradek/operations'
 import {
+  cancelJobs,
   countQueues,
   type FailedJobsAction,
   JOB_ORDERS,
   JOB_STATES,
   listJobs,
   listQueueNames,
+  listSchedules,
   resolveFailedJobs
 } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
@@ -45,6 +47,27 @@ export const queueApiRoutes: readonly QueueRoute[] = [
       const order = query.get('order') ?? undefined
       return { body: await listJobs(clients, { queue, state, limit, offset, order, signal }) }
     }
+  },
+  {
+    method: 'GET',
+    path: '/api/queues/{queue}/schedules',
+    about: 'The schedules of a queue, earliest next run first',
+    query: { limit: { type: 'integer', description: 'default: 100' } },
+    response: listOf(named('Schedule')),
+    run: async ({ clients, params: { queue }, query, request: { signal } }) => ({
+      body: await listSchedules(clients, { queue, limit: wholeNumber(query.get('limit'), 'limit'), signal })
+    })
+  },
+  {
+    method: 'POST',
+    path: '/api/queues/{queue}/cancel',
+    about: 'Cancels the pending job and the schedule of an id',
+    fields: { id: { type: 'string', description: 'the id that add() or schedule() gave' } },
+    required: ['id'],
+    response: named('Cancellation'),
+    run: async ({ clients, params: { queue }, fields: { id } }) => ({
+      body: (await cancelJobs(clients, { queue, ids: [String(id)] }))[0]
+    })
   },
   forFailedJobs('retry', 'Runs failed jobs again'),
   forFailedJobs('remove', 'Deletes failed jobs')

@@ -38,7 +38,7 @@ import type {
   TransactionRow,
   User
 } from '@odradek/operations'
-import type { JobRow, QueueRow } from '@odradek/operations/queues'
+import type { Cancellation, JobRow, QueueRow, ScheduleRow } from '@odradek/operations/queues'
 
 export interface Schema {
   readonly [keyword: string]: unknown
@@ -252,6 +252,7 @@ const topicSchemas = {
   }),
   Job: objectOf<JobRow>({
     id: optional(text),
+    customId: optional(text),
     state: oneOf('waiting', 'active', 'delayed', 'failed'),
     time,
     key: orNull(text),
@@ -261,6 +262,15 @@ const topicSchemas = {
     cause: optional(text),
     stack: optional(text)
   }),
+  Schedule: objectOf<ScheduleRow>({
+    id: text,
+    cron: optional(text),
+    timeZone: optional(text),
+    everyMs: optional(integer),
+    nextRunAt: time,
+    value: orNull(named('Content'))
+  }),
+  Cancellation: objectOf<Cancellation>({ id: text, hadJob: flag, hadSchedule: flag, isRunning: flag }),
   JobCount: objectOf<{ count: number }>({ count: integer }),
   Reassignment: objectOf<Reassignment>({
     ...partition,

@@ -1,16 +1,21 @@
-// The job queues with their counts, the jobs of one queue, and the buttons for failed jobs.
+// The job queues with their counts, the jobs and schedules of one queue, and their buttons.
 import { KafkaError, queueLayout } from '@odradek/client'
 import { paginate, wholeNumber } from '@odradek/operations'
 import { PREVIEW_BYTES } from '@odradek/operations/contents'
 import {
+  cancelJobs,
   countQueues,
+  describeCancelled,
+  describeRule,
   type FailedJobsAction,
   type JobRow,
   listJobs,
   listQueueNames,
+  listSchedules,
   type QueueRow,
   queueNotices,
-  resolveFailedJobs
+  resolveFailedJobs,
+  type ScheduleRow
 } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
@@ -35,12 +40,13 @@ import { shown } from './record-row.ts'
 export const queueRoutes: readonly Route<Page | Redirect>[] = [
   { method: 'GET', path: '/queues', run: queuesPage },
   { method: 'GET', path: '/queues/{queue}', run: queuePage },
+  { method: 'POST', path: '/queues/{queue}/cancel', run: cancel },
   { method: 'POST', path: '/queues/{queue}/retry', run: (call) => resolve(call, 'retry') },
   { method: 'POST', path: '/queues/{queue}/remove', run: (call) => resolve(call, 'remove') }
 ]
 
 const JOBS_SHOWN = 100
-const TABS = { waiting: 'Waiting', delayed: 'Delayed', failed: 'Failed' }
+const TABS = { waiting: 'Waiting', delayed: 'Delayed', failed: 'Failed', schedules: 'Schedules' }
 
 const statePath = (queue: string, state: string): string => `${address('queues', queue)}?state=${state}`
 
@@ -98,13 +104,20 @@ async function queuePage({ clients, params: { queue }, query, request: { signal 
   const pages = Math.max(1, Math.ceil((failed ?? 0) / JOBS_SHOWN))
   const page = Math.min(wholeNumber(query.get('page'), 'page') || 1, pages)
   const paging = state === 'failed' && { offset: (page - 1) * JOBS_SHOWN, order: 'newest' }
-  const { jobs, limit } = await listFirstJobs(clients, {
-    queue,
-    state,
-    ...paging,
-    valueBytesMax: PREVIEW_BYTES,
-    signal
-  })
+  const wanted = { queue, valueBytesMax: PREVIEW_BYTES, signal }
+  const noun = state === 'schedules' ? state : 'jobs'
+  const { content, fullAt, hasIds } =
+    state === 'schedules'
+      ? await showFirst(
+          (limit) => listSchedules(clients, { ...wanted, limit }),
+          (rows) => scheduleTable(queue, rows)
+        )
+      : await showFirst(
+          (limit) => listJobs(clients, { ...wanted, state, ...paging, limit }),
+          (rows) => jobTable(counts, state, rows)
+        )
+  const unsupported =
+    state === 'schedules' ? 'These brokers do not support schedules.' : `Apache Kafka cannot list ${state} jobs.`
 
   const tabs = Object.entries(TABS).map(([each, label]) => {
     const current = each === state && html` aria-current="page"`
@@ -114,44 +127,75 @@ async function queuePage({ clients, params: { queue }, query, request: { signal 
 
   return {
     title: queue,
-    // The rows of failed jobs must not shift while the user is about to click a button.
-    isLive: state !== 'failed',
+    // The rows must not shift while the user is about to click a button.
+    isLive: state !== 'failed' && !hasIds,
     main: html`<h1>${queue} ${asOf(clients.world.clock.now())}</h1>
 ${tiles({ Waiting: number(waiting), Active: number(active), Delayed: number(delayed), Failed: number(failed) })}
 ${countNotes([counts])}${outcomeNote(query)}
 <nav class="tabs" aria-label="Jobs">${tabs}</nav>
-${jobs === undefined ? empty(`Apache Kafka cannot list ${state} jobs.`) : jobTable(counts, state, jobs)}
+${content ?? empty(unsupported)}
 ${paging && pages > 1 && pager({ total: failed ?? 0, page, pages }, 'failed job', new URLSearchParams({ state }))}
-<p class="hint">${!paging && jobs?.length === limit && `These are the first ${limit} jobs. `}
+<p class="hint">${!paging && fullAt !== undefined && `These are the first ${fullAt} ${noun}. `}
 Workers are the members of <a href="${workers}">its group</a>, which exists once the first has started.</p>`
   }
 }
 
-/** Lists fewer jobs if they are large, and none if the brokers cannot list them. */
-async function listFirstJobs(
-  clients: Call['clients'],
-  query: Parameters<typeof listJobs>[1],
+/** Shows fewer rows if they are large, and none if the brokers cannot list them. `fullAt` is set if there may be more. */
+async function showFirst<Row extends JobRow | ScheduleRow>(
+  list: (limit: number) => Promise<Row[]>,
+  render: (rows: Row[]) => Html,
   limit = JOBS_SHOWN
-): Promise<{ jobs: JobRow[] | undefined; limit: number }> {
+): Promise<{ content?: Html; fullAt?: number; hasIds?: boolean }> {
   try {
-    return { jobs: await listJobs(clients, { ...query, limit }), limit }
+    const rows = await list(limit)
+    const hasIds = rows.some((row) => 'nextRunAt' in row || 'customId' in row)
+    return { content: render(rows), hasIds, ...(rows.length === limit && { fullAt: limit }) }
   } catch (error) {
     const code = error instanceof KafkaError ? error.code : undefined
-    if (code === 'UNSUPPORTED_VERSION') return { jobs: undefined, limit }
-    if (code === 'MESSAGE_TOO_LARGE' && limit > 1) return listFirstJobs(clients, query, Math.floor(limit / 3))
+    if (code === 'UNSUPPORTED_VERSION') return {}
+    if (code === 'MESSAGE_TOO_LARGE' && limit > 1) return showFirst(list, render, Math.floor(limit / 3))
     throw error
   }
 }
 
+function scheduleTable(queue: string, schedules: readonly ScheduleRow[]): Html {
+  const rows = schedules.map((each) => [
+    each.id,
+    describeRule(each),
+    timeAt(each.nextRunAt),
+    shown(each.value),
+    cancelButton(queue, { id: each.id, state: 'schedules' })
+  ])
+  return table(['Id', 'Schedule', 'Next run', 'Value', ''], rows, 'There are no schedules.')
+}
+
+function cancelButton(queue: string, fields: { id: string; state: string }): Html {
+  const question = `Cancel the pending job and the schedule of ${fields.id}? A running job continues.`
+  return confirmButton('Cancel', { path: address('queues', queue, 'cancel'), fields, question })
+}
+
 function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobRow[]): Html {
   if (jobs.length === 0) return empty(`There are no ${state} jobs.`)
-  const cells = ({ time, key, value }: JobRow): Part[] => [timeAt(time), key ?? '', shown(value)]
+  const hasIds = jobs.some(({ customId }) => customId !== undefined)
+  const ifIds = <T>(cell: T): T[] => (hasIds ? [cell] : [])
+  const headings = [...ifIds('Custom id'), 'Key', 'Value']
+  const cells = ({ time, customId, key, value }: JobRow): Part[] => [
+    timeAt(time),
+    ...ifIds(customId ?? ''),
+    key ?? '',
+    shown(value)
+  ]
+  const withCancel = (job: JobRow): Part[] => {
+    const button =
+      job.customId !== undefined && job.state !== 'active' && cancelButton(name, { id: job.customId, state })
+    return [...cells(job), ...ifIds(button)]
+  }
 
-  if (state === 'delayed') return table(['Due', 'Key', 'Value'], jobs.map(cells))
+  if (state === 'delayed') return table(['Due', ...headings, ...ifIds('')], jobs.map(withCancel))
   if (state === 'waiting') {
     const activeTag = html` <span class="tag good">active</span>`
-    const rows = jobs.map((job) => [html`${job.id}${job.state === 'active' && activeTag}`, ...cells(job)])
-    return table(['Id', 'Added', 'Key', 'Value'], rows)
+    const rows = jobs.map((job) => [html`${job.id}${job.state === 'active' && activeTag}`, ...withCancel(job)])
+    return table(['Id', 'Added', ...headings, ...ifIds('')], rows)
   }
 
   const retryAll = confirmButton('Run all again', {
@@ -161,7 +205,7 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
   })
   const rows = jobs.map((job) => [job.id, ...cells(job), errorCell(job), number(job.attempts), jobButtons(name, job)])
   return html`<div class="buttons">${retryAll}</div>
-${table(['Id', 'Failed', 'Key', 'Value', 'Error', '#Attempts', ''], rows)}`
+${table(['Id', 'Failed', ...headings, 'Error', '#Attempts', ''], rows)}`
 }
 
 function errorCell({ error, cause, stack }: JobRow): Html {
@@ -188,8 +232,31 @@ async function resolve(
   return { location: `${statePath(queue, 'failed')}&${action}=${count}` }
 }
 
-/** Reports the outcome of the last retry or discard. */
+async function cancel({ clients, params: { queue }, request }: Call): Promise<Redirect> {
+  const form = parseForm(request.body)
+  const id = form.get('id')
+  if (!id) throw new HttpError(400, 'Specify the id of a job or a schedule')
+
+  const [{ hadJob, hadSchedule, isRunning }] = await cancelJobs(clients, { queue, ids: [id] })
+  const state = Object.keys(TABS).find((each) => each === form.get('state')) ?? 'waiting'
+  return { location: `${statePath(queue, state)}&hadJob=${hadJob}&hadSchedule=${hadSchedule}&isRunning=${isRunning}` }
+}
+
+function cancelNote(query: URLSearchParams): Html {
+  const [hadJob, hadSchedule, isRunning] = ['hadJob', 'hadSchedule', 'isRunning'].map(
+    (name) => query.get(name) === 'true'
+  )
+  const what = describeCancelled({ hadJob, hadSchedule })
+  const running = isRunning && ' A job with this id is running, and continues.'
+  if (what === '')
+    return html`<p class="note">Nothing has changed: the id has no pending job and no schedule.${running}</p>`
+  return html`<p class="note good">Cancelled ${what}.${running}</p>`
+}
+
+/** Reports the outcome of the last cancellation, retry or discard. */
 function outcomeNote(query: URLSearchParams): Part {
+  if (query.has('hadJob')) return cancelNote(query)
+
   const count = wholeNumber(query.get('retry') ?? query.get('remove'), 'The number of jobs')
   if (count === undefined) return false
   if (count === 0) return html`<p class="note">Nothing has changed: it was run again or discarded before.</p>`

@@ -1,7 +1,11 @@
-// odradek queue: ls, jobs, retry, discard, empty, delete.
+// odradek queue: ls, jobs, schedules, cancel, retry, discard, empty, delete.
+import { queueLayout } from '@odradek/client'
 import {
+  cancelJobs,
   countQueues,
   deleteQueue,
+  describeCancelled,
+  describeRule,
   emptyQueue,
   type FailedJobsAction,
   JOB_ORDERS,
@@ -9,8 +13,11 @@ import {
   type JobRow,
   listJobs,
   listQueueNames,
+  listSchedules,
   type QueueClients,
-  resolveFailedJobs
+  resolveFailedJobs,
+  type ScheduleRow,
+  tryBacklog
 } from '@odradek/operations/queues'
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
@@ -21,6 +28,7 @@ import { wholeNumber } from './support/positions.ts'
 export const queue = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('queue', verbs, args, io)
 
 const CELL_LENGTH_MAX = 60
+const SCHEDULE_FIELDS = ['id', 'cron', 'timeZone', 'everyMs', 'nextRunAt', 'value']
 
 function withQueues(run: (clients: QueueClients, args: Arguments, io: CommandIo) => Promise<number>): Verb['run'] {
   return (args, io) =>
@@ -89,26 +97,90 @@ const jobs: Verb = {
         if (some.length === limit) io.err(`there may be more than these ${limit} ${state} jobs: ${advice}\n`)
         found.push(...some)
       }
+      const hasCustomIds = found.some(({ customId }) => customId !== undefined)
       return {
         rows: isTable ? found.map(toTableRow) : found.map(toJsonRow),
-        columns: ['id', 'state', 'time', 'key', 'value', 'error']
+        columns: ['id', ...(hasCustomIds ? ['customId'] : []), 'state', 'time', 'key', 'value', 'error']
       }
     })
   })
 }
 
-function toJsonRow({ value, ...job }: JobRow) {
+const schedules: Verb = {
+  spec: {
+    usage: 'queue schedules NAME',
+    about: 'Lists the schedules of a queue, earliest next run first.',
+    options: {
+      limit: { short: 'n', value: 'N', help: 'the maximum number of schedules (default: 100)' },
+      ...outputOption
+    },
+    least: 1,
+    most: 1
+  },
+  run: withQueues((clients, args, io) => {
+    const limit = wholeNumber(args.text('limit') ?? '100')
+    const isTable = ['table', 'wide'].includes(outputForm(args, io))
+
+    return show(args, io, async () => {
+      const found = await listSchedules(clients, { queue: args.rest[0], limit, signal: io.signal })
+      if (found.length === limit) io.err(`there may be more than these ${limit} schedules: increase --limit\n`)
+      if (!isTable) return { rows: found.map(toJsonRow), columns: SCHEDULE_FIELDS }
+
+      const rows = found.map((schedule) => ({
+        id: toIdText(schedule.id),
+        schedule: toCell(describeRule(schedule)),
+        nextRun: new Date(schedule.nextRunAt).toJSON(),
+        value: toCell(schedule.value?.text)
+      }))
+      return { rows, columns: ['id', 'schedule', 'nextRun', 'value'] }
+    })
+  })
+}
+
+const cancel: Verb = {
+  spec: {
+    usage: 'queue cancel NAME ID...',
+    about:
+      'Cancels the pending job and the schedule of each id that add() or schedule() gave. A running job continues.',
+    options: { 'dry-run': { help: 'shows what would be cancelled, and changes nothing' } },
+    exitCodes: { 1: 'the command failed, or an id has neither a pending job nor a schedule' },
+    least: 2,
+    most: Number.POSITIVE_INFINITY
+  },
+  run: withQueues(async (clients, args, io) => {
+    const [name, ...given] = args.rest
+    const isDryRun = args.has('dry-run')
+    const results = await cancelJobs(clients, { queue: name, ids: [...new Set(given)], isDryRun })
+
+    for (const result of results) {
+      const id = toIdText(result.id)
+      const what = describeCancelled(result)
+      if (what !== '') io.out(`${isDryRun ? 'would cancel' : 'cancelled'} ${what} of ${id}\n`)
+      else io.err(`${id} has neither a pending job nor a schedule: see customId in odradek queue jobs ${name}\n`)
+      if (result.isRunning) io.err(`a job of ${id} is running: it continues, and is retried if it fails\n`)
+    }
+    return results.every((result) => describeCancelled(result) !== '') ? 0 : 1
+  })
+}
+
+function toJsonRow({ value, ...job }: JobRow | ScheduleRow) {
   return { ...job, ...(value?.base64 === undefined ? { value: value?.text ?? null } : { valueBase64: value.base64 }) }
 }
 
-function toTableRow({ time, key, value, error, cause, stack, ...job }: JobRow) {
+function toTableRow({ customId, time, key, value, error, cause, stack, ...job }: JobRow) {
   return {
     ...job,
+    ...(customId !== undefined && { customId: toIdText(customId) }),
     time: new Date(time).toJSON(),
     key: toCell(key),
     value: toCell(value?.text ?? value?.base64),
     error: [toCell(error), toCell(cause)].filter(Boolean).join(', caused by ') || undefined
   }
+}
+
+/** An id is never truncated, because `cancel` needs all of it. Its control characters are escaped. */
+function toIdText(id: string): string {
+  return id.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
 /** One short line without control characters, which the terminal would interpret. */
@@ -159,9 +231,12 @@ function forWholeQueue(
     run: withQueues(async (clients, args, io) => {
       const isDryRun = args.has('dry-run')
       const [{ name, waiting, active, delayed, failed, problem }] = await countQueues(clients, args.rest, io.signal)
+      const backlog = problem === undefined ? await tryBacklog(clients.admin, queueLayout(name).topic, {}) : undefined
       await remove(clients, { queue: name, isDryRun })
 
-      const counts = ` (${waiting} waiting, ${active} active, ${delayed} delayed, ${failed} failed)`
+      const scheduleCount = backlog?.partitions[0].schedules
+      const more = scheduleCount ? `, ${scheduleCount} ${scheduleCount === 1 ? 'schedule' : 'schedules'}` : ''
+      const counts = ` (${waiting} waiting, ${active} active, ${delayed} delayed, ${failed} failed${more})`
       io.out(`${isDryRun ? `would ${verb}` : done} ${name}${problem === undefined ? counts : ''}\n`)
       return 0
     })
@@ -171,6 +246,8 @@ function forWholeQueue(
 export const verbs: Readonly<Record<string, Verb>> = {
   ls,
   jobs,
+  schedules,
+  cancel,
   retry: forFailedJobs('retry', {
     usage: 'queue retry NAME [ID...]',
     about: 'Retries failed jobs.',
@@ -183,7 +260,7 @@ export const verbs: Readonly<Record<string, Verb>> = {
   }),
   empty: forWholeQueue(emptyQueue, {
     verb: 'empty',
-    about: 'Deletes all waiting, delayed and failed jobs. Jobs that workers already hold still run.',
+    about: 'Deletes all waiting, delayed and failed jobs, and all schedules. Jobs that workers already hold still run.',
     done: 'emptied'
   }),
   delete: forWholeQueue(deleteQueue, {

@@ -1,5 +1,13 @@
 export { queueNotices } from '../checkup/queues.ts'
 export { requireNoFailedJob, requireNoQueueGroups } from './guards.ts'
+export {
+  type Cancellation,
+  cancelJobs,
+  describeCancelled,
+  describeRule,
+  listSchedules,
+  type ScheduleRow
+} from './job-ids.ts'
 export { listQueueNames } from './queue-names.ts'
 export {
   countQueues,

@@ -1,7 +1,7 @@
 // Operations on the queues of `kafka.queue`: counting and listing jobs, and retrying or removing failed jobs.
 
 import { errorText } from '@odradek/base'
-import { type Admin, type Queue, queueLayout } from '@odradek/client'
+import { type Admin, type ListedJob, type Queue, queueLayout } from '@odradek/client'
 import { type Content, toContent } from '../records/contents.ts'
 import { Refusal } from '../refusal.ts'
 import { listQueueNames } from './queue-names.ts'
@@ -30,6 +30,8 @@ export interface QueueRow {
 export interface JobRow {
   /** A delayed job gets its id when it is due. */
   readonly id?: string
+  /** The `id` that `add` or `schedule` gave the job. */
+  readonly customId?: string
   readonly state: JobState | 'active'
   /** When the job was added, is due, or has failed. */
   readonly time: number
@@ -122,7 +124,8 @@ export async function listJobs(clients: QueueClients, query: JobQuery): Promise<
   }
 
   await using queue = await openExisting(clients, query.queue)
-  const contents = ({ key, rawValue }: { key: string | null; rawValue: Buffer | null }) => ({
+  const contents = ({ customId, key, rawValue }: ListedJob<unknown>) => ({
+    ...(customId !== undefined && { customId }),
     key,
     value: toContent(rawValue, valueBytesMax)
   })

@@ -10,7 +10,7 @@ interface Removal {
   readonly isDryRun: boolean
 }
 
-/** Deletes all jobs. A job that a worker holds still runs, and is stored again if it fails. */
+/** Deletes all jobs and schedules. A job that a worker holds still runs, and is stored again if it fails. */
 export async function emptyQueue(clients: QueueClients, { queue, isDryRun }: Removal): Promise<void> {
   const { admin } = clients
   const { topic, failedTopic } = queueLayout(queue)
