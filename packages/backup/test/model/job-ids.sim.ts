@@ -196,3 +196,26 @@ scenario('a restored job waits for the job of its id that was running', { settin
   assert.deepEqual([pending?.value, isRunning], [2, true])
   assert.deepEqual(await drain(site, copy), [1, 2])
 })
+
+scenario('a job with an id that is retried by hand is either failed or pending', { settings }, async (site) => {
+  const queue = await openQueue(site)
+  await queue.add(1, { id: 'a' })
+  await drain(site, queue, () => {
+    throw new PermanentError('failed')
+  })
+  await site.backUp()
+  const failedMs = site.pause()
+  await queue.retryFailed('all')
+  await site.sleep(1000)
+  const retriedMs = site.pause()
+  await cleanUp(site)
+  await site.backUp()
+
+  const describe = async (asOfMs?: number) => {
+    const { copy } = await restoreCopy(site, asOfMs)
+    return [(await copy.listFailed()).length, (await copy.get('a')).pending?.value, await drain(site, copy)]
+  }
+  assert.deepEqual(await describe(failedMs), [1, undefined, []])
+  assert.deepEqual(await describe(retriedMs), [0, 1, [1]])
+  assert.deepEqual(await describe(), [0, 1, [1]])
+})
