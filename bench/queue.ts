@@ -2,15 +2,14 @@
 //
 // Compares kafka.queue with BullMQ on Redis, both with their defaults, in turn and in new processes. It needs
 // redis-server on the PATH, or its path in REDIS_SERVER. Results go to bench/results/queue.md.
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { freePort, startBroker, temporaryDir } from '../test/interop/support/brokers.ts'
+import { startBroker } from '../test/interop/support/brokers.ts'
 import { runProcess } from '../test/interop/support/java-tools.ts'
 import { BULLMQ_VERSION, bullMqFolder } from '../test/interop/support/toolchains.ts'
+import { startRedis } from './queue/redis.ts'
 import { type Figures, median } from './support.ts'
 
 type Kind = 'odradek' | 'bullmq'
@@ -19,37 +18,6 @@ const { values } = parseArgs({ options: { rounds: { type: 'string', default: '5'
 const rounds = Number(values.rounds)
 if (!(Number.isInteger(rounds) && rounds > 0))
   throw new Error(`--rounds is a whole number from 1 on, not ${values.rounds}`)
-
-async function startRedis() {
-  const program = process.env.REDIS_SERVER ?? 'redis-server'
-  const version = /v=(\S+)/.exec(String(spawnSync(program, ['--version']).stdout))?.[1]
-  if (version === undefined)
-    throw new Error(`${program} does not run: install Redis, or set REDIS_SERVER to its program`)
-
-  const port = await freePort()
-  const dir = temporaryDir('redis')
-  const server = spawn(program, ['--bind', '127.0.0.1', '--port', String(port), '--dir', dir, '--appendonly', 'yes'])
-  const exited = once(server, 'exit')
-
-  let log = ''
-  await new Promise<void>((resolve, reject) => {
-    server.stdout.on('data', (text) => {
-      log += text
-      if (log.includes('Ready to accept connections')) resolve()
-    })
-    void exited.then(() => reject(new Error(`Redis has ended:\n${log}`)))
-  })
-
-  return {
-    version,
-    address: `127.0.0.1:${port}`,
-    async [Symbol.asyncDispose]() {
-      server.kill()
-      await exited
-      rmSync(dir, { recursive: true, force: true })
-    }
-  }
-}
 
 process.env.BULLMQ_FOLDER = bullMqFolder()
 await using redis = await startRedis()
