@@ -15,6 +15,8 @@ import { startRedis } from './redis.ts'
 const JOBS = 100_000
 const IDS_MAX = 250_000
 const AT_ONCE = 100
+/** Deleted segments leave the disk at the next check of retention, by default within five minutes. */
+const overrides = { 'log.retention.check.interval.ms': '1000', 'log.initial.task.delay.ms': '0' }
 const delayMs = 3_600_000
 const value = { text: 'x'.repeat(1000) }
 
@@ -60,7 +62,7 @@ async function measureBullMq(): Promise<void> {
 }
 
 async function measureAdds(dataDir: string): Promise<void> {
-  await using broker = await startBroker({ kind: 'odradek', dataDir })
+  await using broker = await startBroker({ kind: 'odradek', dataDir, overrides })
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })
   const [ids, one] = [kafka.queue('ids'), kafka.queue('one')]
   await Promise.all([ids.setUp(), one.setUp()])
@@ -81,12 +83,12 @@ async function measureAdds(dataDir: string): Promise<void> {
   }
   const before = readMegabytes()
   void one.work(() => assert.fail('no job is due'))
-  for (let waits = 0; readMegabytes() > 140 && waits < 90; waits++) await one.trim().then(() => sleep(1000))
+  for (let waits = 0; readMegabytes() > 140 && waits < 30; waits++) await one.trim().then(() => sleep(1000))
   console.log(`\nThe log of the replaced id: ${before} MB, and ${readMegabytes()} MB after cleanup.`)
 }
 
 async function measureLoad(dataDir: string): Promise<void> {
-  await using broker = await startBroker({ kind: 'odradek', dataDir })
+  await using broker = await startBroker({ kind: 'odradek', dataDir, overrides })
   const startMs = performance.now()
   const { cpuSeconds } = readProcess(broker.pid)
   await using kafka = new Kafka({ brokers: broker.bootstrapServers, retryBackoffMaxMs: 100 })

@@ -121,6 +121,9 @@ export class HeldRecords {
     this.open = open
     this.jobs = jobs
     this.#idListOffset = ids.listOffset
+    // Writing a long list of ids again would stall the new leader.
+    const { baseOffset } = log.state.activeSegment
+    if (ids.listOffset >= baseOffset) this.#listedSegment = baseOffset
     this.state = 'loaded'
 
     // Retain the entire log until its end is committed, because the previous leader's last moves may be uncommitted.

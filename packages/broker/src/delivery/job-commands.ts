@@ -13,7 +13,7 @@ import { findDeliverAt } from './deliver-at.ts'
 import { decideCommand, type IdEntries, type JobEntry, type JobTable } from './job-table.ts'
 import { findNextRun } from './schedule-times.ts'
 
-export interface CommandRefusal {
+interface CommandRefusal {
   readonly errorCode: number
   readonly message: string
 }

@@ -18,7 +18,7 @@ export interface JobEntry extends HeldGroup {
  * - `running`: a job is released, and none is pending.
  * - `blocked`: the pending job waits for the running one.
  */
-export type IdState = 'idle' | 'undecided' | 'pending' | 'running' | 'blocked'
+type IdState = 'idle' | 'undecided' | 'pending' | 'running' | 'blocked'
 
 /** The entries of one id. */
 export interface IdEntries {
@@ -26,7 +26,7 @@ export interface IdEntries {
   readonly schedule: JobEntry | undefined
 }
 
-export interface CommandEffect {
+interface CommandEffect {
   /** `drop` discards the command's own record. `inherit` stores it with the due time of the entry that it replaces. */
   readonly record: 'store' | 'inherit' | 'drop'
   readonly discarded: readonly JobEntry[]

@@ -4,7 +4,7 @@ import { errorText } from '@odradek/base'
 import { parseScheduleRule } from '@odradek/protocol'
 import type { Cron } from 'croner'
 
-export type NextRun = { readonly ms: number } | { readonly problem: string }
+type NextRun = { readonly ms: number } | { readonly problem: string }
 
 /**
  * Returns the first occurrence after both `nowMs` and `lastMs`, so missed occurrences are skipped. An interval counts

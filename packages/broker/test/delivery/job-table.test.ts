@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { decodeIdList, encodeIdList } from '../../src/delivery/id-list.ts'
 import { decideCommand, type JobEntry, JobTable } from '../../src/delivery/job-table.ts'
 import { findNextRun } from '../../src/delivery/schedule-times.ts'
+import { AcknowledgeType, SharedRecords } from '../../src/share/shared-records.ts'
 
 function entry(id: string, offset: number, fields: Partial<JobEntry> = {}): JobEntry {
   return { id, offset, originOffset: offset, dueMs: offset, producerId: -1, rule: undefined, ...fields }
@@ -59,6 +60,27 @@ test('a job is ready only in the state pending', () => {
   for (const [name, step, state] of steps) {
     step()
     assert.deepEqual([table.state('a'), table.listReady(100, 10).length], [state, Number(state === 'pending')], name)
+  }
+})
+
+test('a job is finished only when its acknowledgement is stored', () => {
+  const records = new SharedRecords(0, [])
+  const limits = { deliveriesMax: 5, recordsMax: 10, renewedLockEndMs: 0 }
+  const wanted = { memberId: 'm', fromOffset: 0, maxRecords: 2, batchSize: 2, isStrict: true, lockEndMs: 1 }
+  records.acquire({ ...wanted, batches: [{ firstOffset: 0, lastOffset: 1 }] }, limits)
+
+  for (const isWritten of [false, true]) {
+    const change = records.beginAcknowledge(
+      'm',
+      [{ firstOffset: 1, lastOffset: 1, types: [AcknowledgeType.ACCEPT] }],
+      limits
+    )
+    assert.ok(typeof change === 'object' && !records.isFinished(1))
+    records.settle(change, isWritten)
+    assert.deepEqual(
+      [0, 1, 2].map((offset) => records.isFinished(offset)),
+      [false, isWritten, false]
+    )
   }
 })
 

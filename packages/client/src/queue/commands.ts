@@ -14,18 +14,29 @@ import {
 } from '@odradek/protocol'
 import { isNotDone, KafkaError, withOutcome } from '../errors.ts'
 import { invalidConfig, quoted } from '../options.ts'
-import { DELIVERIES } from '../producer/joining.ts'
+import { DELIVERIES, type JoinedProducer } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { raw } from '../topic.ts'
-import { hasErrorCode } from './context.ts'
+import { hasErrorCode, type QueueContext } from './context.ts'
 import type { JobRecord } from './new-jobs.ts'
 import type { JobOptions, ScheduleOptions } from './options.ts'
-import type { Sending } from './send-jobs.ts'
 
 export interface Command {
   readonly id: string
   /** The value of the command header. */
   readonly text: string
+}
+
+export interface AddProgress {
+  /** The `sendBatch` calls that have stored a job, or may have. */
+  writes: number
+}
+
+export interface Writer {
+  readonly progress: AddProgress
+  readonly context: QueueContext
+  readonly producer: JoinedProducer
+  readonly signal: AbortSignal | undefined
 }
 
 const IF_PENDING: readonly unknown[] = ['keep', 'replace', 'update']
@@ -87,11 +98,11 @@ export function withId(record: JobRecord, id: string): JobRecord {
  * the second attempt of a command that was rejected only because of its neighbours.
  */
 export async function sendCommands(
-  sending: Sending,
+  writer: Writer,
   commands: readonly { readonly record: JobRecord; readonly command: Command }[],
   { isAlone }: { readonly isAlone: boolean }
 ): Promise<RecordMetadata[]> {
-  const { context, producer, signal, progress } = sending
+  const { context, producer, signal, progress } = writer
   const records = commands.map(({ record: { key, value, headers = [] }, command }) => ({
     key,
     value,
@@ -113,7 +124,7 @@ export async function sendCommands(
   const isInnocent = (result: PromiseSettledResult<unknown>) =>
     !isAlone && result.status === 'rejected' && readRefusal(result.reason)?.kind === 'neighbour'
   const innocent = commands.filter((_, at) => isInnocent(results[at]))
-  const resent = innocent.length === 0 ? [] : await sendCommands(sending, innocent, { isAlone: true })
+  const resent = innocent.length === 0 ? [] : await sendCommands(writer, innocent, { isAlone: true })
 
   let resentAt = 0
   return results.map((result, at) => {
@@ -127,11 +138,7 @@ function readRefusal(error: unknown): ReturnType<typeof parseJobRefusal> {
   return hasErrorCode(error, ErrorCode.INVALID_RECORD) ? parseJobRefusal(error.message) : undefined
 }
 
-function explainRefusal(
-  cause: unknown,
-  details: { queue: string; id: string },
-  progress: Sending['progress']
-): unknown {
+function explainRefusal(cause: unknown, details: { queue: string; id: string }, progress: AddProgress): unknown {
   if (!hasErrorCode(cause, ErrorCode.INVALID_RECORD)) return cause
 
   const outcome = progress.writes > 0 ? 'unknown' : 'not-done'

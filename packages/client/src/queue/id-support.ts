@@ -1,5 +1,5 @@
-// Checks that every broker supports job ids, because any of them may become the leader of the queue. This check only
-// warns early: a leader without support rejects each command anyway (JOB_GUARD).
+// Checks that every broker supports job ids, because any of them may become the leader of the queue. It may skip a
+// broker that does not respond, because a leader without support rejects each command anyway (JOB_GUARD).
 import {
   DescribeConfigsRequest,
   DescribeConfigsResponse,

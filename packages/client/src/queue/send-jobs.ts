@@ -7,26 +7,17 @@ import { ErrorCode, parseScheduleRule } from '@odradek/protocol'
 import { describeTopics } from '../admin/topics.ts'
 import { isNotDone, KafkaError } from '../errors.ts'
 import { isTooLarge } from '../failures/copies.ts'
-import { DELIVERIES, type JoinedProducer } from '../producer/joining.ts'
+import { DELIVERIES } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { raw } from '../topic.ts'
-import { type Command, sendCommands } from './commands.ts'
-import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
+import { type Command, sendCommands, type Writer } from './commands.ts'
+import { explainDenial, hasErrorCode } from './context.ts'
 import { isDelayed, type JobRecord, measure } from './new-jobs.ts'
 import type { QueuePool } from './pool.ts'
 
-export interface AddProgress {
-  /** The `sendBatch` calls that have stored a job, or may have. */
-  writes: number
-}
-
-export interface Sending {
-  readonly progress: AddProgress
-  readonly context: QueueContext
-  readonly producer: JoinedProducer
+interface Sending extends Writer {
   readonly fallbackPartitions: QueuePool['fallbackPartitions']
   readonly isOwnProducer: boolean
-  readonly signal: AbortSignal | undefined
 }
 
 const FALLBACK_MS = 60_000
