@@ -86,7 +86,7 @@ scenario('a job waits for the running one, and counts as lag', async ({ kafka, q
   assert.deepEqual(await counts(queue), [1, 1, 0, 0])
   const [offsets] = (await kafka.admin().listShareGroupOffsets(['sync.jobs'])).values()
   assert.deepEqual(
-    [...offsets.values()].map(({ lag }) => lag),
+    [...offsets.values()].map((offset) => offset?.lag),
     [2]
   )
 

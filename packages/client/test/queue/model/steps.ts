@@ -107,7 +107,7 @@ export async function add(
 
   const entries = jobs.map(({ name }) => ({
     value: name,
-    ...draw<JobOptions>(random, {
+    ...draw<Omit<JobOptions, 'id' | 'ifPending'>>(random, {
       key: [undefined, name],
       headers: [undefined, { trace: name }],
       delayMs: [timing === 'delayMs' ? delayMs : undefined],
