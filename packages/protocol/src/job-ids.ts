@@ -53,10 +53,19 @@ export function toCommandHeaders(command: string, guard: string = JOB_GUARD): { 
   ]
 }
 
-/** The headers that the job has after its release. */
+/** The job's own headers. */
 export function withoutJobCommand<H extends Header>(headers: readonly H[]): readonly H[] {
   const at = findBeforeTime(headers, JOB_COMMAND_HEADER)
   return at < 0 ? headers : headers.toSpliced(at, 2)
+}
+
+/** A released retry has its id last, so that it is not held again in a topic to which a mirror copies it. */
+export function toReleasedHeaders<H extends Header>(headers: readonly H[]): readonly H[] {
+  const own = withoutJobCommand(headers)
+  if (own !== headers) return own
+
+  const isId = ({ key }: H) => key === JOB_ID_HEADER
+  return [...headers.filter((header) => !isId(header)), ...headers.filter(isId)]
 }
 
 export function readJobId(headers: readonly Header[]): string | undefined {
@@ -68,14 +77,16 @@ export function readJobId(headers: readonly Header[]): string | undefined {
  * and counts as `keep`. An id alone is not a command, because those workers may copy it to unrelated jobs.
  */
 export function parseJobCommand(headers: readonly Header[]): JobCommand | 'invalid' | undefined {
-  const idBytes = headers.findLast(({ key }) => key === JOB_ID_HEADER)?.value
+  const idAt = headers.findLastIndex(({ key }) => key === JOB_ID_HEADER)
+  const idBytes = idAt < 0 ? undefined : headers[idAt].value
   if (idBytes == null) return undefined
 
   const isValidId = idBytes.length > 0 && idBytes.length <= JOB_ID_BYTES_MAX && isUtf8(idBytes)
   const id = isValidId ? idBytes.toString() : undefined
   const at = findBeforeTime(headers, JOB_COMMAND_HEADER)
   if (at < 0) {
-    const isRetry = headers[findBeforeTime(headers, RETRY_HEADER)]?.value?.[0] === OPENING_BRACE
+    const retryAt = findBeforeTime(headers, RETRY_HEADER)
+    const isRetry = retryAt > idAt && headers[retryAt].value?.[0] === OPENING_BRACE
     return isRetry && id !== undefined ? { action: 'keep', id } : undefined
   }
 

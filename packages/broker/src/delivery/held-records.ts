@@ -242,11 +242,18 @@ export class HeldRecords {
     this.#list({ hasIds: true })
   }
 
-  /** Call it before the log's start advances to `offset`. */
+  /**
+   * Call it before the log's start advances to `offset`. The deletion may remove the last list, or the DELIVERED record
+   * just before a running job, without which the next leader would not know that job's id.
+   */
   prepareDeletion(offset: number): void {
     this.#deletedBelow = Math.max(this.#deletedBelow, offset)
-    if (!this.isServing || !this.needsIdList) return
-    if (this.open.values().some(isJobEntry)) this.listIds()
+    if (this.state !== 'loaded' || this.jobs.isEmpty || !this.needsIdList) return
+
+    const keepsRunningJob = this.jobs.running.values().some((running) => running >= offset)
+    if (!keepsRunningJob && !this.open.values().some(isJobEntry)) return
+    this.listIds()
+    this.#uncommittedMarks.push({ firstOffset: 0, endOffset: this.partition.log.logEndOffset })
   }
 
   #list({ hasIds }: { readonly hasIds: boolean }): void {

@@ -7,7 +7,7 @@ import {
   type KafkaRecord,
   RecordBatchBuilder,
   toOccurrenceHeaders,
-  withoutJobCommand
+  toReleasedHeaders
 } from '@odradek/protocol'
 import { decompressedBytesMax } from '@odradek/storage'
 import { deliveryOptions } from './deliver-at.ts'
@@ -151,7 +151,7 @@ export class JobReleases {
       builder ??= new RecordBatchBuilder(
         deliveryOptions(held.partition.log.config, compression, held.world.clock.now())
       )
-      builder.append(group.dueMs, key, value, withoutJobCommand(headers))
+      builder.append(group.dueMs, key, value, toReleasedHeaders(headers))
       ids.push(group.id)
     }
     if (groups.length === 0) return

@@ -104,7 +104,9 @@ export class PartitionDelivery {
         return { ...checked, errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
       }
     })
-    if (validated !== undefined) return this.#listIds() ? this.append(records, { ...options, validated }) : result
+    // If the log refuses the list, the producer retries its batch.
+    if (validated !== undefined)
+      return hasSucceeded(() => held.listIds()) ? this.append(records, { ...options, validated }) : result
     if (outcome === undefined || result.errorCode !== ErrorCode.NONE || result.duplicate) return result
 
     const { groups, discarded = [] } = outcome
@@ -129,16 +131,6 @@ export class PartitionDelivery {
 
   #forgetDeletedJobs(): void {
     if (this.#loadedJobs?.isEmpty === false) this.#held.forgetDeleted()
-  }
-
-  /** Returns false if the log refuses the list. The producer then retries its batch. */
-  #listIds(): boolean {
-    try {
-      this.#held.listIds()
-      return true
-    } catch {
-      return false
-    }
   }
 
   get #loadedJobs(): JobTable | undefined {
@@ -167,7 +159,9 @@ export class PartitionDelivery {
     const { clock } = this.#world
     const deadlineMs = clock.monotonicMs() + timeoutMs
 
-    while (this.#moves.retainedFrom < offset) {
+    for (;;) {
+      if (!hasSucceeded(() => held.prepareDeletion(offset))) return ErrorCode.KAFKA_STORAGE_ERROR
+      if (this.#moves.retainedFrom >= offset) break
       if (held.state === 'closed') return ErrorCode.NOT_LEADER_OR_FOLLOWER
       this.#moves.request(offset)
       this.#wakeIn(VACATE_POLL_MS / 2)
@@ -177,17 +171,12 @@ export class PartitionDelivery {
     }
 
     // Syncs recent deliveries too: after a power loss they could not be repeated without their originals.
-    const isSynced = await this.#sync(offset).then(
+    const isSynced = await this.#partition.log.flush().then(
       () => true,
       () => false
     )
     if (held.state !== 'loaded') return ErrorCode.NOT_LEADER_OR_FOLLOWER
     return isSynced ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR
-  }
-
-  async #sync(deletedBelow: number): Promise<void> {
-    if (this.releases !== undefined) this.#held.prepareDeletion(deletedBelow)
-    await this.#partition.log.flush()
   }
 
   /** Discards the state after the log has lost records, and schedules a reload. */
@@ -339,5 +328,15 @@ export class PartitionDelivery {
       }
     }
     held.deliver(delivered, builder?.close())
+  }
+}
+
+/** False if the log has refused the append, for example because its disk is full. */
+function hasSucceeded(append: () => void): boolean {
+  try {
+    append()
+    return true
+  } catch {
+    return false
   }
 }

@@ -106,6 +106,20 @@ for (const source of ['the log', 'a list'] as const) {
   })
 }
 
+test('a new leader knows a running job although the log starts at its record', async () => {
+  const bench = await openQueue()
+  bench.send('keep', 'first')
+  await bench.fetch(UNFINISHED)
+  const offset = bench.delivery().jobs?.running.get('a') ?? assert.fail()
+  const [errorCode] = await Promise.all([bench.delivery().vacate(offset, { timeoutMs: 50 }), bench.world.advance(100)])
+  assert.deepEqual([errorCode, bench.log.advanceLogStartOffset(offset)], [NONE, true])
+
+  bench.elect()
+  await bench.world.advance(100)
+  bench.send('keep', 'second')
+  assert.deepEqual(await bench.fetch(UNFINISHED), ['first'])
+})
+
 const READERS = {
   release: (bench: Bench) => bench.fetch(FINISHED),
   move: (bench: Bench) =>

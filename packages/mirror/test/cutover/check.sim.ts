@@ -192,3 +192,19 @@ scenario(
   },
   SHARE_GROUPS
 )
+
+scenario(
+  'the finished retry of a job with an id is not pending in the copy',
+  async (flow) => {
+    const queue = flow.west.kafka.queue('mail', { partitions: 1 })
+    await queue.add('twice', { id: 'a' })
+    await flow.start(MIGRATION)
+
+    const stop = new AbortController()
+    let attempts = 0
+    await queue.work(() => (++attempts === 1 ? assert.fail() : stop.abort()), { signal: stop.signal })
+    await flow.expectFindings([])
+    assert.deepEqual(await flow.east.kafka.queue('mail').get('a'), { isRunning: false })
+  },
+  SHARE_GROUPS
+)
