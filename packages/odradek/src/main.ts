@@ -10,6 +10,14 @@ interface Subcommand {
 
 const subcommands: Readonly<Record<string, Subcommand>> = {
   start: { about: 'start a broker', run: async (args) => (await import('./start.ts')).start(args) },
+  exec: {
+    about: 'run a command, such as a test suite, with a temporary broker',
+    run: async (args, io) => (await import('./commands/testing/exec.ts')).exec(args, io)
+  },
+  'test-host': {
+    about: 'run brokers that the tests of a parent process control with JSON lines',
+    run: async (args, io) => (await import('./commands/testing/test-host.ts')).testHost(args, io)
+  },
   topic: {
     about: 'list, describe, create, alter and delete topics',
     run: async (args, io) => (await import('./commands/topic.ts')).topic(args, io)

@@ -4,7 +4,14 @@
 import { readdirSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
-import { Arguments, type CommandSpec, type OptionSpec, sharedOptions, usageError } from './support/arguments.ts'
+import {
+  Arguments,
+  type CommandSpec,
+  type OptionSpec,
+  sharedOptions,
+  sharedOptionsFor,
+  usageError
+} from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
 import { formatHelp } from './support/help.ts'
 import type { CommandIo } from './support/io.ts'
@@ -76,6 +83,8 @@ const nouns = {
 } as const
 const commands = [
   'start',
+  'exec',
+  'test-host',
   'apply',
   'export',
   'table',
@@ -141,10 +150,12 @@ type Options = Readonly<Record<string, OptionSpec>>
 async function commandOptions(command: string): Promise<Options | undefined> {
   if (command === 'start') return (await import('../start-options.ts')).startOptions
   const spec = await commandSpec(command)
-  return spec === undefined ? undefined : { ...spec.options, ...sharedOptions }
+  return spec === undefined ? undefined : { ...spec.options, ...sharedOptionsFor(spec) }
 }
 
 async function commandSpec(command: string): Promise<CommandSpec | undefined> {
+  if (command === 'exec') return (await import('./testing/exec.ts')).spec
+  if (command === 'test-host') return (await import('./testing/test-host.ts')).spec
   if (command === 'produce') return (await import('./produce.ts')).spec
   if (command === 'consume') return (await import('./consume.ts')).spec
   if (command === 'console') return (await import('./console.ts')).spec

@@ -10,6 +10,8 @@ export interface CommandSpec extends CommandHelp {
   /** The minimum and maximum number of positional arguments. Both default to 0. */
   readonly least?: number
   readonly most?: number
+  /** The command does not connect to a cluster, so --help is its only shared option. */
+  readonly isStandalone?: boolean
 }
 
 export const sharedOptions: Readonly<Record<string, OptionSpec>> = {
@@ -23,6 +25,9 @@ export const sharedOptions: Readonly<Record<string, OptionSpec>> = {
   set: { short: 'X', value: 'KEY=VALUE', isMany: true, help: 'set a client setting; can be repeated' },
   help: { short: 'h', help: 'show this help' }
 }
+
+export const sharedOptionsFor = ({ isStandalone }: CommandSpec): Readonly<Record<string, OptionSpec>> =>
+  isStandalone ? { help: sharedOptions.help } : sharedOptions
 
 export const outputOption: Readonly<Record<string, OptionSpec>> = {
   output: {
@@ -104,7 +109,7 @@ export function parsePattern(text: string | undefined): RegExp {
 
 /** Returns undefined if --help was given, after printing the help. */
 export function readArguments(spec: CommandSpec, args: readonly string[], io: CommandIo): Arguments | undefined {
-  const options = { ...sharedOptions, ...spec.options }
+  const options = { ...sharedOptionsFor(spec), ...spec.options }
   for (const arg of args) {
     if (arg === '--') break
     const [, name] = /^--(?:no-)?([^=]+)/.exec(arg) ?? []
@@ -116,7 +121,7 @@ export function readArguments(spec: CommandSpec, args: readonly string[], io: Co
   }
   const { values, positionals } = parse(options, args)
   if (values.help === true) {
-    io.out(formatHelp({ ...spec, options: { ...spec.options, ...sharedOptions } }))
+    io.out(formatHelp({ ...spec, options: { ...spec.options, ...sharedOptionsFor(spec) } }))
     return undefined
   }
   const { least = 0, most = 0 } = spec
