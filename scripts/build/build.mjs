@@ -22,7 +22,7 @@ import {
   writeCommonJs
 } from './library.mjs'
 
-const oldestNode = '22.15'
+export const oldestNode = '22.15'
 /** A node starts these modules by their paths, so no import leads to them. */
 const childPrograms = [
   'server/connect/tasks/configs-program.js',
@@ -251,6 +251,13 @@ export async function buildForImage(to, built) {
   await buildPublished(emitted, to)
   mkdirSync(registry, { recursive: true })
   await buildOther(emitted, registry, 'schema-registry')
+  rmSync(emitted, { recursive: true })
+}
+
+/** Builds only the package `odradek`, in the folder `to`. */
+export async function buildMainPackage(to) {
+  const emitted = await emit(to)
+  await buildPublished(emitted, to)
   rmSync(emitted, { recursive: true })
 }
 

@@ -1,6 +1,6 @@
-// npm run release [-- --out FOLDER --allow-skipped]: builds the tarballs, the Helm chart and the image of this version, and tries the
-// files that it wrote. It needs Linux with glibc, helm and unshare, and uploads nothing. It runs only after
-// `npm test -- --all` has passed with the same sources.
+// npm run release [-- --out FOLDER --allow-skipped]: builds the tarballs, the wheel, the Helm chart and the image of this
+// version, and tries the files that it wrote. It needs Linux with glibc, Python, helm and unshare, and uploads nothing.
+// It runs only after `npm test -- --all` has passed with the same sources.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -60,6 +60,16 @@ function releasePackages(out, work) {
   })
 }
 
+function releaseWheel(out, work) {
+  const wheel = run('node', ['scripts/build/wheel.mjs', '--built', join(work, 'built'), '--out', out]).trim()
+
+  const folder = join(work, 'python')
+  run('python3', ['-m', 'venv', folder])
+  run(join(folder, 'bin/pip'), ['install', '--quiet', wheel, 'pytest'], folder)
+  writeFileSync(join(folder, 'test_wheel.py'), 'def test_wheel(kafka):\n    kafka.create_topics(["trial"])\n')
+  requireText(run(join(folder, 'bin/pytest'), ['test_wheel.py'], folder), '1 passed', 'The wheel')
+}
+
 /** The chart has a folder of its own, because its archive is named like that of the package. */
 function releaseChart(out) {
   run('helm', ['package', 'deploy/helm/odradek', '--destination', join(out, 'chart')])
@@ -92,7 +102,7 @@ function releaseImage(out, work) {
 
 /** Writes SHA256SUMS, which `sha256sum --check` reads. */
 function writeChecksums(out) {
-  const files = readdirSync(out, { recursive: true, encoding: 'utf8' }).filter((file) => /\.(tgz|tar)$/.test(file))
+  const files = readdirSync(out, { recursive: true, encoding: 'utf8' }).filter((file) => /\.(tgz|tar|whl)$/.test(file))
   const lines = files.sort().map((file) => {
     const bytes = readFileSync(join(out, file))
     return `${createHash('sha256').update(bytes).digest('hex')}  ${file}\n`
@@ -110,7 +120,7 @@ const fullSuite = spawnSync(findNode(), [join(root, 'scripts/test/full-suite.ts'
 })
 if (fullSuite.status !== 0) process.exit(1)
 
-const missing = ['helm', 'unshare', 'ip', 'chroot'].filter((program) => spawnSync(program, ['--help']).error)
+const missing = ['python3', 'helm', 'unshare', 'ip', 'chroot'].filter((program) => spawnSync(program, ['--help']).error)
 if (missing.length > 0) {
   console.error(`A release needs these programs on the PATH: ${missing.join(', ')}`)
   process.exit(1)
@@ -123,6 +133,7 @@ const work = mkdtempSync(join(tmpdir(), 'odradek-release-'))
 try {
   const staged = join(work, 'release')
   releasePackages(staged, work)
+  releaseWheel(staged, work)
   releaseChart(staged)
   releaseImage(staged, work)
   const files = writeChecksums(staged)

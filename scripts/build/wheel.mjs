@@ -1,0 +1,97 @@
+// node scripts/build/wheel.mjs [--out FOLDER --built FOLDER]: builds the Python package as one pure wheel, and prints its
+// path. The wheel has python/odradek, and in odradek/js the package `odradek` with its required dependencies. --built
+// names an output of `npm run build` to reuse. pip runs this script through python/build_backend.py, with any Node.
+import { createHash } from 'node:crypto'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join, relative, resolve, sep } from 'node:path'
+import { parseArgs } from 'node:util'
+import { installMissing, root } from '../setup.mjs'
+import { buildMainPackage, oldestNode } from './build.mjs'
+
+const readManifest = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+const toPosix = (path) => path.replaceAll(sep, '/')
+const { version, license, dependencies } = readManifest(root)
+const info = `odradek-${version}.dist-info`
+
+const METADATA = `Metadata-Version: 2.4
+Name: odradek
+Version: ${version}
+Summary: A Kafka broker for each pytest test
+License-Expression: ${license}
+License-File: LICENSE
+License-File: NOTICE
+Classifier: Framework :: Pytest
+Classifier: Typing :: Typed
+Requires-Python: >=3.10
+Requires-External: node (>=${oldestNode})
+`
+
+/** The files below `folder`, as pairs of a path below `to` and its bytes. */
+function readFolder(folder, to, isWanted) {
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .map(toPosix)
+    .filter((file) => isWanted(file) && statSync(join(folder, file)).isFile())
+    .map((file) => [`${to}/${file}`, readFileSync(join(folder, file))])
+}
+
+/** The folders of the required dependencies, and of theirs. The optional ones are native modules, and are left out. */
+function findDependencies() {
+  const locate = (name, from) => {
+    const folder = join(from, 'node_modules', name)
+    if (existsSync(folder)) return folder
+    if (from === root) throw new Error(`${name} is not installed: run npm ci`)
+    return locate(name, dirname(from))
+  }
+  const found = new Set(Object.keys(dependencies).map((name) => locate(name, root)))
+  for (const folder of found) {
+    for (const name of Object.keys(readManifest(folder).dependencies ?? {})) found.add(locate(name, folder))
+  }
+  return [...found]
+}
+
+function collectFiles(built) {
+  const isNeededToRun = (file) => !/\.(d\.[cm]?ts|map)$|(^|\/)node_modules\//.test(file)
+  const manifest = { name: 'odradek', version, type: 'module', engines: { node: `>=${oldestNode}` } }
+  const files = [
+    ...readFolder(join(root, 'python/odradek'), 'odradek', (file) => /\.(py|typed)$/.test(file)),
+    ['odradek/js/package.json', JSON.stringify(manifest)],
+    ...readFolder(join(built, 'lib'), 'odradek/js/lib', (file) => isNeededToRun(file) && !file.startsWith('cjs/')),
+    ...findDependencies().flatMap((folder) =>
+      readFolder(folder, `odradek/js/${toPosix(relative(root, folder))}`, isNeededToRun)
+    ),
+    ...['LICENSE', 'NOTICE'].map((file) => [`${info}/licenses/${file}`, readFileSync(join(root, file))]),
+    [`${info}/METADATA`, METADATA],
+    [`${info}/WHEEL`, 'Wheel-Version: 1.0\nGenerator: odradek\nRoot-Is-Purelib: true\nTag: py3-none-any\n'],
+    [`${info}/entry_points.txt`, '[pytest11]\nodradek = odradek.plugin\n']
+  ]
+  return new Map(files.map(([path, content]) => [String(path), Buffer.from(content)]))
+}
+
+async function writeWheel(built, out) {
+  const files = collectFiles(built)
+  const record = [...files].map(
+    ([path, bytes]) => `"${path}",sha256=${createHash('sha256').update(bytes).digest('base64url')},${bytes.length}\n`
+  )
+  files.set(`${info}/RECORD`, Buffer.from(`${record.join('')}${info}/RECORD,,\n`))
+
+  const { zipSync } = await import('fflate')
+  const wheel = join(out, `odradek-${version}-py3-none-any.whl`)
+  mkdirSync(out, { recursive: true })
+  // A fixed time makes the bytes depend on the content alone.
+  writeFileSync(wheel, zipSync(Object.fromEntries(files), { mtime: new Date(2000, 0, 1) }))
+  return wheel
+}
+
+const { values } = parseArgs({
+  options: { out: { type: 'string', default: join(root, 'dist') }, built: { type: 'string' } }
+})
+installMissing()
+const work = mkdtempSync(join(tmpdir(), 'odradek-wheel-'))
+try {
+  const built = join(values.built ?? work, 'odradek')
+  if (values.built === undefined) await buildMainPackage(built)
+  console.log(await writeWheel(built, resolve(values.out)))
+} finally {
+  rmSync(work, { recursive: true })
+}
