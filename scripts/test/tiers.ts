@@ -28,6 +28,7 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/client/service.e2e.ts',
   'test/client/kafkajs/functions.e2e.ts',
   'test/operations/failed-output.e2e.ts',
+  'packages/odradek/test/commands/testing.e2e.ts',
   'packages/odradek/test/declared/start.e2e.ts',
   'packages/odradek/test/schema/schema.e2e.ts',
   'packages/odradek/test/tiered-storage.e2e.ts',

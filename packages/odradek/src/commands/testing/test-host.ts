@@ -21,7 +21,7 @@ export async function testHost(argv: readonly string[], io: CommandIo): Promise<
   const parent = process.ppid
   setInterval(() => process.ppid === parent || process.exit(0), PARENT_CHECK_INTERVAL_MS).unref()
 
-  // A module of `apply` may print, but standard output is reserved for replies.
+  // A preloaded module, such as a tracer, may print, but standard output is reserved for replies.
   const { stdout, stderr } = process
   const write = stdout.write.bind(stdout)
   stdout.write = stderr.write.bind(stderr)
@@ -34,6 +34,6 @@ export async function testHost(argv: readonly string[], io: CommandIo): Promise<
     write: (line) => new Promise((resolve) => write(line, () => resolve())),
     onInputEnd: () => setTimeout(() => process.exit(0), SHUTDOWN_TIMEOUT_MS)
   })
-  // An unfinished clock advance, or a timer of an applied module, must not keep the process alive.
+  // A timer of a preloaded module must not keep the process alive.
   return process.exit(0)
 }
