@@ -28,7 +28,8 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
   operations: '/operations/ /doctor',
   broker:
     'packages/broker/ packages/transport/ packages/protocol/ packages/config/ ^definitions/ test/interop/ test/conformance/ test/goldens/',
-  commands: 'packages/cli/ packages/odradek/ packages/server/ packages/embedded/ ^bin/ ^config/',
+  commands:
+    'packages/cli/ packages/odradek/ packages/server/ packages/embedded/ test/any-language/ ^python/ pyproject ^bin/ ^config/',
   foundation: 'packages/base/ packages/java/ packages/world/ packages/testkit/',
   release: '/release/ scripts/build/ interop/publish',
   house: 'test/house/ ^scripts/ ^bench/ ^examples/ .md'

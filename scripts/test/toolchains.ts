@@ -28,7 +28,13 @@ const GROUPS: Readonly<Record<string, { gate: Step[]; full: Step[] }>> = {
   },
   python: {
     gate: python('requirements.txt'),
-    full: python('requirements-schema.txt', 'requirements-zookeeper.txt', 'file-readers.txt', 'iceberg.txt')
+    full: python(
+      'requirements-schema.txt',
+      'requirements-zookeeper.txt',
+      'file-readers.txt',
+      'iceberg.txt',
+      'pytest.txt'
+    )
   },
   others: {
     gate: [tools.otherRuntimes],
