@@ -9,7 +9,7 @@ from pathlib import Path
 
 from .errors import HostError
 
-_PACKAGE = Path(__file__).parent / "js"
+_PACKAGE = Path(__file__).parent / "js" / "node_modules" / "odradek"
 _VERSION_TIMEOUT_S = 60
 
 

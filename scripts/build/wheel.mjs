@@ -11,7 +11,7 @@ import { buildMainPackage, oldestNode } from './build.mjs'
 
 const readManifest = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
 const toPosix = (path) => path.replaceAll(sep, '/')
-const { version, license, dependencies } = readManifest(root)
+const { version, license, exports, dependencies } = readManifest(root)
 const info = `odradek-${version}.dist-info`
 
 const METADATA = `Metadata-Version: 2.4
@@ -52,11 +52,13 @@ function findDependencies() {
 
 function collectFiles(built) {
   const isNeededToRun = (file) => !/\.(d\.[cm]?ts|map)$|(^|\/)node_modules\//.test(file)
-  const manifest = { name: 'odradek', version, type: 'module', engines: { node: `>=${oldestNode}` } }
+  // The layout is that of an installation, in which a module of `apply` can import 'odradek'.
+  const main = 'odradek/js/node_modules/odradek'
+  const manifest = { name: 'odradek', version, type: 'module', exports, engines: { node: `>=${oldestNode}` } }
   const files = [
     ...readFolder(join(root, 'python/odradek'), 'odradek', (file) => /\.(py|typed)$/.test(file)),
-    ['odradek/js/package.json', JSON.stringify(manifest)],
-    ...readFolder(join(built, 'lib'), 'odradek/js/lib', (file) => isNeededToRun(file) && !file.startsWith('cjs/')),
+    [`${main}/package.json`, JSON.stringify(manifest)],
+    ...readFolder(join(built, 'lib'), `${main}/lib`, (file) => isNeededToRun(file) && !file.startsWith('cjs/')),
     ...findDependencies().flatMap((folder) =>
       readFolder(folder, `odradek/js/${toPosix(relative(root, folder))}`, isNeededToRun)
     ),
