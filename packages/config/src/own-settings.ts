@@ -138,7 +138,7 @@ const ofBrokers = {
   'odradek.failover.rules.enable': {
     ...flag(
       true,
-      "Adds Odradek's failover rules to Kafka's: early fencing of dead or unreachable brokers, redirecting the clients of an isolated broker, holding its acks=1 writes, and recognizing late retries. With false, a node behaves as in Apache Kafka."
+      "Fences dead or unreachable brokers early, redirects the clients of an isolated broker, holds its acks=1 writes, and recognizes late retries. With false, only Apache Kafka's failover rules apply."
     ),
     dynamic: 'cluster-wide' as const
   },

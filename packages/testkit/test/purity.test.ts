@@ -19,6 +19,8 @@ const ALLOWED: Record<string, RegExp> = {
   'world/src/sim/simulation.ts': /^setImmediate$/,
   // converts a given time to a given zone, with a fixed locale
   'connect/src/data/local-time.ts': /^Intl$/,
+  // checks the name of a time zone, with a fixed locale
+  'broker/src/delivery/schedule-times.ts': /^Intl$/,
   // handles uncaught errors
   'world/src/sim/guard.ts': /^process\.on$/
 }

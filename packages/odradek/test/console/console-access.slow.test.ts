@@ -44,7 +44,7 @@ test('ACLs, users and quotas are made and removed by forms', async () => {
   const text = await shown.page('/access')
   assert.match(
     text,
-    /User:alice<\/td>.*topic orders….*SCRAM-SHA-512, SCRAM-SHA-256.*user=alice, client-id=\*<\/td>.*1,048,576/s
+    /User:alice<\/td>.*topic orders….*SCRAM-SHA-256, SCRAM-SHA-512.*user=alice, client-id=\*<\/td>.*1,048,576/s
   )
   assert.ok(!text.includes('secret'))
   assert.match(await shown.submit('/access/acls', { principal: 'alice' }), /^400 .*A principal is written User:alice/s)

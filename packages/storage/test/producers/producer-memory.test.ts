@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, RecordBatch } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
 import type { PartitionLog } from '../../src/log/partition-log.ts'
 import { ProducerMemory } from '../../src/producers/producer-memory.ts'
@@ -116,14 +116,14 @@ test('a crowded partition expires idle producers, and refuses new ones, on a nod
 
 test('the batches of previous leaders are dropped when a third of the limit is reached', async (t) => {
   const { clock, log, other, send } = await startNode(t)
-  const write = (baseSequence: number) => {
-    const batch = batchOf(['x'], { producerId: 1, producerEpoch: 0, baseSequence })
-    return log.append(batch, { origin: 'client', leaderEpoch: Math.min(1, log.logEndOffset), now: clock.now })
-  }
-  for (let sequence = 0; sequence < 10; sequence++) write(sequence)
+  const batch = (baseSequence: number) => batchOf(['x'], { producerId: 1, producerEpoch: 0, baseSequence })
+  for (let sequence = 0; sequence < 10; sequence++)
+    log.append(batch(sequence), { origin: 'client', leaderEpoch: Math.min(1, sequence), now: clock.now })
   for (let count = 1; count < 40; count++) {
     clock.now += 1000
     send(other, count)
-    assert.equal(write(0).duplicate, count <= 33)
+    // The search for a retry ends at its original only while that offset is known.
+    const location = log.state.producers.locateForgotten(new RecordBatch(batch(0), 0))
+    assert.equal(location?.endOffset, count <= 33 ? 1 : 6)
   }
 })
