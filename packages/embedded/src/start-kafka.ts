@@ -15,13 +15,13 @@ import {
 } from '@odradek/config'
 import { CreateTopicsRequest, ErrorCode, errorByCode } from '@odradek/protocol'
 import { type Declared, readDeclared } from '@odradek/server/declared'
-import { freePort } from '@odradek/server/free-port'
 import { type NodeConsole, planConsole } from '@odradek/server/node-console'
 import type { Logger, LogLevel } from '@odradek/world'
 import { TestClock } from '@odradek/world/node'
 import { checkNames } from './check-names.ts'
 import { BrokerInProcess, bracketHost, type EmbeddedBroker } from './embedded-broker.ts'
 import { type ActiveFault, type ApiName, injectInto, type RequestFault } from './request-faults.ts'
+import { type Reservation, reservePorts } from './reserve-ports.ts'
 
 export interface TopicOptions {
   readonly name: string
@@ -170,12 +170,15 @@ export async function startKafka(options: StartKafkaOptions = {}): Promise<Embed
   checkOptions(options)
   const { brokers = 1, port, host } = options
   // The nodes of a cluster have to know each other's ports before they start.
-  const { kafka, started } = beginKafka(
-    options,
-    port ?? (brokers === 1 ? 0 : await freePort(host ?? DEFAULT_HOST, portsFor(brokers)))
-  )
-  await started
-  return kafka
+  const reserved = brokers > 1 && !port ? await reservePorts(host ?? DEFAULT_HOST, portsFor(brokers)) : undefined
+  try {
+    const { kafka, started } = beginKafka(options, reserved?.port ?? port ?? 0, reserved)
+    await started
+    return kafka
+  } catch (error) {
+    reserved?.release()
+    throw error
+  }
 }
 
 export interface BegunKafka {
@@ -187,9 +190,9 @@ export interface BegunKafka {
  * Like `startKafka`, but returns the cluster while it is still starting. Clients that connect early are held until the
  * topics exist, because their requests would auto-create the topics.
  */
-export function beginKafka(options: StartKafkaOptions, port: number): BegunKafka {
+export function beginKafka(options: StartKafkaOptions, port: number, reserved?: Reservation): BegunKafka {
   checkOptions(options)
-  const kafka = new Embedded(options, port)
+  const kafka = new Embedded(options, port, reserved)
   kafka.pause()
   const start = async (): Promise<void> => {
     try {
@@ -233,8 +236,10 @@ class Embedded implements EmbeddedKafka {
   #http: NodeConsole | undefined
   /** The declared resources. The first broker to start reads them for all brokers. */
   #reading: Promise<Declared | undefined> | undefined
+  readonly #reserved: Reservation | undefined
 
-  constructor(options: StartKafkaOptions, port: number) {
+  constructor(options: StartKafkaOptions, port: number, reserved: Reservation | undefined) {
+    this.#reserved = reserved
     const { brokers = 1, host = DEFAULT_HOST, clock = new TestClock({ ignoresFakeTimers: true }) } = options
     this.clock = clock
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir)
@@ -376,6 +381,7 @@ class Embedded implements EmbeddedKafka {
       // Startup has already reported any read failure.
       await (await this.#reading?.catch(() => undefined))?.close()
       await forAllBrokers(this.brokers, (broker) => broker.close(SHUTDOWN_TIMEOUT_MS))
+      this.#reserved?.release()
     })
   }
 

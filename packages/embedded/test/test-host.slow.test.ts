@@ -5,6 +5,7 @@ import { connect } from 'node:net'
 import { PassThrough } from 'node:stream'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
+import { BrokerServer } from '@odradek/broker'
 import { testSeeds } from '@odradek/testkit'
 import { serveChannel } from '../src/test-host/channel.ts'
 
@@ -195,6 +196,7 @@ test('a wrong request gets the cause, and requests may follow startKafka without
     ['startKafka', { topic: [] }, 'CONFIG_INVALID', /did you mean topics/],
     ['startKafka', { topics: [null] }, 'CONFIG_INVALID', /topics\[0\] must be an object/],
     ['startKafka', { port: '9092' }, 'CONFIG_INVALID', /port must be a whole number/],
+    ['startKafka', { port: 99_999 }, 'CONFIG_INVALID', /port must be a whole number from 0 to 65535/],
     ['startKafka', { config: { 'num.partitions': 'many' } }, 'CONFIG_INVALID', /num\.partitions/],
     ['pause', {}, 'CONFIG_INVALID', /kafka must be/],
     ['pause', { kafka: 99 }, 'CONFIG_INVALID', /no kafka 99/],
@@ -220,5 +222,26 @@ test('a wrong request gets the cause, and requests may follow startKafka without
     await created
   } finally {
     await end()
+  }
+})
+
+test('a halted broker fails the calls of its own cluster, and close still frees its port', async (t) => {
+  // No request causes an internal error, so the test needs the world of the broker.
+  const starts = t.mock.method(BrokerServer, 'start').mock
+  const channel = openChannel(createPrng(1))
+  try {
+    const halted = await start(channel)
+    const healthy = await start(channel)
+    starts.calls[0].arguments[0]?.world.halt('a bug', 'the cause')
+
+    for (const method of ['describe', 'close']) {
+      const { error } = await channel.call(method, { kafka: halted.kafka })
+      assert.equal(error?.code, 'BROKER_HALTED', method)
+      assert.match(error?.message ?? '', /a bug/)
+    }
+    assert.equal(await probe(halted.port), 'refused')
+    await compare(channel, healthy)
+  } finally {
+    await channel.end()
   }
 })

@@ -24,6 +24,10 @@ const LOG_LEVELS: readonly unknown[] = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR
 const string = check<string>('a string', (value) => typeof value === 'string')
 const boolean = check<boolean>('true or false', (value) => typeof value === 'boolean')
 const integer = check<number>('a whole number', Number.isSafeInteger)
+const port = check<number>(
+  'a whole number from 0 to 65535',
+  (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 65_535
+)
 const duration = check<number>('a number of ms, 0 or more', (value) => Number.isFinite(value) && Number(value) >= 0)
 const settings = check(
   'an object of strings, numbers and booleans',
@@ -64,7 +68,7 @@ const fault = object({
 
 const startOptions = object({
   brokers: optional(integer),
-  port: optional(integer),
+  port: optional(port),
   host: optional(string),
   dataDir: optional(string),
   tier: optional(string),

@@ -58,6 +58,24 @@ test('exec serves three brokers and the console quietly, and SIGKILL closes thei
   for (const address of [...brokers, `${port}`]) assert.equal(await isListening(address), false)
 })
 
+test('exec stops the command and exits with 125 when its broker halts', options, async (t) => {
+  // No request causes an internal error, so a preloaded module halts the broker on a signal.
+  const preload = save(
+    'halt.mjs',
+    `import { BrokerServer } from '${new URL('../../../broker/src/index.ts', import.meta.url)}'
+    const start = BrokerServer.start.bind(BrokerServer)
+    BrokerServer.start = (options) => {
+      process.on('SIGWINCH', () => options.world.halt('a bug'))
+      return start(options)
+    }`
+  )
+  const command = ['sh', '-c', 'kill -WINCH $PPID; exec sleep 600']
+  const program = [process.execPath, '--import', preload, odradek[1]]
+  const { code, errors } = await spawnCommand(t, [...program, 'exec', ...command]).ended
+  assert.match(errors, /^The embedded broker stopped: a bug$/m)
+  assert.equal(code, 125)
+})
+
 test('Ctrl-C reaches the command once, and the broker serves its cleanup', options, async (t) => {
   const program = save(
     'interrupted.cjs',
