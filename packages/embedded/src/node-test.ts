@@ -13,7 +13,9 @@ import { type BegunKafka, beginKafka, type EmbeddedKafka, type StartKafkaOptions
  * that tests and hooks call to get the broker.
  */
 export function useKafka(options: StartKafkaOptions = {}): () => EmbeddedKafka {
-  const { host = '127.0.0.1', port, brokers } = options
+  const { host = '127.0.0.1', brokers = 1 } = options
+  // Only a single broker can leave the choice of its port to the operating system.
+  const port = options.port === 0 && brokers > 1 ? undefined : options.port
   const count = portsFor(brokers)
   let begun: BegunKafka | undefined
   let isDue = false

@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
-import { type TestContext, test } from 'node:test'
+import { describe, type TestContext, test } from 'node:test'
+import { useKafka } from '../src/node-test.ts'
 import { reservePorts } from '../src/reserve-ports.ts'
 import { startKafka } from '../src/start-kafka.ts'
 
@@ -44,4 +45,9 @@ test('a stopped cluster keeps its ports until it closes', async (t) => {
 test('port 0 picks free ports for several brokers', { timeout: 60_000 }, async () => {
   await using kafka = await startKafka({ ...options, port: 0 })
   assert.ok(kafka.brokers.every(({ port }) => port > 1024))
+})
+
+describe('useKafka', () => {
+  const kafka = useKafka({ ...options, port: 0 })
+  test('treats port 0 in the same way', () => assert.ok(kafka().brokers.every(({ port }) => port > 1024)))
 })
