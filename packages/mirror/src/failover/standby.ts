@@ -9,8 +9,8 @@ import { parseCheckpoint } from '../formats.ts'
 import { readGroupOffsets, toGroupRef } from '../group-offsets.ts'
 import { type LogRange, LogReader, listPartitions } from '../log-reader.ts'
 import type { ClusterPair } from '../pair.ts'
-import { DESCRIPTION_TOPIC, groupStateTopics } from '../streams-topics.ts'
 import { readSourceOffsets } from '../worker-state.ts'
+import { listChoices, readOutputs, type StreamsChoices } from './streams-choices.ts'
 
 interface StandbyTopic {
   readonly topic: string
@@ -31,17 +31,10 @@ interface StandbyGroup {
   readonly partitionsWithoutOffset: readonly number[]
 }
 
-interface StreamsReset {
-  /** Null if no group or topology description in the target identifies the owner of `stateTopics`. */
-  readonly applicationId: string | null
-  readonly stateTopics: readonly string[]
-  readonly command: string
-}
-
 export interface Standby {
   readonly topics: readonly StandbyTopic[]
   readonly groups: readonly StandbyGroup[]
-  readonly resets: readonly StreamsReset[]
+  readonly resets: readonly StreamsChoices[]
 }
 
 const formatTime = (ms: number): string | null => (ms >= 0 ? new Date(ms).toJSON() : null)
@@ -73,7 +66,8 @@ export async function readStandby(world: World, pair: ClusterPair, offsetsTopic:
     inputs.set(group, (inputs.get(group) ?? new Set<string>()).add(topic))
 
   const groups = await readGroups(pair, reader, { logs, inputs })
-  return { topics, groups, resets: planResets(names, groups, list(pair.settings['target.cluster.bootstrap.servers'])) }
+  const brokers = list(pair.settings['target.cluster.bootstrap.servers'])
+  return { topics, groups, resets: listChoices({ brokers, logs, groups, described: await readOutputs(reader, names) }) }
 }
 
 function copyFilter(pair: ClusterPair): (name: string) => boolean {
@@ -130,19 +124,4 @@ async function readGroups(
     }
   }
   return groups
-}
-
-/**
- * State and committed offsets are copied independently. Without the source, nothing proves that they match, so every
- * application with internal topics needs a reset. Its id is part of a topic name, and needs no shell quoting.
- */
-function planResets(topics: readonly string[], groups: readonly StandbyGroup[], brokers: string[]): StreamsReset[] {
-  const described = topics.filter((topic) => DESCRIPTION_TOPIC.test(topic))
-  const ids = [...groups.map(({ group }) => group), ...described.map((topic) => topic.replace(DESCRIPTION_TOPIC, ''))]
-  return Array.from(groupStateTopics(topics, ids), ([id, stateTopics]) => {
-    const inputs = groups.filter(({ group, topic }) => group === id && !stateTopics.includes(topic))
-    const rewind = inputs.length === 0 ? '' : ` --input-topics ${inputs.map(({ topic }) => topic).join()}`
-    const options = `--bootstrap-server ${brokers.join()} --application-id ${id ?? 'APPLICATION_ID'}${rewind}`
-    return { applicationId: id ?? null, stateTopics, command: `kafka-streams-application-reset ${options}` }
-  })
 }

@@ -113,10 +113,11 @@ const failover: Verb = {
       const columns = ['group', 'topic', 'lag', 'resumesAt', 'partitionsWithoutOffset']
       if (groups.length > 0) print({ rows: groups.map((row) => ({ ...row })), columns }, form, io)
       else io.out('No group has offsets in these topics, so consumers follow auto.offset.reset.\n')
-      for (const { applicationId, stateTopics, command } of resets) {
+      for (const { applicationId, stateTopics, keep, rebuild, command } of resets) {
         const name = applicationId ?? `that owns ${stateTopics.join(', ')}`
-        const when = isRepeated ? 'unless you have done so since the failover' : 'before you start it'
-        io.out(`\nReset the Streams application ${name} ${when}:\n  ${command}\n`)
+        const when = isRepeated ? 'Unless it has run since the failover' : 'Before you start it'
+        io.out(`\nThe Streams application ${name} has copied state. ${when}, choose one:\n`)
+        io.out(`- ${keep}\n- ${rebuild}\n    ${command}\n`)
       }
       io.out(`\n${flow}: ${takenOverAt === null ? 'dry run, nothing changed' : `taken over at ${takenOverAt}`}\n`)
     }
