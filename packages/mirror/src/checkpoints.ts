@@ -119,6 +119,11 @@ async function readOffsets(admin: Admin, partitions: readonly TopicPartition[], 
 
 const checkpointKey = ({ group, topic, partition }: Checkpoint): string => JSON.stringify([group, topic, partition])
 
+/** Metadata can change while the offset does not, for example when Streams has filled a new store. */
+const supersedes = (next: Checkpoint, last: Pick<Checkpoint, 'downstreamOffset' | 'metadata'>): boolean =>
+  next.downstreamOffset > last.downstreamOffset ||
+  (next.downstreamOffset === last.downstreamOffset && next.metadata !== last.metadata)
+
 export class Groups {
   /** The time since which the task has been waiting for a translation. */
   waitingSinceMs: number | undefined
@@ -130,6 +135,8 @@ export class Groups {
   readonly #source: Admin
   readonly #target: Admin
   readonly #known = new Map<string, Checkpoint>()
+  /** The source's metadata as of the last sync, or of the stored checkpoint before the first sync. */
+  readonly #syncedMetadata = new Map<string, string>()
   readonly #unmatched = new Set<string>()
   #poller: Poller | undefined
   #reader: LogReader | undefined
@@ -157,6 +164,7 @@ export class Groups {
     const remember = (bytes: KeyAndValue, topicId: string | undefined): void => {
       const checkpoint = { ...parseCheckpoint(bytes), topicId }
       this.#known.set(checkpointKey(checkpoint), checkpoint)
+      this.#syncedMetadata.set(checkpointKey(checkpoint), checkpoint.metadata)
     }
     await this.#pair
       .readInternalTopic(targetKafka, topic, (record) => this.#parse(record, remember))
@@ -318,11 +326,7 @@ export class Groups {
 
       const last = this.#known.get(checkpointKey(checkpoint))
       const isComparable = last !== undefined && !isOtherTopic(last.topicId, checkpoint.topicId)
-      if (
-        isComparable &&
-        checkpoint.upstreamOffset >= last.upstreamOffset &&
-        checkpoint.downstreamOffset <= last.downstreamOffset
-      )
+      if (isComparable && checkpoint.upstreamOffset >= last.upstreamOffset && !supersedes(checkpoint, last))
         return false
       this.#known.set(checkpointKey(checkpoint), checkpoint)
       return true
@@ -342,10 +346,14 @@ export class Groups {
         this.#log(`the offsets of group ${group} cannot be read at ${this.#pair.target}: ${failure.message}`, 'WARN')
       if (inUse.has(group) || failure !== undefined) continue
       const committed = values.get(group)
-      const ahead = translated.filter(
-        ({ topic, partition, downstreamOffset }) =>
-          (committed?.get(topicPartitionKey({ topic, partition }))?.offset ?? -1) < downstreamOffset
-      )
+      const ahead = translated.filter((checkpoint) => {
+        const { offset = -1, metadata } = committed?.get(topicPartitionKey(checkpoint)) ?? {}
+        const key = checkpointKey(checkpoint)
+        if (checkpoint.metadata === (metadata ?? '')) this.#syncedMetadata.set(key, checkpoint.metadata)
+        // Only a change in the source replaces metadata, because the group may have committed newer metadata here.
+        if (checkpoint.metadata === this.#syncedMetadata.get(key)) return checkpoint.downstreamOffset > offset
+        return supersedes(checkpoint, { downstreamOffset: offset, metadata: metadata ?? '' })
+      })
       if (ahead.length === 0) continue
       const offsets = ahead.map(({ topic, partition, downstreamOffset, metadata }) => ({
         topic,
@@ -357,6 +365,10 @@ export class Groups {
         ? this.#target.alterShareGroupOffsets(group, offsets)
         : this.#target.alterConsumerGroupOffsets(group, offsets)
       const { errors } = await altering.outcomes()
+      for (const checkpoint of ahead) {
+        if (!errors.has(topicPartitionKey(checkpoint)))
+          this.#syncedMetadata.set(checkpointKey(checkpoint), checkpoint.metadata)
+      }
       for (const [topicPartition, error] of errors)
         this.#log(
           `the offsets of group ${group} in ${topicPartition} could not be written at ${this.#pair.target}: ${error.message}`

@@ -17,7 +17,12 @@ import { createFinding, type Finding, type FindingCode, type Reset } from './fin
 
 const TIMESTAMP_TYPE = 'message.timestamp.type'
 /** These findings are resolved only while MirrorMaker runs. */
-const UNFINISHED_WORK: readonly FindingCode[] = ['COPY_MISSING', 'RECORDS_PENDING', 'GROUP_NOT_SYNCED']
+const UNFINISHED_WORK: readonly FindingCode[] = [
+  'COPY_MISSING',
+  'RECORDS_PENDING',
+  'GROUP_NOT_SYNCED',
+  'FILL_NOT_SYNCED'
+]
 
 /** Each of `accepted` is `CODE` or `CODE:NAME`, and turns the matching blockers into warnings. */
 export function decideCutover(evidence: Evidence, accepted: readonly string[] = []): Finding[] {
@@ -152,10 +157,10 @@ function planReset(offsets: readonly OffsetEvidence[], { topics, settings }: Evi
   return { copy: topic.copyName, brokers: list(settings['target.cluster.bootstrap.servers']).join() }
 }
 
-function classifyOffset({ targetOffset, translatedOffset, safeOffset, isExact }: OffsetEvidence) {
+function classifyOffset({ targetOffset, translatedOffset, safeOffset, isExact, lacksFill }: OffsetEvidence) {
   if (targetOffset === undefined) return 'unsynced'
   if (targetOffset > safeOffset) return 'ahead'
-  if (isExact) return 'exact'
+  if (isExact) return lacksFill ? 'unfilled' : 'exact'
   return targetOffset < (translatedOffset ?? 0) ? 'unsynced' : 'replays'
 }
 
@@ -181,6 +186,7 @@ function* checkGroup(
       const fields = { group, topic, partitions: ofKind.map(({ partition }) => partition).sort((a, b) => a - b) }
       const reset = isActive ? undefined : planReset(ofKind, evidence)
       if (kind === 'unsynced') yield createFinding('GROUP_NOT_SYNCED', { ...fields, isSyncEnabled, reset })
+      if (kind === 'unfilled') yield createFinding('FILL_NOT_SYNCED', fields)
       if (kind === 'ahead') yield createFinding('GROUP_AHEAD', fields)
       // The replicated state already includes the redelivered records, so a Streams application would count them twice.
       if (kind === 'replays')

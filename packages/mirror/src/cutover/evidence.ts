@@ -41,6 +41,8 @@ export interface OffsetEvidence extends TopicPartition {
   readonly safeOffset: number
   /** True if the group is known to receive no duplicates when it resumes from `targetOffset`. */
   readonly isExact: boolean
+  /** The metadata of `targetOffset` does not show that a Streams store has been filled in the source. */
+  readonly lacksFill?: boolean
 }
 
 export interface GroupEvidence {

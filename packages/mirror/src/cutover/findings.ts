@@ -35,6 +35,7 @@ interface Fields {
   FEWER_REPLICAS: { topic: string; sourceFactor: number; copyFactor: number }
   GROUP_ACTIVE: { group: string }
   GROUP_NOT_SYNCED: OfGroup & { isSyncEnabled: boolean }
+  FILL_NOT_SYNCED: OfGroup
   GROUP_AHEAD: OfGroup
   GROUP_REPLAYS: OfGroup
   INPUT_NOT_COPIED: { group: string; topic: string }
@@ -160,6 +161,10 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
   GROUP_NOT_SYNCED: (fields) => [
     `Group ${fields.group} does not have its translated offsets for ${where(fields)} in the target cluster.`,
     fields.isSyncEnabled ? adviseOnOffsets(fields) : 'Set sync.group.offsets.enabled=true, and restart MirrorMaker.'
+  ],
+  FILL_NOT_SYNCED: (fields) => [
+    `The Streams application ${fields.group} has filled a store from ${where(fields)}, but its offsets in the target do not record that, so it could count those rows twice.`,
+    "Keep it stopped in the target, and wait for sync.group.offsets.interval.seconds. If this finding remains, as with Java's MirrorMaker, delete the group in the target cluster while MirrorMaker runs, and wait for the next sync."
   ],
   GROUP_AHEAD: (fields) => [
     `Group ${fields.group} could skip records of ${where(fields)}, because its offsets in the target are too high.`,

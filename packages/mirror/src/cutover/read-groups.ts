@@ -4,7 +4,7 @@ import { topicPartitionKey } from '@odradek/base'
 import type { GroupListing, Outcomes } from '@odradek/client'
 import { type GroupOffset, type GroupRef, isActive, readGroupProgress, toGroupRef } from '../group-offsets.ts'
 import { translateWith } from '../offset-syncs.ts'
-import { groupStateTopics } from '../streams-topics.ts'
+import { groupStateTopics, lacksFill } from '../streams-topics.ts'
 import { type Clusters, requireAll } from './clusters.ts'
 import type { GroupEvidence, OffsetEvidence } from './evidence.ts'
 import type { SyncHistory } from './sync-history.ts'
@@ -83,6 +83,7 @@ async function readOffset(
     partition,
     sourceOffset: offset,
     hasCaughtUp,
+    lacksFill: lacksFill({ source: committed.metadata, target: synced?.get(copyKey)?.metadata }),
     targetOffset,
     translatedOffset: history.syncs.translate({ topic, partition }, offset)
   }
