@@ -24,7 +24,9 @@ export function statusOfFlows(file: string): Promise<FlowStatus[]> {
 }
 
 export function checkFlows(file: string, options: CutoverOptions): Promise<CutoverReport[]> {
-  return inspectFlows(file, (world, settings, source) => checkCutover(world, settings, { ...options, source }))
+  return inspectFlows(file, (world, settings, source, rest) =>
+    checkCutover(world, settings, { ...options, source, file: { source, ...rest } })
+  )
 }
 
 export function listUncopiedOfFlows(file: string): Promise<UncopiedReport[]> {
@@ -52,7 +54,12 @@ export async function failOverFlow(
 
 async function inspectFlows<T>(
   file: string,
-  inspect: (world: World, settings: Settings, source: string) => Promise<T>,
+  inspect: (
+    world: World,
+    settings: Settings,
+    source: string,
+    file: { properties: Settings; target: string }
+  ) => Promise<T>,
   select = (routes: Route[]): Route[] => routes
 ): Promise<T[]> {
   try {
@@ -60,7 +67,9 @@ async function inspectFlows<T>(
     const resolve = createConfigResolver(properties)
     const world = createNodeWorld({ logLevel: 'OFF' })
     const routes = select(parseRoutes(properties).filter(({ isEnabled }) => isEnabled))
-    return await Promise.all(routes.map(({ source, settings }) => inspect(world, resolve(settings), source)))
+    return await Promise.all(
+      routes.map(({ source, target, settings }) => inspect(world, resolve(settings), source, { properties, target }))
+    )
   } catch (error) {
     throw error instanceof ConfigError ? new OdradekError('USAGE', error.message) : error
   }

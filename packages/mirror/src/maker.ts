@@ -6,6 +6,7 @@
 // the task configs of these connectors.
 
 import { createHash } from 'node:crypto'
+import { isQuoted } from '@odradek/base'
 import { Kafka, KafkaError } from '@odradek/client'
 import { adminConfigDefinitions } from '@odradek/config'
 import {
@@ -31,7 +32,7 @@ import { isScheduled } from './schedule.ts'
 import { topicSettings } from './settings.ts'
 import { mirrorSource } from './source.ts'
 import { TaskRestarts } from './task-restarts.ts'
-import { findFatalSettings } from './warnings.ts'
+import { findFatalSettings, QUOTES_HINT } from './warnings.ts'
 import { readWorkerState, summarizeTrace } from './worker-state.ts'
 
 const BYTES = 'org.apache.kafka.connect.converters.ByteArrayConverter'
@@ -62,6 +63,7 @@ export function mirrorConnectors(world: FlowWorld, version: string): Connector[]
 
 /** The flows for records and heartbeats. */
 export function parseRoutes(properties: Settings): Route[] {
+  if (isQuoted(properties.clusters ?? '')) throw new ConfigError(`clusters: ${QUOTES_HINT}`)
   const clusters = list(properties.clusters)
   if (clusters.length < 2) throw new ConfigError('clusters: list the clusters, separated by commas')
   for (const cluster of clusters) {

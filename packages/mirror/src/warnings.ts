@@ -1,7 +1,7 @@
 // Finds the settings of a properties file that have no effect. Settings that name a custom Java class are rejected by
 // checkPair instead.
 
-import { closest } from '@odradek/base'
+import { closest, isQuoted } from '@odradek/base'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { list, type Settings } from '@odradek/connect'
 import type { Route } from './maker.ts'
@@ -30,6 +30,8 @@ const OF_CONNECT =
   /^((offset|config|status)\.storage|offset\.flush|config\.providers|tasks?|transforms|predicates|errors|exactly\.once|transaction|topic\.(creation|tracking)|scheduled\.rebalance|rebalance|worker|inter\.worker|connect|connector|plugin|offsets\.storage|dedicated\.mode|listeners|rest)(\.|$)/
 const FIXED = /^(group\.id|(config|status)\.storage\.topic|metric\.(reporters|names\.formats))$/
 const CONVERTER = /^(key|value|header)\.converter$/
+const EXACTLY_ONCE = 'exactly.once.source.support'
+export const QUOTES_HINT = 'the quotes around the value are a part of it; leave them out'
 
 /** `properties` is the whole file; without it only the flows are examined. */
 export function listWarnings(routes: readonly Route[], properties: Settings = {}): string[] {
@@ -37,6 +39,7 @@ export function listWarnings(routes: readonly Route[], properties: Settings = {}
   const warnings = [
     ...routes.filter(({ isEnabled }) => isEnabled).flatMap(findFlowWarnings),
     ...Object.entries(properties).flatMap(([name, value]) => {
+      if (isQuoted(value)) return [`${name}: ${QUOTES_HINT}`]
       const reason = findUnused(name, value, clusters)
       return reason === undefined ? [] : [`${name} has no effect: ${reason}`]
     })
@@ -56,6 +59,29 @@ export function findFatalSettings(settings: Settings): string[] {
     if (KNOWN.has(name) || FIXED.test(name) || name.endsWith('.blacklist')) return []
     const meant = closest(name.slice(0, 100), SELECTIONS)
     return meant === undefined || meant in settings ? [] : [`${name} is not a setting; did you mean ${meant}?`]
+  })
+}
+
+/**
+ * Finds the client and exactly-once settings that Odradek applies to a flow, but that Java's MirrorMaker ignores
+ * because they lack a cluster's name. Each comes with the names that work in both.
+ */
+export function findUnportableSettings(
+  properties: Settings,
+  { source, target }: Pick<Route, 'source' | 'target'>
+): { setting: string; replacements: string[] }[] {
+  const flow = `${source}->${target}.`
+  return Object.keys(properties).flatMap((setting) => {
+    const isExactlyOnce = setting === EXACTLY_ONCE || setting === flow + EXACTLY_ONCE
+    const name = isExactlyOnce ? EXACTLY_ONCE : setting
+    const kind = /^(admin|consumer|producer)\./.exec(name)?.[1]
+    if (!isExactlyOnce && (kind === undefined || KNOWN.has(name) || !isClientSetting(name))) return []
+    // Java's connectors do read a flow's own consumer and admin settings.
+    if (!isExactlyOnce && kind !== 'producer' && flow + name in properties) return []
+
+    const clusters = kind === 'admin' ? [source, target] : [kind === 'consumer' ? source : target]
+    const replacements = clusters.map((cluster) => `${cluster}.${name}`).filter((each) => !(each in properties))
+    return replacements.length > 0 ? [{ setting, replacements }] : []
   })
 }
 

@@ -5,6 +5,7 @@ import { KafkaError } from '@odradek/client'
 import { ConfigError, type Settings, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { ClusterPair, checkPair } from '../pair.ts'
+import { findUnportableSettings } from '../warnings.ts'
 import { decideCutover } from './decide.ts'
 import { createFinding, FINDING_CODES, type Finding } from './findings.ts'
 import { readEvidence } from './read-evidence.ts'
@@ -15,6 +16,8 @@ const ACCEPTABLE_CODES = FINDING_CODES.filter((code) => code !== 'EVIDENCE_UNREA
 export interface CutoverOptions {
   /** The source's name in `clusters`, if `source.cluster.alias` differs from it. */
   readonly source?: string | undefined
+  /** The whole properties file, and the flow's clusters as the file names them. */
+  readonly file?: { readonly properties: Settings; readonly source: string; readonly target: string } | undefined
   /** Findings to treat as warnings: `CODE`, or `CODE:NAME` for one topic, group or subject. */
   readonly accepted?: readonly string[] | undefined
   /** Default `_schemas`. */
@@ -57,6 +60,8 @@ async function checkOnce(world: World, settings: Settings, options: CutoverOptio
   const flow = `${pair.source}->${pair.target}`
   try {
     const findings = decideCutover(await readEvidence(world, pair, options), options.accepted)
+    for (const fields of options.file ? findUnportableSettings(options.file.properties, options.file) : [])
+      findings.push(createFinding('SETTING_NOT_PORTABLE', fields, 'warning'))
     return { flow, isReady: findings.every(({ severity }) => severity !== 'blocker'), findings }
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error

@@ -18,6 +18,7 @@ interface Fields {
   GROUP_EXCLUDED: { group: string }
   TOPICS_NOT_SELECTED: { applications: readonly string[]; topics: readonly string[] }
   TIMESTAMP_TYPE_DIFFERS: { topic: string; copy: string }
+  SETTING_NOT_PORTABLE: { setting: string; replacements: readonly string[] }
   MIRROR_STOPPED: Record<never, never>
   TASK_FAILED: { task: string; reason: string }
   COPY_MISSING: { topic: string; copy: string }
@@ -99,6 +100,10 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
   TIMESTAMP_TYPE_DIFFERS: ({ topic, copy }) => [
     `${topic} uses LogAppendTime, but its copy uses CreateTime to preserve the original timestamps.`,
     `After you stop MirrorMaker and before you start producers, set message.timestamp.type=LogAppendTime on ${copy} in the target cluster.`
+  ],
+  SETTING_NOT_PORTABLE: ({ setting, replacements }) => [
+    `Java's MirrorMaker ignores ${setting}, although Odradek's applies it and this check assumes that it applies.`,
+    `Write it as ${replacements.join(' and ')}, which works in both. If Java's MirrorMaker has run this file, its copies were made without the setting; to replace them, see "Start over" in the MirrorMaker guide.`
   ],
   MIRROR_STOPPED: () => ["Odradek's MirrorMaker is not running.", 'Start connect-mirror-maker with this file.'],
   TASK_FAILED: ({ task, reason }) => [`${task} has failed: ${reason}`, 'Fix the cause, and restart MirrorMaker.'],
