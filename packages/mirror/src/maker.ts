@@ -18,9 +18,10 @@ import {
   Plugins,
   type Settings,
   sleep,
-  withPrefix
+  withPrefix,
+  workerNumber
 } from '@odradek/connect'
-import type { Network, World } from '@odradek/world'
+import { endsWithin, type Network, type World } from '@odradek/world'
 import { mirrorCheckpoints } from './checkpoints.ts'
 import { Lease } from './failover/lease.ts'
 import { describeTakeover, type Takeover } from './failover/marker.ts'
@@ -28,7 +29,7 @@ import { mirrorHeartbeats } from './heartbeats.ts'
 import { LogReader } from './log-reader.ts'
 import { ClusterPair, checkPair, clientSettings, type FlowWorld } from './pair.ts'
 import { findNewlyReversedTopics, reversalAdvice } from './reversal.ts'
-import { isScheduled } from './schedule.ts'
+import { isScheduled, isUnavailable } from './schedule.ts'
 import { topicSettings } from './settings.ts'
 import { mirrorSource } from './source.ts'
 import { TaskRestarts } from './task-restarts.ts'
@@ -40,7 +41,10 @@ const WATCH_MS = 1000
 const CONFIGURE_ATTEMPTS = 5
 const CONFIGURE_RETRY_MS = 3000
 const LOGGER = 'org.apache.kafka.connect.mirror.MirrorMaker'
-const TAKEOVER_STOP_MS = 10_000
+/** The time that a worker gets to store its positions and leave its group. */
+const WORKER_STOP_MS = 10_000
+const CLOSE_MS = 3000
+const START_RETRY_MS = 5000
 
 export interface Route {
   readonly source: string
@@ -50,6 +54,9 @@ export interface Route {
   /** A disabled flow only transfers heartbeats. */
   readonly isEnabled: boolean
 }
+
+/** Registers a client or a lease that has to be closed. */
+type Track = (opened: Kafka | Lease) => void
 
 interface FlowWorker {
   readonly route: Route
@@ -141,8 +148,8 @@ export class MirrorMaker {
   readonly #routes: readonly Route[]
   readonly #resolve: (settings: Settings) => Settings
   readonly #workers: FlowWorker[] = []
-  readonly #clients: Kafka[] = []
-  readonly #leases: Lease[] = []
+  /** The clients and leases to close at shutdown. */
+  readonly #open = new Set<Kafka | Lease>()
   /** The flows that a failover has stopped, each with the shutdown of its worker. */
   readonly #takenOver = new Map<Route, Promise<void> | undefined>()
   readonly #stopping = new AbortController()
@@ -161,9 +168,45 @@ export class MirrorMaker {
     this.#resolve = resolve
   }
 
+  /** A flow whose target is unavailable starts later. The startup fails only if that leaves no enabled flow. */
   async start(): Promise<void> {
     for (const { settings } of this.#routes) checkPair(this.#resolve(settings))
-    await Promise.all(this.#routes.map((route) => this.#startRoute(route)))
+    const errors = await Promise.all(this.#routes.map((route) => this.#tryRoute(route)))
+    const enabled = errors.filter((_, at) => this.#routes[at].isEnabled)
+    const needed = enabled.length > 0 ? enabled : errors
+    if (needed.length > 0 && !needed.includes(undefined)) throw needed[0]
+
+    for (const [at, route] of this.#routes.entries())
+      void this.#retryRoute(route, errors[at]).catch((error) => this.#failed.resolve(error))
+  }
+
+  /** Returns the error if the target is unavailable, after closing what the attempt has opened. */
+  async #tryRoute(route: Route): Promise<Error | undefined> {
+    const opened: (Kafka | Lease)[] = []
+    try {
+      await this.#startRoute(route, (each) => {
+        opened.push(each)
+        this.#open.add(each)
+      })
+      return undefined
+    } catch (error) {
+      if (!isUnavailable(error)) throw error
+      const at = this.#workers.findIndex((each) => each.route === route)
+      if (at >= 0) await stopWithin(this.#world, this.#workers.splice(at, 1)[0], WORKER_STOP_MS)
+      await endsWithin(this.#world, Promise.allSettled(opened.map((each) => each.close())), CLOSE_MS)
+      for (const each of opened) this.#open.delete(each)
+      return error
+    }
+  }
+
+  async #retryRoute(route: Route, firstError: Error | undefined): Promise<void> {
+    const { signal } = this.#stopping
+    for (let error = firstError; error !== undefined && !signal.aborted; ) {
+      const message = `${route.source}->${route.target} could not start, and will be retried: ${error.message}`
+      this.#world.logger.log('WARN', LOGGER, message)
+      await sleep(this.#world, START_RETRY_MS, signal)
+      if (!signal.aborted) error = await this.#tryRoute(route)
+    }
   }
 
   /**
@@ -194,12 +237,12 @@ export class MirrorMaker {
     return this.#workers.filter(({ route }) => !this.#takenOver.has(route))
   }
 
-  async #startRoute(route: Route): Promise<void> {
+  async #startRoute(route: Route, track: Track): Promise<void> {
     const { source } = route
     const settings = this.#resolve(route.settings)
     const clients = clientSettings(settings, 'target.cluster.', adminConfigDefinitions)
     const kafka = new Kafka({ ...clients, world: this.#world })
-    this.#clients.push(kafka)
+    track(kafka)
     const worker = workerSettings(source, settings)
     const pair = new ClusterPair(this.#world, worker)
     try {
@@ -224,10 +267,10 @@ export class MirrorMaker {
       await pair.close()
     }
     if (this.#stopping.signal.aborted) return
-    if (!route.isEnabled) return await this.#startWorker(route, settings, this.#world.network)
+    if (!route.isEnabled) return await this.#startWorker(route, settings, this.#world.network, track)
 
     const lease = new Lease(this.#world, pair, worker)
-    this.#leases.push(lease)
+    track(lease)
     const takeover = await lease.renew().catch((error) => {
       if (!this.#stopping.signal.aborted) throw error
     })
@@ -239,7 +282,7 @@ export class MirrorMaker {
     }
 
     void lease.keep().then((later) => later && this.#onTakeover(route, later))
-    await this.#startWorker(route, settings, lease.network)
+    await this.#startWorker(route, settings, lease.network, track)
   }
 
   /**
@@ -251,7 +294,7 @@ export class MirrorMaker {
     const message = `${route.source}->${route.target}: ${describeTakeover(takeover).join(' ')}`
     this.#world.logger.log('WARN', LOGGER, message)
     const worker = this.#workers.find((each) => each.route === route)
-    this.#takenOver.set(route, worker && stopWithinLease(this.#world, worker))
+    this.#takenOver.set(route, worker && stopWithin(this.#world, worker, WORKER_STOP_MS))
     if (this.#routes.some((each) => each.isEnabled && !this.#takenOver.has(each))) return undefined
 
     const failure = new ConfigError(message)
@@ -259,7 +302,7 @@ export class MirrorMaker {
     return failure
   }
 
-  async #startWorker(route: Route, settings: Settings, targetNetwork: Network): Promise<void> {
+  async #startWorker(route: Route, settings: Settings, targetNetwork: Network, track: Track): Promise<void> {
     const { source, target } = route
     // After a takeover, the flow's requests time out on purpose. Logging that would suggest an outage of the target.
     const logger: World['logger'] = {
@@ -269,7 +312,7 @@ export class MirrorMaker {
     const world = { ...this.#world, logger, network: targetNetwork }
     const clients = clientSettings(settings, 'target.cluster.', adminConfigDefinitions)
     const kafka = new Kafka({ ...clients, world })
-    this.#clients.push(kafka)
+    track(kafka)
 
     const plugins = new Plugins()
     for (const connector of mirrorConnectors({ ...this.#world, logger, targetNetwork }, this.#version))
@@ -352,18 +395,19 @@ export class MirrorMaker {
 
   async stop(): Promise<void> {
     this.#stopping.abort()
-    await Promise.all([...this.#activeWorkers().map(({ herder }) => herder.stop()), ...this.#takenOver.values()])
-    await Promise.all(this.#clients.map((kafka) => kafka.close()))
-    await Promise.all(this.#leases.map((lease) => lease.close()))
+    const stopping = this.#activeWorkers().map((worker) => {
+      const tasksMs = workerNumber(worker.herder.options.worker, 'task.shutdown.graceful.timeout.ms')
+      return stopWithin(this.#world, worker, tasksMs + WORKER_STOP_MS)
+    })
+    await Promise.all([...stopping, ...this.#takenOver.values()])
+    await endsWithin(this.#world, Promise.all(Array.from(this.#open, (each) => each.close())), CLOSE_MS)
   }
 }
 
-/** A graceful shutdown would wait minutes for requests that an expired lease holds back. */
-async function stopWithinLease(world: World, { herder, kafka }: FlowWorker): Promise<void> {
-  const stopped = new AbortController()
-  void Promise.allSettled([herder.stop()]).then(() => stopped.abort())
-  await sleep(world, TAKEOVER_STOP_MS, stopped.signal)
-  await kafka.close({ timeoutMs: 0 }).catch(() => undefined)
+/** A graceful shutdown would wait minutes for a lost target, or for requests that an expired lease holds back. */
+async function stopWithin(world: World, { herder, kafka }: FlowWorker, timeoutMs: number): Promise<void> {
+  await endsWithin(world, Promise.allSettled([herder.stop()]), timeoutMs)
+  await endsWithin(world, Promise.allSettled([kafka.close({ timeoutMs: 0 })]), CLOSE_MS)
 }
 
 /** Rejects a new flow whose settings cannot be ignored safely. A flow that has already run continues, with warnings. */

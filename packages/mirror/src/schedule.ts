@@ -18,6 +18,11 @@ export function isScheduled(settings: Settings, work: Work): boolean {
   return Number.isFinite(readIntervalMs(settings, work))
 }
 
+/** The names of a lost site may not resolve either. */
+export function isUnavailable(error: unknown): error is Error {
+  return error instanceof KafkaError && (error.retriable || error.code === 'NO_RESOLVABLE_BOOTSTRAP')
+}
+
 /** Retries a task's startup while a cluster is unavailable, until the task is stopped. */
 export async function retryStartup(
   world: World,
@@ -28,7 +33,7 @@ export async function retryStartup(
     try {
       return await start()
     } catch (error) {
-      if (!(error instanceof KafkaError && error.retriable)) throw error
+      if (!isUnavailable(error)) throw error
       log(`startup failed, and will be retried: ${error.message}`, 'WARN')
       await sleep(world, RETRY_MS, signal)
     }
