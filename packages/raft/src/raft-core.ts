@@ -163,6 +163,11 @@ export class RaftCore {
     return this.#highWatermark
   }
 
+  /** False for a fetch of an earlier role, whose response no longer counts. */
+  awaitsFetch(id: number): boolean {
+    return id === this.#fetchId
+  }
+
   get logEndOffset(): number {
     return this.#logEndOffset
   }

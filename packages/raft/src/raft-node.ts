@@ -713,7 +713,9 @@ export class RaftNode {
       this.#lastLedMs = this.#world.clock.monotonicMs()
       this.#lastLeaderContact = { id: response.leader?.leaderId ?? to.nodeId, atMs: this.#lastLedMs }
     }
-    if (partition !== undefined && response.errorCode === ErrorCode.NONE && fetched === undefined) {
+    // A later fetch may already have brought the records of an abandoned one.
+    const isUnusable = partition !== undefined && response.errorCode === ErrorCode.NONE && fetched === undefined
+    if (isUnusable && this.#core.awaitsFetch(id)) {
       this.#world.logger.log(
         'ERROR',
         LOGGER,
