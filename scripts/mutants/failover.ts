@@ -81,7 +81,7 @@ export const failoverMutants: MutantsBySimulation = {
     mutant(
       'a client asks only connected brokers',
       'packages/client/src/network/metadata-loader.ts',
-      ['? UNCONNECTED_RANK : 0', '? 0 : 0'],
+      ['this.#avoided[0] !== suspect', 'true'],
       'a client leaves two brokers that are cut off together'
     ),
     {

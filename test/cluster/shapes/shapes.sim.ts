@@ -16,4 +16,6 @@ test('our failover rules are never worse than the plain rules', async () => {
 
 test('a leader that was fenced early releases its clients within three seconds', () => assertNeverWorse(1287))
 
+test('a client does not keep asking a cut-off coordinator for its coordinator', () => assertNeverWorse(1864))
+
 test('brokers learn of a fencing although the quorum is lost just after it', () => assertNeverWorse(245))

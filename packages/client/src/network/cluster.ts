@@ -29,7 +29,7 @@ import {
   type TopicMetadata,
   withLeaders
 } from './metadata.ts'
-import { MetadataLoader, type MetadataQuery } from './metadata-loader.ts'
+import { MetadataLoader, type MetadataQuery, SUSPECT_RANK } from './metadata-loader.ts'
 import { type Backoff, retrying, unlessAborted } from './retry.ts'
 import { SilenceMonitor } from './silence-monitor.ts'
 
@@ -85,7 +85,7 @@ export interface ClusterOptions {
 
 export type Target =
   | { readonly node: number }
-  | { readonly anyNode: true }
+  | { readonly anyNode: true; readonly avoidedId?: number }
   | { readonly controller: true }
   | { readonly coordinator: string; readonly type: CoordinatorKind }
 
@@ -431,7 +431,9 @@ export class Cluster {
       else found.set(key, node)
     }
     if (missing.length === 0) return found
-    const connection = await this.#connect({ anyNode: true }, signal)
+    const avoidedId = this.#coordinators.suspectId
+    this.#coordinators.suspectId = undefined
+    const connection = await this.#connect({ anyNode: true, avoidedId }, signal)
     for (const [key, result] of await this.#coordinators.find(connection, type, missing, signal)) found.set(key, result)
     return found
   }
@@ -616,7 +618,9 @@ export class Cluster {
       }
       return this.#pool.get(controller, 'data', signal)
     }
-    const [best] = nodes.sort((a, b) => this.#pool.rank(a) - this.#pool.rank(b))
+    const rank = (node: Node): number =>
+      Math.max(this.#pool.rank(node), node.id === target.avoidedId ? SUSPECT_RANK : 0)
+    const [best] = nodes.sort((a, b) => rank(a) - rank(b))
     return this.#pool.get(best, 'data', signal)
   }
 

@@ -61,9 +61,6 @@ const RESPONSE_GRACE_MS = 500
 /** The same for a connection attempt, which takes several round trips. */
 const CONNECT_GRACE_MS = 750
 
-/** The `rank` of a broker that can be connected now. */
-export const UNCONNECTED_RANK = 1e6
-
 export class ConnectionPool {
   readonly #options: PoolOptions
   readonly #slots = new Map<string, Slot>()
@@ -120,7 +117,7 @@ export class ConnectionPool {
     const slot = this.#slots.get(connectionKey(endpoint, purpose))
     if (slot?.connection !== undefined) return penalty + slot.connection.inFlight
     const isWaiting = slot !== undefined && slot.retryAtMs > this.#options.world.clock.monotonicMs()
-    return penalty + (isWaiting ? 2e6 + slot.failures : UNCONNECTED_RANK)
+    return penalty + (isWaiting ? 2e6 + slot.failures : 1e6)
   }
 
   /** True while a response or a connection attempt is overdue. */

@@ -18,12 +18,15 @@ const KEPT_MAX = 1_000
 
 export class CoordinatorCache {
   readonly #nodes = new Map<string, Node>()
+  /** The broker that was last found not to be a coordinator. If it is cut off, it would name itself again. */
+  suspectId: number | undefined
 
   get(kind: CoordinatorKind, key: string): Node | undefined {
     return this.#nodes.get(`${kind}:${key}`)
   }
 
   forget(kind: CoordinatorKind, key: string): void {
+    this.suspectId = this.get(kind, key)?.id ?? this.suspectId
     this.#nodes.delete(`${kind}:${key}`)
   }
 

@@ -16,7 +16,7 @@ import type { World } from '@odradek/world'
 import { errorForCode, KafkaError, toKafkaError } from '../errors.ts'
 import { isSecurityFailure } from '../security/security.ts'
 import { type Endpoint, type FindBrokers, isSameAddress, isUnknownHost, parseBrokers } from './bootstrap.ts'
-import { type ConnectionPool, UNCONNECTED_RANK } from './connection-pool.ts'
+import type { ConnectionPool } from './connection-pool.ts'
 import { type ClusterMetadata, mergeMetadata } from './metadata.ts'
 import { type Backoff, endsWithin, linked, retrying, unlessAborted } from './retry.ts'
 
@@ -71,7 +71,7 @@ const RELIABLE_EPOCHS_FROM = 9
 const SILENCE_CHECK_MS = 260
 const PARALLEL_ATTEMPTS_MAX = 3
 /** In `ConnectionPool.rank`, after the brokers that can be connected now and before those in backoff. */
-const SUSPECT_RANK = 1.5e6
+export const SUSPECT_RANK = 1.5e6
 const TIMER_MAX_MS = 2 ** 31 - 1
 
 /**
@@ -105,7 +105,8 @@ export class MetadataLoader {
   #isLost = false
   /** The broker whose connection failed last. It may be cut off from its cluster, so the next round prefers others. */
   suspect: Endpoint | undefined
-  #lastSuspect: Endpoint | undefined
+  /** The addresses of the last suspect, and of the brokers that were asked after its failures. */
+  #avoided: string[] = []
 
   constructor(options: LoaderOptions) {
     this.#options = options
@@ -273,20 +274,23 @@ export class MetadataLoader {
   }
 
   /**
-   * If the same broker fails again, the broker that was asked may be cut off together with it. An open connection is then
-   * no advantage, so that the other side of a network partition is asked too.
+   * If the same broker fails again, the broker that was asked instead may be cut off together with it. The others are
+   * therefore asked in turn, connected or not, so that the client finds the other side of a network partition.
    */
   #rank(nodes: readonly Endpoint[]): Endpoint[] {
     const { pool, world } = this.#options
-    const { suspect } = this
-    const isSuspect = (node: Endpoint | undefined): boolean =>
-      node !== undefined && suspect !== undefined && isSameAddress(node, suspect)
-    const rankMin = isSuspect(this.#lastSuspect) ? UNCONNECTED_RANK : 0
-    this.#lastSuspect = suspect ?? this.#lastSuspect
+    const suspect = this.suspect && formatAddress(this.suspect)
     this.suspect = undefined
+    if (suspect !== undefined && (this.#avoided[0] !== suspect || this.#avoided.length >= nodes.length)) {
+      this.#avoided = [suspect]
+    }
 
-    const rank = (node: Endpoint): number => Math.max(pool.rank(node), isSuspect(node) ? SUSPECT_RANK : rankMin)
-    return shuffled(nodes, world).sort((a, b) => rank(a) - rank(b))
+    const avoided = new Set(suspect === undefined ? [] : this.#avoided)
+    const rank = (node: Endpoint): number =>
+      Math.max(pool.rank(node), avoided.has(formatAddress(node)) ? SUSPECT_RANK : 0)
+    const ranked = shuffled(nodes, world).sort((a, b) => rank(a) - rank(b))
+    if (suspect !== undefined && ranked.length > 0) this.#avoided.push(formatAddress(ranked[0]))
+    return ranked
   }
 
   async #bootstrap(failures: KafkaError[]): Promise<readonly Endpoint[]> {
