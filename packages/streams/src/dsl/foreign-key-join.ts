@@ -76,7 +76,11 @@ export function joinByForeignKey(
     value: subscriptions
   }).ofDsl()
   setStoreTraits(store, { kind: 'foreign-key subscriptions' })
-  graph.topology.foreignKeyJoins.set(names.result, { subscriptions: names.store, foreign: foreign.name })
+  graph.topology.foreignKeyJoins.set(names.result, {
+    subscriptions: names.store,
+    foreign: foreign.name,
+    isLeft: join.isLeft
+  })
   const views = { primary: primary.operator.view(), foreign: foreign.operator.view() }
 
   const send = add(graph, primary.node, names.send, subscribe(join))

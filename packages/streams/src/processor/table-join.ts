@@ -21,6 +21,12 @@ export interface TableJoinSide {
   readonly isOtherOptional: boolean
 }
 
+export interface JoinOutline {
+  readonly type: 'inner' | 'left' | 'outer'
+  /** The stores that the join reads, those of the left table first. */
+  readonly stores: readonly string[]
+}
+
 export class TableJoin implements TableOperator {
   readonly #side: TableJoinSide
   readonly #otherView: TableView<unknown, unknown>
@@ -37,6 +43,13 @@ export class TableJoin implements TableOperator {
 
   get joinedRows(): TableOperator['joinedRows'] {
     return [this.#side.own, this.#side.other].some(({ joinedRows }) => joinedRows === 'stored') ? 'stored' : 'computed'
+  }
+
+  /** The join as seen from its left side. */
+  get outline(): JoinOutline {
+    const { isOptional, isOtherOptional } = this.#side
+    const type = isOptional ? 'outer' : isOtherOptional ? 'left' : 'inner'
+    return { type, stores: [...this.#ownView.storeNames, ...this.#otherView.storeNames] }
   }
 
   stores(): readonly StoreBuilder[] {
@@ -133,6 +146,10 @@ export class TableJoinMerge implements TableOperator {
 
   get joinedRows(): TableOperator['joinedRows'] {
     return this.#materialized === undefined ? this.#left.joinedRows : 'stored'
+  }
+
+  get outline(): JoinOutline {
+    return this.#left.outline
   }
 
   stores(): readonly StoreBuilder[] {

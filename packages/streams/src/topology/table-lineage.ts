@@ -2,7 +2,7 @@
 import { assert } from '@odradek/base'
 import { MergedAggregates, TableAggregate } from '../processor/aggregate.ts'
 import { TableSuppress } from '../processor/suppress.ts'
-import { TableMap, TableTransform } from '../processor/table-functions.ts'
+import { TableMap, TableSource, TableTransform } from '../processor/table-functions.ts'
 import { TableJoin, TableJoinMerge } from '../processor/table-join.ts'
 import { supplierStores } from '../processor/types.ts'
 import { storeTraits } from './store-traits.ts'
@@ -11,9 +11,19 @@ import type { ProcessorNode, TopologyBuilder, TopologyNode } from './topology-bu
 /**
  * `compute` looks rows up in the task's other stores. `regroup` and `subscribe` replay the parent's rows through an
  * internal topic. `unmatched` searches the windows of a stream join. A `buffer` is correct when empty. The rows of
- * `input` are only in a topic, those of `transformer` cannot be computed without side effects, and `none` has no past.
+ * `input` are only in a topic, those of `stream` have passed a `toTable`, those of `transformer` cannot be computed
+ * without side effects, and `none` has no past.
  */
-export type FillMethod = 'compute' | 'regroup' | 'subscribe' | 'unmatched' | 'buffer' | 'input' | 'transformer' | 'none'
+export type FillMethod =
+  | 'compute'
+  | 'regroup'
+  | 'subscribe'
+  | 'unmatched'
+  | 'buffer'
+  | 'input'
+  | 'stream'
+  | 'transformer'
+  | 'none'
 
 export interface Derivation {
   readonly method: FillMethod
@@ -83,7 +93,8 @@ export class TableLineage {
 
     const replay = this.#replay(node)
     if (replay !== undefined) return this.#obstacle(replay.node) ?? replay
-    return { method: this.#topology.tableSources.has(node.name) ? 'input' : 'none', node }
+    if (this.#topology.tableSources.has(node.name)) return { method: 'input', node }
+    return { method: supplier instanceof TableSource ? 'stream' : 'none', node }
   }
 
   /** Undefined if the node's input can be read from stores. Otherwise, the derivation of what is missing. */

@@ -73,7 +73,10 @@ export class TopologyBuilder {
   /** The nodes that read a topic as a table. */
   readonly tableSources = new Set<string>()
   /** By the node of its result: the subscription store of a join, and the node of its foreign table. */
-  readonly foreignKeyJoins = new Map<string, { readonly subscriptions: string; readonly foreign: string }>()
+  readonly foreignKeyJoins = new Map<
+    string,
+    { readonly subscriptions: string; readonly foreign: string; readonly isLeft: boolean }
+  >()
   /** Left and outer joins of streams, by their store of unmatched records. */
   readonly outerJoins = new Map<string, StreamJoinOptions>()
   readonly globalTopics = new Set<string>()

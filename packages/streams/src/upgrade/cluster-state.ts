@@ -109,7 +109,13 @@ export class ClusterState {
       if (await isEmpty(topic, partitions).catch(() => false)) empty.add(topic)
     }
 
-    const consumed = [...(offsets?.values() ?? [])].flatMap((each) => (each !== null && each.offset > 0 ? [each] : []))
+    // Streams commits metadata with every offset, and tools commit none. A reset commits the log start offset.
+    const committed = [...(offsets?.values() ?? [])].flatMap((each) => (each !== null && each.offset > 0 ? [each] : []))
+    const starts = await this.#logStarts(committed.filter(({ metadata }) => !metadata))
+    const consumed = committed.filter(
+      ({ topic, partition, offset }) => offset > (starts.get(partitionKey(topic, partition)) ?? 0)
+    )
+    const processed = new Set(consumed.filter(({ metadata }) => metadata).map(({ topic }) => topic))
     const markers = new Map<string, Map<string, boolean>>()
     for (const { topic, offset, metadata } of consumed) {
       const matches = markers.get(topic) ?? new Map<string, boolean>()
@@ -121,7 +127,20 @@ export class ClusterState {
       isRunning,
       empty,
       consumed: new Set(markers.keys()),
+      skipped: new Set(markers.keys()).difference(processed),
       markers: new Map([...this.withinApplication(markers), ...markers])
+    }
+  }
+
+  /** By `partitionKey`. Empty if the offsets cannot be read. */
+  async #logStarts(partitions: readonly TopicPartition[]): Promise<Map<string, number>> {
+    if (partitions.length === 0) return new Map()
+    const queries = partitions.map(({ topic, partition }) => ({ topic, partition, spec: 'earliest' as const }))
+    try {
+      const starts = await this.#host.admin.listOffsets(queries, { timeoutMs: INSPECT_TIMEOUT_MS })
+      return new Map([...starts].map(([key, { offset }]) => [key, offset]))
+    } catch {
+      return new Map()
     }
   }
 

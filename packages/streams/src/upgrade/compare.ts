@@ -8,6 +8,7 @@ import { findConflicts, findRenumbered } from './conflicts.ts'
 import { type Progress, planDerivedStores } from './derived-stores.ts'
 import { type StateDescription, type StoredDescription, topologyFingerprint } from './description.ts'
 import { type Conflict, conflictId, toProblem, type UpgradeProblem } from './problems.ts'
+import { describeStaleRows } from './stale-rows.ts'
 
 export const RETENTION_CONFIGS = ['retention.ms', 'min.compaction.lag.ms'] as const
 const HISTORY_MAX = 10
@@ -40,6 +41,7 @@ export interface Comparison {
   readonly adjustments: readonly Adjustment[]
   /** Topics that may hold state, and that this version is the first to leave unused. */
   readonly unused: readonly string[]
+  readonly warnings: readonly string[]
   readonly description: StoredDescription
 }
 
@@ -90,6 +92,7 @@ export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
       ...retentionAdjustments(upgrade, facts).filter(({ topic }) => !dropped.has(topic))
     ],
     unused: unused.filter((topic) => !dropped.has(topic)),
+    warnings: describeStaleRows({ previous, next, incomplete: derived.incomplete, dropped }),
     description: nextDescription(upgrade, facts, {
       kept,
       deleted,

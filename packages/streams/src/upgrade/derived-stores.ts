@@ -17,6 +17,8 @@ export interface Progress {
   readonly empty: ReadonlySet<string>
   /** The topics, by their full names, in which the group has committed progress. */
   readonly consumed: ReadonlySet<string>
+  /** The consumed topics whose progress was set by a tool, such as a reset with `--to-latest`. */
+  readonly skipped?: ReadonlySet<string>
   /** For each consumed topic: its fill markers, and whether they match the committed offsets. */
   readonly markers?: ReadonlyMap<string, ReadonlyMap<string, boolean>>
 }
@@ -39,6 +41,8 @@ export interface DerivedPlan {
   readonly fillIds: ReadonlyMap<string, string>
   /** The topics of new and returning stores, whose plan depends on the group's progress. */
   readonly added: readonly string[]
+  /** New tables that are allowed to start without the rows before the committed offsets. */
+  readonly incomplete: readonly StoreDescription[]
 }
 
 type Store = StoreDescription & Feed
@@ -104,7 +108,8 @@ class Planner {
       conflicts,
       dropped: new Set(topics),
       fillIds,
-      added: added.flatMap(({ changelog, via }) => (via ? [changelog, via] : changelog))
+      added: added.flatMap(({ changelog, via }) => (via ? [changelog, via] : changelog)),
+      incomplete: this.#stores.filter((store) => !discarded.has(store) && this.#startsIncomplete(store))
     }
   }
 
@@ -131,6 +136,23 @@ class Planner {
   #isConsumed(topic: string): boolean {
     const { previous, progress } = this.#situation
     return progress?.consumed.has(topic) ?? previous?.stores.some(({ sources }) => sources.includes(topic)) ?? false
+  }
+
+  #lacksInput(store: Store): boolean {
+    return this.#isNew(store) && store.sources.some((topic) => this.#isConsumed(topic))
+  }
+
+  /** A reset deletes the description, and the user chooses where the application resumes. */
+  #followsReset({ sources }: Store): boolean {
+    const { previous, progress } = this.#situation
+    const consumed = sources.filter((topic) => this.#isConsumed(topic))
+    return previous === undefined && consumed.length > 0 && consumed.every((topic) => progress?.skipped?.has(topic))
+  }
+
+  #startsIncomplete(store: Store): boolean {
+    const isUnfilled = store.method === 'input' || store.method === 'transformer'
+    const isAllowed = store.method === 'stream' || (isUnfilled && this.#followsReset(store))
+    return isAllowed && this.#lacksInput(store) && !isLossAccepted(store.name, this.#situation.accepted)
   }
 
   #roots({ from }: Store): Store[] {
@@ -191,9 +213,8 @@ class Planner {
       if (!dropped.has(loss.topic) || !this.#isNew(store)) return false
       if (loss.kind === 'store-renamed') return loss.store === store.name
       const removed = previous?.stores.find(({ changelog }) => changelog === loss.topic)
-      return (
-        loss.kind === 'store-removed' && store.method === 'none' && String(removed?.sources) === String(store.sources)
-      )
+      const startsEmpty = store.method === 'none' || store.method === 'stream'
+      return loss.kind === 'store-removed' && startsEmpty && String(removed?.sources) === String(store.sources)
     })
   }
 
@@ -201,11 +222,10 @@ class Planner {
     const { losses, accepted } = this.#situation
     const { name, changelog, method, sources } = store
     const isReported = losses.some((loss) => loss.kind !== 'store-removed' && 'store' in loss && loss.store === name)
-    if (isReported || isLossAccepted(name, accepted)) return undefined
+    if (isReported || isLossAccepted(name, accepted) || this.#startsIncomplete(store)) return undefined
 
     const conflict = { kind: 'store-incomplete', topic: changelog, store: name, sources } as const
-    if (method === 'input' && this.#isNew(store) && sources.some((topic) => this.#isConsumed(topic)))
-      return { ...conflict, cause: 'input-consumed' }
+    if (method === 'input' && this.#lacksInput(store)) return { ...conflict, cause: 'input-consumed' }
     if (this.#live(store) || !this.#isBehind(store)) return undefined
     if (method === 'transformer') return { ...conflict, cause: 'stateful-transformer' }
     const isShared = this.#siblings(store).some((each) => !this.#isNew(each) && !this.#dormant(each))

@@ -3,6 +3,7 @@
 import { compareText } from '@odradek/base'
 import { topologyInvalid } from '../errors.ts'
 import { noHeaders } from '../processor/record.ts'
+import { type JoinOutline, TableJoinMerge } from '../processor/table-join.ts'
 import { connectedStores } from '../processor/task.ts'
 import { changelogName, hasChangelog } from '../processor/task-stores.ts'
 import { observeFormats, type SerdeFormats } from '../serdes/serde-format.ts'
@@ -13,7 +14,13 @@ import { partitioningSerde } from '../topology/key-placement.ts'
 import { storeTraits } from '../topology/store-traits.ts'
 import { TableLineage } from '../topology/table-lineage.ts'
 import type { SourceNode, TopologyBuilder, TopologyNode } from '../topology/topology-builder.ts'
-import { DESCRIPTION_VERSION, type Feed, type StateDescription, type StoreDescription } from './description.ts'
+import {
+  DESCRIPTION_VERSION,
+  type Feed,
+  type JoinDescription,
+  type StateDescription,
+  type StoreDescription
+} from './description.ts'
 
 export function describeTopologyState(topology: TopologyBuilder, serdes: DefaultSerdes): StateDescription {
   const nodes = [...topology.nodes.values()]
@@ -39,8 +46,24 @@ export function describeTopologyState(topology: TopologyBuilder, serdes: Default
     return { from: from.sort(), method, via: topic, inputs: lineage.inputTopics(node) }
   }
   const feeds = Object.fromEntries(stores.map(({ name, changelog }) => [changelog, describeFeed(name)]))
+  const joins = describeJoins(topology)
   // The round trip removes undefined properties, so that the result equals a saved copy.
-  return JSON.parse(JSON.stringify({ version: DESCRIPTION_VERSION, stores, repartitions, feeds }))
+  return JSON.parse(
+    JSON.stringify({ version: DESCRIPTION_VERSION, stores, repartitions, feeds, ...(joins.length > 0 && { joins }) })
+  )
+}
+
+function describeJoins(topology: TopologyBuilder): JoinDescription[] {
+  const byKey = [...topology.nodes.values()].flatMap((node) =>
+    node.kind === 'processor' && node.supplier instanceof TableJoinMerge ? [node.supplier.outline] : []
+  )
+  const byForeignKey = [...topology.foreignKeyJoins.values()].map(
+    ({ subscriptions, isLeft }): JoinOutline => ({ type: isLeft ? 'left' : 'inner', stores: [subscriptions] })
+  )
+  return [...byKey, ...byForeignKey].map(({ type, stores }) => ({
+    type,
+    changelogs: stores.map((name) => changelogName(topology, name))
+  }))
 }
 
 interface Context {

@@ -45,6 +45,12 @@ export interface RepartitionDescription extends SerdeFormats {
   readonly name: string
 }
 
+export interface JoinDescription {
+  readonly type: string
+  /** Identify the join: the changelogs of the joined tables, or of the subscriptions of a foreign-key join. */
+  readonly changelogs: readonly string[]
+}
+
 /** The state of one topology. */
 export interface StateDescription {
   readonly version: number
@@ -53,6 +59,8 @@ export interface StateDescription {
   readonly repartitions: readonly RepartitionDescription[]
   /** What feeds each store, by changelog. Release 0.6 did not record it. */
   readonly feeds?: Readonly<Record<string, Feed>>
+  /** The joins of tables, if there are any. Releases 0.6 and 0.7 did not record them. */
+  readonly joins?: readonly JoinDescription[]
 }
 
 /** The description of the topology that started last, with what is remembered of earlier ones. */

@@ -77,6 +77,7 @@ export class UpgradeCheck {
     }
     await this.#store(result)
     this.#warnOfUnused(result)
+    for (const warning of result.warnings) this.#host.warn(warning)
     return { counts: result.counts, fills: listFills(result) }
   }
 

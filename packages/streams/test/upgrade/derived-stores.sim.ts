@@ -230,6 +230,44 @@ scenario('a table of a consumed topic is refused unless it is restored from that
   assert.deepEqual((await deploy(version('users'))).sort(), lines('Oslo'))
 })
 
+/** Runs one instance until it is idle, and returns its warnings. */
+async function collectWarnings(cluster: SimulatedCluster, program: Program): Promise<string> {
+  const { world, warnings } = cluster.machine('c')
+  await using instance = cluster.instance('c', program, { ...exactlyOnce, world })
+  await instance.start()
+  await cluster.sleep(2000)
+  return warnings.join('\n')
+}
+
+for (const target of ['earliest', 'latest'] as const)
+  scenario(`a table starts on trimmed input after a reset to the ${target} offsets`, async (cluster, deploy) => {
+    const { admin } = cluster
+    const program: Program = (builder) =>
+      write(builder.table('users', text).mapValues((_, city) => city, { store: 'cities' }))
+    const partitions = [0, 1].map((partition) => ({ topic: 'users', partition }))
+    await deploy(program)
+    await admin.deleteRecords(partitions.map((each) => ({ ...each, beforeOffset: -1 })))
+    await cluster.send('users', rows('Rome'))
+
+    const offsets = await admin.listOffsets(partitions.map((each) => ({ ...each, spec: target })))
+    await admin.alterConsumerGroupOffsets(
+      'app',
+      [...offsets.values()].map(({ partition, offset }) => ({ topic: 'users', partition, offset }))
+    )
+    await admin.deleteTopics(['app-cities-changelog', 'app-odradek-topology'])
+    await cluster.sleep(500)
+
+    assert.match(await collectWarnings(cluster, program), target === 'latest' ? /cities starts without the rows/ : /^$/)
+    assert.deepEqual((await deploy(program)).sort(), target === 'latest' ? [] : lines('Rome'))
+  })
+
+scenario('a new toTable warns once, and only if its input was consumed', async (cluster, deploy) => {
+  await deploy((builder) => builder.stream('users').to('out'))
+  const program: Program = (builder) => [users(builder), builder.stream('in', text).toTable({ ...text, store: 'in' })]
+  assert.match(await collectWarnings(cluster, program), /^[^\n]*The new store users starts without the rows[^\n]*$/)
+  assert.equal(await collectWarnings(cluster, program), '')
+})
+
 scenario('waiting records get their unmatched results after a join becomes a left join', async (cluster, deploy) => {
   const version =
     (type: 'join' | 'leftJoin'): Program =>

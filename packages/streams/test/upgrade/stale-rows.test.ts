@@ -1,0 +1,51 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { describeState, type KTable, StreamsBuilder } from '../../src/index.ts'
+import { compare } from '../../src/upgrade/compare.ts'
+import type { StateDescription } from '../../src/upgrade/description.ts'
+
+type Table = KTable<unknown, unknown>
+type Join = (left: Table, right: Table) => unknown
+
+const first = (value: unknown): string => String(value)
+const inner: Join = (a, b) => a.join(b, first)
+const left: Join = (a, b) => a.leftJoin(b, first)
+const outer: Join = (a, b) => a.outerJoin(b, first)
+const foreignInner: Join = (a, b) => a.join(b, first, first, { name: 'j' })
+const foreignLeft: Join = (a, b) => a.leftJoin(b, first, first, { name: 'j' })
+
+function describe(joins: readonly Join[], topic = 'users'): StateDescription {
+  const builder = new StreamsBuilder()
+  const users: Table = builder.table(topic, { store: 'users' })
+  const cities: Table = builder.table('cities', { store: 'cities' })
+  for (const join of joins) join(users, cities)
+  return describeState(builder.build())
+}
+
+const ROWS: Record<string, readonly [previous: StateDescription, next: StateDescription, warning: RegExp]> = {
+  'an inner join that becomes a left join warns': [
+    describe([inner]),
+    describe([left]),
+    /users and cities .* inner to left/
+  ],
+  'an outer join that becomes a left join warns': [describe([outer]), describe([left]), /outer to left/],
+  'a changed foreign-key join warns': [describe([foreignInner]), describe([foreignLeft]), /inner to left/],
+  'a table of another topic warns': [describe([]), describe([], 'people'), /users keeps its rows from users/],
+  'reordered joins are quiet': [describe([inner, left]), describe([left, inner]), /^$/],
+  'an added join is quiet': [describe([inner]), describe([left, inner]), /^$/],
+  'a description of release 0.7 is quiet': [{ ...describe([left]), joins: undefined }, describe([left]), /^$/],
+  'a description of release 0.6 is quiet': [
+    { ...describe([left]), joins: undefined, feeds: undefined },
+    describe([left]),
+    /^$/
+  ]
+}
+
+for (const [title, [previous, next, warning]] of Object.entries(ROWS)) {
+  test(title, () => {
+    const partitions = new Map(previous.stores.map(({ changelog }) => [changelog, 1]))
+    const result = compare({ previous, next, accepted: [] }, { partitions, planned: new Map(), retention: new Map() })
+    assert.deepEqual(result.problems, [])
+    assert.match(result.warnings.join(), warning)
+  })
+}
