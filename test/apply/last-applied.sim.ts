@@ -94,3 +94,27 @@ scenario('a new schema keeps a compatibility level that was set by hand', async 
   await apply(declare('string', 'FULL'), `${flags} ${FLAG}`)
   await apply(declare('string', 'NONE'), `${flags} --check`)
 })
+
+scenario('the doctor names who can read the password hashes, until they are denied', async ({ cluster, apply }) => {
+  const doctor = async (flags = ''): Promise<string> => {
+    await cluster.sleep(100)
+    return (await odradek(cluster, `doctor -o text ${flags}`.trim())).text
+  }
+  const read = { resourceType: 'TOPIC', operation: 'READ' } as const
+  await cluster.admin.createAcls([
+    { principal: 'User:ANONYMOUS', resourceType: 'TOPIC', resourceName: '*', operation: 'ALL' },
+    { principal: 'User:ANONYMOUS', resourceType: 'CLUSTER', resourceName: 'kafka-cluster', operation: 'ALL' },
+    { ...read, principal: 'User:audit', resourceName: '*' },
+    { ...read, principal: 'User:tools', resourceName: '__', patternType: 'PREFIXED' },
+    { ...read, principal: 'User:shop', resourceName: 'orders' }
+  ])
+  assert.doesNotMatch(await doctor(), /last_applied/)
+
+  await apply(render({ password: 0, quota: 0, Read: 1, Write: 0 }), FLAG)
+  assert.match(await doctor(), /notice: User:audit, User:tools can read __odradek_last_applied/)
+  assert.doesNotMatch(await doctor('--ignore password-hashes-readable'), /last_applied/)
+
+  const denial = { ...read, resourceName: '__odradek_last_applied', permission: 'DENY' } as const
+  await cluster.admin.createAcls(['User:audit', 'User:tools'].map((principal) => ({ ...denial, principal })))
+  assert.doesNotMatch(await doctor(), /last_applied/)
+})

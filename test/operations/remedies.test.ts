@@ -22,9 +22,10 @@ test('a scenario follows the remedy of every finding', () => {
       '{packages/operations/test,test/operations}/**/*remedies.sim.ts',
       /await follow\(\s*\w+,\s*'([\w-]+)'/g
     ),
-    // These two remedies are followed on real brokers.
+    // These remedies are followed on real brokers.
     ...findNames('packages/odradek/test/secure/rotation.e2e.ts', /(certificate-expiry)/g),
-    ...findNames('test/operations/queues.slow.test.ts', /(jobs-failed)/g)
+    ...findNames('test/operations/queues.slow.test.ts', /(jobs-failed)/g),
+    ...findNames('test/apply/last-applied.sim.ts', /(password-hashes-readable)/g)
   ]
   assert.deepEqual(followed.sort(), findings)
 })

@@ -13,6 +13,7 @@ import type { Finding, Notice } from './finding.ts'
 import { groupFindings } from './groups.ts'
 import { majorityFindings } from './majority.ts'
 import { partitionFindings, unreachableLeaderFindings } from './partitions.ts'
+import { passwordHashNotices } from './password-hashes.ts'
 import { queueNotices } from './queues.ts'
 import { quorumFindings } from './quorum.ts'
 import { settingFindings } from './settings.ts'
@@ -102,13 +103,13 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   })
   if (unserved.length > 0 || unreachable.length > 0) return checkup
 
-  const notices = await findNotices(clients, partitions)
+  const topics = partitions.map(({ topic }) => topic)
+  const notices = [...(await findQueueNotices(clients, topics)), ...(await passwordHashNotices(clients, topics))]
   return notices.length === 0 ? checkup : { ...checkup, notices }
 }
 
 /** A failure is reported as a notice too, because an incomplete check would change the doctor's exit code. */
-function findNotices(clients: Clients, partitions: readonly PartitionInfo[]): Promise<Notice[]> {
-  const topics = partitions.map(({ topic }) => topic)
+function findQueueNotices(clients: Clients, topics: readonly string[]): Promise<Notice[]> {
   return queueNotices(clients, topics).catch((error) => {
     const { code, message } = firstCause(error)
     if (code === 'UNSUPPORTED_VERSION') return []
