@@ -67,8 +67,10 @@ export {
   type Generation,
   generationHeader,
   isAbandoned,
+  isRequested,
   readGeneration,
   readShape,
+  requestedHeader,
   type Shape,
   type ShapeColumn
 } from './keyed/generations/headers.ts'

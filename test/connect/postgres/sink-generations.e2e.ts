@@ -8,6 +8,7 @@ import {
   encodeInitialValue,
   generationHeader,
   JsonConverter,
+  requestedHeader,
   type Schema,
   type SchemaType,
   writeTo
@@ -15,7 +16,7 @@ import {
 import { startKafka } from 'odradek'
 import { eventually, TestWorker } from '../../../packages/connect/test/support/test-worker.ts'
 import { sink } from './reader.ts'
-import { postgresTest, TestDatabase } from './server.ts'
+import { PASSWORD, postgresTest, TestDatabase } from './server.ts'
 
 const MIRROR = { 'insert.mode': 'upsert', 'pk.mode': 'record_key', 'delete.enabled': 'true' }
 const GUIDE = { ...MIRROR, 'truncate.enabled': 'true', 'auto.create': 'true', 'auto.evolve': 'true' }
@@ -74,8 +75,10 @@ function toRecord({ id, version = 0, columns }: Table, isComplete: boolean, valu
 
 async function setUp(database: TestDatabase, context: TestContext) {
   const topic = database.name
+  const warnings: string[] = []
   const worker = await TestWorker.start({
     bootstrapServers: broker.bootstrapServers,
+    onWarning: (message) => void warnings.push(message),
     worker: { 'consumer.fetch.max.wait.ms': '20' }
   })
   context.after(() => worker[Symbol.asyncDispose]())
@@ -91,7 +94,14 @@ async function setUp(database: TestDatabase, context: TestContext) {
   const path = `/connectors/${topic}`
   const status = async () => JSON.stringify((await worker.request('GET', `${path}/status`)).body)
   return {
+    warnings,
     load,
+    loadRequested(table: Table, values: Values) {
+      const record = toRecord(table, false, values)
+      const { name, value } = requestedHeader()
+      const headers = [...record.headers, { key: name, value: Buffer.from(String(value)) }]
+      return producer.send({ topic, timestamp: timestamp++, ...record, headers })
+    },
     loadWithoutTruncate: (table: Table, text: string) => send(table, false, rows(text)),
     changeWithoutHeaders: (table: Table, values: Values) =>
       producer.send({ topic, timestamp: timestamp++, ...toRecord(table, true, values), headers: [] }),
@@ -437,3 +447,24 @@ for (const [state, setup] of Object.entries({
       await topic.shows('1|1 2|2')
     }
   )
+
+for (const [situation, privileges, hasStaleRow] of [
+  ['a role that cannot create tables', 'USAGE', true],
+  ['a new sink of a table with rows', 'ALL', true],
+  ['a new sink of an empty table', 'ALL', false]
+] as const)
+  postgresTest(`a requested snapshot warns only if stale rows can remain: ${situation}`, async (database, context) => {
+    const role = `${database.name}_writer`
+    await database.sql(`CREATE TABLE items (id int PRIMARY KEY, n int); INSERT INTO items SELECT 9, 9 WHERE ${hasStaleRow};
+      CREATE ROLE ${role} LOGIN PASSWORD '${PASSWORD}'; GRANT ALL ON items TO ${role};
+      REVOKE CREATE ON SCHEMA public FROM PUBLIC; GRANT ${privileges} ON SCHEMA public TO ${role}`)
+    const topic = await setUp(database, context)
+    await topic.loadRequested(generation(1), [1, 1])
+    await topic.start({ 'connection.user': role })
+    await topic.shows(hasStaleRow ? '1|1 9|9' : '1|1')
+    const advice = `odradek resnapshot ${database.name} --truncate`
+    assert.equal(topic.warnings.filter((text) => text.includes(advice)).length, Number(hasStaleRow))
+
+    await topic.snapshot(generation(2), rows('2|2'))
+    await topic.shows('2|2')
+  })

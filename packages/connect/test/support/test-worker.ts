@@ -39,12 +39,16 @@ export class TestWorker implements AsyncDisposable {
       resolve?: HerderOptions['resolve']
       /** The time of the worker, but not that of its clients. */
       clock?: TestClock
+      onWarning?: (message: string) => void
     } = {}
   ) {
     const broker = options.bootstrapServers === undefined ? await startKafka() : undefined
     const folder = options.folder ?? (await mkdtemp(join(tmpdir(), 'odradek-connect-')))
     const kafka = new Kafka({ brokers: options.bootstrapServers ?? broker?.bootstrapServers })
-    const world = createNodeWorld({ clock: options.clock, logger: { log: () => undefined, isEnabled: () => false } })
+    const log = (level: string, _name: string, message: string): void => {
+      if (level === 'WARN') options.onWarning?.(message)
+    }
+    const world = createNodeWorld({ clock: options.clock, logger: { log, isEnabled: () => false } })
     const plugins = new Plugins()
     for (const connector of [
       ...ownConnectors(world, '4.3.1'),

@@ -10,6 +10,7 @@ import {
   generationHeader,
   isObject,
   objectFromEntries,
+  requestedHeader,
   type Schema,
   type SourceRecord
 } from '@odradek/connect'
@@ -130,7 +131,8 @@ export class Envelopes {
     this.#headers = [
       ...this.#source.headers,
       ...(state?.generation ? [generationHeader(state.generation)] : []),
-      ...(state?.describesColumns ? [this.#describeColumns(state)] : [])
+      ...(state?.describesColumns ? [this.#describeColumns(state)] : []),
+      ...(state?.isRequested && state.generation?.isComplete === false ? [requestedHeader()] : [])
     ]
   }
 

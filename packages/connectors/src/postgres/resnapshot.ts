@@ -80,8 +80,8 @@ function hasPublished(position: Position, tableId: number): boolean {
 }
 
 /**
- * Whether a sink applies truncates, but may be unable to swap on the generation header alone. Only `auto.create` shows
- * that its role can create a staging table.
+ * Whether a sink applies truncates, but may be unable to swap on the generation header alone. A sink that turns out
+ * to be unable to swap, for example because of its role, logs a warning itself.
  */
 function needsTruncate({ config }: TopicSink): boolean {
   const has = (name: string, value: string): boolean => (config[name] ?? 'false').trim().toLowerCase() === value

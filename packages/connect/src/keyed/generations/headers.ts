@@ -13,6 +13,7 @@ import type { ConnectHeader } from '../../record.ts'
 export const GENERATION_HEADER = 'odradek.generation'
 export const COLUMNS_HEADER = 'odradek.columns'
 const ABANDONED_HEADER = 'odradek.abandoned'
+const REQUESTED_HEADER = 'odradek.requested'
 const CACHED_SHAPES_MAX = 1000
 
 /** One snapshot of a table, and the changes during and after it. */
@@ -63,6 +64,16 @@ export const abandonedHeader = (): ConnectHeader => ({
 
 export const isAbandoned = ({ headers = [] }: WithHeaders): boolean =>
   headers.some((header) => (header.name ?? header.key) === ABANDONED_HEADER)
+
+/** Marks the loading records of a snapshot that a user has requested, and that no truncate record precedes. */
+export const requestedHeader = (): ConnectHeader => ({
+  name: REQUESTED_HEADER,
+  schema: { type: 'STRING' },
+  value: 'true'
+})
+
+export const isRequested = ({ headers = [] }: WithHeaders): boolean =>
+  headers.some((header) => (header.name ?? header.key) === REQUESTED_HEADER)
 
 export function columnsHeader({ version, tableId, columns }: Shape): ConnectHeader {
   const entries = columns.map(({ number, name, initial }) => (initial ? [number, name, initial] : [number, name]))

@@ -297,6 +297,7 @@ function schedule(
     reload: isManual ? 'manual' : 'automatic',
     truncates: truncates && !isShared && !settings.skipped.has('t')
   }
+  state = { ...state, isRequested: (isManual && hasGeneration && !request.truncates) || undefined }
   return withState({ ...cleared, requests: [...others, request] }, name, state)
 }
 

@@ -22,6 +22,8 @@ export interface TableState {
   readonly version: number
   /** Absent while records have no generation header. */
   readonly generation?: { readonly id: number; readonly isComplete: boolean } | undefined
+  /** Whether a user has requested the loading generation, and no truncate record precedes its rows. */
+  readonly isRequested?: boolean | undefined
   /** Whether rows were removed since the last complete generation. Sinks show that only after the next one. */
   readonly hasStagedDeletes?: boolean | undefined
   /** Whether records have the columns header. */

@@ -68,6 +68,7 @@ export function completeGeneration(position: Position, table: { schema: string; 
   return withState(position, qualifiedName(table), {
     ...state,
     hasStagedDeletes: undefined,
+    isRequested: undefined,
     generation: { ...state.generation, isComplete: true }
   })
 }

@@ -24,8 +24,10 @@ import {
   discardStaging,
   enterGeneration,
   enterShape,
+  hasRows,
   nextGenerations,
-  type TransitionContext
+  type TransitionContext,
+  warnOfKeptRows
 } from './transitions.ts'
 
 interface Options extends TransitionContext {
@@ -59,7 +61,10 @@ export class GenerationRouter {
     const key = entryKey(given.record, table)
     if (!this.#entries.has(key)) this.#entries.set(key, await this.#load(given, table))
     const entry = this.#entries.get(key)
-    if (entry === undefined) return given
+    if (entry === undefined) {
+      warnOfKeptRows(this.#options, table, given)
+      return given
+    }
 
     const { generation = inheritGeneration(entry.target.state.generations, given.record.timestamp) } = given
     const change = { ...given, generation }
@@ -83,8 +88,7 @@ export class GenerationRouter {
     if (!settings.canTruncate || stored.visible !== undefined) return false
 
     // A sink that failed before its first row has no stale rows, so it needs no swap.
-    if ((await describeTable(database, table)) === undefined) return true
-    return (await database.query(`SELECT FROM ${table} LIMIT 1`)).length === 0
+    return !(await hasRows(database, table))
   }
 
   /** Undefined for a row that has no effect. */

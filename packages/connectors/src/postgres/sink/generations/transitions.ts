@@ -10,6 +10,7 @@ import {
   type Generation,
   type GenerationDecision,
   type GenerationState,
+  isRequested,
   type Shape,
   type SinkRecord,
   type TopicEnds,
@@ -67,6 +68,12 @@ export async function enterGeneration(context: TransitionContext, target: Target
     warn(
       `${target.table} keeps its rows, because the sink has not received the whole current snapshot of ${target.topic}. Some rows may be outdated. To replace them, run \`${formatResnapshot(target.topic)}\``
     )
+  else if (
+    generations.visible !== stored.visible &&
+    isRequested(change.record) &&
+    (await hasRows(database, target.table))
+  )
+    warnOfKeptRows(context, target.table, change)
 
   // The layouts of a later generation do not apply to a topic that was restored from a backup.
   const isRestored = action !== 'ignore' && generation.id < (stored.staged?.id ?? stored.visible ?? 0)
@@ -76,6 +83,25 @@ export async function enterGeneration(context: TransitionContext, target: Target
     if (!keepsStaging) await database.query(`DROP TABLE IF EXISTS ${target.staging}`)
     return { ...state, generations, stagedLayout: keepsStaging ? state.stagedLayout : undefined }
   })
+}
+
+export async function hasRows(database: Database, table: string): Promise<boolean> {
+  if ((await describeTable(database, table)) === undefined) return false
+  return (await database.query(`SELECT FROM ${table} LIMIT 1`)).length > 0
+}
+
+/** Call it for a change that is written in place. Warns if its snapshot was requested to replace the table's rows. */
+export function warnOfKeptRows(
+  { settings, warn }: TransitionContext,
+  table: string,
+  { record, generation }: Change
+): void {
+  if (!settings.canTruncate || generation === undefined || !isRequested(record)) return
+
+  const command = `${formatResnapshot(record.originalTopic ?? record.topic)} --truncate`
+  warn(
+    `${table} keeps any rows that the source lacks, because the sink cannot swap in the requested snapshot ${generation.id}. To remove them, run \`${command}\`. That needs a source with skipped.operations=none, and a table that only this topic writes to`
+  )
 }
 
 /** Only a sink that applies truncates replaces rows, and a first snapshot without a truncate only adds rows. */
