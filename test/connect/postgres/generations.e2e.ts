@@ -1,6 +1,13 @@
 // Incremental snapshots, generations and restricted columns, against a model of a sink.
 import assert from 'node:assert/strict'
-import { decodeInitialValue, isAbandoned, readGeneration, readShape, type SourceRecord } from '@odradek/connect'
+import {
+  decodeInitialValue,
+  isAbandoned,
+  isRequested,
+  readGeneration,
+  readShape,
+  type SourceRecord
+} from '@odradek/connect'
 import { startLink } from './link.ts'
 import { eventOf, Reader } from './reader.ts'
 import { postgresTest, standbyTest, TestDatabase } from './server.ts'
@@ -370,4 +377,44 @@ postgresTest('a keyless snapshot yields its lock on every attempt, and finishes 
   }
   assert.equal(attempts, 5)
   await pipeline.assertEqual()
+})
+
+standbyTest('a snapshot on a standby yields its lock to the replay of the log', async ({ primary, standby }) => {
+  const schema = `${KEYLESS}; CREATE PUBLICATION dbz_publication FOR ALL TABLES`
+  await using pipeline = await Pipeline.start(primary, schema, standby.source)
+  await pipeline.restart({ 'resnapshot.tables': 'public.t=1' })
+  while ((await standby.sql("SELECT 1 FROM pg_locks WHERE relation = 't'::regclass")).length === 0)
+    await pipeline.next()
+
+  // The commit returns after the standby has replayed it. PostgreSQL itself would end the snapshot only after 30 s.
+  await primary.sql('BEGIN; LOCK t; INSERT INTO zz DEFAULT VALUES; COMMIT')
+  assert.deepEqual(await standby.sql('SELECT sum(confl_lock) FROM pg_stat_database_conflicts'), ['0'])
+  await pipeline.assertEqual()
+})
+
+postgresTest('changes of old and new partitions cause no warning', async (database) => {
+  const schema = `CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1, 2);
+    INSERT INTO t VALUES (1); CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH (publish_via_partition_root)`
+  await using pipeline = await Pipeline.start(database, schema, { 'schema.exclude.list': '' })
+  await database.sql('CREATE TABLE t3 PARTITION OF t FOR VALUES IN (3); INSERT INTO t VALUES (2), (3)')
+  await pipeline.assertEqual()
+  const { warnings } = pipeline.reader
+  await pipeline.restart()
+  await pipeline.settle()
+  assert.deepEqual([...warnings, ...pipeline.reader.warnings], [])
+})
+
+postgresTest('a requested snapshot without a truncate marks only its loading records', async (database) => {
+  await using pipeline = await Pipeline.start(database, ROWS)
+  for (const [token, isMarked] of [
+    ['1', true],
+    ['2.truncate', false]
+  ] as const) {
+    pipeline.records.length = 0
+    await pipeline.restart({ 'resnapshot.tables': `public.t=${token}` })
+    await pipeline.assertEqual()
+    const loading = pipeline.records.filter((record) => readGeneration(record)?.isComplete === false)
+    assert.ok(loading.length > 0)
+    assert.deepEqual(pipeline.records.filter(isRequested), isMarked ? loading : [])
+  }
 })

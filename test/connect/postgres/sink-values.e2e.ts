@@ -49,3 +49,23 @@ postgresTest(
     )
   }
 )
+
+postgresTest('negative and long times keep their values after the advice of the error', async (database) => {
+  await using broker = await startKafka({ config: { 'group.initial.rebalance.delay.ms': 0 } })
+  await using worker = await TestWorker.start({ bootstrapServers: broker.bootstrapServers })
+  const schema = { type: 'struct', fields: [{ field: 't', type: 'int64', name: 'io.debezium.time.MicroTime' }] }
+  await worker.kafka.producer().sendBatch(
+    'times',
+    [-90, -10, 60, 2250].map((minutes) => ({ value: JSON.stringify({ schema, payload: { t: minutes * 60_000_000 } }) }))
+  )
+  await database.sql('CREATE TABLE times (t time)')
+  await worker.request('PUT', '/connectors/times/config', { ...database.sink, topics: 'times' })
+
+  const advice = await eventually(async () => {
+    const status = JSON.stringify((await worker.request('GET', '/connectors/times/status')).body)
+    return /ALTER TABLE .*? TYPE interval .*?;/.exec(status)?.[0] ?? assert.fail(status)
+  })
+  await database.sql(advice.replaceAll('\\"', '"'))
+  await worker.request('POST', '/connectors/times/tasks/0/restart')
+  await database.shows('SELECT t FROM times ORDER BY t', ['-01:30:00', '-00:10:00', '01:00:00', '37:30:00'])
+})

@@ -92,6 +92,8 @@ export class Changes {
   /** Shrinks while results exceed their size limit, because the server also measures the rows that it omits. */
   #keysMax = RESELECTED_KEYS_MAX
   #transaction: Begin | undefined
+  /** The partitions of the table that was described last. pgoutput describes a root table, and then its partition. */
+  #lastPartitions: readonly { readonly id: number }[] = []
   #visible: Begin | undefined
   #bounds: TransactionRecords | undefined
   #replicationOrigin: Origin['replicationOrigin']
@@ -323,7 +325,16 @@ export class Changes {
     const key = relation.key.length > 0 ? relation.key : renamedKey(relation, stored ?? earlier?.envelopes.relation)
     const [facts] = await readFacts(this.#session, [relation.id])
     const keyColumns = recordKey({ ...relation, key }, known, this.#session.settings)
-    const description = { relation, keyColumns, present: facts, transaction: this.#transaction, isReplayed }
+    const isPartition = this.#lastPartitions.some(({ id }) => id === relation.id)
+    this.#lastPartitions = facts?.partitions ?? []
+    const description = {
+      relation,
+      keyColumns,
+      present: facts,
+      transaction: this.#transaction,
+      isReplayed,
+      isPartition
+    }
     const { position, numbers, aliases } = applyDescription(this.#session, this.position, description)
     const state = findState(position, relation)
     if (state?.describesColumns && state.version !== findState(this.position, relation)?.version)

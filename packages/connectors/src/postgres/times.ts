@@ -63,7 +63,9 @@ export function formatDays(days: number, time = ''): string {
 const withYear = (year: number, rest: string): string =>
   year > 0 ? pad(year, 4) + rest : `${pad(1 - year, 4)}${rest} BC`
 
+/** A TIME of MySQL is a duration, which can be negative or longer than a day. */
 export function formatTimeUs(us: bigint): string {
+  if (us < 0n) return `-${formatTimeUs(-us)}`
   const seconds = us / 1_000_000n
   return `${pad(seconds / 3600n)}:${pad((seconds / 60n) % 60n)}:${pad(seconds % 60n)}.${pad(us % 1_000_000n, 6)}`
 }

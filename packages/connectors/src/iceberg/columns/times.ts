@@ -82,6 +82,7 @@ export function formatMoment(moment: Moment, type: TemporalType): string {
 }
 
 function formatTime(nanos: bigint): string {
+  if (nanos < 0n) return `-${formatTime(-nanos)}`
   return withoutZeros(formatTimeUs(nanos / 1000n) + String(nanos % 1000n).padStart(3, '0'))
 }
 

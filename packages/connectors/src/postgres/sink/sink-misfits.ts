@@ -27,6 +27,8 @@ const DAY = /^\d{4,}-\d\d-\d\d(?:[T ]00:00(?::00(?:\.0+)?)?(?:Z|\+00(?::?00)?)?)
 const INSTANT = /^\d{4,}-\d\d-\d\d(?:[T ]|$| BC)|^-?infinity$/
 const OFFSET = /:\d\d(?:\.\d+)? ?[+-](?!00(?::?00)?(?: BC)?$)\d/
 const CLOCK = /^\d\d?:\d\d/
+/** A time below zero or above 24:00:00, which is PostgreSQL's latest. */
+const DURATION = /^(?:-\d+|\d{3,}|[3-9]\d|2[5-9]|24(?=.*[1-9])):\d\d:\d\d(?:\.\d+)?$/
 const UUID = /^\{?(?:[0-9a-f]{4}-?){8}\}?$/i
 /** The names in the catalog for those that `sqlColumnType` spells otherwise. */
 const CATALOG_NAMES: Readonly<Record<string, RegExp>> = {
@@ -150,8 +152,14 @@ export function isDeclaredRounding(
   })
 }
 
+/** Whether the text for a time column, or for an array of times, has a value that only an interval can hold. */
+export function hasDuration(text: string | null): boolean {
+  return text?.split(/[{}",]+/).some((item) => DURATION.test(item)) === true
+}
+
 function widerForTime(type: string, text: string, { type: columnType, modifier }: Target): string | undefined {
   const isClock = columnType === 'time' || columnType === 'timetz'
+  if (columnType === 'time' && DURATION.test(text)) return 'interval'
   if (NUMBERS.has(type) || !(isClock ? CLOCK : INSTANT).test(text)) return 'text'
   if (OFFSET.test(text) && !columnType.endsWith('tz')) return isClock ? 'text' : 'timestamptz'
   if (columnType === 'date') return DAY.test(text) ? undefined : 'timestamp'

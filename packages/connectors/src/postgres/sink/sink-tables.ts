@@ -10,7 +10,15 @@ import { type Columns, describeTable, type TargetColumn, type UniqueIndex, uniqu
 import { commentStatement, quoteLiteral, VALUES_MARK } from './sink-comments.ts'
 import { debeziumColumnType, type TableNames } from './sink-dialect.ts'
 import { DriftWarnings, findWiderKey } from './sink-heuristics.ts'
-import { adapt, findWiderType, hasType, isDeclaredRounding, type Typed, wideningStatement } from './sink-misfits.ts'
+import {
+  adapt,
+  findWiderType,
+  hasDuration,
+  hasType,
+  isDeclaredRounding,
+  type Typed,
+  wideningStatement
+} from './sink-misfits.ts'
 import type { Cell, Row } from './sink-rows.ts'
 import type { SinkSettings } from './sink-settings.ts'
 import { inZone, sqlColumnType, type Target, toSqlText } from './sink-types.ts'
@@ -134,7 +142,10 @@ export class SinkTables {
     const format = ({ schema, value }: Typed, target: Target): Text =>
       toSqlText(schema, inZone(schema, value, target, zone), target)
     const isUsual = column.modifier < 0 && hasType(column, sqlColumnType(cell.schema, cell.value))
-    if (isUsual && column.type !== 'jsonb') return format(cell, column)
+    if (isUsual && column.type !== 'jsonb') {
+      const text = format(cell, column)
+      if (column.type !== 'time' || !hasDuration(text)) return text
+    }
 
     const adapted = choosesTypes ? adapt(cell, column) : cell
     const isCounting = column.category === 'N' && !knowsTimes(row, this.#settings)
@@ -147,7 +158,9 @@ export class SinkTables {
     const remedy = `run ${wideningStatement(table, column, wider)}`
     // Rounding a key would merge rows.
     const isIntended = !row.key.includes(cell) && isDeclaredRounding(seen, column, this.#settings)
-    if (choosesTypes && !isIntended) throw new DataError(`${misfit}: ${remedy} and restart the task`)
+    // PostgreSQL would reject a duration for a time column, without naming the column.
+    const isRejected = wider.startsWith('interval') || (choosesTypes && !isIntended)
+    if (isRejected) throw new DataError(`${misfit}: ${remedy} and restart the task`)
     this.#warn(`${misfit}; to keep such values, ${remedy}`)
     return format(adapted, column)
   }

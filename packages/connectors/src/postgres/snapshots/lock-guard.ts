@@ -14,7 +14,13 @@ const RETRY_MS = 1000
 const RESTARTS_BEFORE_WARNING = 5
 const BACKOFF_MS = 500
 const BACKOFF_MS_MAX = 60_000
-const WAITERS = `SELECT 1 FROM pg_locks WHERE CASE WHEN NOT granted THEN $1::int = ANY (pg_blocking_pids(pid)) END LIMIT 1`
+/** On a standby, `pg_blocking_pids` returns nothing for the process that replays the WAL, so the locks are compared too. */
+const WAITERS = `
+  WITH locks AS (SELECT * FROM pg_locks)
+  SELECT 1 FROM locks waiting WHERE CASE WHEN NOT granted THEN $1::int = ANY (pg_blocking_pids(pid))
+    OR mode = 'AccessExclusiveLock' AND locktype = 'relation' AND pid <> $1::int AND EXISTS (
+      SELECT FROM locks held WHERE held.pid = $1::int AND held.granted
+        AND held.database = waiting.database AND held.relation = waiting.relation) END LIMIT 1`
 
 export class LockGuard {
   /** Whether the guard has terminated the session's connection. */

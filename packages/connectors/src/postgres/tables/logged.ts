@@ -22,6 +22,8 @@ interface Description {
   readonly transaction: Begin | undefined
   /** Whether it precedes the stored offset, within a transaction that is read again. */
   readonly isReplayed: boolean
+  /** Whether it is a partition of the table that the log has described just before. */
+  readonly isPartition?: boolean
 }
 
 interface LoggedTable {
@@ -94,6 +96,10 @@ function createFirstState(
 ): TableState | undefined {
   const { relation, present, transaction } = description
   const states = listTables(position.registry).map(([, state]) => state)
+  // The log also describes a partition whose changes it attributes to the root table.
+  const isPartition = states.some(({ shape }) => shape.partitions.some(({ id }) => id === relation.id))
+  if (isPartition || description.isPartition) return undefined
+
   const topic = findTopic(settings, relation)
   const isShared = states.some((other) => !other.isGone && settings.routedTopic(other.topic) === topic)
   const isRenamed = states.some(({ shape }) => shape.id === relation.id)
