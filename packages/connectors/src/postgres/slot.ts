@@ -120,7 +120,8 @@ export function findGap(
   server: Server
 ): string | undefined {
   if (slot === undefined) return 'does not exist any more'
-  if (slot.isLost) return 'was invalidated by the server (see max_slot_wal_keep_size)'
+  if (slot.isLost)
+    return 'was invalidated by the server (for example because of max_slot_wal_keep_size, or a recovery conflict on a standby; since PostgreSQL 17, pg_replication_slots.invalidation_reason has the cause)'
   if (known.system !== server.system || known.lsn > server.lsn)
     return 'is on another server than the offset, or on a restored one'
   if (known.timeline !== undefined && known.timeline !== server.timeline) {

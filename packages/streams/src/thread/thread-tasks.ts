@@ -298,7 +298,7 @@ export class ThreadTasks {
       hasLostMarkers: committedTime(slot.partitions, committed) === Number.POSITIVE_INFINITY,
       onFilled: () => this.#events.onRestored(slot),
       onGap(store) {
-        const message = `The offsets of task ${slot.task.id} changed while the store ${store} was not in use. If a version without that store processed records, rebuild it with kafka-streams-application-reset.`
+        const message = `The offsets of task ${slot.task.id} changed while the store ${store} was not in use. If a version without that store processed records, rebuild it with kafka-streams-application-reset, which is exact only if all input is retained. After a migration or a failover, the offsets always differ, and this warning alone needs no action.`
         world.logger.log('WARN', 'odradek.streams', message)
       }
     })
