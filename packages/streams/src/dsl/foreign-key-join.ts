@@ -76,11 +76,8 @@ export function joinByForeignKey(
     value: subscriptions
   }).ofDsl()
   setStoreTraits(store, { kind: 'foreign-key subscriptions' })
-  graph.topology.foreignKeyJoins.set(names.result, {
-    subscriptions: names.store,
-    foreign: foreign.name,
-    isLeft: join.isLeft
-  })
+  const described = { subscriptions: names.store, foreign: foreign.name, isLeft: join.isLeft }
+  graph.topology.foreignKeyJoins.set(names.result, described)
   const views = { primary: primary.operator.view(), foreign: foreign.operator.view() }
 
   const send = add(graph, primary.node, names.send, subscribe(join))
