@@ -7,6 +7,7 @@ import type { Feed, StoredDescription } from '../../src/upgrade/description.ts'
 const FEEDS: Record<string, Feed> = {
   users: { method: 'input', from: [], inputs: ['users'] },
   lookup: { method: 'input', from: [], inputs: ['users'] },
+  converted: { method: 'stream', from: [], inputs: ['users'] },
   filtered: { method: 'compute', from: ['users'], inputs: ['users'] },
   transformed: { method: 'transformer', from: ['users'], inputs: ['users'] },
   count: { method: 'regroup', from: ['users'], via: 'by-city', inputs: ['users'] },
@@ -24,6 +25,10 @@ interface Row {
   readonly after: string[]
   /** The changelogs that the user has agreed to lose. */
   readonly lost?: string[]
+  readonly accepted?: string[]
+  /** The topics in which a tool has set the offsets. */
+  readonly skipped?: string[]
+  readonly incomplete?: string[]
   readonly filled?: string[]
   readonly dropped?: string[]
   readonly refused?: string[]
@@ -41,6 +46,27 @@ const ROWS: Record<string, Row> = {
     before: ['users'],
     after: ['users', 'lookup'],
     refused: ['input-consumed']
+  },
+  'a table starts incomplete after a reset that skips input': {
+    after: ['users'],
+    skipped: ['users'],
+    incomplete: ['users']
+  },
+  'a new table is refused if a tool has moved the offsets without a reset': {
+    before: ['users'],
+    after: ['users', 'lookup'],
+    skipped: ['users'],
+    refused: ['input-consumed']
+  },
+  'a new toTable of a consumed topic starts incomplete': {
+    before: ['users'],
+    after: ['users', 'converted'],
+    incomplete: ['converted']
+  },
+  'a toTable that gets a changelog is not reported if its loss is accepted': {
+    before: ['users'],
+    after: ['users', 'converted'],
+    accepted: ['converted:local']
   },
   'a new stateful transformer is refused': {
     before: ['users'],
@@ -62,18 +88,23 @@ const ROWS: Record<string, Row> = {
   }
 }
 
-for (const [title, { before, after, lost = [], filled = [], dropped = [], refused = [] }] of Object.entries(ROWS)) {
+for (const [title, row] of Object.entries(ROWS)) {
+  const { before, after, lost = [], accepted = [], skipped, filled = [], dropped = [], refused = [] } = row
   test(title, () => {
     const plan = planDerivedStores({
       previous: before && describe(before),
       next: describe(after),
-      accepted: [],
+      accepted,
       partitions: new Map(before?.map((name) => [name, 1])),
-      progress: { empty: new Set(), consumed: new Set(before && ['users']) },
+      progress: { empty: new Set(), consumed: new Set(before ? ['users'] : skipped), skipped: new Set(skipped) },
       losses: [],
       dropped: new Set(lost)
     })
     const causes = plan.conflicts.map((conflict) => 'cause' in conflict && conflict.cause)
     assert.deepEqual([[...plan.fillIds.keys()], [...plan.dropped], causes], [filled, dropped, refused])
+    assert.deepEqual(
+      plan.incomplete.map(({ name }) => name),
+      row.incomplete ?? []
+    )
   })
 }

@@ -22,6 +22,12 @@ function describe(joins: readonly Join[], topic = 'users'): StateDescription {
   return describeState(builder.build())
 }
 
+function describeStream(from: string | RegExp): StateDescription {
+  const builder = new StreamsBuilder()
+  builder.stream(from).toTable({ store: 'users' })
+  return describeState(builder.build())
+}
+
 const ROWS: Record<string, readonly [previous: StateDescription, next: StateDescription, warning: RegExp]> = {
   'an inner join that becomes a left join warns': [
     describe([inner]),
@@ -31,6 +37,8 @@ const ROWS: Record<string, readonly [previous: StateDescription, next: StateDesc
   'an outer join that becomes a left join warns': [describe([outer]), describe([left]), /outer to left/],
   'a changed foreign-key join warns': [describe([foreignInner]), describe([foreignLeft]), /inner to left/],
   'a table of another topic warns': [describe([]), describe([], 'people'), /users keeps its rows from users/],
+  'a toTable of another topic warns': [describeStream('users'), describeStream('people'), /keeps its rows from users/],
+  'a topic that becomes a pattern is quiet': [describeStream('users'), describeStream(/users.*/), /^$/],
   'reordered joins are quiet': [describe([inner, left]), describe([left, inner]), /^$/],
   'an added join is quiet': [describe([inner]), describe([left, inner]), /^$/],
   'a description of release 0.7 is quiet': [{ ...describe([left]), joins: undefined }, describe([left]), /^$/],

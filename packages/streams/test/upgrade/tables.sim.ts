@@ -81,6 +81,8 @@ class Application {
         await this.#eventually(() => this.#checkTables())
         await this.#changeAndVerify()
       }
+      // The model cannot rebuild the windows of a stream join.
+      if (this.#program.events === undefined) await this.#trimAndReset()
     } catch (cause) {
       const tables = this.#program.tables.map((table) => Object.values(table).join(' ')).join('; ')
       const reason = String(cause).replace(/\s+/g, ' ')
@@ -170,6 +172,32 @@ class Application {
       await this.#cluster.sleep(this.#random.below(1500))
       await this.#stop(1)
     }
+  }
+
+  /** Retention removes the input, every key is published again, and a reset rebuilds all tables from those records. */
+  async #trimAndReset(): Promise<void> {
+    const { admin } = this.#cluster
+    this.#steps.push('reset')
+    await this.#stop()
+    const partitions = INPUTS.flatMap((topic) => [0, 1].map((partition) => ({ topic, partition })))
+    await admin.deleteRecords(partitions.map((each) => ({ ...each, beforeOffset: -1 })))
+    await this.#changeInputs(KEYS)
+
+    const starts = await admin.listOffsets(partitions.map((each) => ({ ...each, spec: 'earliest' as const })))
+    const offsets = [...starts.values()].map(({ topic, partition, offset }) => ({ topic, partition, offset }))
+    await admin.alterConsumerGroupOffsets('app', offsets)
+    await admin.deleteTopics([...(await admin.listTopics()).keys()].filter((topic) => topic.startsWith('app-')))
+    await this.#cluster.sleep(500)
+
+    // Every table writes its output again.
+    this.#readOutput()
+    for (const { name } of this.#program.tables) {
+      this.#outputs[name] = {}
+      this.#original.add(name)
+    }
+    this.#accepted.length = 0
+    assert.deepEqual(await this.#start(this.#program), [])
+    await this.#eventually(() => this.#checkTables())
   }
 
   /** A discarded store is refilled, but what it and its dependants were about to emit is an accepted loss. */
@@ -334,8 +362,12 @@ function expectRows(actual: Rows | undefined, expected: Rows, subject: string): 
   )
 }
 
-sweepSeeds('every table follows its inputs through upgrades and rollbacks', { seeds: 4 }, async (sim, seed) => {
-  const topics = { a: 2, b: 2, c: 2, probes: 2, left: 1, right: 1, ticks: 1, global: 1, out: 1 }
-  const cluster = await SimulatedCluster.start(sim, topics)
-  await sim.complete(new Application(cluster, seed).run(3), { maxVirtualMs: 900_000 })
-})
+sweepSeeds(
+  'every table follows its inputs through upgrades, rollbacks and a reset',
+  { seeds: 4 },
+  async (sim, seed) => {
+    const topics = { a: 2, b: 2, c: 2, probes: 2, left: 1, right: 1, ticks: 1, global: 1, out: 1 }
+    const cluster = await SimulatedCluster.start(sim, topics)
+    await sim.complete(new Application(cluster, seed).run(3), { maxVirtualMs: 900_000 })
+  }
+)
