@@ -195,7 +195,7 @@ export class NodeMetrics {
     if (backupAgeMsMax >= 0) yield gauge('odradek_backup_max_age_seconds', backupAgeMsMax / 1000)
     yield* broker.remote?.metrics() ?? []
     if (telemetry !== undefined) yield* telemetryFamilies(telemetry)
-    yield* partitionFamilies(replicas, image)
+    yield* partitionFamilies(replicas, image, isClusterReporter(broker, brokerEpoch))
     yield* lagFamilies(
       groups,
       (topic, partition) => ends.get(topic)?.get(partition) ?? replicas.get(topic, partition)?.highWatermark,
@@ -204,7 +204,18 @@ export class NodeMetrics {
   }
 }
 
-function* stateFamilies({ image, nodeId, world }: MeasuredParts, brokerEpoch: number): Generator<Family> {
+function activeBrokerIds({ image }: MeasuredParts): number[] {
+  return [...image.brokers].filter(([, { fenced }]) => !fenced).map(([id]) => id)
+}
+
+/** The active broker with the lowest id reports what belongs to no broker, as the one exporter of a cluster would. */
+function isClusterReporter(broker: MeasuredParts, brokerEpoch: number): boolean {
+  const { image, nodeId } = broker
+  return image.brokers.get(nodeId)?.epoch === brokerEpoch && Math.min(...activeBrokerIds(broker)) === nodeId
+}
+
+function* stateFamilies(broker: MeasuredParts, brokerEpoch: number): Generator<Family> {
+  const { image, nodeId, world } = broker
   const registered = image.brokers.get(nodeId)
   // The metadata on the disk describes the broker's previous run.
   const own = registered?.epoch === brokerEpoch ? registered : undefined
@@ -220,9 +231,7 @@ function* stateFamilies({ image, nodeId, world }: MeasuredParts, brokerEpoch: nu
     value: 1
   }))
   yield { name: 'kafka_broker_info', type: 'gauge', samples }
-  // One broker reports the count, as the one exporter of a cluster would.
-  const active = [...image.brokers].filter(([, { fenced }]) => !fenced).map(([id]) => id)
-  if (own !== undefined && Math.min(...active) === nodeId) yield gauge('kafka_brokers', active.length)
+  if (isClusterReporter(broker, brokerEpoch)) yield gauge('kafka_brokers', activeBrokerIds(broker).length)
 }
 
 function* telemetryFamilies(telemetry: ClientTelemetry): Generator<Family> {

@@ -1,7 +1,8 @@
 // Metrics with a line for each partition: the logs of this node, its replicas, and the topic metrics of kafka_exporter.
-// Only leaders report values of a whole partition, so that the sums over a cluster are right.
+// Only leaders report values of a whole partition, so that the sums over a cluster are right. One broker reports
+// the partitions that have no leader, from the metadata, so that alerts on their replicas keep firing.
 import { METADATA_TOPIC } from '@odradek/base'
-import type { MetadataImage, MetadataNode } from '@odradek/metadata'
+import { type MetadataImage, type MetadataNode, NO_LEADER } from '@odradek/metadata'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { type Family, gauge, type Sample } from './prometheus-text.ts'
@@ -43,17 +44,34 @@ const REPLICAS: Readers = [
   ['laststableoffsetlag', ({ log }) => log.highWatermark - log.lastStableOffset]
 ]
 
-const EXPORTED: Readers = [
+/** What both a leader and the metadata know about a partition. */
+interface Assignment {
+  readonly topic: string
+  readonly partition: number
+  readonly leaderId: number
+  readonly replicas: readonly number[]
+  readonly isr: readonly number[]
+}
+
+/** As in kafka_exporter, a partition without a leader has none of these. */
+const OF_LEADER: Readers = [
   ['current_offset', ({ highWatermark }) => highWatermark],
   ['oldest_offset', ({ log }) => log.logStartOffset],
-  ['replicas', ({ replicas }) => replicas.length],
-  ['in_sync_replica', ({ isr }) => isr.length],
-  ['under_replicated_partition', ({ isr, replicas }) => Number(isr.length < replicas.length)],
-  ['leader', ({ leaderId }) => leaderId],
-  ['leader_is_preferred', ({ leaderId, replicas }) => Number(leaderId === replicas[0])]
+  ['leader', ({ leaderId }) => leaderId]
 ]
 
-export function* partitionFamilies(replicas: ReplicaManager, image: MetadataImage): Generator<Family> {
+const OF_ASSIGNMENT: Readonly<Record<string, (assignment: Assignment) => number>> = {
+  replicas: ({ replicas }) => replicas.length,
+  in_sync_replica: ({ isr }) => isr.length,
+  under_replicated_partition: ({ isr, replicas }) => Number(isr.length < replicas.length),
+  leader_is_preferred: ({ leaderId, replicas }) => Number(leaderId === replicas[0])
+}
+
+export function* partitionFamilies(
+  replicas: ReplicaManager,
+  image: MetadataImage,
+  isClusterReporter: boolean
+): Generator<Family> {
   const families = (
     prefix: string,
     readers: Readers,
@@ -67,10 +85,19 @@ export function* partitionFamilies(replicas: ReplicaManager, image: MetadataImag
   yield* families('kafka_cluster_partition', REPLICAS, (read) =>
     partitionSamples(replicas.partitions(), (partition) => (partition.isLeader ? read(partition) : 0))
   )
-  yield* families('kafka_topic_partition', EXPORTED, (read) => partitionSamples(led(replicas), read))
+  yield* families('kafka_topic_partition', OF_LEADER, (read) => partitionSamples(led(replicas), read))
+
+  const leaderless = isClusterReporter ? [...leaderlessAssignments(image)] : []
+  function* reported(): Generator<Assignment> {
+    yield* led(replicas)
+    // A scrape takes several turns, during which this broker can become the leader.
+    yield* leaderless.values().filter(({ topic, partition }) => !replicas.get(topic, partition)?.isLeader)
+  }
+  for (const [name, read] of Object.entries(OF_ASSIGNMENT))
+    yield { name: `kafka_topic_partition_${name}`, type: 'gauge', samples: partitionSamples(reported(), read) }
   // Dashboards use this metric to list the clusters.
   yield gauge('kafka_exporter_build_info', 1)
-  yield { name: 'kafka_topic_partitions', type: 'gauge', samples: partitionCounts(replicas, image) }
+  yield { name: 'kafka_topic_partitions', type: 'gauge', samples: partitionCounts(reported(), image) }
 }
 
 function* led(replicas: ReplicaManager): Generator<Partition> {
@@ -79,15 +106,29 @@ function* led(replicas: ReplicaManager): Generator<Partition> {
   }
 }
 
-function* partitionSamples(partitions: Iterable<Partition>, read: (partition: Partition) => number): Generator<Sample> {
+/** Visits only the topics that have such a partition. */
+function* leaderlessAssignments(image: MetadataImage): Generator<Assignment> {
+  for (const id of image.leaderlessTopics.keys()) {
+    const topic = image.topicById(id)
+    if (topic === undefined) continue
+    for (const [partition, { leader, replicas, isr }] of topic.partitions.entries()) {
+      if (leader === NO_LEADER) yield { topic: topic.name, partition, leaderId: leader, replicas, isr }
+    }
+  }
+}
+
+function* partitionSamples<T extends Assignment>(
+  partitions: Iterable<T>,
+  read: (partition: T) => number
+): Generator<Sample> {
   for (const partition of partitions) {
     yield { labels: { topic: partition.topic, partition: String(partition.partition) }, value: read(partition) }
   }
 }
 
-/** The leader of a topic's first partition reports its number of partitions. */
-function* partitionCounts(replicas: ReplicaManager, image: MetadataImage): Generator<Sample> {
-  for (const { topic, partition } of led(replicas)) {
+/** The broker that reports a topic's first partition also reports its number of partitions. */
+function* partitionCounts(reported: Iterable<Assignment>, image: MetadataImage): Generator<Sample> {
+  for (const { topic, partition } of reported) {
     if (partition === 0) yield { labels: { topic }, value: image.topic(topic)?.partitions.size ?? 0 }
   }
 }

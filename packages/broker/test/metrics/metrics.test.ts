@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
+import { execSync } from 'node:child_process'
 import http from 'node:http'
 import net from 'node:net'
 import { text } from 'node:stream/consumers'
 import { after, before, describe, test } from 'node:test'
+import { getHeapStatistics } from 'node:v8'
 import { Kafka } from '@odradek/client'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
 import { formatStorage, MetadataDelta, MetadataImage, type MetadataRecord, metadataRecord } from '@odradek/metadata'
@@ -315,6 +317,17 @@ describe('/metrics', () => {
       [2, 0, 1, 1, 0, 1]
     )
     assert.equal(told.get('kafka_cluster_partition_atminisr{topic="exported",partition="2"}'), 1)
+  })
+
+  test('has the limits of the heap and of open files', { skip: process.platform !== 'linux' }, async () => {
+    const all = await samples()
+    const value = (name: string): number => all.get(name) ?? Number.NaN
+    const limit = getHeapStatistics().heap_size_limit
+    assert.equal(value('nodejs_heap_size_limit_bytes'), limit)
+    const free = limit - value('nodejs_heap_size_used_bytes')
+    assert.equal(value('jvm_memory_max_bytes') - value('jvm_memory_used_bytes'), free)
+    assert.equal(value('jvm_memory_bytes_max') - value('jvm_memory_bytes_used'), free)
+    assert.equal(value('process_max_fds'), Number(execSync('ulimit -n', { encoding: 'utf8' })))
   })
 
   test("has one series for each query of Strimzi's dashboards", { skip: process.platform !== 'linux' }, async () => {

@@ -2,6 +2,7 @@
 // dashboards expect.
 import { readdirSync, readFileSync } from 'node:fs'
 import { monitorEventLoopDelay, PerformanceObserver, performance } from 'node:perf_hooks'
+import { getHeapStatistics } from 'node:v8'
 import { zeroCopy } from './linux-calls.ts'
 
 const NANOS_PER_SECOND = 1e9
@@ -21,6 +22,7 @@ export function createRuntimeMetrics(machineShare = 1): () => Record<string, num
   let loop = performance.eventLoopUtilization()
   return () => {
     const { rss, heapTotal, heapUsed, external, arrayBuffers } = process.memoryUsage()
+    const heapLimit = getHeapStatistics().heap_size_limit
     const { user, system } = process.cpuUsage()
     const seconds = (nanos: number): number =>
       Number.isFinite(nanos) ? Math.max(0, nanos / NANOS_PER_SECOND - addedSeconds) : 0
@@ -32,6 +34,7 @@ export function createRuntimeMetrics(machineShare = 1): () => Record<string, num
       process_resident_memory_bytes: rss,
       nodejs_heap_size_total_bytes: heapTotal,
       nodejs_heap_size_used_bytes: heapUsed,
+      nodejs_heap_size_limit_bytes: heapLimit,
       nodejs_external_memory_bytes: external,
       nodejs_array_buffers_bytes: arrayBuffers,
       nodejs_eventloop_utilization: performance.eventLoopUtilization(loopNow, loop).utilization,
@@ -41,6 +44,9 @@ export function createRuntimeMetrics(machineShare = 1): () => Record<string, num
       nodejs_eventloop_lag_max_seconds: seconds(delay.max),
       jvm_memory_bytes_used: heapUsed + external,
       jvm_memory_used_bytes: heapUsed + external,
+      // The used bytes include external memory, so the maximum does too: their ratio is 1 when the heap is full.
+      jvm_memory_bytes_max: heapLimit + external,
+      jvm_memory_max_bytes: heapLimit + external,
       jvm_gc_collection_seconds_count: collections.count,
       jvm_gc_collection_seconds_sum: collections.ms / 1000,
       odradek_zero_copy_bytes_total: zeroCopy.sentBytes,
@@ -68,8 +74,10 @@ function countCollections(): { readonly count: number; readonly ms: number } {
 function linuxMetrics(): Record<string, number> {
   try {
     const io = readFileSync('/proc/self/io', 'latin1')
+    const filesMax = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1]
     return {
       process_open_fds: readdirSync('/proc/self/fd').length,
+      ...(filesMax === undefined ? {} : { process_max_fds: Number(filesMax) }),
       jvm_threads_current: readdirSync('/proc/self/task').length,
       ...Object.fromEntries(
         io
