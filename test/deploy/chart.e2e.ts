@@ -27,6 +27,31 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
     assert.throws(() => render('sasl=true'), /schema/)
   })
 
+  test('adds a PodMonitor and the alerts of its own cluster on request, and changes nothing else', () => {
+    const objects = renderObjects(
+      'metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true,metrics.labels.team=7'
+    )
+    const [monitor, rule] = ['PodMonitor', 'PrometheusRule'].map((name) => objects.find(({ kind }) => kind === name))
+    assert.deepEqual(
+      objects.filter((one) => one !== monitor && one !== rule),
+      renderObjects('replicas=3')
+    )
+    assert.deepEqual([monitor.metadata.labels.team, rule.metadata.labels.team], ['7', '7'])
+
+    const [endpoint] = monitor.spec.podMetricsEndpoints
+    const pod = objects.find(({ kind }) => kind === 'StatefulSet').spec.template
+    assert.deepEqual(monitor.spec.selector.matchLabels, pod.metadata.labels)
+    assert.ok(pod.spec.containers[0].ports.some(({ name }: { name: string }) => name === endpoint.port))
+    assert.deepEqual(endpoint.relabelings[0], { targetLabel: 'kafka_cluster', replacement: 'shop-odradek' })
+    assert.equal(endpoint.metricRelabelings[0].targetLabel, 'instance')
+
+    const rules: { expr: string }[] = rule.spec.groups.flatMap((group: { rules: unknown[] }) => group.rules)
+    const selectors = new Set(rules.flatMap(({ expr }) => expr.match(/\{.*?\}/g) ?? [expr]))
+    assert.match([...selectors].join(), /^\{namespace="[\w-]+",kafka_cluster="shop-odradek"\}$/)
+    assert.throws(() => render('metrics.prometheusRule.enabled=true'), /needs metrics.podMonitor.enabled/)
+    assert.throws(() => render('metrics.podMonitor.enabled=true,metrics.enabled=false'), /needs metrics.enabled/)
+  })
+
   test('rejects unknown values that ask for security or storage', () => {
     const values = [
       'sasl.enabled=true',

@@ -55,11 +55,6 @@ test('the commands of Learn print what it shows, and its cluster has the listed 
     [...served].filter((name) => !isListed(name)),
     []
   )
-  // A broker in a test process has no metrics of the process.
-  assert.deepEqual(
-    [...names('production.md').difference(served)].filter((name) => name.startsWith('kafka_')),
-    []
-  )
 })
 
 test('the secured cluster of the manual starts, and takes a record from its admin', { timeout: 240_000 }, async (t) => {

@@ -112,6 +112,13 @@ serviceAccount:
 # Prometheus metrics on port 9464 of each pod.
 metrics:
   enabled: true
+  # For the Prometheus Operator: a PodMonitor that scrapes the pods, and a PrometheusRule with the alerts, which needs the PodMonitor.
+  podMonitor:
+    enabled: false
+  prometheusRule:
+    enabled: false
+  # The labels by which your Prometheus selects both objects, such as { release: kube-prometheus-stack }.
+  labels: {}
 
 # A schema registry on port 8081 of each pod and of the Service, secured by tls and sasl. Once used, it needs about 100 MB per pod.
 schemaRegistry:

@@ -22,6 +22,7 @@ serviceAccount: { create: false, name: "", annotations: {} }
 jobs: { resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { cpu: 1, memory: 512Mi } } }
 console: { resources: { requests: { cpu: 50m, memory: 128Mi }, limits: { cpu: 1, memory: 512Mi } } }
 http: { enabled: false, config: {}, secretName: "" }
+metrics: { podMonitor: { enabled: false }, prometheusRule: { enabled: false }, labels: {} }
 {{- /*
 Helm also removes a key that the user sets to null, which is how a security context is turned off. So only the values of
 chart 0.2 get the security contexts. They lack keys without which later charts did not render.
@@ -63,7 +64,7 @@ securityContext:
 {{- range list "podSecurityContext" "securityContext" "config" "replicas" "clusterId" }}{{ $_ := set $known . dict }}{{ end -}}
 {{- $_ := set $known "image" (dict "repository" "" "tag" "" "pullPolicy" "") -}}
 {{- $_ := set $known "storage" (dict "size" "" "className" "") -}}
-{{- $_ := set $known "metrics" (dict "enabled" true) -}}
+{{- $_ := set $known.metrics "enabled" true -}}
 {{- $_ := set $known "resources" $resources -}}
 {{- $_ := set $known "jobs" (dict "resources" $resources) -}}
 {{- $_ := set $known "console" (dict "enabled" false "resources" $resources) -}}

@@ -1,0 +1,127 @@
+# Alert rules for Odradek. They cover the targets that have the label kafka_cluster, which prometheus.yml sets.
+# The annotation "runbook" is the section of the manual that explains what to do.
+# The Helm chart narrows each rule to its own cluster by replacing the selector on kafka_cluster.
+groups:
+  - name: odradek-cluster
+    rules:
+      # Only the active controller is certain to have current metadata.
+      - alert: KafkaPartitionsOffline
+        expr: |-
+          max by (namespace, kafka_cluster) (
+            kafka_controller_kafkacontroller_offlinepartitionscount{kafka_cluster!=""} > 0
+            and kafka_controller_kafkacontroller_activecontrollercount{kafka_cluster!=""} == 1
+          )
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Partitions of {{ $labels.kafka_cluster }} have no leader."
+          runbook: docs/runbook.md#partitions-without-leader
+
+      - alert: KafkaPartitionsUnderMinIsr
+        expr: sum by (namespace, kafka_cluster) (kafka_server_replicamanager_underminisrpartitioncount{kafka_cluster!=""}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Partitions of {{ $labels.kafka_cluster }} reject writes with acks=all, because too few replicas are in sync."
+          runbook: docs/runbook.md#partitions-under-min-isr
+
+      # The second operand covers a cluster in which only brokers are left.
+      - alert: KafkaNoSingleActiveController
+        expr: |-
+          (
+            sum by (namespace, kafka_cluster) (kafka_controller_kafkacontroller_activecontrollercount{kafka_cluster!=""})
+            or 0 * count by (namespace, kafka_cluster) (kafka_server_kafkaserver_brokerstate{kafka_cluster!=""})
+          ) != 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.kafka_cluster }} has {{ $value }} active controllers instead of one."
+          runbook: docs/runbook.md#voters-lost
+
+      - alert: KafkaLogDirectoryOffline
+        expr: kafka_log_logmanager_offlinelogdirectorycount{kafka_cluster!=""} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A log directory of {{ $labels.instance }} is offline."
+          runbook: docs/runbook.md#log-directories-offline
+
+      # Evaluated for each leader, so that the restarts of a rolling upgrade do not add up.
+      - alert: KafkaPartitionsUnderReplicated
+        expr: kafka_server_replicamanager_underreplicatedpartitions{kafka_cluster!=""} > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Partitions that {{ $labels.instance }} leads have replicas that are out of sync."
+          runbook: docs/runbook.md#partitions-under-replicated
+
+      - alert: KafkaTransactionsHanging
+        expr: kafka_server_replicamanager_partitionswithlatetransactionscount{kafka_cluster!=""} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A hanging transaction blocks read_committed consumers on {{ $labels.instance }}."
+          runbook: docs/runbook.md#transactions-hanging
+
+      # The lowest recent lag must exceed the highest earlier lag, so a lag that only fluctuates raises no alert.
+      - alert: KafkaConsumerLagGrowing
+        expr: |-
+          min_over_time(kafka_consumergroup_lag_sum{kafka_cluster!=""}[5m])
+          > max_over_time(kafka_consumergroup_lag_sum{kafka_cluster!=""}[5m] offset 10m)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The lag of the group {{ $labels.consumergroup }} keeps growing."
+          runbook: docs/runbook.md#groups-stuck
+
+      - alert: KafkaBackupOverdue
+        expr: max by (namespace, kafka_cluster) (odradek_backup_age_seconds{kafka_cluster!=""} > odradek_backup_max_age_seconds{kafka_cluster!=""})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last complete backup of {{ $labels.kafka_cluster }} is too old."
+          runbook: docs/runbook.md#backup-overdue
+
+  - name: odradek-processes
+    rules:
+      - alert: KafkaProcessDown
+        expr: up{kafka_cluster!=""} == 0 or odradek_broker_up{kafka_cluster!=""} == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}, or one of its brokers, does not respond."
+          runbook: docs/runbook.md#brokers-away
+
+      - alert: KafkaHeapNearlyFull
+        expr: nodejs_heap_size_used_bytes{kafka_cluster!=""} / nodejs_heap_size_limit_bytes{kafka_cluster!=""} > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses over 90% of its heap. Raise --max-old-space-size."
+          runbook: docs/production.md#sizing
+
+      - alert: KafkaFileDescriptorsNearlyExhausted
+        expr: process_open_fds{kafka_cluster!=""} / process_max_fds{kafka_cluster!=""} > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses over 80% of its file descriptors. Raise the limit."
+          runbook: docs/production.md#checklist
+
+  - name: odradek-connect
+    rules:
+      - alert: KafkaConnectorFailed
+        expr: kafka_connect_connector_status{kafka_cluster!="",status="failed"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The connector {{ $labels.connector }} has failed."
+          runbook: docs/guides/connect.md#manage-connectors
+
+      - alert: KafkaConnectorTaskFailed
+        expr: kafka_connect_worker_connector_failed_task_count{kafka_cluster!=""} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A task of the connector {{ $labels.connector }} has failed."
+          runbook: docs/guides/connect.md#manage-connectors
