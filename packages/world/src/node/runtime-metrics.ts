@@ -74,6 +74,7 @@ function countCollections(): { readonly count: number; readonly ms: number } {
 function linuxMetrics(): Record<string, number> {
   try {
     const io = readFileSync('/proc/self/io', 'latin1')
+    // Foreign text: Linux.
     const filesMax = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1]
     return {
       process_open_fds: readdirSync('/proc/self/fd').length,
