@@ -16,6 +16,7 @@ import { ConnectError } from './connect-error.ts'
 import type { Schema } from './data/schema.ts'
 import type { ConnectObject, ConnectValue } from './data/value.ts'
 import type { Skips, TopicEnds } from './keyed/generations/decision.ts'
+import type { Metric } from './metrics/task-metrics.ts'
 import type { ConnectHeader, ConnectRecord } from './record.ts'
 import type { Settings } from './settings.ts'
 
@@ -101,6 +102,8 @@ export interface SourceContext {
    * the listener only with `transaction.boundary=poll`.
    */
   onRefused?(listener: (refusal: Refusal) => void): void
+  /** The worker calls `collect` for each scrape, and adds the labels `connector` and `task` to the result. */
+  onMetrics?(collect: () => readonly Metric[]): void
   log(message: string, level?: 'INFO' | 'WARN'): void
   /**
    * True if records and offsets are committed in the same transaction, so that the topics have no records beyond the

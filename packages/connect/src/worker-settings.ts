@@ -66,6 +66,7 @@ const OTHERS = [
   'connector.client.config.override.policy',
   'connector.client.config.override.allowlist',
   'odradek.version',
+  'odradek.metrics.listener',
   'odradek.file.connectors.allowed.paths'
 ]
 

@@ -15,9 +15,11 @@ import {
   DistributedHerder,
   flag,
   list,
+  type Metric,
   Plugins,
   type Settings,
   sleep,
+  withLabels,
   withPrefix,
   workerNumber
 } from '@odradek/connect'
@@ -104,8 +106,12 @@ function isOn(settings: Settings, name: string, byDefault: boolean): boolean {
 
 /** A flow's settings override the global settings. */
 function flowSettings(properties: Settings, clusters: readonly string[], source: string, target: string): Settings {
+  // Each process may have its own metrics listener, which must not count as a change of the flow.
   const general = Object.entries(properties).filter(
-    ([name]) => !name.includes('->') && !clusters.some((cluster) => name.startsWith(`${cluster}.`))
+    ([name]) =>
+      name !== 'odradek.metrics.listener' &&
+      !name.includes('->') &&
+      !clusters.some((cluster) => name.startsWith(`${cluster}.`))
   )
   const under = (prefix: string, to: string): [string, string][] =>
     Object.entries(withPrefix(properties, prefix)).map(([name, value]) => [to + name, value])
@@ -231,6 +237,14 @@ export class MirrorMaker {
         return { route, connector: name, state, ...(trace === undefined ? {} : { error: trace.split('\n')[0] }) }
       })
     )
+  }
+
+  /** Each flow has its own worker with the same connector names, so the label `flow` tells them apart. */
+  async metrics(): Promise<Metric[]> {
+    const flows = this.#activeWorkers().map(async ({ route: { source, target }, herder }) =>
+      withLabels(await herder.metrics(), { flow: `${source}->${target}` })
+    )
+    return (await Promise.all(flows)).flat()
   }
 
   #activeWorkers(): FlowWorker[] {

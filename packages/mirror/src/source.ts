@@ -4,6 +4,8 @@ import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, Producer, TopicPartition } from '@odradek/client'
 import {
   type ConnectObject,
+  lagMetrics,
+  type Metric,
   type Refusal,
   type SourceConnector,
   type SourceContext,
@@ -14,6 +16,7 @@ import type { World } from '@odradek/world'
 import { formatOffsetSync } from './formats.ts'
 import { HeldPartitions } from './held-partitions.ts'
 import { describeIncident, type Incident, incidentRecord } from './incidents.ts'
+import { CopyMetrics } from './metrics/copy-metrics.ts'
 import { SyncPlan } from './offset-syncs.ts'
 import { ClusterPair, checkPair, resolveClientSettings } from './pair.ts'
 import { Poller } from './poller.ts'
@@ -64,12 +67,13 @@ export function mirrorSource(world: World, version: string): SourceConnector {
         'odradek.task': String(index),
         'odradek.tasks': String(maxTasks)
       })),
-    async *read({ settings, signal, offsetOf, onDelivered, onRefused, log }) {
+    async *read({ settings, signal, offsetOf, onDelivered, onRefused, onMetrics, log }) {
       if (!mirrorSettings.get(settings, 'enabled')) return
       const pair = new ClusterPair(world, settings)
       const replicator = new Replicator(world, pair, log)
       onDelivered((record, { offset }) => replicator.delivered(record, offset))
       onRefused?.((refusal) => replicator.refused(refusal))
+      onMetrics?.(() => replicator.metrics())
       try {
         await retryStartup(world, { signal, log }, () => replicator.start())
         while (!signal.aborted) {
@@ -80,6 +84,7 @@ export function mirrorSource(world: World, version: string): SourceConnector {
           else replicator.emitPendingSyncs()
         }
       } finally {
+        onMetrics?.(() => [])
         await replicator.close()
       }
     }
@@ -98,6 +103,7 @@ class Replicator {
   readonly #consumer: Consumer
   readonly #syncs: Producer | undefined
   readonly #held: HeldPartitions
+  readonly #copied: CopyMetrics
   /** Positions that were reset because they were out of range. They are kept until the log start offsets are known. */
   readonly #resets = new Map<string, TopicPartition & { readonly offset: number }>()
   readonly #plans = new Map<string, SyncPlan>()
@@ -126,6 +132,7 @@ class Replicator {
       onOffsetReset: (position) => this.#onOffsetReset(position)
     })
     this.#held = new HeldPartitions(world, this.#consumer)
+    this.#copied = new CopyMetrics(world.clock)
     this.#poller = new Poller(world, this.#consumer, log)
     this.#syncs = mirrorSettings.get(pair.settings, 'emit.offset-syncs.enabled')
       ? pair.producer(pair.syncs.kafka)
@@ -140,6 +147,10 @@ class Replicator {
         'offset-syncs.topic.replication.factor'
       )
     await this.#refresher.start()
+  }
+
+  metrics(): Metric[] {
+    return [...this.#copied.list(this.#pair.target), ...lagMetrics(this.#consumer)]
   }
 
   /** Applies the last topic refresh. Returns offset-only records that add the topic id to stored offsets. */
@@ -162,6 +173,7 @@ class Replicator {
     if (names.size === this.#assigned.size && [...names].every((name) => this.#assigned.has(name))) return []
     const before = this.#assigned
     this.#assigned = names
+    this.#copied.retain(names)
     this.#consumer.assign(topicPartitions)
     const resumed = new Map<TopicPartition, ConnectObject>()
     for (const topicPartition of topicPartitions) {
@@ -254,6 +266,7 @@ class Replicator {
     const batches = this.#held.admit(this.#toTargetRecords(records))
     for (const copies of batches) {
       this.#inFlight += copies.length
+      this.#copied.onRead(copies)
       this.#refresher.deliveries.onSent(copies)
     }
     return [refusals, await this.#findGaps(), ...batches].filter((batch) => batch.length > 0)
@@ -355,6 +368,7 @@ class Replicator {
     const { partition: sourcePartition, offset } = record
     this.#inFlight--
     this.#held.onDelivered(record)
+    this.#copied.onDelivered(record)
     this.#refresher.deliveries.onDelivered(record)
     if (this.#syncs === undefined || downstreamOffset < 0) return
     const topic = String(sourcePartition.topic)

@@ -19,6 +19,7 @@ const KNOWN = new Set<string>([
   'clusters',
   'forwarding.admin.class',
   'name',
+  'odradek.metrics.listener',
   'replication.policy.internal.topic.separator.enabled',
   'source.cluster.alias'
 ])
@@ -109,7 +110,8 @@ function findUnused(fullName: string, value: string, clusters: readonly string[]
   const name = prefix === undefined ? fullName : fullName.slice(prefix.length + 1)
   if (cluster !== undefined && /^(topics|groups)(\.exclude)?$/.test(name))
     return `it belongs to a flow, such as ${cluster}->TARGET.${name}`
-  if (FIXED.test(name)) return "the workers' group and topics have fixed names, and there are no metrics"
+  if (FIXED.test(name))
+    return "the workers' group and topics have fixed names, and metrics are served only at odradek.metrics.listener"
   if (CONVERTER.test(name))
     return value.trim().endsWith('ByteArrayConverter') ? undefined : 'records are copied as bytes'
   if (KNOWN.has(name) || OF_CONNECT.test(name) || isClientSetting(name)) return undefined

@@ -1,6 +1,7 @@
 // connect-distributed worker.properties: one worker of a cluster of Kafka Connect, with an unchanged properties file.
 import { Kafka } from '@odradek/client'
 import { createRestHandler, DistributedHerder, type Settings } from '@odradek/connect'
+import { openMetricsListener } from '@odradek/server/connect/metrics-listener'
 import { aborted, clientSettings, readSettings, untilStopped } from '@odradek/server/connect/worker-command'
 import { setUpWorker } from '@odradek/server/connect/worker-setup'
 
@@ -28,6 +29,7 @@ async function runWorker(given: Settings, signal: AbortSignal): Promise<void> {
     herder = running
     await Promise.race([running.start(), aborted(signal)])
     if (signal.aborted) return
+    await using _metrics = await openMetricsListener(world, worker, running)
     rest.serve(createRestHandler(running))
     world.logger.log(
       'INFO',

@@ -1,6 +1,7 @@
 // connect-mirror-maker mm2.properties [--clusters a b]: MirrorMaker 2 with an unchanged properties file.
-import { ConfigError } from '@odradek/connect'
+import { ConfigError, type Settings } from '@odradek/connect'
 import { listWarnings, MirrorMaker, parseRoutes } from '@odradek/mirror'
+import { openMetricsListener } from '@odradek/server/connect/metrics-listener'
 import { aborted, createConfigResolver, readSettings, untilStopped } from '@odradek/server/connect/worker-command'
 import { createNodeWorld } from '@odradek/world/node'
 import { KAFKA_VERSION, processIo, type ToolIo } from '../tool/tool.ts'
@@ -22,6 +23,11 @@ optional arguments:
 /** The exit code of Apache Kafka's command after it has printed its usage. */
 const HELP_EXIT_CODE = 255
 const LOGGER = 'org.apache.kafka.connect.mirror.MirrorMaker'
+
+/** Only this setting is resolved, because the secrets of flows that run elsewhere may be missing here. */
+function listenerSetting({ 'odradek.metrics.listener': listener = '' }: Settings): Settings {
+  return { 'odradek.metrics.listener': listener }
+}
 
 export async function main(argv: readonly string[], io: ToolIo = processIo): Promise<number> {
   if (argv.includes('--help') || argv.includes('-h')) {
@@ -49,6 +55,7 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
     try {
       await Promise.race([maker.start(), aborted(signal)])
       if (signal.aborted) return
+      await using _metrics = await openMetricsListener(world, resolve(listenerSetting(settings)), maker)
       const ways = routes.filter(({ isEnabled }) => isEnabled).map(({ source, target }) => `${source}->${target}`)
       world.logger.log('INFO', LOGGER, `MirrorMaker started: ${ways.join(', ')}`)
       const failure = await Promise.race([maker.failure(), aborted(signal)])

@@ -11,6 +11,7 @@ import {
   type Settings,
   StandaloneHerder
 } from '@odradek/connect'
+import { openMetricsListener } from '@odradek/server/connect/metrics-listener'
 import {
   aborted,
   clientSettings,
@@ -53,6 +54,7 @@ async function runWorker(given: Settings, connectors: readonly ConnectorFile[], 
   const herder = new StandaloneHerder({ ...options, kafka, offsets, workerId: rest.boundId })
   try {
     await herder.start()
+    await using _metrics = await openMetricsListener(world, worker, herder)
     for (const { settings, target } of connectors)
       await herder.create(settings, target ?? 'RUNNING', { isStored: true })
     rest.serve(createRestHandler(herder))

@@ -19,6 +19,8 @@ import {
 } from '../herder/herder.ts'
 import { type LoggerLevel, Loggers } from '../herder/loggers.ts'
 import { notStopped, patched } from '../herder/standalone.ts'
+import { type Metric, toMetrics } from '../metrics/task-metrics.ts'
+import { workerMetrics } from '../metrics/worker-metrics.ts'
 import type { ConnectorOffset } from '../offsets/offset-store.ts'
 import { alterSinkOffsets, listSinkOffsets } from '../offsets/sink-offsets.ts'
 import { RestError } from '../plugins.ts'
@@ -83,6 +85,7 @@ export class DistributedHerder implements Herder {
   /** When to trigger the scheduled rebalance, such as for work that is reserved for a departed worker. */
   #rejoinAtMs = Infinity
   #wasLeader = false
+  #rebalanceCount = 0
   #sleeping = new AbortController()
   #running: Promise<Error | undefined> = Promise.resolve(undefined)
 
@@ -200,6 +203,14 @@ export class DistributedHerder implements Herder {
     await Promise.all([this.#configs.stop(), this.#statuses.stop(), this.#offsets.stop()])
   }
 
+  async metrics(): Promise<Metric[]> {
+    const rebalances = toMetrics('kafka_connect_worker_rebalance_', {
+      completed_rebalances_total: this.#rebalanceCount,
+      rebalancing: Number(this.#requests.stage === REBALANCING)
+    })
+    return [...rebalances, ...(await workerMetrics(this.#work.describe()))]
+  }
+
   // ---- ticks
 
   async #run(): Promise<Error | undefined> {
@@ -313,6 +324,7 @@ export class DistributedHerder implements Herder {
     }
 
     this.#assignment = assignment
+    this.#rebalanceCount++
     this.#statuses.generation = this.#group.generationId
     this.#rejoinAtMs = assignment.delayMs > 0 ? world.clock.now() + assignment.delayMs : Infinity
     await this.#work.stop(assignment.revoked.values())

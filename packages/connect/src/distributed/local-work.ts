@@ -4,6 +4,7 @@ import type { Connector } from '../connector.ts'
 import type { SettingsChecks } from '../herder/checks.ts'
 import type { State, TargetState } from '../herder/connector-state.ts'
 import type { WorkerOptions } from '../herder/herder.ts'
+import type { LocalUnits } from '../metrics/worker-metrics.ts'
 import type { Settings } from '../settings.ts'
 import { createTask } from '../worker/create-task.ts'
 import type { ExactlyOnce } from '../worker/exactly-once-task.ts'
@@ -29,6 +30,8 @@ interface Started {
   readonly settings: Settings
   /** Undefined for connectors, and for tasks that have failed. */
   running: RunningTask | undefined
+  /** Kept after the task has failed, for its metrics. */
+  lastRun?: RunningTask | undefined
 }
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
@@ -43,6 +46,18 @@ export class LocalWork {
 
   get units(): Work {
     return new Map([...this.#started].map(([key, { unit }]) => [key, unit]))
+  }
+
+  /** The connectors and tasks of this worker, with the states that the REST API reports. */
+  describe(): LocalUnits {
+    const all = Array.from(this.#started.values(), ({ unit, lastRun }) => {
+      const state: State = this.#options.statuses.state.get(unit)?.state ?? 'UNASSIGNED'
+      return { connector: unit.connector, task: unit.task, state, lastRun }
+    })
+    return {
+      connectors: all.filter(({ task }) => task === CONNECTOR),
+      tasks: all.filter(({ task }) => task !== CONNECTOR)
+    }
   }
 
   /** Returns the connector if it runs on this worker with these settings and has not failed. */
@@ -79,6 +94,7 @@ export class LocalWork {
     try {
       const running = this.#run(unit, settings, connectorSettings)
       started.running = running
+      started.lastRun = running
       running.pause(target === 'PAUSED')
       statuses.report(unit, { state: stateForTarget(target), version: started.connector?.version })
 

@@ -13,6 +13,8 @@ export type State = 'UNASSIGNED' | 'RUNNING' | 'PAUSED' | 'FAILED' | 'RESTARTING
 interface Task {
   readonly settings: Settings
   running: RunningTask | undefined
+  /** Kept after the task has failed, for its metrics. */
+  lastRun?: RunningTask | undefined
   error: Error | undefined
 }
 
@@ -37,7 +39,7 @@ export class ConnectorState {
     this.target = target
   }
 
-  get tasks(): readonly { readonly settings: Settings; readonly error: Error | undefined }[] {
+  get tasks(): readonly Readonly<Omit<Task, 'running'>>[] {
     return this.#tasks
   }
 
@@ -82,6 +84,7 @@ export class ConnectorState {
       const settings = this.#host.resolve({ ...this.settings, ...task.settings })
       const running = createTask(this.#host, { id: taskId, connector, settings, connectorSettings: this.settings })
       task.running = running
+      task.lastRun = running
       running.pause(this.target === 'PAUSED')
       void running.ended.then((error) => {
         if (task.running !== running) return

@@ -2,6 +2,8 @@
 import { SerialQueue } from '@odradek/base'
 
 import type { Connector, SettingsOrigin } from '../connector.ts'
+import type { Metric } from '../metrics/task-metrics.ts'
+import { workerMetrics } from '../metrics/worker-metrics.ts'
 import type { ConnectorOffset, OffsetStore } from '../offsets/offset-store.ts'
 import { alterSinkOffsets, listSinkOffsets } from '../offsets/sink-offsets.ts'
 import { RestError } from '../plugins.ts'
@@ -45,6 +47,16 @@ export class StandaloneHerder implements Herder {
   }
 
   async health(): Promise<void> {}
+
+  metrics(): Promise<Metric[]> {
+    const all = [...this.#connectors.values()]
+    return workerMetrics({
+      connectors: all.map(({ name, state }) => ({ connector: name, state })),
+      tasks: all.flatMap((each) =>
+        each.tasks.map(({ lastRun }, task) => ({ connector: each.name, task, state: each.taskState(task), lastRun }))
+      )
+    })
+  }
 
   get names(): string[] {
     return [...this.#connectors.keys()]

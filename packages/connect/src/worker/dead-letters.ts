@@ -3,6 +3,7 @@
 
 import type { Producer } from '@odradek/client'
 import { commonSetting } from '../definitions.ts'
+import { type Metric, toMetrics } from '../metrics/task-metrics.ts'
 import type { Settings } from '../settings.ts'
 import { type FailedStage, type RawRecord, stackTrace } from './failures.ts'
 import { clientSettings, type TaskHost, type TaskId, taskName } from './task.ts'
@@ -24,6 +25,8 @@ export class DeadLetters {
   readonly #withContext: boolean
   #producer: Producer | undefined
   #failure: Error | undefined
+  #sentCount = 0
+  #lostCount = 0
 
   constructor(host: TaskHost, id: TaskId, settings: Settings) {
     this.#host = host
@@ -52,10 +55,12 @@ export class DeadLetters {
     const headers = this.#withContext
       ? [...record.headers, ...this.#contextHeaders(stage, error, record)]
       : record.headers
+    this.#sentCount++
     this.#producer.send(
       this.#topic,
       { key, value, headers, timestamp: timestamp < 0 ? undefined : timestamp },
       (cause) => {
+        if (cause !== null) this.#lostCount++
         const position = `${record.topic}-${record.partition}@${record.offset}`
         if (cause !== null)
           this.#failure ??= new Error(
@@ -64,6 +69,13 @@ export class DeadLetters {
           )
       }
     )
+  }
+
+  metrics(): Metric[] {
+    return toMetrics('kafka_connect_task_error_deadletterqueue_produce_', {
+      requests: this.#sentCount,
+      failures: this.#lostCount
+    })
   }
 
   throwIfLost(): void {

@@ -8,6 +8,7 @@ import type { Producer, SendCallback } from '@odradek/client'
 import { unlessAborted } from '@odradek/world'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord, SourceTransaction } from '../connector.ts'
 import type { ConnectObject } from '../data/value.ts'
+import type { Metric } from '../metrics/task-metrics.ts'
 import { offsetRecords, type TaskOffsets } from '../offsets/offset-store.ts'
 import type { Settings } from '../settings.ts'
 import { caseless } from '../settings.ts'
@@ -67,6 +68,8 @@ export class ExactlyOnceTask implements RunningTask {
   #offsets = new Map<string, SourceOffset>()
   #isOpen = false
   #aborts = 0
+  /** The number of records in the open transaction. */
+  #uncommittedCount = 0
   /** The error for the first oversized record of the open transaction. */
   #oversized: Error | undefined
   #failure: Error | undefined
@@ -121,6 +124,10 @@ export class ExactlyOnceTask implements RunningTask {
     void this.#producer.close({ timeoutMs: 0 })
   }
 
+  metrics(): Metric[] {
+    return this.#records.metrics(!this.#abort.signal.aborted)
+  }
+
   async #run(): Promise<Error | undefined> {
     const { signal } = this.#abort
     let failure: Error | undefined
@@ -161,6 +168,9 @@ export class ExactlyOnceTask implements RunningTask {
       onCommitted: (listener) => this.#listeners.push(this.#calls.guard('onCommitted listener', listener)),
       onRefused: (listener) => {
         this.#refusals.listener = this.#calls.guard('onRefused listener', listener)
+      },
+      onMetrics: (collect) => {
+        this.#records.collect = collect
       },
       onDelivered: (listener) => {
         this.#onDelivered = this.#calls.guard('onDelivered listener', listener)
@@ -243,6 +253,7 @@ export class ExactlyOnceTask implements RunningTask {
       if (this.#producer.isFull) await this.#producer.ready()
       const callback = mayBeOversized(outgoing) ? this.#trackOversized(record, outgoing) : reportedByCommit
       last = this.#producer.send(topic, outgoing, callback)
+      this.#uncommittedCount++
       if (this.#onDelivered !== undefined || this.#reportsRejectedRecords) this.#sent.push({ record, delivery: last })
     }
 
@@ -288,6 +299,7 @@ export class ExactlyOnceTask implements RunningTask {
   #begin(): void {
     if (this.#isOpen) return
     this.#producer.beginTransaction()
+    this.#uncommittedCount = 0
     this.#isOpen = true
   }
 
@@ -304,6 +316,7 @@ export class ExactlyOnceTask implements RunningTask {
       this.#producer.send(this.#exactlyOnce.offsetsTopic, { key, value }, reportedByCommit)
     await this.#producer.commitTransaction()
 
+    this.#records.counts.written += this.#uncommittedCount
     this.#isOpen = false
     this.#offsets = new Map()
     const sent = this.#sent

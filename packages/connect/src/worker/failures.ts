@@ -7,6 +7,7 @@ import { ConnectError } from '../connect-error.ts'
 import { RetriableError } from '../connector.ts'
 import { ServiceError } from '../converters/converter.ts'
 import { commonSetting } from '../definitions.ts'
+import { type Metric, toMetrics } from '../metrics/task-metrics.ts'
 import type { Settings } from '../settings.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import { sleep } from './waiting.ts'
@@ -102,6 +103,7 @@ export class Failures {
   readonly #deadLetters: DeadLetters | undefined
   /** A sink task may recover from a bad record, so the record is logged only if the task fails. */
   #deferredLog: (() => void) | undefined
+  readonly #counts = { failures: 0, errors: 0, skipped: 0, retries: 0, logged: 0 }
 
   constructor(world: World, task: string, settings: Settings, deadLetters?: DeadLetters) {
     const timeoutMs = Number(commonSetting(settings, 'errors.retry.timeout'))
@@ -137,8 +139,10 @@ export class Failures {
     const backoff = new Backoff(this.#world.clock, limits)
     let error = first
     while (error instanceof RetriableError) {
+      this.#counts.failures++
       await sleep(this.#world, backoff.nextDelayMs(error), signal)
       signal.throwIfAborted()
+      this.#counts.retries++
       try {
         return await convert()
       } catch (next) {
@@ -153,13 +157,29 @@ export class Failures {
   /** Resolves once the record is skipped and its dead letter is queued. Rejects if errors are not tolerated. */
   async report(stage: FailedStage, thrown: unknown, record: RawRecord | undefined): Promise<void> {
     const error = thrown instanceof Error ? thrown : new Error(String(thrown))
+    this.#counts.failures++
+    this.#counts.errors++
     if (this.#isLogged || (!this.isTolerant && record === undefined)) this.#log(stage, error, record)
     else if (!this.isTolerant) this.#deferredLog = () => this.#log(stage, error, record)
     if (record !== undefined) await this.#deadLetters?.send(stage, error, record)
-    if (this.isTolerant) return
+    if (this.isTolerant) {
+      this.#counts.skipped++
+      return
+    }
     const message = 'Tolerance exceeded in error handler'
     if (record === undefined) throw new ToleranceError(message, { cause: error })
     throw new BadRecordError(message + formatRecordSuffix(record), record, error)
+  }
+
+  metrics(): Metric[] {
+    const { failures, errors, skipped, retries, logged } = this.#counts
+    return toMetrics('kafka_connect_task_error_total_', {
+      record_failures: failures,
+      record_errors: errors,
+      records_skipped: skipped,
+      retries,
+      errors_logged: logged
+    })
   }
 
   onRecovered(): void {
@@ -177,6 +197,7 @@ export class Failures {
         ? ''
         : `, where consumed record is ${record.topic}-${record.partition}@${record.offset}`
     const message = `Error encountered in task ${this.#task}. Executing stage '${name}' with class '${type}'${where}.`
+    this.#counts.logged++
     this.#world.logger.log('ERROR', LOGGER, message, error)
   }
 }

@@ -6,6 +6,7 @@ import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
 import type { Sink, SinkConnector, SinkRecord } from '../connector.ts'
 import { RetriableError } from '../connector.ts'
 import { KeyedReading, withWholeTopics } from '../keyed/keyed-reading.ts'
+import { lagMetrics, type Metric, toMetrics } from '../metrics/task-metrics.ts'
 import type { Settings } from '../settings.ts'
 import { ConfigError, list, wholePattern } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
@@ -67,6 +68,8 @@ export class SinkTask implements RunningTask {
   #written: readonly SinkRecord[] = []
   #nextFlushMs = 0
   #isRetrying = false
+  #readCount = 0
+  #sentCount = 0
   readonly ended: Promise<Error | undefined>
 
   constructor(host: TaskHost, id: TaskId, connector: SinkConnector, settings: Settings) {
@@ -128,6 +131,18 @@ export class SinkTask implements RunningTask {
     void this.#consumer.close({ timeoutMs: 0 })
     void this.#keyed?.close()
     void this.#deadLetters.close({ timeoutMs: 0 })
+  }
+
+  metrics(): Metric[] {
+    return [
+      ...toMetrics('kafka_connect_sink_task_sink_record_', {
+        read_total: this.#readCount,
+        send_total: this.#sentCount
+      }),
+      ...this.#failures.metrics(),
+      ...this.#deadLetters.metrics(),
+      ...(this.#abort.signal.aborted ? [] : lagMetrics(this.#consumer))
+    ]
   }
 
   async #run(): Promise<Error | undefined> {
@@ -279,6 +294,7 @@ export class SinkTask implements RunningTask {
     assert(!this.#isRetrying, 'records are delivered only after the earlier ones')
     this.#released.clear()
 
+    this.#readCount += records.length
     const ends = this.#trackOffsets(records)
     const converted = await this.#convertAll(records)
     this.#keyed?.losses.checkDecoded()
@@ -291,6 +307,7 @@ export class SinkTask implements RunningTask {
 
     const isWritten = await this.#withRetries(() => this.#write(converted))
     if (!isWritten) return
+    this.#sentCount += this.#written.length
 
     for (const end of ends) {
       if (!this.#released.has(topicPartitionKey(end))) this.#delivered.set(topicPartitionKey(end), end)

@@ -7,6 +7,7 @@ import { javaText } from '../data/java-text.ts'
 import type { Schema } from '../data/schema.ts'
 import type { ConnectObject, ConnectValue } from '../data/value.ts'
 import { isObject } from '../data/value.ts'
+import { type Metric, toMetrics } from '../metrics/task-metrics.ts'
 import { partitionText } from '../offsets/offset-store.ts'
 import type { ConnectRecord } from '../record.ts'
 import type { Settings } from '../settings.ts'
@@ -82,6 +83,10 @@ function asInJava({ converter }: ConverterSet['key'], schema: Schema | null, val
 export class SourceRecords {
   readonly failures: Failures
   readonly barrier: KeyBarrier
+  /** Records that the source has yielded, and records that Kafka has acknowledged or committed. */
+  readonly counts = { polled: 0, written: 0 }
+  /** Returns the source's own metrics. */
+  collect: (() => readonly Metric[]) | undefined
   readonly #settings: Settings
   readonly #converters: ConverterSet
   readonly #stages: readonly Stage[]
@@ -104,6 +109,7 @@ export class SourceRecords {
     calls?: PluginCalls
   ): Outgoing | undefined | Promise<Outgoing | undefined> {
     if (record.isOffsetOnly) return undefined
+    this.counts.polled++
     const step: Step = { name: 'TRANSFORMATION', type: '' }
     try {
       const outgoing = this.#convert(record, step)
@@ -114,6 +120,16 @@ export class SourceRecords {
     } catch (error) {
       return this.#recover(record, step, error, signal)
     }
+  }
+
+  /** The source's own metrics end with its task, because it has closed what they measure. */
+  metrics(isRunning: boolean): Metric[] {
+    const { polled, written } = this.counts
+    return [
+      ...toMetrics('kafka_connect_source_task_source_record_', { poll_total: polled, write_total: written }),
+      ...this.failures.metrics(),
+      ...(isRunning ? (this.collect?.() ?? []) : [])
+    ]
   }
 
   #recover(record: SourceRecord, step: Step, error: unknown, signal: AbortSignal): Promise<Outgoing | undefined> {

@@ -10,6 +10,7 @@ import { endsWithin } from '@odradek/world'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord } from '../connector.ts'
 import { DataError } from '../data/schema.ts'
 import type { ConnectObject } from '../data/value.ts'
+import type { Metric } from '../metrics/task-metrics.ts'
 import type { Settings } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
 import type { FailedStage } from './failures.ts'
@@ -113,6 +114,10 @@ export class SourceTask implements RunningTask {
     void this.#producer.close({ timeoutMs: 0 })
   }
 
+  metrics(): Metric[] {
+    return this.#records.metrics(!this.#abort.signal.aborted)
+  }
+
   async #run(): Promise<Error | undefined> {
     const { world, worker } = this.#host
     const intervalMs = workerNumber(worker, 'offset.flush.interval.ms')
@@ -164,6 +169,9 @@ export class SourceTask implements RunningTask {
       onRefused: (listener) => {
         this.#refusals.listener = this.#calls.guard('onRefused listener', listener)
       },
+      onMetrics: (collect) => {
+        this.#records.collect = collect
+      },
       onDelivered: (listener) => {
         this.#onDelivered = this.#calls.guard('onDelivered listener', listener)
       },
@@ -195,8 +203,10 @@ export class SourceTask implements RunningTask {
       if (group.pendingCount === 0) this.#takeAcknowledgedOffsets()
     }
     const onResult = (error: Error | null, record?: SourceRecord): void => {
-      if (error === null) finish()
-      else this.#onSendError(error, record, group).then(finish, (failure) => this.#fail(failure))
+      if (error === null) {
+        this.#records.counts.written++
+        finish()
+      } else this.#onSendError(error, record, group).then(finish, (failure) => this.#fail(failure))
     }
 
     // Small records share one callback, unless a listener needs the record of a result.

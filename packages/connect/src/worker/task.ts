@@ -3,6 +3,7 @@
 import type { Admin, Kafka } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { endsWithin, unlessAborted, type World } from '@odradek/world'
+import type { Metric } from '../metrics/task-metrics.ts'
 import type { TaskOffsets } from '../offsets/offset-store.ts'
 import type { Plugins } from '../plugins.ts'
 import type { Settings } from '../settings.ts'
@@ -43,6 +44,8 @@ export interface RunningTask {
   stop(): Promise<void>
   /** Forcibly stops a task after `stop` has timed out. The task writes and commits nothing further. */
   cancel(): void
+  /** The task's counts since it started. They remain available after it has ended. */
+  metrics?(): readonly Metric[] | Promise<readonly Metric[]>
   /** Resolves when the task has stopped, to its error if it failed. */
   readonly ended: Promise<Error | undefined>
 }

@@ -1,7 +1,7 @@
 // RPC between a worker and one of its task processes. Calls arrive in order.
 
 import type { Health, HealthOptions } from '@odradek/client'
-import { type Settings, stackTrace, type TaskId } from '@odradek/connect'
+import { type Metric, type Settings, stackTrace, type TaskId } from '@odradek/connect'
 import type { LogLevel } from '@odradek/world'
 
 /** The file descriptor to which a task's watchdog writes its reason for killing the process. */
@@ -48,13 +48,14 @@ export interface WorkerCalls {
   copyOffsets(offsets: SerializedOffsets): void
   fence(): Promise<void>
   verify(): Promise<void>
-  onEnd(trace: string | undefined): void
+  onEnd(trace: string | undefined, metrics: readonly Metric[]): void
 }
 
 export interface TaskCalls {
   ping(): void
   /** Undefined until the task has started. */
   health(options: HealthOptions): Health | undefined
+  metrics(): Promise<readonly Metric[]>
   pause(isPaused: boolean): void
   stop(): void
 }

@@ -6,6 +6,7 @@ import { totalmem } from 'node:os'
 import type { Health, HealthOptions } from '@odradek/client'
 import {
   formatOffset,
+  type Metric,
   parseOffset,
   type RunningTask,
   type Settings,
@@ -16,7 +17,7 @@ import {
   taskPluginNames,
   workerNumber
 } from '@odradek/connect'
-import type { Timers, World } from '@odradek/world'
+import { endsWithin, type Timers, type World } from '@odradek/world'
 import { Child, programPath } from '../../services/supervisor.ts'
 import {
   type Assignment,
@@ -123,6 +124,7 @@ class TaskProcess implements RunningTask {
   /** How long the last ping has gone unanswered. Counts timer ticks, so that a suspended machine is not a stall. */
   #stalledMs = 0
   #isAssigned = false
+  #metrics: readonly Metric[] = []
   #outcome: { readonly error: Error | undefined } | undefined
   readonly ended: Promise<Error | undefined>
 
@@ -156,6 +158,19 @@ class TaskProcess implements RunningTask {
     const timer = this.#host.world.timers.schedule(HEALTH_MS, () => resolve(undefined))
     this.#channel.call('health', options).then(resolve, () => resolve(undefined))
     return promise.finally(() => timer.cancel())
+  }
+
+  /** Returns the last known metrics if the process has exited or does not respond. */
+  async metrics(): Promise<readonly Metric[]> {
+    if (!this.#isAssigned || this.#outcome !== undefined || this.#stalledMs > PING_MS) return this.#metrics
+    const updated = this.#channel.call('metrics').then(
+      (metrics) => {
+        this.#metrics = metrics
+      },
+      () => undefined
+    )
+    await endsWithin(this.#host.world, updated, HEALTH_MS)
+    return this.#metrics
   }
 
   #kill(error: Error | undefined): void {
@@ -241,7 +256,8 @@ class TaskProcess implements RunningTask {
       copyOffsets: (texts) => exactlyOnce?.copy(parseOffsets(texts)),
       fence: async () => exactlyOnce?.fence(),
       verify: async () => exactlyOnce?.verify(),
-      onEnd: (trace) => {
+      onEnd: (trace, metrics) => {
+        this.#metrics = metrics
         this.#outcome ??= { error: trace === undefined ? undefined : errorWithTrace(trace) }
       }
     }

@@ -5,6 +5,7 @@ import {
   createConcealer,
   createTask,
   formatOffset,
+  type Metric,
   parseOffset,
   type RunningTask,
   stackTrace,
@@ -27,9 +28,12 @@ const topics = new Set<string>()
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => undefined)
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
 
+const metrics = async (): Promise<readonly Metric[]> => (await task?.metrics?.()) ?? []
+
 const channel = new Channel<TaskCalls, WorkerCalls>(process, {
   ping: () => undefined,
   health: (options) => kafka?.health(options),
+  metrics,
   pause: (value) => {
     isPaused = value
     task?.pause(value)
@@ -102,5 +106,5 @@ async function run(assignment: Assignment): Promise<Error | undefined> {
 }
 
 const failure = await run(await channel.call('assignment')).catch((error: unknown) => error ?? 'no error')
-await channel.call('onEnd', failure === undefined ? undefined : stackTrace(failure))
+await channel.call('onEnd', failure === undefined ? undefined : stackTrace(failure), await metrics())
 process.exit()

@@ -1,0 +1,59 @@
+// The metrics of a worker. It reports only the connectors and tasks that it runs, so sums over workers are exact.
+
+import type { State } from '../herder/connector-state.ts'
+import type { RunningTask } from '../worker/task.ts'
+import { type Metric, toMetrics, withLabels } from './task-metrics.ts'
+
+interface LocalConnector {
+  readonly connector: string
+  readonly state: State
+}
+
+interface LocalTask extends LocalConnector {
+  readonly task: number
+  /** The task's latest run, which keeps its counts after a failure. */
+  readonly lastRun: RunningTask | undefined
+}
+
+export interface LocalUnits {
+  readonly connectors: readonly LocalConnector[]
+  readonly tasks: readonly LocalTask[]
+}
+
+export async function workerMetrics({ connectors, tasks }: LocalUnits): Promise<Metric[]> {
+  const byConnector = new Map<string, State[]>(connectors.map(({ connector }) => [connector, []]))
+  for (const { connector, state } of tasks) {
+    const states = byConnector.get(connector) ?? []
+    states.push(state)
+    byConnector.set(connector, states)
+  }
+
+  return [
+    ...toMetrics('kafka_connect_worker_', { connector_count: connectors.length, task_count: tasks.length }),
+    ...connectors.map(({ connector, state }) => ({
+      name: 'kafka_connect_connector_status',
+      labels: { connector, status: state.toLowerCase() },
+      value: 1
+    })),
+    ...[...byConnector].flatMap(([connector, states]) => withLabels(countStates(states), { connector })),
+    ...(await Promise.all(tasks.map(taskMetrics))).flat()
+  ]
+}
+
+function countStates(states: readonly State[]): Metric[] {
+  const count = (state: State): number => states.filter((each) => each === state).length
+  return toMetrics('kafka_connect_worker_connector_', {
+    total_task_count: states.length,
+    running_task_count: count('RUNNING'),
+    paused_task_count: count('PAUSED'),
+    failed_task_count: count('FAILED'),
+    unassigned_task_count: count('UNASSIGNED'),
+    restarting_task_count: count('RESTARTING')
+  })
+}
+
+async function taskMetrics({ connector, task, state, lastRun }: LocalTask): Promise<Metric[]> {
+  const status = { name: 'kafka_connect_connector_task_status', labels: { status: state.toLowerCase() }, value: 1 }
+  const counts = (await lastRun?.metrics?.()) ?? []
+  return withLabels([status, ...counts], { connector, task: String(task) })
+}

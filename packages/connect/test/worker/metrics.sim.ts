@@ -1,0 +1,33 @@
+// The metrics of a standalone worker and its sink tasks.
+import assert from 'node:assert/strict'
+import { StandaloneHerder } from '../../src/herder/standalone.ts'
+import { scenario } from './bench.ts'
+
+scenario('metrics count records and dead letters, and a failed task keeps its counts', async (bench, cluster) => {
+  bench.host.plugins.add({ type: 'sink', name: 'Discard', version: '1', open: () => ({ write() {} }) })
+  await using producer = cluster.kafka.producer()
+  await producer.sendBatch('in', [{ value: '1' }, { value: '{' }, { value: '3' }])
+
+  const herder = new StandaloneHerder(bench.host)
+  const sink = { 'connector.class': 'Discard', topics: 'in' }
+  const tolerance = { 'errors.tolerance': 'all', 'errors.deadletterqueue.topic.name': 'out' }
+  await herder.start()
+  await herder.create({ ...sink, name: 'strict' }, 'RUNNING')
+  await herder.create({ ...sink, ...tolerance, name: 'tolerant' }, 'RUNNING')
+  await cluster.sleep(10_000)
+
+  const metrics = await herder.metrics()
+  const values = (name: string) =>
+    metrics.filter((metric) => metric.name === `kafka_connect_${name}`).map(({ value }) => value)
+  assert.deepEqual(values('worker_connector_failed_task_count'), [1, 0])
+  assert.deepEqual(values('worker_connector_running_task_count'), [0, 1])
+  assert.deepEqual(values('sink_task_sink_record_read_total'), [3, 3])
+  assert.deepEqual(values('sink_task_sink_record_send_total'), [0, 2])
+  assert.deepEqual(values('task_error_total_record_errors'), [1, 1])
+  assert.deepEqual(values('task_error_total_records_skipped'), [0, 1])
+  assert.deepEqual(values('task_error_deadletterqueue_produce_requests'), [0, 1])
+
+  await herder.delete('strict')
+  assert.ok((await herder.metrics()).every(({ labels }) => labels?.connector !== 'strict'))
+  await herder.stop()
+})

@@ -1,0 +1,33 @@
+// The metrics of MirrorMaker, and through it those of a distributed worker and its source tasks.
+import assert from 'node:assert/strict'
+import { scenario, TIMESTAMP } from './flow.ts'
+
+const COPY = 'kafka_connect_mirror_mirrorsourceconnector_'
+
+for (const support of ['disabled', 'enabled']) {
+  scenario(`metrics count the copied records, with exactly-once support ${support}`, async (flow) => {
+    await flow.createTopic('orders', 'abc')
+    const maker = await flow.start({
+      'east.exactly.once.source.support': support,
+      'west.consumer.isolation.level': 'read_committed'
+    })
+    await flow.expectCopy('orders', 'abc')
+    await flow.east.sleep(1000)
+
+    const metrics = await maker.metrics()
+    const find = (name: string) => metrics.find((metric) => metric.name === name) ?? assert.fail(name)
+    const task = { flow: 'west->east', connector: 'MirrorSourceConnector', task: '0' }
+    assert.deepEqual(find('kafka_connect_connector_task_status').labels, { ...task, status: 'running' })
+    assert.equal(find('kafka_connect_source_task_source_record_poll_total').value, 3)
+    assert.equal(find('kafka_connect_source_task_source_record_write_total').value, 3)
+    assert.ok(find('kafka_connect_worker_rebalance_completed_rebalances_total').value > 0)
+    assert.equal(find('kafka_connect_worker_rebalance_rebalancing').value, 0)
+    assert.equal(find('kafka_consumer_fetch_manager_records_lag').value, 0)
+
+    const { labels, value } = find(`${COPY}record_count`)
+    assert.deepEqual([labels, value], [{ ...task, target: 'east', topic: 'west.orders', partition: '0' }, 3])
+    const [ageMs, latencyMs] = ['record_age_ms', 'replication_latency_ms'].map((name) => find(COPY + name).value)
+    assert.ok(ageMs > 0 && ageMs <= latencyMs && latencyMs < flow.machine.world.clock.now() - TIMESTAMP)
+    await maker.stop()
+  })
+}

@@ -1,0 +1,44 @@
+// Serves the metrics of a Connect worker or MirrorMaker at `odradek.metrics.listener`.
+import { serveMetrics } from '@odradek/broker/metrics-endpoint'
+import { type Family, formatFamilies } from '@odradek/broker/prometheus-text'
+import { parseBootstrapServers } from '@odradek/config'
+import { ConfigError, type Metric, type Settings } from '@odradek/connect'
+import type { World } from '@odradek/world'
+
+const SETTING = 'odradek.metrics.listener'
+
+/** Call it once the process has started, because /ready succeeds from then on. Without the setting it does nothing. */
+export async function openMetricsListener(
+  world: World,
+  settings: Settings,
+  source: { metrics(): Promise<readonly Metric[]> }
+): Promise<AsyncDisposable | undefined> {
+  const text = settings[SETTING]?.trim()
+  if (!text) return undefined
+
+  const [address] = parseBootstrapServers(SETTING, [text])
+  const listener = await serveMetrics(world, address, {
+    collect: async () => formatFamilies(toFamilies(await source.metrics())),
+    checkReady: async () => ({ isReady: true, text: 'ready' })
+  }).catch((error: Error) => {
+    throw new ConfigError(`${SETTING}: cannot listen on ${text}: ${error.message}`, { cause: error })
+  })
+  return {
+    async [Symbol.asyncDispose]() {
+      await listener.close()
+    }
+  }
+}
+
+function toFamilies(metrics: readonly Metric[]): Family[] {
+  const families = new Map<string, Metric[]>()
+  for (const metric of metrics) {
+    const samples = families.get(metric.name) ?? []
+    samples.push(metric)
+    families.set(metric.name, samples)
+  }
+  return Array.from(
+    families,
+    ([name, samples]): Family => ({ name, type: name.endsWith('_total') ? 'counter' : 'gauge', samples })
+  )
+}
