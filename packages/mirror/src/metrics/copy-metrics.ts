@@ -44,7 +44,9 @@ export class CopyMetrics {
 
   /** Forgets the partitions that the task does not copy any more. */
   retain(assigned: ReadonlySet<string>): void {
-    for (const key of this.#partitions.keys()) if (!assigned.has(key)) this.#partitions.delete(key)
+    for (const key of this.#partitions.keys()) {
+      if (!assigned.has(key)) this.#partitions.delete(key)
+    }
   }
 
   list(target: string): Metric[] {

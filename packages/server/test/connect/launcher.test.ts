@@ -45,6 +45,7 @@ function launch(t: TestContext, exactlyOnce?: object) {
   child.on('sent', (message) => port.emit('message', message))
   const calls: TaskCalls = {
     ping() {},
+    metrics: async () => [{ name: 'records', value: 1 }],
     health: ({ stalledAfterMs }) => ({ isStalled: stalledAfterMs === 1, isReachable: true, oldest: undefined }),
     pause: (isPaused) => events.push(isPaused),
     stop: () => events.push('stop')
@@ -248,4 +249,14 @@ test('a built-in connector gets a process with the files of its transforms, pred
   )
   await children[0].report({ odradek: 'call', id: 0, name: 'assignment', args: [] })
   assert.deepEqual(children[0].take<{ value: Assignment }>().at(-1)?.value.packageFiles, [...'abcd'])
+})
+
+test('the metrics of a task come from its process, and the final ones outlast it', async (t) => {
+  const { task, child, channel } = launch(t)
+  assert.deepEqual(await task.metrics?.(), [])
+  await channel.call('assignment')
+  assert.deepEqual(await task.metrics?.(), [{ name: 'records', value: 1 }])
+  await channel.call('onFinalMetrics', [{ name: 'records', value: 2 }])
+  await child.exit(0)
+  assert.deepEqual(await task.metrics?.(), [{ name: 'records', value: 2 }])
 })

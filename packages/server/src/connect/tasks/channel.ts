@@ -48,7 +48,8 @@ export interface WorkerCalls {
   copyOffsets(offsets: SerializedOffsets): void
   fence(): Promise<void>
   verify(): Promise<void>
-  onEnd(trace: string | undefined, metrics: readonly Metric[]): void
+  onFinalMetrics(metrics: readonly Metric[]): void
+  onEnd(trace: string | undefined): void
 }
 
 export interface TaskCalls {

@@ -256,8 +256,10 @@ class TaskProcess implements RunningTask {
       copyOffsets: (texts) => exactlyOnce?.copy(parseOffsets(texts)),
       fence: async () => exactlyOnce?.fence(),
       verify: async () => exactlyOnce?.verify(),
-      onEnd: (trace, metrics) => {
+      onFinalMetrics: (metrics) => {
         this.#metrics = metrics
+      },
+      onEnd: (trace) => {
         this.#outcome ??= { error: trace === undefined ? undefined : errorWithTrace(trace) }
       }
     }

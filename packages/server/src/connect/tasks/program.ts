@@ -106,5 +106,6 @@ async function run(assignment: Assignment): Promise<Error | undefined> {
 }
 
 const failure = await run(await channel.call('assignment')).catch((error: unknown) => error ?? 'no error')
-await channel.call('onEnd', failure === undefined ? undefined : stackTrace(failure), await metrics())
+if (task !== undefined) channel.notify('onFinalMetrics', await metrics())
+await channel.call('onEnd', failure === undefined ? undefined : stackTrace(failure))
 process.exit()
