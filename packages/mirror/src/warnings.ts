@@ -74,6 +74,8 @@ export function findUnportableSettings(
   const flow = `${source}->${target}.`
   return Object.keys(properties).flatMap((setting) => {
     const isExactlyOnce = setting === EXACTLY_ONCE || setting === flow + EXACTLY_ONCE
+    // Ignoring the default changes nothing.
+    if (isExactlyOnce && properties[setting].trim().toLowerCase() === 'disabled') return []
     const name = isExactlyOnce ? EXACTLY_ONCE : setting
     const kind = /^(admin|consumer|producer)\./.exec(name)?.[1]
     if (!isExactlyOnce && (kind === undefined || KNOWN.has(name) || !isClientSetting(name))) return []

@@ -52,6 +52,10 @@ scenario('the check warns of short forms and passes, and the advised names leave
   )
 })
 
+test('a short form with the default value is portable', () => {
+  assert.deepEqual(findUnportableSettings({ 'exactly.once.source.support': 'disabled' }, FLOW), [])
+})
+
 test('a value in quotes gets a hint', () => {
   const file = { clusters: 'a,b', 'a.bootstrap.servers': 'a:1', 'b.bootstrap.servers': 'b:1', 'a->b.enabled': 'true' }
   assert.throws(() => parseRoutes({ ...file, clusters: '"a,b"' }), /clusters: the quotes/)
