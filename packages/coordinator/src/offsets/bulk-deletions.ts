@@ -42,7 +42,11 @@ export class BulkDeletions {
   deleteGroup(partition: number, groupId: string): number | Promise<number> {
     return this.#inLane(() => {
       if (this.isDeleting(groupId)) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-      const keys = this.#runtime.read(partition, ({ state }) => keysOfLargeGroup(state, groupId), () => undefined)
+      const keys = this.#runtime.read(
+        partition,
+        ({ state }) => keysOfLargeGroup(state, groupId),
+        () => undefined
+      )
       if (keys === undefined) return this.#write(partition, (state) => deleteGroup(state, groupId))
       this.#deleting.add(groupId)
       return this.#deleteInSlices(partition, groupId, keys).finally(() => this.#deleting.delete(groupId))
