@@ -523,7 +523,7 @@ export class Cluster {
   noticeError(target: Target, error: unknown): void {
     const errorCode = error instanceof KafkaError ? error.errorCode : ErrorCode.NETWORK_EXCEPTION
     if ('coordinator' in target) {
-      if (coordinatorErrors.has(errorCode)) this.#coordinators.forget(target.type, target.coordinator)
+      if (coordinatorErrors.has(errorCode)) this.#coordinators.onFailure(target.type, target.coordinator, errorCode)
     } else if (metadataErrors.has(errorCode) || (this.usesControllers && leaderErrors.has(errorCode))) this.invalidate()
   }
 

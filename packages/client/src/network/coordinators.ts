@@ -18,15 +18,24 @@ const KEPT_MAX = 1_000
 
 export class CoordinatorCache {
   readonly #nodes = new Map<string, Node>()
-  /** The broker that was last found not to be a coordinator. If it is cut off, it would name itself again. */
+  /** A coordinator that has failed twice in the same way. It may be cut off, and would then name itself again. */
   suspectId: number | undefined
+  #lastFailure: { readonly nodeId: number; readonly errorCode: number } | undefined
 
   get(kind: CoordinatorKind, key: string): Node | undefined {
     return this.#nodes.get(`${kind}:${key}`)
   }
 
+  /** Forgets a coordinator that has failed a request. */
+  onFailure(kind: CoordinatorKind, key: string, errorCode: number): void {
+    const nodeId = this.get(kind, key)?.id
+    if (nodeId === undefined) return
+    if (this.#lastFailure?.nodeId === nodeId && this.#lastFailure.errorCode === errorCode) this.suspectId = nodeId
+    this.#lastFailure = { nodeId, errorCode }
+    this.forget(kind, key)
+  }
+
   forget(kind: CoordinatorKind, key: string): void {
-    this.suspectId = this.get(kind, key)?.id ?? this.suspectId
     this.#nodes.delete(`${kind}:${key}`)
   }
 
