@@ -192,6 +192,20 @@ const isCommon = (one: ConfigDefinition): boolean =>
     (other) => other.has(one.name) && String(other.get(one.name)?.default) === String(one.default)
   )
 
+/** The share consumer's settings are described once, with the consumer's, unless their rows differ. */
+function shareConsumerSection(): string {
+  const own = [...shareConsumerConfigDefinitions.values()].filter((one) => !one.internal && !isCommon(one))
+  const same = own.filter((one) => {
+    const other = consumerConfigDefinitions.get(one.name)
+    return other !== undefined && settingsTable([other]) === settingsTable([one])
+  })
+  const different = own.filter((one) => !same.includes(one))
+
+  const names = same.map(({ name }) => `\`${name}\``).sort()
+  const text = `These settings are the same as for the [consumer](#consumer): ${names.join(', ')}.`
+  return different.length === 0 ? text : `${text}\n\n${settingsTable(different)}`
+}
+
 const sections = [
   [
     'Broker',
@@ -207,7 +221,9 @@ const sections = [
   ['Every client', settingsTable([...adminConfigDefinitions.values()].filter(isCommon))],
   ...Object.entries(clients).map(([name, definitions]) => [
     name,
-    settingsTable([...definitions.values()].filter((one) => !isCommon(one)))
+    definitions === shareConsumerConfigDefinitions
+      ? shareConsumerSection()
+      : settingsTable([...definitions.values()].filter((one) => !isCommon(one)))
   ])
 ]
 
