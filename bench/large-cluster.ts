@@ -2,7 +2,7 @@
 // prints how long each stalls a node. docs/internals/large-clusters.md explains the table.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { BUILD_ROWS } from './large-cluster/build-rows.ts'
 import { Cluster } from './large-cluster/cluster.ts'
@@ -10,7 +10,7 @@ import { EVENT_ROWS } from './large-cluster/event-rows.ts'
 import { JOIN_ROWS, LEAVE_ROWS } from './large-cluster/group-rows.ts'
 import { REQUEST_ROWS } from './large-cluster/request-rows.ts'
 import { liveHeapMegabytes, measure, type Row } from './large-cluster/row.ts'
-import { type Outcome, toTable, toWaitTable } from './large-cluster/table.ts'
+import { type Outcome, toProgress, toTable, toWaitTable } from './large-cluster/table.ts'
 import { TOOL_ROWS } from './large-cluster/tool-rows.ts'
 import { show } from './report.ts'
 
@@ -45,43 +45,57 @@ if (options.help || options.list || ![undefined, 'small', 'large'].includes(opti
 }
 
 const kind = options.apache ? 'apache' : 'odradek'
-const heaps: string[] = []
-
-async function sweep(size: string): Promise<Map<Row, Outcome>> {
-  await using cluster = await Cluster.start(kind, size === 'small' ? 0.1 : 1)
-  const outcomes = new Map<Row, Outcome>()
-  for (const row of rows) {
-    // A restart would lose the profile.
-    const folder = kind === 'odradek' && !row.isStartup ? options.profile : undefined
-    const profile = folder && join(folder, `${size}-${row.name.replace(/\W+/g, '-')}.cpuprofile`)
-    const outcome = await measure(cluster, row, profile).catch((error: Error) => error)
-    outcomes.set(row, outcome)
-    const figures = outcome instanceof Error ? outcome.message : Object.values(outcome).map(show).join(' ')
-    console.error(`${kind}, ${size}, ${row.name}: ${figures}`)
-    if (outcome instanceof Error) process.exitCode = 1
-    if (outcome instanceof Error && BUILD_ROWS.includes(row)) throw outcome
-
-    const stage = [BUILD_ROWS.at(-1), JOIN_ROWS.at(-1)].indexOf(row)
-    const megabytes = stage < 0 ? undefined : await liveHeapMegabytes(cluster)
-    if (megabytes !== undefined) heaps.push(`${show(megabytes)} MB (${size}, ${['built', 'with the groups'][stage]})`)
-  }
-  return outcomes
-}
-
-if (options.profile !== undefined) mkdirSync(options.profile, { recursive: true })
 const size = options.size ?? 'large'
-const hasRatios = options.size === undefined && !options.apache
-// Both sizes can run at once, because CPU time is measured.
-const [large, small] = await Promise.all([sweep(size), hasRatios ? sweep('small') : undefined])
+const heaps: string[] = []
+const outcomes = { small: new Map<Row, Outcome>(), large: new Map<Row, Outcome>() }
+const resultsFile = join(import.meta.dirname, `results/large-cluster-${kind}.md`)
 
-const lines = rows.map((row) => ({ ...row, small: small?.get(row), large: large.get(row) }))
-const heap = heaps.length === 0 ? '' : ` Heap after a full collection: ${heaps.join(', ')}.`
-const report = `# The ${size} cluster on ${options.apache ? 'Apache Kafka 4.3' : 'Odradek'}
+function report(): string {
+  const lines = rows.map((row) => ({ ...row, small: outcomes.small.get(row), large: outcomes.large.get(row) }))
+  const heap = heaps.length === 0 ? '' : ` Heap after a full collection: ${heaps.join(', ')}.`
+  return `# The ${size} cluster on ${options.apache ? 'Apache Kafka 4.3' : 'Odradek'}
 
 ${cpus()[0].model}, Node ${process.versions.node}.${heap}
 
 ${options.apache ? toWaitTable(lines) : toTable(lines)}
 `
-mkdirSync(join(import.meta.dirname, 'results'), { recursive: true })
-writeFileSync(join(import.meta.dirname, `results/large-cluster-${kind}.md`), report)
-console.log(report)
+}
+
+function fail(error: Error): Error {
+  process.exitCode = 1
+  return error
+}
+
+/** The results are saved after each row, so that an interrupted run keeps them. */
+async function sweep(size: string, outcomes: Map<Row, Outcome>): Promise<void> {
+  await using cluster = await Cluster.start(kind, size === 'small' ? 0.1 : 1)
+  for (const row of rows) {
+    // A restart would lose the profile.
+    const folder = kind === 'odradek' && !row.isStartup ? options.profile : undefined
+    const profile = folder && join(folder, `${size}-${row.name.replace(/\W+/g, '-')}.cpuprofile`)
+    const startMs = performance.now()
+    const outcome = await measure(cluster, row, profile).catch(fail)
+    outcomes.set(row, outcome)
+    const seconds = Math.round((performance.now() - startMs) / 1000)
+    console.error(`${kind}, ${size}, ${row.name} (${seconds} s): ${toProgress(outcome)}`)
+    writeFileSync(resultsFile, report())
+
+    if (outcome instanceof Error) {
+      if (BUILD_ROWS.includes(row) || row === rows.at(-1)) return
+      await cluster.recover()
+    }
+    const stage = [BUILD_ROWS.at(-1), JOIN_ROWS.at(-1)].indexOf(row)
+    const megabytes = stage < 0 ? undefined : await liveHeapMegabytes(cluster)
+    if (megabytes !== undefined) heaps.push(`${show(megabytes)} MB (${size}, ${['built', 'with the groups'][stage]})`)
+  }
+}
+
+if (options.profile !== undefined) mkdirSync(options.profile, { recursive: true })
+mkdirSync(dirname(resultsFile), { recursive: true })
+// Both sizes can run at once, because CPU time is measured.
+const hasRatios = options.size === undefined && !options.apache
+const sweeps = [sweep(size, outcomes.large), ...(hasRatios ? [sweep('small', outcomes.small)] : [])]
+await Promise.all(sweeps.map((each) => each.catch((error) => console.error(fail(error)))))
+
+// The work of a row that timed out may still be waiting.
+process.stdout.write(report(), () => process.exit())

@@ -88,6 +88,7 @@ export class Cluster implements AsyncDisposable {
   /** Connections of a super user. */
   broker!: Connection
   controller!: Connection
+  #settings: Record<string, string> = {}
   readonly #folder = this.resources.use(mkdtempDisposableSync(join(tmpdir(), 'odradek-large-')))
 
   private constructor(kind: BrokerKind, fraction: number, ports: Ports) {
@@ -117,8 +118,26 @@ export class Cluster implements AsyncDisposable {
     await this.#startNode(settings)
   }
 
+  /** Restarts the node, unless it already runs with these settings. */
+  async runWith(settings: Record<string, string>): Promise<void> {
+    if (settings !== this.#settings) await this.restart(settings)
+  }
+
+  /** After a failed row, the node may have exited, and the connections may still have unread responses. */
+  async recover(): Promise<void> {
+    if (!this.node.exited) return this.#connect()
+    console.error(`The node has exited:\n${this.node.output().slice(-2000)}`)
+    await this.restart(this.#settings)
+  }
+
+  async #connect(): Promise<void> {
+    this.broker = this.resources.use(await Connection.open(this.ports.broker))
+    this.controller = this.resources.use(await retry(() => Connection.open(this.ports.controller)))
+  }
+
   async #startNode(settings: Record<string, string>): Promise<void> {
     const { kind, ports } = this
+    this.#settings = settings
     const listeners = `PLAINTEXT://127.0.0.1:${ports.broker},CONTROLLER://127.0.0.1:${ports.controller},APPS://127.0.0.1:${ports.sasl}`
     this.node = await startBroker({
       kind,
@@ -146,8 +165,7 @@ export class Cluster implements AsyncDisposable {
       }
     })
     if (kind === 'odradek') this.meterPorts.add(ports.meter)
-    this.broker = this.resources.use(await Connection.open(ports.broker))
-    this.controller = this.resources.use(await retry(() => Connection.open(ports.controller)))
+    await this.#connect()
 
     // This creates the internal topics before there are stand-ins, so they are on the real node.
     for (const [keyType, key] of ['group', 'transaction', 'group:AAAAAAAAAAAAAAAAAAAAAg:0'].entries()) {

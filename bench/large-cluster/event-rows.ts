@@ -7,7 +7,7 @@ import { interopClusterId } from '../../test/interop/support/brokers.ts'
 import { type Cluster, OFFSET_CHECKS, PERIOD_MS, retry } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { startArchiver } from './group-rows.ts'
-import { type Row, row } from './row.ts'
+import { awaitIdle, type Row, row } from './row.ts'
 import { DISK, REPLICA_BYTES, StandIn } from './stand-in.ts'
 
 const CLUSTER_WIDE = { resourceType: 4, resourceName: '' }
@@ -128,10 +128,10 @@ const failover: Row = {
       })
     }
     // Loading the metadata is part of their startup.
-    await setTimeout(cluster.size.topics)
+    cluster.meterPorts.delete(cluster.ports.meter)
+    await awaitIdle(cluster)
 
     return async () => {
-      cluster.meterPorts.delete(cluster.ports.meter)
       await cluster.node.kill()
       const allocate = async (port: number) => {
         using controller = await Connection.open(port)
@@ -159,13 +159,14 @@ export const EVENT_ROWS: readonly Row[] = [
   change('delete a hundredth of the topics', ({ broker, topics }) =>
     broker.call('DeleteTopics', 5, { topicNames: topics.slice(-topics.length / 100), timeoutMs: 60_000 })
   ),
-  { ...row('a restart after a kill', 10, (cluster) => cluster.restart()), isStartup: true },
+  // The restart already applies the settings of the next row.
+  { ...row('a restart after a kill', 10, (cluster) => cluster.restart(OFFSET_CHECKS)), isStartup: true },
   {
     name: 'the check for expired offsets, with a regex consumer of half the topics',
     growth: 10,
     isCompared: true,
     async prepare(cluster) {
-      if (cluster.kind === 'odradek') await cluster.restart(OFFSET_CHECKS)
+      await cluster.runWith(OFFSET_CHECKS)
       await startArchiver(cluster)
       return () => setTimeout(2 * PERIOD_MS)
     }

@@ -10,6 +10,7 @@ import { randomUuid } from './stand-in.ts'
 const TOPICS_PER_SUBTOPOLOGY = 10
 const CONCURRENT_HEARTBEATS = 10
 const HOUR_MS = 3_600_000
+const SHORT_SESSION_MS = 5000
 
 interface Member {
   readonly connection: Connection
@@ -253,18 +254,24 @@ export const LEAVE_ROWS: readonly Row[] = [
     async prepare(cluster) {
       const groupId = 'vanishing'
       const group = await joined(cluster, byPattern(groupId))
-      await cluster.configure({ resourceType: 32, resourceName: groupId }, 'consumer.session.timeout.ms', '5000')
-      // A session gets its new timeout with the first heartbeat after the setting has reached the coordinator.
-      await setTimeout(5000)
+      const resource = { resourceType: 32, resourceName: groupId }
+      await cluster.configure(resource, 'consumer.session.timeout.ms', String(SHORT_SESSION_MS))
+      await cluster.configure(resource, 'consumer.heartbeat.interval.ms', '2000')
+      // A session gets its new timeout with the first heartbeat after the setting has reached the coordinator. A response
+      // with the interval that was set last proves that it has.
+      const [first] = group.members
+      await retry(async () => {
+        const response = await first.connection.call('ConsumerGroupHeartbeat', 1, sender(groupId, first))
+        if (response.heartbeatIntervalMs !== 2000) throw new Error('the settings do not reach the coordinator')
+      })
       await Promise.all(group.members.map(group.beat))
       return async () => {
-        await setTimeout(5000)
+        await setTimeout(SHORT_SESSION_MS)
+        // The check for expired offsets may already have deleted the empty group.
+        const withMembers = { statesFilter: ['Assigning', 'Reconciling', 'Stable'], typesFilter: ['consumer'] }
         await retry(async () => {
-          const { groups } = await cluster.broker.call('ListGroups', 5, {
-            statesFilter: ['Empty'],
-            typesFilter: ['consumer']
-          })
-          if (!groups.some((each) => each.groupId === groupId)) throw new Error('the group still has members')
+          const { groups } = await cluster.broker.call('ListGroups', 5, withMembers)
+          if (groups.some((each) => each.groupId === groupId)) throw new Error('the group still has members')
         })
       }
     }

@@ -1,9 +1,12 @@
 // A row of the table, and how it is measured.
 import { writeFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
-import type { Cluster } from './cluster.ts'
+import { type Cluster, retry } from './cluster.ts'
 import { Connection } from './connection.ts'
 import type { Reading } from './meter.ts'
+
+const ROW_TIMEOUT_MS = 360_000
+const IDLE = { intervalMs: 500, cpuMsMax: 50 }
 
 /** Work may resolve to the CPU time of a command or of the console. */
 export type Work = () => Promise<unknown>
@@ -59,8 +62,29 @@ async function longestWaitMs({ ports }: Cluster, signal: AbortSignal): Promise<n
   return longestMs
 }
 
+/** Resolves when no node is busy, for example with loading its state or with the work of an earlier row. */
+export async function awaitIdle(cluster: Cluster): Promise<void> {
+  await askMeters(cluster, '')
+  await retry(async () => {
+    await setTimeout(IDLE.intervalMs)
+    const readings = await askMeters<Reading>(cluster, '')
+    if (readings.some(({ cpuMs }) => cpuMs > IDLE.cpuMsMax)) throw new Error('a node stays busy')
+  })
+}
+
 /** With several nodes, each figure is the highest. */
-export async function measure(cluster: Cluster, { prepare, isCompared }: Row, profileFile?: string): Promise<Figures> {
+export function measure(cluster: Cluster, row: Row, profileFile?: string): Promise<Figures> {
+  const timeout = setTimeout(ROW_TIMEOUT_MS, undefined, { ref: false }).then(() => {
+    throw new Error(`not finished within ${ROW_TIMEOUT_MS / 1000} s`)
+  })
+  return Promise.race([run(cluster, row, profileFile), timeout])
+}
+
+async function saveProfile(cluster: Cluster, file: string | undefined): Promise<void> {
+  if (file !== undefined) writeFileSync(file, JSON.stringify((await askMeters(cluster, 'stop-profile'))[0]))
+}
+
+async function run(cluster: Cluster, { prepare, isCompared }: Row, profileFile?: string): Promise<Figures> {
   const work = await prepare(cluster)
   await askMeters(cluster, profileFile === undefined ? '' : 'start-profile')
 
@@ -68,11 +92,13 @@ export async function measure(cluster: Cluster, { prepare, isCompared }: Row, pr
   const [result, waitMs] = await Promise.all([
     work().finally(() => done.abort()),
     isCompared ? longestWaitMs(cluster, done.signal) : undefined
-  ])
+  ]).catch(async (error) => {
+    await saveProfile(cluster, profileFile).catch(() => undefined)
+    throw error
+  })
 
   const readings = await askMeters<Reading>(cluster, '')
-  if (profileFile !== undefined)
-    writeFileSync(profileFile, JSON.stringify((await askMeters(cluster, 'stop-profile'))[0]))
+  await saveProfile(cluster, profileFile)
   const highest = (figure: keyof Reading) => Math.max(0, ...readings.map((reading) => reading[figure]))
   return {
     cpuMs: highest('cpuMs'),

@@ -31,16 +31,23 @@ const whole = (value: number | undefined): string => (value === undefined ? '' :
 
 const describe = ({ message }: Error): string => `failed: ${message.split('\n')[0]}`
 
+/** The figures of a row that has just ended. */
+export function toProgress(outcome: Figures | Error): string {
+  if (outcome instanceof Error) return `failed: ${outcome.message}`
+  const known = Object.entries(outcome).filter(([, value]) => value > 0)
+  return known.map(([name, value]) => `${name} ${whole(value)}`).join(', ')
+}
+
 function toCells({ name, growth, isStartup, small, large }: Line): string[] {
   const withoutFigures = (note: string) => [name, ...HEADS.slice(2).map(() => ''), note]
   if (large instanceof Error) return withoutFigures(describe(large))
-  if (small instanceof Error) return withoutFigures(describe(small))
   if (large === undefined) return withoutFigures('')
 
   const [ratio, toolRatio] = (['cpuMs', 'toolCpuMs'] as const).map(
-    (each) => Number(large[each]) / Number(small?.[each])
+    (each) => Number(large[each]) / Number(small instanceof Error ? undefined : small?.[each])
   )
   const missed = [
+    ...(small instanceof Error ? [`the small cluster ${describe(small)}`] : []),
     ...(large.stallMs > STALL_MS_MAX && !isStartup ? ['stall'] : []),
     ...(ratio > RATIO_MAX[growth] || toolRatio > RATIO_MAX[growth] ? [`ratio of ${RATIO_MAX[growth]}`] : [])
   ]
