@@ -1,5 +1,6 @@
 // Handles and encodes a large request in slices, so that other connections are served in between. Only requests that
-// name independent resources are handled in slices; every response is encoded in slices of its longest list.
+// name independent resources are handled in slices; every response is encoded in slices of its longest list,
+// and so is a huge item of that list.
 
 import { runAtOnce, type Steps } from '@odradek/placement'
 import {
@@ -18,6 +19,8 @@ type Message = Readonly<Record<string, unknown>>
 
 export const SLICE_ITEMS = 200
 const SLICE_INNER_ELEMENTS = 2_000
+const HUGE_ITEM_ELEMENTS = 20_000
+const SIZE_BYTES = 4
 
 /**
  * Runs the steps of a handler: in slices for a large request, otherwise at once. The steps must read only immutable
@@ -82,45 +85,78 @@ export async function encodeInSlices(
   pause: Pause
 ): Promise<Buffer[]> {
   await pause()
-  const lists = Object.entries(response).filter((entry): entry is [string, unknown[]] => Array.isArray(entry[1]))
+  const encode = (message: Message) => encodeResponseFrame(codec, header, message)
+  return encodeLongestList(response, { encode, isCompact: codec.isFlexible(header.apiVersion), pause })
+}
+
+interface Encoding {
+  /** Encodes a frame around a response or around one item of its lists. */
+  encode(value: Message): Buffer[]
+  readonly isCompact: boolean
+  readonly pause: Pause
+}
+
+/** Gives the same bytes as `encoding.encode(value)`. */
+async function encodeLongestList(value: Message, encoding: Encoding): Promise<Buffer[]> {
+  const { isCompact, pause } = encoding
+  const lists = Object.entries(value).filter((entry): entry is [string, unknown[]] => Array.isArray(entry[1]))
   const sliced = lists.map(([key, items]) => ({ key, items, slices: toSlices(items) }))
-  const longest = sliced.sort((a, b) => b.slices.length - a.slices.length).at(0)
-  if (longest === undefined || longest.slices.length <= 1) return encodeResponseFrame(codec, header, response)
-  const { key, items, slices } = longest
-  const encode = (slice: unknown[]) => Buffer.concat(encodeResponseFrame(codec, header, { ...response, [key]: slice }))
-  const isCompact = codec.isFlexible(header.apiVersion)
-  const [empty, single] = [encode([]), encode(items.slice(0, 1))]
+  const longest = sliced.filter(({ slices }) => slices.length > 1 || isHuge(slices[0]?.[0]))
+  if (longest.length === 0) return encoding.encode(value)
+  const [{ key, items, slices }] = longest.sort((a, b) => b.slices.length - a.slices.length)
+  // Each slice is encoded together with all other fields.
+  if (isHuge({ ...value, [key]: [] })) return encoding.encode(value)
+  const encode = (slice: unknown[]) => encoding.encode({ ...value, [key]: slice })
+
+  const [empty, single] = [[], [isHuge(items[0]) ? {} : items[0]]].map((slice) => Buffer.concat(encode(slice)))
   // The first byte after the size that differs is the last one of the list's length. The list may also be absent from
   // this version, or be a tagged field.
-  const itemsStart = empty.findIndex((byte, index) => index >= 4 && byte !== single[index]) + 1
-  if (empty[itemsStart - 1] !== Number(isCompact)) return encodeResponseFrame(codec, header, response)
+  const itemsStart = empty.findIndex((byte, index) => index >= SIZE_BYTES && byte !== single[index]) + 1
+  if (itemsStart === 0 || empty[itemsStart - 1] !== Number(isCompact)) return encoding.encode(value)
   const head = empty.subarray(0, itemsStart - encodeLength(0, isCompact).length)
   const tail = empty.subarray(itemsStart)
+
   const buffers = [head, encodeLength(items.length, isCompact)]
+  const ofItem = { ...encoding, encode: (item: Message) => encode([item]) }
   for (const slice of slices) {
     await pause()
-    const bytes = encode(slice)
+    const bytes = Buffer.concat(isHuge(slice[0]) ? await encodeLongestList(slice[0], ofItem) : encode(slice))
     buffers.push(bytes.subarray(head.length + encodeLength(slice.length, isCompact).length, bytes.length - tail.length))
   }
   buffers.push(tail)
-  head.writeInt32BE(buffers.reduce((size, { length }) => size + length, -4))
+  head.writeInt32BE(buffers.reduce((size, { length }) => size + length, -SIZE_BYTES))
   return buffers.filter(({ length }) => length > 0)
 }
 
-/** A slice ends after SLICE_ITEMS items, or earlier if the lists inside its items are long. */
+/** A slice ends after SLICE_ITEMS items, or earlier if the lists inside its items are long. A huge item is alone. */
 function toSlices(items: readonly unknown[]): unknown[][] {
   const slices: unknown[][] = []
   let slice: unknown[] = []
   let elements = 0
   for (const item of items) {
+    const isAlone = isHuge(item)
+    if (isAlone) slice = []
     if (slice.length === 0) slices.push(slice)
     slice.push(item)
     elements += countInnerElements(item)
-    if (slice.length < SLICE_ITEMS && elements < SLICE_INNER_ELEMENTS) continue
+    if (!isAlone && slice.length < SLICE_ITEMS && elements < SLICE_INNER_ELEMENTS) continue
     slice = []
     elements = 0
   }
   return slices
+}
+
+function isHuge(item: unknown): item is Message {
+  return estimateElements(item) > HUGE_ITEM_ELEMENTS
+}
+
+/** The list elements at all depths, if each item of a list is as large as the first. */
+function estimateElements(item: unknown): number {
+  if (typeof item !== 'object' || item instanceof Uint8Array) return 0
+  if (Array.isArray(item)) return item.length * (1 + estimateElements(item[0]))
+  let count = 0
+  for (const name in item) count += estimateElements((item as Message)[name])
+  return count
 }
 
 function countInnerElements(item: unknown): number {

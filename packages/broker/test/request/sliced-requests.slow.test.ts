@@ -100,3 +100,40 @@ test('no slice is handled or encoded before the pause in front of it has ended',
   await encodeInSlices(protocol.OffsetFetchResponse, { apiVersion: 9, correlationId: 1 }, { groups }, pause)
   assert.match(steps.join(' '), /^pause go( pause go handle){2}( pause go){3}$/)
 })
+
+test('a list inside a huge item has the same bytes in slices', async () => {
+  let compared = 0
+  for (const { api, response: codec, maxVersion } of brokerHandlers().values()) {
+    if (!isCountedRequest(api.key)) continue
+    for (const apiVersion of new Set([api.min, maxVersion]))
+      for (const outer of planMessage(codec.name, apiVersion, false).fields)
+        for (const inner of outer.isArray && outer.isPresent ? (outer.struct?.fields ?? []) : []) {
+          // Untagged lists are all encoded alike, so one API stands for them.
+          const isChosen = inner.tag !== undefined || api.key === ApiKey.DESCRIBE_GROUPS
+          if (!inner.isArray || !inner.isPresent || !isChosen) continue
+          const huge = { [inner.name]: Array(20_001).fill({ struct: {}, string: 's' }[inner.type as string] ?? 1) }
+          const response = { [outer.name]: compared++ % 2 === 0 ? [huge] : [{}, huge, {}] }
+          const header = { apiVersion, correlationId: 7 }
+          const whole = Buffer.concat(encodeResponseFrame(codec, header, response))
+          const sliced = Buffer.concat(await encodeInSlices(codec, header, response, pause))
+          assert.ok(whole.equals(sliced), `${codec.name} v${apiVersion} ${outer.name}.${inner.name}`)
+        }
+  }
+  assert.ok(compared >= 2)
+})
+
+test('the description of one group is encoded in slices that do not grow with its members', async (t) => {
+  const codec = protocol.ShareGroupDescribeResponse
+  const header = { apiVersion: 1, correlationId: 7 }
+  const member = { subscribedTopicNames: Array.from({ length: 500 }, (_, index) => `t${index}`) }
+  const longestStep = async (memberCount: number): Promise<number> => {
+    const response = { groups: [{ groupId: 'g', members: Array(memberCount).fill(member) }] }
+    const whole = Buffer.concat(encodeResponseFrame(codec, header, response))
+    const { mock } = t.mock.method(codec, 'encodeChunks')
+    assert.ok(whole.equals(Buffer.concat(await encodeInSlices(codec, header, response, pause))))
+    const sizes = mock.calls.map(({ result }) => Buffer.concat(result as Buffer[]).length)
+    mock.restore()
+    return Math.max(...sizes)
+  }
+  assert.equal(await longestStep(500), await longestStep(50))
+})
