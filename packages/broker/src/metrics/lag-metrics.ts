@@ -27,10 +27,12 @@ export function* lagFamilies(
 }
 
 function* offsetSamples(groups: Offsets, read: Reader): Generator<Sample> {
+  let labels = { consumergroup: '', topic: '' }
   for (const committed of groups.committedOffsets()) {
     for (const { groupId, topic, partition, offset } of committed) {
+      if (groupId !== labels.consumergroup || topic !== labels.topic) labels = { consumergroup: groupId, topic }
       const value = read(topic, partition, offset)
-      if (!Number.isNaN(value)) yield { labels: { consumergroup: groupId, topic, partition: String(partition) }, value }
+      if (!Number.isNaN(value)) yield { labels, partition, value }
     }
     if (committed.length > 0) yield END_OF_CHUNK
   }

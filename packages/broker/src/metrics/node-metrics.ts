@@ -198,7 +198,7 @@ export class NodeMetrics {
     yield* partitionFamilies(replicas, image, isClusterReporter(broker, brokerEpoch))
     yield* lagFamilies(
       groups,
-      (topic, partition) => ends.get(topic)?.get(partition) ?? replicas.get(topic, partition)?.highWatermark,
+      (topic, partition) => ends.get(topic)?.[partition] ?? replicas.get(topic, partition)?.highWatermark,
       detail
     )
   }

@@ -6,6 +6,8 @@ export type Labels = Readonly<Record<string, string>>
 
 export interface Sample {
   readonly labels?: Labels | undefined
+  /** The last label. Adjacent samples that share their `labels` object have those labels formatted once. */
+  readonly partition?: number
   readonly value: number
 }
 
@@ -45,12 +47,12 @@ export function* formatFamilies(families: Iterable<Family>): Generator<string> {
   let lines = 0
   for (const { name, type, samples } of families) {
     let isFirst = true
+    const formatSeries = seriesFormatter(name)
     for (const sample of samples) {
       if (sample !== END_OF_CHUNK) {
-        const { labels, value } = sample
         if (isFirst) chunk += `# TYPE ${name} ${type}\n`
         isFirst = false
-        chunk += `${name}${labels === undefined ? '' : labelText(labels)} ${numberText(value)}\n`
+        chunk += `${formatSeries(sample)} ${numberText(sample.value)}\n`
         if (++lines < LINES_PER_CHUNK) continue
       }
       lines = 0
@@ -59,6 +61,17 @@ export function* formatFamilies(families: Iterable<Family>): Generator<string> {
     }
   }
   if (chunk !== '') yield chunk
+}
+
+function seriesFormatter(name: string): (sample: Sample) => string {
+  let shared: Labels | undefined
+  let prefix = ''
+  return ({ labels, partition }) => {
+    if (partition === undefined) return labels === undefined ? name : `${name}${labelText(labels)}`
+    if (labels !== shared || prefix === '') prefix = `${name}${labelText({ ...labels, partition: '' }).slice(0, -2)}`
+    shared = labels
+    return `${prefix}${partition}"}`
+  }
 }
 
 const SPECIAL = /[\\"\n]/

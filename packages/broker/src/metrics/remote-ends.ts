@@ -17,27 +17,31 @@ const TIMEOUT_MS = 2000
 const LATEST = -1
 const CONSUMER = -1
 
-export type RemoteEnds = ReadonlyMap<string, ReadonlyMap<number, number>>
-
 /** By topic, then by partition. */
+export type RemoteEnds = ReadonlyMap<string, readonly (number | undefined)[]>
+
+interface AskedTopic {
+  readonly name: string
+  readonly partitions: { readonly partitionIndex: number; readonly timestamp: number }[]
+}
+
 export async function remoteEnds(broker: Sources, peers: Peers): Promise<RemoteEnds> {
-  const ends = new Map<string, Map<number, number>>()
-  const ask = async (leader: number, partitions: ReadonlyMap<string, ReadonlySet<number>>): Promise<void> => {
-    const topics = Array.from(partitions, ([name, indexes]) => ({
-      name,
-      partitions: Array.from(indexes, (partitionIndex) => ({ partitionIndex, timestamp: LATEST }))
-    }))
+  const ends = new Map<string, number[]>()
+  const ask = async (leader: number, topics: AskedTopic[]): Promise<void> => {
     const late = new AbortController()
     const timer = broker.world.timers.schedule(TIMEOUT_MS, () => late.abort())
     try {
       const response = await peers
         .get(leader)
         ?.request(ListOffsetsRequest, ListOffsetsResponse, { replicaId: CONSUMER, topics }, { signal: late.signal })
-      for (const topic of response?.topics ?? []) {
-        const ofTopic = ends.get(topic.name) ?? new Map<number, number>()
-        ends.set(topic.name, ofTopic)
-        for (const { partitionIndex, errorCode, offset } of topic.partitions) {
-          if (errorCode === ErrorCode.NONE) ofTopic.set(partitionIndex, offset)
+      for (const { name, partitions } of response?.topics ?? []) {
+        let ofTopic = ends.get(name)
+        if (ofTopic === undefined) {
+          ofTopic = []
+          ends.set(name, ofTopic)
+        }
+        for (const { partitionIndex, errorCode, offset } of partitions) {
+          if (errorCode === ErrorCode.NONE) ofTopic[partitionIndex] = offset
         }
       }
     } catch {
@@ -49,27 +53,49 @@ export async function remoteEnds(broker: Sources, peers: Peers): Promise<RemoteE
 
   const pause = broker.world.scheduler.slices('metrics')
   const asked: Promise<void>[] = []
-  for (const [leader, partitions] of await partitionsByLeader(broker, pause)) {
-    asked.push(ask(leader, partitions))
+  for (const [leader, topics] of await topicsByLeader(broker, pause)) {
+    asked.push(ask(leader, topics))
     await pause()
   }
   await Promise.all(asked)
   return ends
 }
 
-async function partitionsByLeader(
-  { groups, image, nodeId }: Sources,
-  pause: Pause
-): Promise<Map<number, Map<string, Set<number>>>> {
-  const leaders = new Map<number, Map<string, Set<number>>>()
-  for (const committed of groups.committedOffsets()) {
-    for (const { topic, partition } of committed) {
-      const leader = image.topic(topic)?.partitions.get(partition)?.leader ?? nodeId
+/** Looks up each partition once, however many groups read it. */
+async function topicsByLeader({ groups, image, nodeId }: Sources, pause: Pause): Promise<Map<number, AskedTopic[]>> {
+  const leaders = new Map<number, AskedTopic[]>()
+  for (const [name, indexes] of await committedPartitions(groups, pause)) {
+    const known = image.topic(name)?.partitions
+    for (const partitionIndex of indexes) {
+      const leader = known?.get(partitionIndex)?.leader ?? nodeId
       if (leader === nodeId) continue
-      const topics = leaders.get(leader) ?? new Map<string, Set<number>>()
-      leaders.set(leader, topics.set(topic, (topics.get(topic) ?? new Set<number>()).add(partition)))
+      const partition = { partitionIndex, timestamp: LATEST }
+      const topics = leaders.get(leader)
+      const last = topics?.at(-1)
+      if (topics === undefined) leaders.set(leader, [{ name, partitions: [partition] }])
+      else if (last?.name === name) last.partitions.push(partition)
+      else topics.push({ name, partitions: [partition] })
     }
     await pause()
   }
   return leaders
+}
+
+async function committedPartitions(groups: GroupCoordinator, pause: Pause): Promise<Map<string, Set<number>>> {
+  const byTopic = new Map<string, Set<number>>()
+  // The offsets of a topic are usually adjacent.
+  let name: string | undefined
+  let indexes = new Set<number>()
+  for (const committed of groups.committedOffsets()) {
+    for (const { topic, partition } of committed) {
+      if (topic !== name) {
+        name = topic
+        indexes = byTopic.get(name) ?? new Set()
+        byTopic.set(name, indexes)
+      }
+      indexes.add(partition)
+    }
+    await pause()
+  }
+  return byTopic
 }

@@ -51,6 +51,30 @@ test('a chunk visits one part of the offsets, even if they produce no lines', ()
   }
 })
 
+test('the labels of a group and a topic are escaped once, however many partitions the topic has', (t) => {
+  const format = (partitionCount: number) => {
+    const offsets = Array.from({ length: partitionCount }, (_, partition) => at('g"', 'a', partition))
+    const groups = {
+      *committedOffsets() {
+        yield [...offsets, at('g"', 'b', 0), at('h', 'b', 0)]
+      }
+    }
+    const { mock } = t.mock.method(RegExp.prototype, 'test')
+    const text = [...formatFamilies(lagFamilies(groups, () => 10, 'partition'))].join('')
+    const escapes = mock.callCount()
+    mock.restore()
+    return { escapes, lines: text.match(/^kafka_consumergroup_lag\{.*/gm) }
+  }
+
+  assert.deepEqual(format(2).lines, [
+    'kafka_consumergroup_lag{consumergroup="g\\"",topic="a",partition="0"} 7',
+    'kafka_consumergroup_lag{consumergroup="g\\"",topic="a",partition="1"} 7',
+    'kafka_consumergroup_lag{consumergroup="g\\"",topic="b",partition="0"} 7',
+    'kafka_consumergroup_lag{consumergroup="h",topic="b",partition="0"} 7'
+  ])
+  assert.equal(format(20).escapes, format(2).escapes)
+})
+
 test('the lag of a share group is summed too', async () => {
   const topic = (topicName: string, ...lags: number[]) => ({
     topicName,
