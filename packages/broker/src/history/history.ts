@@ -6,8 +6,7 @@ import { DaySeries, MINUTE_MS, type MinuteMetrics } from '@odradek/base'
 import { ClusterMetric } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
 import type { Traffic } from '../metrics/traffic.ts'
-import type { LagSources } from './lags.ts'
-import { lagSteps, measureLags } from './lags.ts'
+import { type LagSources, Lags } from './lags.ts'
 
 export const HISTORY_KINDS = [
   ClusterMetric.RECORDS,
@@ -27,6 +26,7 @@ const QUANTILE = 0.99
 
 export class History {
   readonly #sources: LagSources
+  readonly #lags: Lags
   readonly #series = {
     records: new DaySeries(),
     lag: new DaySeries(),
@@ -42,6 +42,7 @@ export class History {
 
   constructor(sources: LagSources) {
     this.#sources = sources
+    this.#lags = new Lags(sources)
   }
 
   start(): void {
@@ -87,9 +88,7 @@ export class History {
     for (const kind of HISTORY_KINDS) {
       if (kind !== 'lag') this.#series[kind].add(minute, this.#measure(kind))
     }
-    this.#recordLags(minute).catch((error) =>
-      world.logger.log('ERROR', 'kafka.metrics', 'The lags could not be measured', error)
-    )
+    void this.#lags.measure().then((lags) => this.#series.lag.add(minute, lags))
     this.#countedBytes.bytesIn = replicas.traffic.bytesIn
     this.#countedBytes.bytesOut = replicas.traffic.bytesOut
     this.#counted.set(replicas.traffic, replicas.traffic.messagesIn)
@@ -99,21 +98,11 @@ export class History {
     this.start()
   }
 
-  async #recordLags(minute: number): Promise<void> {
-    const pause = this.#sources.cluster.world.scheduler.slices('metrics')
-    const steps = lagSteps(this.#sources)
-    for (let step = steps.next(); ; step = steps.next()) {
-      if (step.done) return this.#series.lag.add(minute, step.value)
-      const paused = pause()
-      if (paused !== undefined) await paused
-    }
-  }
-
   #measure(kind: HistoryKind): MinuteMetrics {
     const { replicas } = this.#sources
     const { world } = this.#sources.cluster
     const nowMs = world.clock.monotonicMs()
-    if (kind === 'lag') return measureLags(this.#sources)
+    if (kind === 'lag') return this.#lags.sample()
     if (kind === 'latency') return { total: replicas.ackTimes.quantiles([QUANTILE], nowMs)[0] }
     const seconds = Math.max(SECOND_MS, nowMs - this.#countedAtMs) / SECOND_MS
     if (kind !== 'records') return { total: (replicas.traffic[kind] - this.#countedBytes[kind]) / seconds }

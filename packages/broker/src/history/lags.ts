@@ -19,16 +19,62 @@ export interface LagSources {
 /** Limits the cost of a measurement. Groups beyond this many offsets report no lag. */
 const OFFSETS_MAX = 200_000
 
-export function measureLags(sources: LagSources): MinuteMetrics {
-  const steps = lagSteps(sources)
-  for (;;) {
-    const step = steps.next()
-    if (step.done) return step.value
+/** The steps that a reader runs itself. A step visits about 2,000 offsets. */
+const IMMEDIATE_STEPS_MAX = 15
+const STEP_STATES = 2_000
+const UNKNOWN: MinuteMetrics = { total: Number.NaN, isPartial: true }
+
+export class Lags {
+  readonly #sources: LagSources
+  #newest = UNKNOWN
+  #isRefreshing = false
+
+  constructor(sources: LagSources) {
+    this.#sources = sources
+  }
+
+  /** Measures in slices. */
+  measure(): Promise<MinuteMetrics> {
+    return this.#finish(lagSteps(this.#sources))
+  }
+
+  /** For callers that cannot wait. With many offsets, it returns the previous measurement and starts the next one. */
+  sample(): MinuteMetrics {
+    if (this.#isRefreshing) return this.#newest
+    const steps = lagSteps(this.#sources)
+    for (let count = 0; count < IMMEDIATE_STEPS_MAX; count++) {
+      const step = steps.next()
+      if (step.done) return step.value
+    }
+
+    this.#isRefreshing = true
+    void this.#sources.cluster.world.scheduler
+      .turn('metrics')
+      .then(() => this.#finish(steps))
+      .then(() => (this.#isRefreshing = false))
+    return this.#newest
+  }
+
+  async #finish(steps: Generator<void, MinuteMetrics>): Promise<MinuteMetrics> {
+    const { scheduler, logger } = this.#sources.cluster.world
+    const pause = scheduler.slices('metrics')
+    try {
+      let step = steps.next()
+      for (; !step.done; step = steps.next()) {
+        const paused = pause()
+        if (paused !== undefined) await paused
+      }
+      this.#newest = step.value
+    } catch (error) {
+      logger.log('ERROR', 'kafka.metrics', 'The lags could not be measured', error)
+      this.#newest = UNKNOWN
+    }
+    return this.#newest
   }
 }
 
 /** Yields where other work may run. */
-export function* lagSteps(sources: LagSources): Generator<void, MinuteMetrics> {
+function* lagSteps(sources: LagSources): Generator<void, MinuteMetrics> {
   const { groups, sharing } = sources
   const { image } = sources.cluster
   const parts = new Map<string, number>()
@@ -52,7 +98,8 @@ export function* lagSteps(sources: LagSources): Generator<void, MinuteMetrics> {
   // A share group's state is spread over all coordinator partitions, so it is counted completely or not at all.
   const shared = sharing.coordinator.states(OFFSETS_MAX - offsets)
   if (shared === undefined) return partial
-  for (const { key, startOffset, deliveryCompleteCount } of shared) {
+  for (const [index, { key, startOffset, deliveryCompleteCount }] of shared.entries()) {
+    if ((index + 1) % STEP_STATES === 0) yield
     const topic = image.topicById(key.topicId)?.name
     if (topic === undefined || deliveryCompleteCount < 0) continue
     const offsetCount = lagAt(topic, key.partition, startOffset + deliveryCompleteCount)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { partial } from '@odradek/testkit/partial'
-import { measureLags } from '../../src/history/lags.ts'
+import { Lags } from '../../src/history/lags.ts'
 import type { Sharing } from '../../src/share/sharing.ts'
 import { appendTo } from '../support/partitions.ts'
 import { TOPIC_ID, VirtualNode } from '../support/virtual-node.ts'
@@ -28,6 +28,28 @@ test('a lag counts committed records, and is unknown when a replica is out of sy
   for (const [offsets, states, total, isLoading] of rows) {
     const groups = partial<GroupCoordinator>({ isLoading, committedOffsets: () => [offsets] })
     const sharing = partial<Sharing>({ coordinator: { states: () => states } })
-    assert.equal(measureLags({ cluster: node, replicas: node.replicas, groups, sharing }).total, total)
+    assert.equal(new Lags({ cluster: node, replicas: node.replicas, groups, sharing }).sample().total, total)
   }
+})
+
+test('a reader does not wait for many offsets, and the next reader gets their lag', async () => {
+  const node = await VirtualNode.open()
+  await node.addReplica({ records: 5 })
+  const visitedAtOnce = async (partCount: number): Promise<number> => {
+    let visited = 0
+    function* committedOffsets() {
+      for (visited = 0; visited < partCount; visited++)
+        yield [{ groupId: 'g', topic: 'events', partition: 0, offset: 3 }]
+    }
+    const groups = partial<GroupCoordinator>({ isLoading: false, committedOffsets })
+    const sharing = partial<Sharing>({ coordinator: { states: () => [] } })
+    const lags = new Lags({ cluster: node, replicas: node.replicas, groups, sharing })
+
+    assert.equal(lags.sample().total, NaN)
+    const atOnce = visited
+    await node.world.scheduler.turn('metrics')
+    assert.equal(lags.sample().total, 2 * partCount)
+    return atOnce
+  }
+  assert.equal(await visitedAtOnce(200), await visitedAtOnce(20))
 })
