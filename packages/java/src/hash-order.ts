@@ -19,10 +19,14 @@ export function inHashOrder<T>(
   hashOf: (item: T) => number,
   size = hashTableSize(items.length)
 ): T[] {
-  return items
-    .map((item) => ({ item, bucket: spread(hashOf(item)) & (size - 1) }))
-    .sort((a, b) => a.bucket - b.bucket)
-    .map(({ item }) => item)
+  // Sorting numbers needs no callback. Each key combines the bucket and the index of an item.
+  const { length } = items
+  const keys = new Float64Array(length)
+  for (let index = 0; index < length; index++)
+    keys[index] = (spread(hashOf(items[index])) & (size - 1)) * length + index
+  const ordered: T[] = []
+  for (const key of keys.sort()) ordered.push(items[key % length])
+  return ordered
 }
 
 export function stringsInHashOrder(strings: Iterable<string>): string[] {

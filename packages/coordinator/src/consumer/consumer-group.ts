@@ -6,7 +6,7 @@ import type { SnapshotRegistry, Uuid } from '@odradek/base'
 import { TimelineCell, TimelineMap } from '@odradek/base'
 import { AssignedGroup } from '../group/assigned-group.ts'
 import { TopicLists } from '../group/topic-lists.ts'
-import type { ConsumerMember, HeldPartitions, Partitions } from './member.ts'
+import type { ConsumerMember, HeldPartitions, MemberProgress, Partitions } from './member.ts'
 import { isReconciled, NEW_PROGRESS, newMember, progressFrom, subscriptionFrom } from './member.ts'
 import { type ConsumerGroupRecord, consumerRecord } from './records.ts'
 
@@ -19,23 +19,21 @@ export interface ResolvedRegex {
   readonly timestampMs: number
 }
 
-interface Owner {
-  readonly memberId: string
-  readonly epoch: number
-}
-
 const NO_PARTITIONS: Partitions = new Map()
 
 export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
   readonly type = 'consumer'
   readonly regexes: TimelineMap<string, ResolvedRegex>
   readonly #staticMembers: TimelineMap<string, string>
-  readonly #owners: TimelineMap<string, Owner>
+  readonly #registry: SnapshotRegistry
+  /** Member ids by topic, then by partition. */
+  readonly #owners: TimelineMap<Uuid, TimelineMap<number, string>>
   readonly #hasTopicsRecord: TimelineCell<boolean>
   readonly #topicLists: TopicLists
 
   constructor(registry: SnapshotRegistry, groupId: string) {
     super(registry, groupId)
+    this.#registry = registry
     this.regexes = new TimelineMap(registry)
     this.#staticMembers = new TimelineMap(registry)
     this.#owners = new TimelineMap(registry)
@@ -64,8 +62,8 @@ export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
 
   /** True if another member still holds the partition. */
   isHeldByOther(memberId: string, topicId: Uuid, partition: number): boolean {
-    const owner = this.#owners.get(ownerKey(topicId, partition))
-    return owner !== undefined && owner.memberId !== memberId
+    const owner = this.#owners.get(topicId)?.get(partition)
+    return owner !== undefined && owner !== memberId
   }
 
   replay(record: ConsumerGroupRecord): void {
@@ -135,7 +133,7 @@ export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
   #forget(memberId: string): void {
     const member = this.members.get(memberId)
     if (member === undefined) return
-    this.#release(member)
+    this.#release(member, NEW_PROGRESS)
     this.#forgetInstance(member)
     this.#topicLists.release(member.topics)
     this.members.delete(memberId)
@@ -146,33 +144,36 @@ export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
     if (instanceId !== null && this.#staticMembers.get(instanceId) === memberId) this.#staticMembers.delete(instanceId)
   }
 
-  #replayHeld(memberId: string, progress: typeof NEW_PROGRESS): void {
+  #replayHeld(memberId: string, progress: MemberProgress): void {
     // After compaction, the member's subscription record follows this record if the subscription has changed since.
     const member = this.members.get(memberId) ?? newMember(memberId)
-    this.#release(member)
+    this.#release(member, progress)
     this.members.set(memberId, { ...member, ...progress })
-    this.#claim(memberId, progress.epoch, progress.assigned)
-    this.#claim(memberId, progress.epoch, progress.revoking)
+    this.#claim(memberId, progress.assigned)
+    this.#claim(memberId, progress.revoking)
   }
 
-  #claim(memberId: string, epoch: number, partitions: HeldPartitions): void {
+  #claim(memberId: string, partitions: HeldPartitions): void {
     for (const [topicId, held] of partitions) {
-      for (const partition of held.keys()) this.#owners.set(ownerKey(topicId, partition), { memberId, epoch })
-    }
-  }
-
-  #release({ memberId, assigned, revoking }: ConsumerMember): void {
-    for (const partitions of [assigned, revoking]) {
-      for (const [topicId, held] of partitions) {
-        for (const partition of held.keys()) {
-          const key = ownerKey(topicId, partition)
-          if (this.#owners.get(key)?.memberId === memberId) this.#owners.delete(key)
-        }
+      if (!this.#owners.has(topicId)) this.#owners.set(topicId, new TimelineMap(this.#registry))
+      const owners = this.#owners.get(topicId) as TimelineMap<number, string>
+      for (const partition of held.keys()) {
+        if (owners.get(partition) !== memberId) owners.set(partition, memberId)
       }
     }
   }
-}
 
-function ownerKey(topicId: Uuid, partition: number): string {
-  return `${topicId}${partition}`
+  /** Releases the member's partitions that are not in `kept`. */
+  #release({ memberId, assigned, revoking }: ConsumerMember, kept: MemberProgress): void {
+    for (const [topicId, held] of [...assigned, ...revoking]) {
+      const owners = this.#owners.get(topicId)
+      if (owners === undefined) continue
+      const [keptAssigned, keptRevoking] = [kept.assigned.get(topicId), kept.revoking.get(topicId)]
+      for (const partition of held.keys()) {
+        const isKept = keptAssigned?.has(partition) || keptRevoking?.has(partition)
+        if (!isKept && owners.get(partition) === memberId) owners.delete(partition)
+      }
+      if (owners.size === 0) this.#owners.delete(topicId)
+    }
+  }
 }

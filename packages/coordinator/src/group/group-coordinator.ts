@@ -133,6 +133,7 @@ export class GroupCoordinator {
     this.#deletions = new BulkDeletions(this.#runtime, world.scheduler)
     this.share = new ShareGroups({
       runtime: this.#runtime,
+      scheduler: world.scheduler,
       partitionFor: (groupId) => this.partitionFor(groupId),
       image,
       store: shareState,

@@ -18,7 +18,7 @@ import { type GroupState, sessionTimer } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { DONE, type GroupFailure, type GroupResult, type GroupStep, invalid, respondWith } from '../group/result.ts'
 import { isSameList } from '../group/topic-lists.ts'
-import { initializePartitions, missingPartitions } from './initialize.ts'
+import { initializePartitions, isInitializing, missingPartitions } from './initialize.ts'
 import { shareRecord } from './records.ts'
 import {
   heldRecord,
@@ -187,6 +187,9 @@ function advanceGroup(
   const hasNewTopics = !isSameList(subscribed.topics, before.topics)
   const epoch = beginEpoch(state, group, topics, { members, hasNewTopics, records })
   const { targetEpoch, target } = assign(state, group, topics, { members, member: subscribed, epoch, records })
+  // Only one initialization runs at a time, so a later heartbeat finds the partitions that are still missing.
+  if (isInitializing(state, group)) return { epoch, targetEpoch, target, missing: NOTHING_MISSING }
+
   const missing = missingPartitions(state, group, topics, members)
   if (records.length === 0 && epoch === targetEpoch && missing.size === 0)
     state.metadataCache.noteSettled(group.revision, topics.image)

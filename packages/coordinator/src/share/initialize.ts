@@ -8,7 +8,7 @@ import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { DONE, type GroupStep } from '../group/result.ts'
 import type { SharePartitionKey } from '../share-state/records.ts'
-import type { ShareStateOutcome, ShareStateWrite } from '../share-state/share-state-shard.ts'
+import type { ShareStateWrite } from '../share-state/share-state-shard.ts'
 import type { ShareGroup, ShareMember } from './share-group.ts'
 import { sharedRecord, union, without } from './shared-partitions.ts'
 
@@ -43,6 +43,11 @@ export function missingPartitions(
   return missing
 }
 
+/** True while the state of partitions is being created, and until the retry after a failure. */
+export function isInitializing({ environment }: GroupState, { groupId }: ShareGroup): boolean {
+  return environment.tasks.has(initializeTaskName(groupId)) || environment.timers.has(initializeTaskName(groupId))
+}
+
 /** Returns the callback to run once the records are committed; undefined if there is nothing to start. */
 export function initializePartitions(
   state: GroupState,
@@ -51,12 +56,7 @@ export function initializePartitions(
   { missing, epoch, records }: { readonly missing: Partitions; readonly epoch: number; readonly records: GroupRecord[] }
 ): (() => void) | undefined {
   const { groupId, shared } = group
-  if (
-    missing.size === 0 ||
-    state.environment.tasks.has(initializeTaskName(groupId)) ||
-    state.environment.timers.has(initializeTaskName(groupId))
-  )
-    return undefined
+  if (missing.size === 0) return undefined
   const deleting = new Set([...shared.deleting].filter((id) => !missing.has(id)))
   records.push(sharedRecord(groupId, { ...shared, initializing: union(shared.initializing, missing), deleting }, image))
   // A partition that is added to a topic in use starts at offset 0. With `latest`, the records between its creation and
@@ -118,17 +118,22 @@ export function recordInitialized(state: GroupState, groupId: string, keys: read
 
 /** The maximum number of concurrent requests, for a group with thousands of partitions. */
 const CONCURRENT_REQUESTS_MAX = 100
+/** The number of partitions whose requests start in one turn of the event loop. */
+export const SLICE_PARTITIONS = 10 * CONCURRENT_REQUESTS_MAX
 
-export async function forEachPartition<Outcome extends ShareStateOutcome>(
+/** `betweenSlices` is for work that may finish without waiting for the log or for another node. */
+export async function forEachPartition<Outcome>(
   groupId: string,
   partitions: Partitions,
-  work: (key: SharePartitionKey) => Promise<Outcome>
+  work: (key: SharePartitionKey) => Promise<Outcome>,
+  betweenSlices?: () => Promise<void>
 ): Promise<{ key: SharePartitionKey; outcome: Outcome }[]> {
   const keys = Array.from(partitions, ([topicId, of]) =>
     Array.from(of, (partition) => ({ groupId, topicId, partition }))
   ).flat()
   const results: { key: SharePartitionKey; outcome: Outcome }[] = []
   for (let from = 0; from < keys.length; from += CONCURRENT_REQUESTS_MAX) {
+    if (from > 0 && from % SLICE_PARTITIONS === 0) await betweenSlices?.()
     const some = keys.slice(from, from + CONCURRENT_REQUESTS_MAX)
     const outcomes = await Promise.all(some.map(work))
     for (const [index, key] of some.entries()) results.push({ key, outcome: outcomes[index] })

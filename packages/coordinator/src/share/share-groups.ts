@@ -16,21 +16,24 @@ import {
   type ShareGroupHeartbeatRequest,
   type ShareGroupHeartbeatResponse
 } from '@odradek/protocol'
+import type { Scheduler } from '@odradek/world'
 import type { Partitions } from '../consumer/member.ts'
 import type { GroupRequestContext } from '../group/context.ts'
 import type { GroupShard } from '../group/group-shard.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { clientError, type GroupResult } from '../group/result.ts'
 import type { CoordinatorRuntime } from '../runtime/runtime.ts'
+import type { SharePartitionKey } from '../share-state/records.ts'
 import type { ShareStateStore } from '../share-state/share-coordinator.ts'
 import type { ShareStateRead } from '../share-state/share-state-shard.ts'
 import { type DescribedShareGroup, describeShareGroup, shareGroupError } from './describe.ts'
 import { refusedShare, shareGroupHeartbeat } from './heartbeat.ts'
-import { forEachPartition, recordInitialized } from './initialize.ts'
+import { forEachPartition, recordInitialized, SLICE_PARTITIONS } from './initialize.ts'
 import { type CountLag, decideLag } from './lag.ts'
 import { beginAlter, beginDeletion, beginGroupDeletion, deletionRefused, recordDeleted } from './offsets.ts'
 
 type OffsetsRequest = messages.DescribeShareGroupOffsetsRequestGroup
+type AskedTopic = { readonly topicName: string; readonly partitions: readonly number[] }
 type DescribedOffsets = messages.DescribeShareGroupOffsetsResponseGroup
 type DescribedPartition = Input<messages.DescribeShareGroupOffsetsResponsePartition>
 
@@ -42,6 +45,7 @@ export type EndOffset = (
 
 interface ShareGroupsOptions {
   readonly runtime: CoordinatorRuntime<GroupShard, GroupRecord>
+  readonly scheduler: Scheduler
   readonly partitionFor: (groupId: string) => number
   readonly image: () => MetadataImage
   readonly store: ShareStateStore
@@ -83,8 +87,9 @@ export class ShareGroups {
 
   /** Null topics means all topics for which the group has a state. */
   async describeOffsets({ groupId, topics }: OffsetsRequest): Promise<DescribedOffsets> {
-    const { runtime, partitionFor, image, store } = this.#options
-    let asked: readonly { readonly topicName: string; readonly partitions: readonly number[] }[] | null = topics
+    const { runtime, partitionFor } = this.#options
+    const image = this.#options.image()
+    let asked: readonly AskedTopic[] | null = topics
     if (asked === null) {
       const initialized = runtime.read<Partitions | number>(
         partitionFor(groupId),
@@ -96,24 +101,38 @@ export class ShareGroups {
       )
       if (typeof initialized === 'number') return described({ groupId, errorCode: initialized })
       asked = Array.from(initialized, ([id, partitions]) => ({
-        topicName: image().topicById(id)?.name ?? '',
+        topicName: image.topicById(id)?.name ?? '',
         partitions: [...partitions]
       })).filter(({ topicName }) => topicName !== '')
     }
-    const responses = asked.map(async ({ topicName, partitions }) => {
-      const topic = image().topic(topicName)
-      const unknown = (partitionIndex: number): DescribedPartition => ({ partitionIndex, startOffset: UNKNOWN_OFFSET })
-      if (topic === undefined) return { topicName, partitions: partitions.map(unknown) }
-      const results = await forEachPartition(groupId, new Map([[topic.id, new Set(partitions)]]), (key) =>
-        store.readSummary(key)
-      )
-      const described = results.map(({ key, outcome }) =>
-        this.#describePartition({ groupId, topic: topicName, partition: key.partition }, outcome)
-      )
-      return { topicName, topicId: topic.id, partitions: await Promise.all(described) }
+
+    // Each turn of the event loop starts a limited number of reads. They overlap, so that the retries for an unavailable
+    // coordinator do not add up.
+    let [count, turn] = [0, Promise.resolve()]
+    const responses = asked.map((topic) => {
+      if (count >= SLICE_PARTITIONS) [count, turn] = [0, turn.then(this.#nextTurn)]
+      count += topic.partitions.length
+      return turn.then(() => this.#describeTopic(groupId, image, topic))
     })
-    return described({ groupId, topics: await Promise.all(responses) })
+    return { ...described({ groupId }), topics: await Promise.all(responses) }
   }
+
+  async #describeTopic(groupId: string, image: MetadataImage, { topicName, partitions }: AskedTopic) {
+    const complete = (topic: Input<DescribedOffsets['topics'][number]>) => described({ topics: [topic] }).topics[0]
+    const topic = image.topic(topicName)
+    const unknown = (partitionIndex: number): DescribedPartition => ({ partitionIndex, startOffset: UNKNOWN_OFFSET })
+    if (topic === undefined) return complete({ topicName, partitions: partitions.map(unknown) })
+
+    const describe = async (key: SharePartitionKey): Promise<DescribedPartition> => {
+      const read = await this.#options.store.readSummary(key)
+      return this.#describePartition({ groupId, topic: topicName, partition: key.partition }, read)
+    }
+    const wanted = new Map([[topic.id, new Set(partitions)]])
+    const results = await forEachPartition(groupId, wanted, describe, this.#nextTurn)
+    return complete({ topicName, topicId: topic.id, partitions: results.map(({ outcome }) => outcome) })
+  }
+
+  readonly #nextTurn = (): Promise<void> => this.#options.scheduler.turn('share group offsets')
 
   async #describePartition(key: Parameters<CountLag>[0], read: ShareStateRead): Promise<DescribedPartition> {
     const { topic, partition: partitionIndex } = key
@@ -165,11 +184,11 @@ export class ShareGroups {
     )
     // Without this record the next member would create the state again, and the offsets would be lost.
     if (errorCode !== ErrorCode.NONE) return AlterShareGroupOffsetsResponse.create({ errorCode })
-    for (const { key, outcome } of results) {
-      if (outcome.errorCode === ErrorCode.NONE) continue
-      const topic = response.responses.find(({ topicId }) => topicId === key.topicId)
-      const partition = topic?.partitions.find(({ partitionIndex }) => partitionIndex === key.partition)
-      if (partition !== undefined) Object.assign(partition, outcome)
+    const failed = results.filter(({ outcome }) => outcome.errorCode !== ErrorCode.NONE)
+    const failures = new Map(failed.map(({ key, outcome }) => [`${key.topicId}${key.partition}`, outcome]))
+    for (const { topicId, partitions } of failures.size === 0 ? [] : response.responses) {
+      for (const partition of partitions)
+        Object.assign(partition, failures.get(`${topicId}${partition.partitionIndex}`))
     }
     return response
   }
@@ -210,7 +229,12 @@ export class ShareGroups {
 
   /** Deletes the share state of the partitions, and returns the error codes by topic. */
   async #deleteStates(groupId: string, partitions: Partitions): Promise<ReadonlyMap<Uuid, number>> {
-    const results = await forEachPartition(groupId, partitions, (key) => this.#options.store.delete(key))
+    const results = await forEachPartition(
+      groupId,
+      partitions,
+      (key) => this.#options.store.delete(key),
+      this.#nextTurn
+    )
     const failed = results.filter(({ outcome }) => outcome.errorCode !== ErrorCode.NONE)
     return new Map(failed.map(({ key, outcome }) => [key.topicId, outcome.errorCode]))
   }

@@ -14,7 +14,9 @@ interface TopicIdPartition {
   readonly topicId: Uuid
   readonly topicHash: number
   readonly partition: number
-  readonly readers: Set<MemberAssignment>
+  /** Its index among the partitions that are distributed together. */
+  readonly position: number
+  readonly readers: MemberAssignment[]
 }
 
 interface MemberAssignment {
@@ -33,14 +35,14 @@ export const simpleAssignor: Assignor = {
       topicIds: readonly Uuid[],
       hash: (partition: TopicIdPartition) => number
     ): void => {
-      const all = topicIds.flatMap((topicId) => {
+      const partitions: TopicIdPartition[] = []
+      for (const topicId of topicIds) {
         const topicHash = uuidHash(topicId)
-        return Array.from(
-          { length: partitionCount(topicId) },
-          (_, partition): TopicIdPartition => ({ topicId, topicHash, partition, readers: new Set() })
-        )
-      })
-      const partitions = all.filter(({ topicId, partition }) => isAssignable?.(topicId, partition) !== false)
+        for (let partition = 0, count = partitionCount(topicId); partition < count; partition++) {
+          if (isAssignable?.(topicId, partition) === false) continue
+          partitions.push({ topicId, topicHash, partition, position: partitions.length, readers: [] })
+        }
+      }
       if (partitions.length > 0) distribute(readers, partitions, { assignment, hash })
     }
     // Members with different topics are assigned topic by topic, because no member can read a topic without a
@@ -81,17 +83,17 @@ function distribute(
     return assignee
   })
   for (const partition of ordered) {
-    for (const assignee of partition.readers) {
-      if (partition.readers.size > readersMax) unassign(assignee, partition)
-    }
+    const excess = partition.readers.length - readersMax
+    if (excess <= 0) continue
+    for (const assignee of partition.readers.splice(0, excess)) unassign(assignee, partition)
   }
   const open = assignees.filter(({ count, size }) => count < size)
   let next = 0
   for (const partition of ordered) {
-    for (let refused = 0; partition.readers.size < readersMax && refused < open.length; ) {
+    for (let refused = 0; partition.readers.length < readersMax && refused < open.length; ) {
       if (next >= open.length) next = 0
       const assignee = open[next]
-      if (partition.readers.has(assignee)) {
+      if (partition.readers.length > 0 && assignee.part.get(partition.topicId)?.has(partition.partition)) {
         refused++
         next++
         continue
@@ -107,29 +109,36 @@ function distribute(
 function currentPartitionFinder(
   partitions: readonly TopicIdPartition[]
 ): (member: AssignedMember) => TopicIdPartition[] {
-  const positions = new Map<Uuid, Map<number, number>>()
-  for (const [position, { topicId, partition }] of partitions.entries())
-    positions.set(topicId, (positions.get(topicId) ?? new Map<number, number>()).set(partition, position))
+  const byTopic = new Map<Uuid, (TopicIdPartition | undefined)[]>()
+  let ofTopic: (TopicIdPartition | undefined)[] = []
+  for (const each of partitions) {
+    // The partitions of a topic are adjacent.
+    if (each.topicId !== partitions[each.position - 1]?.topicId) {
+      ofTopic = []
+      byTopic.set(each.topicId, ofTopic)
+    }
+    ofTopic[each.partition] = each
+  }
 
   return ({ current }) => {
-    const found: number[] = []
-    for (const topicId of (current.size < positions.size ? current : positions).keys()) {
+    const found: TopicIdPartition[] = []
+    for (const topicId of (current.size < byTopic.size ? current : byTopic).keys()) {
+      const known = byTopic.get(topicId)
       for (const partition of current.get(topicId) ?? []) {
-        const position = positions.get(topicId)?.get(partition)
-        if (position !== undefined) found.push(position)
+        const each = known?.[partition]
+        if (each !== undefined) found.push(each)
       }
     }
-    return found.sort((a, b) => a - b).map((position) => partitions[position])
+    return found.sort((a, b) => a.position - b.position)
   }
 }
 
-function assignPartition(assignee: MemberAssignment, partition: TopicIdPartition): void {
-  assignee.part.set(
-    partition.topicId,
-    (assignee.part.get(partition.topicId) ?? new Set<number>()).add(partition.partition)
-  )
+function assignPartition(assignee: MemberAssignment, { topicId, partition, readers }: TopicIdPartition): void {
+  const partitions = assignee.part.get(topicId)
+  if (partitions === undefined) assignee.part.set(topicId, new Set<number>().add(partition))
+  else partitions.add(partition)
   assignee.count++
-  partition.readers.add(assignee)
+  readers.push(assignee)
 }
 
 function unassign(assignee: MemberAssignment, partition: TopicIdPartition): void {
@@ -137,7 +146,6 @@ function unassign(assignee: MemberAssignment, partition: TopicIdPartition): void
   partitions?.delete(partition.partition)
   if (partitions?.size === 0) assignee.part.delete(partition.topicId)
   assignee.count--
-  partition.readers.delete(assignee)
 }
 
 function hashPartition({ topicHash, partition }: TopicIdPartition): number {

@@ -1,6 +1,7 @@
 // Runs alone, because it counts steps. An operation on a group must not cost members times topics.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { TimelineMap } from '@odradek/base'
 import { ErrorCode, encodeConsumerSubscription, ShareGroupHeartbeatRequest } from '@odradek/protocol'
 import { countSteps } from '@odradek/testkit/count-steps'
 import { simpleAssignor } from '../../src/share/simple-assignor.ts'
@@ -148,4 +149,37 @@ test('the share assignor costs as much as the subscriptions, if they differ', as
   }
   const [small, large] = [await assign(20), await assign(200)]
   assert.ok(large <= small * 11, `${small} and ${large} steps`)
+})
+
+test('a member that joins while a share group creates its states does not visit their partitions', async (t) => {
+  const join = async (partitionCount: number): Promise<number> => {
+    const bench = await GroupBench.start({ config: { share: { ...defaultConfig.share, assignmentIntervalMs: 1_000 } } })
+    t.mock.method(bench.shareState, 'initialize', () => new Promise(() => {}))
+    bench.setTopics({ a: partitionCount })
+    await shareMember(bench, 'first', ['a']).beat()
+    return countSteps(() => shareMember(bench, 'second', ['a']).beat())
+  }
+  assert.equal(await join(200), await join(20))
+})
+
+test('a member that is asked to revoke partitions stays their owner without a write for each', async (t) => {
+  const writes = async (partitionCount: number): Promise<number> => {
+    const bench = await GroupBench.start()
+    bench.setTopics({ a: partitionCount })
+    const [first, second] = ['first', 'second'].map(
+      (id) => new ConsumerClient(bench, id, { subscribedTopicNames: ['a'] })
+    )
+    await first.beat()
+    first.reconcile()
+    await second.beat()
+
+    const { mock } = t.mock.method(TimelineMap.prototype, 'set')
+    await first.beat()
+    const count = mock.callCount()
+    mock.restore()
+    await second.beat()
+    assert.deepEqual([first.target.size, second.target.size], [partitionCount / 2, 0])
+    return count
+  }
+  assert.equal(await writes(200), await writes(20))
 })

@@ -1,6 +1,7 @@
 // Share groups and their states with more than one group, topic and partition.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { AlterShareGroupOffsetsRequest, ErrorCode, ShareGroupHeartbeatRequest } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { ShareCoordinator } from '../../src/index.ts'
@@ -207,4 +208,35 @@ test('each partition of the state topic is pruned to its own snapshots, which ma
       .then(() => coordinator.states(8)?.filter(({ key }) => coordinator.partitionFor(key) === 1).length),
     2
   )
+})
+
+test('a description reads a limited number of states in each turn, of many topics or of one', async (t) => {
+  const { bench, shareState, finish } = await prepare()
+  let reads = [0]
+  const { turn } = bench.world.scheduler
+  t.mock.method(bench.world.scheduler, 'turn', (lane: string) =>
+    turn.call(bench.world.scheduler, lane).then(() => void reads.push(0))
+  )
+  const readSummary = shareState.readSummary.bind(shareState)
+  shareState.readSummary = (key) => {
+    reads[reads.length - 1]++
+    return readSummary(key)
+  }
+  const mostInTurn = async (topicCount: number, partitionCount: number): Promise<number> => {
+    const partitions = Array.from({ length: partitionCount }, (_, index) => index)
+    const topics = Array.from({ length: topicCount }, (_, index) => ({ topicName: 'xy'[index % 2], partitions }))
+    reads = [0]
+    const pending = bench.coordinator.share.describeOffsets({ groupId: 'g', topics })
+    for (let round = 0; round < 10; round++) await finish(setImmediate())
+    assert.deepEqual(
+      (await pending).topics.map(({ topicName, partitions }) => ({
+        topicName,
+        partitions: partitions.map(({ partitionIndex }) => partitionIndex)
+      })),
+      topics
+    )
+    return Math.max(...reads)
+  }
+  assert.equal(await mostInTurn(400, 10), await mostInTurn(100, 10))
+  assert.equal(await mostInTurn(1, 4000), await mostInTurn(1, 1000))
 })
