@@ -3,6 +3,16 @@ import type { Mutant } from './mutant.ts'
 
 export const ruleMutants: readonly Mutant[] = [
   {
+    name: 'queue: a job with an id overtakes a backlog that is not in the state',
+    breaks: 'the delivery of every job',
+    file: 'packages/broker/src/share/share-partition.ts',
+    edits: [['records.extendTo(preferred.lastOffset + 1)', '']],
+    killedBy: {
+      file: 'packages/client/test/queue/ids/ids.sim.ts',
+      title: 'jobs with ids alternate with a backlog'
+    }
+  },
+  {
     name: 'client: an abandoned transaction function is no longer recognized',
     breaks: 'the isolation of transactions',
     file: 'packages/client/src/producer/transaction-runner.ts',

@@ -22,6 +22,8 @@ export interface WorkerProgress {
   readonly deliveredEnd: number
   /** True once the record's acknowledgement is stored, so that no later leader delivers it again. */
   isFinished(offset: number): boolean
+  /** True if the record waits for a worker. */
+  isAvailable(offset: number): boolean
 }
 
 /** Each cron expression takes about a millisecond, during which the broker serves nobody. */
@@ -38,6 +40,8 @@ export class JobReleases {
   readonly #unreadable: { readonly endOffset: number; readonly count: number }[] = []
   /** The offsets of released jobs that no fetch has acquired yet. */
   readonly #unfetched = new Set<number>()
+  /** True from the acquisition of an ordinary job until a fetch finds no records. */
+  #hasBacklog = false
   /** That of the last fetch. A former view of the group is safe to use, because finished records stay finished. */
   #progress: WorkerProgress | undefined
 
@@ -49,6 +53,7 @@ export class JobReleases {
   /** Registers a fetch that has found no records, and waits for up to `count`. Returns the function that ends the wait. */
   ask(progress: WorkerProgress, count: number): () => void {
     this.#wanted += count
+    this.#hasBacklog = false
     this.#onDemand(progress)
     return () => {
       this.#wanted -= count
@@ -57,25 +62,39 @@ export class JobReleases {
 
   /** For a fetch that has found no records, and does not wait. */
   askOnce(progress: WorkerProgress, count: number): void {
+    this.#hasBacklog = false
     if (this.#countUnreadable() === 0) this.#credit = Math.max(this.#credit, count)
     this.#onDemand(progress)
   }
 
   /**
-   * Reports that a fetch has acquired `count` records of the queue. Each ordinary one lets one job with an id join the
-   * end of the log, because no fetch waits while there is a backlog.
+   * Reports that a fetch has acquired `count` records of the queue. Each ordinary one releases one job with an id,
+   * because no fetch waits while there is a backlog.
    */
   onAcquired(progress: WorkerProgress, count: number): void {
     let ordinary = count
     for (const offset of this.#unfetched) {
-      if (offset >= progress.deliveredEnd) break
+      if (progress.isAvailable(offset)) break
       this.#unfetched.delete(offset)
       ordinary--
     }
+    this.#hasBacklog ||= ordinary > 0
     if (this.#held.jobs.isEmpty) return
 
     this.#credit += Math.max(0, ordinary)
     this.#onDemand(progress)
+  }
+
+  /** The released jobs that the next fetch takes ahead of a backlog of ordinary jobs. */
+  findPreferred(progress: WorkerProgress): { firstOffset: number; lastOffset: number } | undefined {
+    if (!this.#hasBacklog || this.#unfetched.size === 0) return undefined
+
+    const firstOffset = this.#unfetched.values().find((offset) => progress.isAvailable(offset))
+    if (firstOffset === undefined || firstOffset >= this.#held.partition.log.lastStableOffset) return undefined
+
+    let lastOffset = firstOffset
+    while (this.#unfetched.has(lastOffset + 1)) lastOffset++
+    return { firstOffset, lastOffset }
   }
 
   #onDemand(progress: WorkerProgress): void {

@@ -177,7 +177,8 @@ export class ShareFetch {
   }
 
   #nextOffset(partition: SharePartition): number | undefined {
-    return this.#isWorker ? partition.findNextWorkerOffset(this.#session.memberId) : partition.nextOffset
+    if (!this.#isWorker) return partition.nextOffset
+    return partition.findNextWorkerOffset(this.#session.memberId, findReleases(partition)?.findPreferred(partition))
   }
 
   /** The maximum number of records for this worker, so that the other fetching workers get an equal share. */
@@ -264,8 +265,7 @@ export class ShareFetch {
       if (nextOffset === undefined) waiting.push(opened)
       else readable.set(opened, nextOffset)
 
-      const isOfQueue = nextOffset !== undefined && opened.groupId === opened.partition.topic
-      const releases = isOfQueue ? findDelivery(opened.partition)?.releases : undefined
+      const releases = nextOffset === undefined ? undefined : findReleases(opened)
       if (releases !== undefined) this.#queue = { releases, progress: opened }
     }
     return { readable, waiting, errors }
@@ -396,6 +396,11 @@ export class ShareFetch {
       this.#context.whenAbandoned(() => parked.finish())
     })
   }
+}
+
+/** Defined for the partition that has the ids of the group's queue. */
+function findReleases({ groupId, partition }: SharePartition): JobReleases | undefined {
+  return groupId === partition.topic ? findDelivery(partition)?.releases : undefined
 }
 
 function fetchEntry({ partition }: SharePartition, fetchOffset: number, maxBytes: number): FetchPartition {

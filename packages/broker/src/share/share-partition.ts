@@ -18,6 +18,7 @@ import {
   type Change,
   type DeadLetter,
   type Limits,
+  type OffsetRange,
   SharedRecords,
   type UnfinishedRange
 } from './shared-records.ts'
@@ -58,6 +59,8 @@ const UNKNOWN_OFFSET = -1
 const WORKER_SPARE_DELIVERIES = 20
 /** A new leader does not know the previous leader's locks. Workers get this long to reclaim them. */
 const RECLAIM_PERIOD_MS = 3000
+/** Records that overtake a backlog add two ranges to the state, which remain until the backlog has reached them. */
+const OVERTAKING_RANGES_MAX = 2000
 
 export class SharePartition implements FetchSource, WorkerProgress {
   readonly groupId: string
@@ -113,6 +116,10 @@ export class SharePartition implements FetchSource, WorkerProgress {
     return this.#records?.isFinished(offset) ?? false
   }
 
+  isAvailable(offset: number): boolean {
+    return this.#records?.isAvailable(offset) ?? true
+  }
+
   /** False while the state is being loaded or written. */
   get isIdle(): boolean {
     return this.#writes.size === 0
@@ -129,9 +136,19 @@ export class SharePartition implements FetchSource, WorkerProgress {
     return this.#findNextOffset(this.#options.settings())
   }
 
-  /** Like `nextOffset`, but any number of finished records may follow an unfinished one. */
-  findNextWorkerOffset(memberId: string): number | undefined {
-    return this.#findNextOffset(this.#workerLimits(memberId))
+  /**
+   * Like `nextOffset`, but any number of finished records may follow an unfinished one, and the `preferred` records
+   * overtake earlier ones.
+   */
+  findNextWorkerOffset(memberId: string, preferred?: OffsetRange): number | undefined {
+    const limits = this.#workerLimits(memberId)
+    const nextOffset = this.#findNextOffset(limits)
+    const records = this.#records
+    if (preferred === undefined || records === undefined || nextOffset === undefined) return nextOffset
+    if (records.spanCount >= OVERTAKING_RANGES_MAX) return nextOffset
+
+    records.extendTo(preferred.lastOffset + 1)
+    return records.isAvailable(preferred.firstOffset, limits) ? preferred.firstOffset : nextOffset
   }
 
   #workerLimits(memberId: string): Limits {

@@ -130,8 +130,7 @@ export class SharedRecords {
     for (const { firstOffset, lastOffset, deliveryState: state, deliveryCount } of batches) {
       if (lastOffset < this.#endOffset) continue
       // Offsets without a delivery lie between delivered ones.
-      if (firstOffset > this.#endOffset)
-        this.#push(this.#endOffset, firstOffset - 1, { state: RecordState.AVAILABLE, deliveryCount: 0 })
+      this.extendTo(firstOffset)
       this.#push(Math.max(firstOffset, this.#endOffset), lastOffset, { state, deliveryCount })
     }
     this.#advance()
@@ -150,6 +149,11 @@ export class SharedRecords {
   /** True once the record's final state is stored. */
   isFinished(offset: number): boolean {
     return offset < this.#startOffset || (offset < this.#endOffset && isDone(this.#spans[this.#findSpan(offset)]))
+  }
+
+  isAvailable(offset: number, limits: Pick<Limits, 'isWithheld' | 'reservedEnd'> = {}): boolean {
+    if (offset < this.#startOffset) return false
+    return offset >= this.#endOffset || isFreeFor(this.#spans[this.#findSpan(offset)], limits)
   }
 
   /** The next offset to read; released records come first. */
@@ -389,16 +393,20 @@ export class SharedRecords {
     if (reservedEnd <= this.#endOffset) return true
     if (reservedEnd - this.#endOffset >= this.#room(limits)) return false
 
-    this.#push(this.#endOffset, reservedEnd - 1, { state: RecordState.AVAILABLE, deliveryCount: 0 })
+    this.extendTo(reservedEnd)
     return true
+  }
+
+  /** Lets a member acquire any record before `endOffset`, ahead of earlier ones. */
+  extendTo(endOffset: number): void {
+    if (endOffset <= this.#endOffset) return
+    this.#push(this.#endOffset, endOffset - 1, { state: RecordState.AVAILABLE, deliveryCount: 0 })
   }
 
   /** Locks a record that the member acquired from an earlier leader or session, if the record is still available. */
   reclaim(offset: number, lock: Pick<Span, 'memberId' | 'lockEndMs' | 'spareDeliveries'>, limits: Limits): void {
     if (offset < this.#startOffset || this.#spans.length >= SPANS_MAX) return
-    if (offset >= this.#endOffset) {
-      this.#push(this.#endOffset, offset, { state: RecordState.AVAILABLE, deliveryCount: 0 })
-    }
+    this.extendTo(offset + 1)
 
     const span = this.#spans[this.#findSpan(offset)]
     if (!isFree(span) || span.deliveryCount >= limits.deliveriesMax) return

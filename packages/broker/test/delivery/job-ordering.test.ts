@@ -27,7 +27,8 @@ async function openQueue() {
     },
     /** Asks for jobs on behalf of a group that has received and finished all records before `deliveredEnd`. */
     async fetch(deliveredEnd: number) {
-      const end = delivery.releases?.ask({ deliveredEnd, isFinished: (offset) => offset < deliveredEnd }, 10)
+      const isFinished = (offset: number) => offset < deliveredEnd
+      const end = delivery.releases?.ask({ deliveredEnd, isFinished, isAvailable: (offset) => !isFinished(offset) }, 10)
       await world.advance(100)
       end?.()
     },

@@ -111,6 +111,22 @@ scenario('jobs with ids take their turn during a backlog that never ends', async
   assert.equal(runs.filter((run) => run.startsWith('id')).length, 10)
 })
 
+scenario('jobs with ids alternate with a backlog', async ({ queue, runs, work, sleep }) => {
+  const ordinary = Array.from({ length: 300 }, (_, at) => `${at}`)
+  await queue.addMany(ordinary.map((value) => ({ value })))
+  await queue.addMany(Array.from({ length: 100 }, (_, at) => ({ value: 'v', id: `id${at}` })))
+  work(() => sleep(100), 8)
+  while (runs.length < 100) await sleep(50)
+  const early = runs.slice(0, 100).filter((run) => run.startsWith('id')).length
+  assert.ok(early >= 40 && early <= 50, `${early} of the first 100 jobs have an id`)
+
+  await queue.cancel('id99')
+  await sleep(40_000)
+  const expected = [...ordinary.map((at) => `undefined:${at}`), ...ordinary.slice(0, 99).map((at) => `id${at}:v`)]
+  assert.deepEqual(runs.toSorted(), expected.sort())
+  assert.deepEqual(await counts(queue), [0, 0, 0, 0])
+})
+
 scenario('a retry keeps the id, and yields to a pending job', async ({ queue, runs, work, sleep }) => {
   work(async (value) => {
     if (value === 'old') await queue.add('new', { id: 'b' })

@@ -33,6 +33,9 @@ class Scenario {
   readonly #workers = new Set<SimNode>()
   readonly #kafka: Kafka
   readonly #queue: Queue<string>
+  /** Jobs without ids that have not finished. They form the backlogs that jobs with ids overtake. */
+  readonly #owedOrdinary = new Set<string>()
+  #ordinaryCount = 0
   #machines = 0
   #faultsLeft: number
   #isInFault = false
@@ -61,7 +64,7 @@ class Scenario {
       await this.#sleep(random.pick([0, 0, 10, 100, 400]))
     }
     await this.#drain()
-    assert.deepEqual(this.#model.listLost(), [])
+    assert.deepEqual([...this.#model.listLost(), ...this.#owedOrdinary], [])
   }
 
   get #nowMs(): number {
@@ -95,7 +98,10 @@ class Scenario {
     if (step === 'trim') {
       await queue.trim().catch((error) => assert.ok(model.hasHadFault, error))
     } else if (step === 'ordinary') {
-      await queue.add('ordinary', { delayMs: random.pick([0, 300]) })
+      const delayMs = random.pick([0, 0, 300])
+      const values = Array.from({ length: random.pick([1, 15]) }, () => `ordinary${++this.#ordinaryCount}`)
+      for (const value of values) this.#owedOrdinary.add(value)
+      await queue.addMany(values.map((value) => ({ value, delayMs })))
     } else if (step === 'retryFailed') {
       await this.#retryFailed()
     } else if (step === 'cancel') {
@@ -171,7 +177,10 @@ class Scenario {
   }
 
   async #handle(node: SimNode, job: Job<string>, { attempt }: JobContext): Promise<void> {
-    if (job.customId === undefined) return
+    if (job.customId === undefined) {
+      await sleep(node.world, 60)
+      return void this.#owedOrdinary.delete(job.value)
+    }
 
     const added = this.#model.find(job.value)
     let onEnd = () => {}
