@@ -1,7 +1,7 @@
 // Counts and lists the records whose `deliverAt` time is still pending, except those in open or aborted transactions.
 import { type BacklogRecord, decodeRecords, iterateBatches, withoutJobCommand } from '@odradek/protocol'
 import { decompressedBytesMax } from '@odradek/storage'
-import type { HeldGroup } from '../delivery/delivery-records.ts'
+import type { HeldGroup } from '../delivery/held-group.ts'
 import { readHeld } from '../delivery/read-held.ts'
 import { type ListLimits, type LogView, RecordList } from './log-view.ts'
 

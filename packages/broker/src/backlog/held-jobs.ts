@@ -1,6 +1,6 @@
 // Reports a queue's jobs with ids, and its schedules (docs/internals/job-ids.md).
 import type { BacklogReport } from '@odradek/protocol'
-import type { HeldGroup } from '../delivery/delivery-records.ts'
+import type { HeldGroup } from '../delivery/held-group.ts'
 import type { UnfinishedRange } from '../share/shared-records.ts'
 
 type Kind = 'delayed' | 'due' | 'schedules'

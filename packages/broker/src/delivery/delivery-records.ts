@@ -15,6 +15,7 @@ import {
   type RecordInput
 } from '@odradek/protocol'
 import { readHeaders } from './deliver-at.ts'
+import type { HeldGroup } from './held-group.ts'
 import { decodeIdList, encodeIdList } from './id-list.ts'
 
 const { HELD_RECORDS: HELD, DELIVERED_RECORDS: DELIVERED, WAITING_LIST: OPEN } = ExtensionValue
@@ -27,21 +28,6 @@ const VERSION_BYTES = 2
 /** Replaces the CRC in a record that does not depend on the next batch. */
 export const WITHOUT_NEXT = -1
 
-/** Records for the same delivery time, in one control record. */
-export interface HeldGroup {
-  /** The offset of the control record. */
-  readonly offset: number
-  readonly dueMs: number
-  /** The offset of the client's batch that contained the records. They are stable only when that batch is. */
-  readonly originOffset: number
-  /** The producer of an open transaction; -1 for records without one. */
-  readonly producerId: number
-  /** Set for a job with an id and for a schedule. Such a group has exactly one record. */
-  readonly id?: string | undefined
-  /** Set for a schedule. */
-  readonly rule?: string | undefined
-}
-
 export type DeliveryRecord =
   | { readonly type: 'held'; readonly group: HeldGroup; readonly nextCrc: number; readonly records: Buffer }
   | {
@@ -50,7 +36,7 @@ export type DeliveryRecord =
       readonly nextCrc: number
       readonly releasedIds?: readonly string[]
     }
-  | { readonly type: 'open'; readonly groups: readonly HeldGroup[]; readonly running?: ReadonlyMap<string, number> }
+  | { readonly type: 'open'; readonly groups: Iterable<HeldGroup>; readonly running?: ReadonlyMap<string, number> }
 
 export interface ControlPosition {
   readonly baseOffset: number

@@ -11,9 +11,9 @@ import {
   encodeHeld,
   encodeOpen,
   type GroupToHold,
-  type HeldGroup,
   WITHOUT_NEXT
 } from './delivery-records.ts'
+import type { HeldGroup } from './held-group.ts'
 import { isJobEntry, JobTable } from './job-table.ts'
 import { endsWithEmptyBatch, type OpenGroups, readOpenGroups } from './open-groups.ts'
 import { readHeld } from './read-held.ts'

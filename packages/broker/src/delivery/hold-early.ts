@@ -15,7 +15,8 @@ import {
   recordPart
 } from '@odradek/protocol'
 import { headerBytes, jobIdBytes, readDeliverAt, readHeaders } from './deliver-at.ts'
-import { encodeFiller, encodeHeld, type GroupToHold, type HeldGroup } from './delivery-records.ts'
+import { encodeFiller, encodeHeld, type GroupToHold } from './delivery-records.ts'
+import type { HeldGroup } from './held-group.ts'
 import { CommandPlan } from './job-commands.ts'
 import type { JobTable } from './job-table.ts'
 

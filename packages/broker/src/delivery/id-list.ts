@@ -1,18 +1,10 @@
 // The value of an OPEN record of version 1, which lists the pending and running ids too (docs/internals/job-ids.md).
 // Its numbers are float64, which is exact for offsets and times, and several times faster to convert than int64.
 import { DecodeError } from '@odradek/base'
+import type { HeldGroup } from './held-group.ts'
 
-interface ListedGroup {
-  readonly offset: number
-  readonly dueMs: number
-  readonly originOffset: number
-  readonly producerId: number
-  readonly id?: string | undefined
-  readonly rule?: string | undefined
-}
-
-interface IdList {
-  readonly groups: readonly ListedGroup[]
+interface IdList<Groups extends Iterable<HeldGroup>> {
+  readonly groups: Groups
   readonly running: ReadonlyMap<string, number>
 }
 
@@ -20,8 +12,8 @@ const NUMBER_BYTES = 8
 const LENGTH_BYTES = 2
 
 /** The result starts with `start` bytes for the caller. */
-export function encodeIdList(start: number, { groups, running }: IdList): Buffer {
-  const measure = (text = '') => LENGTH_BYTES + Buffer.byteLength(text)
+export function encodeIdList(start: number, { groups, running }: IdList<readonly HeldGroup[]>): Buffer {
+  const measure = (text = '') => LENGTH_BYTES + (text === '' ? 0 : Buffer.byteLength(text))
   let size = start + 2 * NUMBER_BYTES
   for (const { id, rule } of groups) size += 4 * NUMBER_BYTES + measure(id) + measure(rule)
   for (const id of running.keys()) size += NUMBER_BYTES + measure(id)
@@ -54,35 +46,61 @@ export function encodeIdList(start: number, { groups, running }: IdList): Buffer
   return bytes
 }
 
-export function decodeIdList(bytes: Buffer): IdList {
-  let position = 0
-  const skip = (length: number): number => {
-    position += length
-    if (position > bytes.length) throw new DecodeError('the list of job ids is truncated')
-    return position - length
-  }
-  const number = (): number => bytes.readDoubleBE(skip(NUMBER_BYTES))
-  const string = (): string | undefined => {
-    const length = bytes.readUInt16BE(skip(LENGTH_BYTES))
-    return length === 0 ? undefined : bytes.toString('utf8', skip(length), position)
-  }
-
-  const groups: ListedGroup[] = []
-  for (let left = number(); left > 0; left--) {
-    groups.push({
-      offset: number(),
-      dueMs: number(),
-      originOffset: number(),
-      producerId: number(),
-      id: string(),
-      rule: string()
-    })
+/** The groups are decoded during the iteration, so that the caller can pause. `bytes` must stay valid until then. */
+export function decodeIdList(bytes: Buffer): IdList<Iterable<HeldGroup>> {
+  const reader = new ListReader(bytes)
+  for (let left = reader.number(); left > 0; left--) {
+    reader.skip(4 * NUMBER_BYTES)
+    reader.skip(reader.length())
+    reader.skip(reader.length())
   }
 
   const running = new Map<string, number>()
-  for (let left = number(); left > 0; left--) {
-    const offset = number()
-    running.set(string() ?? '', offset)
+  for (let left = reader.number(); left > 0; left--) {
+    const offset = reader.number()
+    running.set(reader.string() ?? '', offset)
   }
-  return { groups, running }
+  return { groups: decodeGroups(new ListReader(bytes)), running }
+}
+
+function* decodeGroups(reader: ListReader): Generator<HeldGroup> {
+  for (let left = reader.number(); left > 0; left--) {
+    yield {
+      offset: reader.number(),
+      dueMs: reader.number(),
+      originOffset: reader.number(),
+      producerId: reader.number(),
+      id: reader.string(),
+      rule: reader.string()
+    }
+  }
+}
+
+class ListReader {
+  readonly #bytes: Buffer
+  #position = 0
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes
+  }
+
+  /** Returns the position of the skipped bytes. */
+  skip(length: number): number {
+    this.#position += length
+    if (this.#position > this.#bytes.length) throw new DecodeError('the list of job ids is truncated')
+    return this.#position - length
+  }
+
+  number(): number {
+    return this.#bytes.readDoubleBE(this.skip(NUMBER_BYTES))
+  }
+
+  length(): number {
+    return this.#bytes.readUInt16BE(this.skip(LENGTH_BYTES))
+  }
+
+  string(): string | undefined {
+    const length = this.length()
+    return length === 0 ? undefined : this.#bytes.toString('utf8', this.skip(length), this.#position)
+  }
 }

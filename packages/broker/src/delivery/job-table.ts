@@ -4,7 +4,7 @@
 // running from its release until the group's acknowledgement of that record is stored.
 import { assert, Heap } from '@odradek/base'
 import type { JobCommand } from '@odradek/protocol'
-import type { HeldGroup } from './delivery-records.ts'
+import type { HeldGroup } from './held-group.ts'
 
 /** A held job, or a schedule if it has a `rule`. */
 export interface JobEntry extends HeldGroup {

@@ -3,12 +3,17 @@
 import { ErrorCode, iterateBatches, type RecordBatch } from '@odradek/protocol'
 import { type PartitionLog, readAnyTier } from '@odradek/storage'
 import type { Pause } from '@odradek/world'
-import { type DeliveryRecord, decodeDelivery, type HeldGroup, isOpenList, WITHOUT_NEXT } from './delivery-records.ts'
+import { type DeliveryRecord, decodeDelivery, isOpenList, WITHOUT_NEXT } from './delivery-records.ts'
+import type { HeldGroup } from './held-group.ts'
 
 const READ_BYTES = 1024 * 1024
+const LISTED_AT_ONCE = 4096
 
 /** Groups by the offset of their control record. */
 export type OpenGroups = Map<number, HeldGroup>
+
+type List = Extract<DeliveryRecord, { type: 'open' }>
+type Change = Exclude<DeliveryRecord, List>
 
 interface FoundIds {
   /** The offset of the last released record of each id, in ascending order. It may have been acknowledged since. */
@@ -28,18 +33,21 @@ export async function readOpenGroups(
   ids: FoundIds = { running: new Map(), listOffset: -1 }
 ): Promise<OpenGroups> {
   const open: OpenGroups = new Map()
-  let waiting: DeliveryRecord[] = []
+  let waiting: Change[] = []
   await walk(log, await findStartOffset(log, endOffset, pause), endOffset, pause, (batch) => {
     for (const record of waiting) {
-      if (nextBatchCrc(record) === batch.crc) apply(open, ids, record, batch)
+      if (record.nextCrc === batch.crc) apply(open, ids, record, batch)
     }
     waiting = []
     for (const record of decodeDelivery(batch)) {
+      if (record.type === 'open') return applyList(open, ids, { ...record, offset: batch.baseOffset }, pause)
+
       // An earlier release may have compacted the delivered batch. A second delivery would overwrite newer values.
       const isCleanedDelivery = record.type === 'delivered' && batch.baseOffset < log.state.cleanedOffset
-      if (isCleanedDelivery || nextBatchCrc(record) === WITHOUT_NEXT) apply(open, ids, record, batch)
+      if (isCleanedDelivery || record.nextCrc === WITHOUT_NEXT) apply(open, ids, record, batch)
       else waiting.push(record)
     }
+    return undefined
   })
   return open
 }
@@ -53,27 +61,33 @@ export async function endsWithEmptyBatch(log: PartitionLog, endOffset: number, p
   return isEmpty
 }
 
-function nextBatchCrc(record: DeliveryRecord): number {
-  return record.type === 'open' ? WITHOUT_NEXT : record.nextCrc
-}
-
 /** `batch` is the one with which the record takes effect: the next one, or else its own. */
-function apply(open: OpenGroups, ids: FoundIds, record: DeliveryRecord, batch: RecordBatch): void {
+function apply(open: OpenGroups, ids: FoundIds, record: Change, batch: RecordBatch): void {
   if (record.type === 'held') {
     open.set(record.group.offset, record.group)
-  } else if (record.type === 'delivered') {
+  } else {
     for (const offset of record.offsets) open.delete(offset)
     record.releasedIds?.forEach((id, index) => {
       ids.running.delete(id)
       ids.running.set(id, batch.baseOffset + index)
     })
-  } else {
-    open.clear()
-    for (const group of record.groups) open.set(group.offset, group)
-    ids.running.clear()
-    for (const [id, offset] of record.running ?? []) ids.running.set(id, offset)
-    ids.listOffset = record.running === undefined ? -1 : batch.baseOffset
   }
+}
+
+async function applyList(
+  open: OpenGroups,
+  ids: FoundIds,
+  list: List & { offset: number },
+  pause: Pause
+): Promise<void> {
+  open.clear()
+  for (const group of list.groups) {
+    if (open.set(group.offset, group).size % LISTED_AT_ONCE === 0) await pause()
+  }
+
+  ids.running.clear()
+  for (const [id, offset] of list.running ?? []) ids.running.set(id, offset)
+  ids.listOffset = list.running === undefined ? -1 : list.offset
 }
 
 /** The position of the last list of open groups, or the start of the log. */
@@ -95,7 +109,7 @@ async function walk(
   startOffset: number,
   endOffset: number,
   pause: Pause,
-  visit: (batch: RecordBatch) => void
+  visit: (batch: RecordBatch) => unknown
 ): Promise<void> {
   for (let offset = startOffset; offset < endOffset; ) {
     const read = await readAnyTier(log, offset, { maxBytes: READ_BYTES, endOffset, minOneBatch: true })
@@ -105,7 +119,10 @@ async function walk(
     }
     if (read.errorCode !== ErrorCode.NONE) throw new Error(`the log of ${log.name} cannot be read at offset ${offset}`)
     for (const buffer of read.buffers) {
-      for (const batch of iterateBatches(buffer)) visit(batch)
+      for (const batch of iterateBatches(buffer)) {
+        const visiting = visit(batch)
+        if (visiting instanceof Promise) await visiting
+      }
     }
     read.release?.()
     if (read.nextOffset === offset) return

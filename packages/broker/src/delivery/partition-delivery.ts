@@ -17,7 +17,7 @@ import { type AppendOptions, type AppendResult, decompressedBytesMax, localReten
 import { sleep, type TimerHandle, type World } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
 import { deliveryOptions } from './deliver-at.ts'
-import type { HeldGroup } from './delivery-records.ts'
+import type { HeldGroup } from './held-group.ts'
 import { APPEND_BYTES, APPEND_GROUPS, HeldRecords } from './held-records.ts'
 import { type Held, holdEarly } from './hold-early.ts'
 import { JobReleases } from './job-releases.ts'

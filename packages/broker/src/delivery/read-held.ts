@@ -1,7 +1,8 @@
 // Reads delayed records out of their control records.
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
 import { type PartitionLog, readAnyTier } from '@odradek/storage'
-import { decodeDeliveryAt, type HeldGroup } from './delivery-records.ts'
+import { decodeDeliveryAt } from './delivery-records.ts'
+import type { HeldGroup } from './held-group.ts'
 
 const READ_BYTES = 256 * 1024
 /** Groups that are due together, such as retries with jitter, are often far apart. Reading ahead is wasted then. */

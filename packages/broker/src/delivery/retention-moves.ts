@@ -1,6 +1,6 @@
 // Moves pending records to the end of the log, long before retention would delete them, and before DeleteRecords does.
 import { localRetention } from '@odradek/storage'
-import type { HeldGroup } from './delivery-records.ts'
+import type { HeldGroup } from './held-group.ts'
 import { APPEND_GROUPS, type HeldRecords } from './held-records.ts'
 
 export class RetentionMoves {

@@ -10,15 +10,15 @@ import {
   JOB_ID_HEADER,
   toCommandHeaders
 } from '@odradek/protocol'
-import { decodeDelivery } from '../../src/delivery/delivery-records.ts'
+import { decodeDelivery, encodeOpen } from '../../src/delivery/delivery-records.ts'
 import type { WorkerProgress } from '../../src/delivery/job-releases.ts'
 import { readOpenGroups } from '../../src/delivery/open-groups.ts'
 import { PartitionDelivery } from '../../src/delivery/partition-delivery.ts'
 import { VirtualNode } from '../support/virtual-node.ts'
 
 const { NONE, NOT_ENOUGH_REPLICAS, INVALID_RECORD } = ErrorCode
-const UNFINISHED: WorkerProgress = { deliveredEnd: Infinity, isFinished: () => false }
-const FINISHED: WorkerProgress = { deliveredEnd: Infinity, isFinished: () => true }
+const UNFINISHED: WorkerProgress = { deliveredEnd: Infinity, isFinished: () => false, isAvailable: () => false }
+const FINISHED: WorkerProgress = { deliveredEnd: Infinity, isFinished: () => true, isAvailable: () => false }
 
 async function openQueue({ topic = 'sync.jobs', groupsMax = 100 } = {}) {
   const node = await VirtualNode.open()
@@ -167,6 +167,21 @@ test('a crash after any batch leaves exactly one pending job, or one running job
     const open = await readOpenGroups(bench.log, nextOffset, () => undefined, ids)
     assert.deepEqual([open.size + ids.running.size, ids.listOffset], [1, 0], `at ${nextOffset}`)
   }
+})
+
+test('a long list of ids is read in slices', async () => {
+  const bench = await openQueue()
+  const job = (offset: number) => ({ offset, dueMs: 1, originOffset: offset, producerId: -1, id: `job${offset}` })
+  const groups = Array.from({ length: 20_000 }, (_, offset) => job(offset))
+  const now = bench.world.clock.now()
+  const list = encodeOpen({ baseOffset: 0, leaderEpoch: bench.partition.leaderEpoch, now }, groups, new Map())
+  bench.partition.append(list, { origin: 'replication', now })
+  await bench.world.advance(100)
+
+  let pauses = 0
+  const open = await readOpenGroups(bench.log, 1, () => void pauses++)
+  assert.equal(open.size, groups.length)
+  assert.ok(pauses >= groups.length / 5000, `${pauses} pauses`)
 })
 
 for (const isCommit of [true, false]) {

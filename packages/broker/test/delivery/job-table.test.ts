@@ -105,7 +105,8 @@ test('a list of ids is read as it was written, and a truncated one is refused', 
   const groups = [entry('é', 2 ** 50, { rule: 'every 5' }), { ...entry('', 3, { producerId: 9 }), id: undefined }]
   const list = { groups, running: new Map([['b', 7]]) }
   const bytes = encodeIdList(0, list)
-  assert.deepEqual(decodeIdList(bytes), list)
+  const decoded = decodeIdList(bytes)
+  assert.deepEqual({ ...decoded, groups: [...decoded.groups] }, list)
   assert.throws(() => decodeIdList(bytes.subarray(0, -1)), { name: 'DecodeError' })
 })
 

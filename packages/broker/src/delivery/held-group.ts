@@ -1,0 +1,14 @@
+/** Records for the same delivery time, in one control record. */
+export interface HeldGroup {
+  /** The offset of the control record. */
+  readonly offset: number
+  readonly dueMs: number
+  /** The offset of the client's batch that contained the records. They are stable only when that batch is. */
+  readonly originOffset: number
+  /** The producer of an open transaction; -1 for records without one. */
+  readonly producerId: number
+  /** Set for a job with an id and for a schedule. Such a group has exactly one record. */
+  readonly id?: string | undefined
+  /** Set for a schedule. */
+  readonly rule?: string | undefined
+}
