@@ -107,7 +107,7 @@ async function write<In>(
     const due = dueTimes[at]
     if (due === undefined) return record
 
-    const id = context.cluster.world.random.bytes(12).toString('base64url')
+    const id = pool.nextLineageId()
     return withDueTime(record, due, clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
   })
 

@@ -8,7 +8,7 @@ import { jobId } from './jobs.ts'
 import { type JobOrigin, RETRY_HEADER } from './retry-header.ts'
 
 export interface Lineage {
-  /** The job's first id, or a random one if it was added with a delay. */
+  /** The job's first id, or a generated one if it was added with a delay. */
   readonly id: string
   readonly addedMs: number
   readonly manualRetries: number

@@ -58,9 +58,17 @@ export class QueuePool {
   #connections: QueueConnections | undefined
   #leaseCount = 0
   #isClosed = false
+  #lineagePrefix: string | undefined
+  #lineageCount = 0
 
   constructor(options: PoolOptions) {
     this.options = options
+  }
+
+  /** Random bytes for each job would take a tenth of an `add`. */
+  nextLineageId(): string {
+    this.#lineagePrefix ??= this.options.world.random.bytes(12).toString('base64url')
+    return this.#lineagePrefix + (this.#lineageCount++).toString(36)
   }
 
   get isClosed(): boolean {
