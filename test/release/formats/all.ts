@@ -7,6 +7,7 @@ import { fileSource } from './file-source.ts'
 import { fills } from './fills.ts'
 import { generations } from './generations.ts'
 import { http } from './http.ts'
+import { jobIds } from './job-ids.ts'
 import { lineages } from './lineages.ts'
 import { logDirectories } from './log-directories.ts'
 import { names } from './names.ts'
@@ -33,6 +34,7 @@ export const featureFormats = [
   failovers,
   declarations,
   lineages,
-  fills
+  fills,
+  jobIds
 ]
 export const allFormats = [...coreFormats, ...featureFormats]
