@@ -9,14 +9,24 @@ import { brokerToRecord, controllerToRecord } from './cluster.ts'
 import type { MetadataImage, TopicImage } from './metadata-image.ts'
 import { type PartitionRegistration, partitionToRecord } from './partition-registration.ts'
 
+const SORTED_AT_ONCE_MAX = 1000
+
 function* sorted<K extends string | number, V>(map: {
   keys(): Iterable<K>
   get(key: K): V | undefined
 }): Generator<[K, V]> {
   const keys = [...map.keys()]
-  // Strings sort much faster without a comparison function.
-  keys.sort(typeof keys[0] === 'number' ? (a, b) => Number(a) - Number(b) : undefined)
-  for (const key of keys) yield [key, map.get(key) as V]
+  for (const part of keys.length > SORTED_AT_ONCE_MAX && typeof keys[0] === 'string' ? byInitial(keys) : [keys]) {
+    // Strings sort much faster without a comparison function.
+    part.sort(typeof part[0] === 'number' ? (a, b) => Number(a) - Number(b) : undefined)
+    for (const key of part) yield [key, map.get(key) as V]
+  }
+}
+
+/** Divides strings by their first character, in ascending order. Random ids give 64 parts that are sorted one by one. */
+function byInitial<K>(keys: readonly K[]): K[][] {
+  const parts = Map.groupBy(keys, (key) => String(key).charAt(0))
+  return [...parts.keys()].sort().map((initial) => parts.get(initial) as K[])
 }
 
 export function* imageToRecords(image: MetadataImage): Generator<MetadataRecord> {

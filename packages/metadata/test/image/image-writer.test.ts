@@ -1,8 +1,18 @@
 // The hash of an image is that of its snapshot, so a comparison of hashes cannot show a field that the snapshot loses.
+// Runs alone, because it counts steps.
 import assert from 'node:assert/strict'
+import { hash } from 'node:crypto'
 import { test } from 'node:test'
+import { countSteps } from '@odradek/testkit/count-steps'
 import { deltaBetween } from '../../src/image/image-difference.ts'
-import { decodeMetadataRecord, encodeMetadataRecord, imageToRecords, metadataRecord } from '../../src/index.ts'
+import {
+  decodeMetadataRecord,
+  encodeMetadataRecord,
+  imageToRecords,
+  MetadataDelta,
+  MetadataImage,
+  metadataRecord
+} from '../../src/index.ts'
 import { imageFromSnapshot } from '../../src/metadata-loader.ts'
 import { incarnation } from '../support.ts'
 
@@ -141,4 +151,29 @@ test('a topic that is changed and then deleted is published only as deleted', ()
   delta.replay(metadataRecord('RemoveTopicRecord', 0, { topicId: id }))
   assert.equal(delta.changedTopics.size, 0)
   assert.deepEqual([...delta.deletedTopics], [[id, delta.base.topic('t')]])
+})
+
+test('many ACLs are written in the order of their ids, without sorting them all in one step', async () => {
+  for (const count of [1100, 4400]) {
+    const ids = Array.from({ length: count }, (_, index) => hash('md5', String(index), 'base64url'))
+    const delta = new MetadataDelta(MetadataImage.EMPTY)
+    for (const id of ids) delta.replay(metadataRecord('AccessControlEntryRecord', 0, { id, resourceName: id }))
+    const image = delta.apply({ offset: 1, epoch: 1, timestampMs: 0 })
+
+    const written: unknown[] = []
+    let longest = 0
+    await countSteps((steps) => {
+      let before = 0
+      for (const record of imageToRecords(image)) {
+        written.push(record)
+        longest = Math.max(longest, steps() - before)
+        before = steps()
+      }
+    })
+    assert.deepEqual(
+      written,
+      ids.sort().map((id) => metadataRecord('AccessControlEntryRecord', 0, { id, resourceName: id }))
+    )
+    assert.ok(longest <= 200, `${longest} of ${count}`)
+  }
 })
