@@ -429,30 +429,14 @@ export function describeTopics(
       route: byId ? toAnyNode : toAnyNodeByName,
       async send({ target, keys }, signal) {
         if (byId) return describeByMetadata(cluster, keys, true, options, signal)
-        const found: [string, TopicDescription | KafkaError][] = []
         try {
-          // The response is paginated, and a topic may continue on the next page.
-          const pages = new Map<string, DescribedTopic>()
-          let cursor: DescribeTopicPartitionsResponse['nextCursor'] = null
-          const names = [...keys].sort()
-          do {
-            const body = {
-              topics: names.filter((name) => cursor === null || name >= cursor.topicName).map((name) => ({ name })),
-              responsePartitionLimit: options.partitionSizeLimitPerResponse ?? 2000,
-              cursor
-            }
-            const page: DescribeTopicPartitionsResponse = await cluster.attempt(
-              target,
-              DescribeTopicPartitionsRequest,
-              DescribeTopicPartitionsResponse,
-              body,
-              { signal }
-            )
-            for (const topic of page.topics) addPage(pages, topic)
-            cursor = requireProgress(cursor, page.nextCursor)
-          } while (cursor !== null)
-          for (const topic of pages.values()) found.push([topic.name ?? '', describe(cluster, topic, options)])
-          return found
+          const described = await readPages(keys, (page) => {
+            const body = { ...page, responsePartitionLimit: options.partitionSizeLimitPerResponse ?? 2000 }
+            return cluster.attempt(target, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, body, {
+              signal
+            })
+          })
+          return described.map((topic) => [topic.name ?? '', describe(cluster, topic, options)])
         } catch (error) {
           if ((error as { code?: unknown }).code !== 'UNSUPPORTED_VERSION') throw error
           return describeByMetadata(cluster, keys, false, options, signal)
@@ -461,6 +445,35 @@ export function describeTopics(
     },
     options
   )
+}
+
+/** The range of the number of names in one request. */
+const PAGE_NAMES = { min: 50, max: 2000 }
+
+/**
+ * The response is paginated, and a topic may continue on the next page. Each request names twice as many topics as the
+ * previous page has covered, because sending all remaining names for each page would be quadratic.
+ */
+async function readPages(
+  keys: readonly string[],
+  send: (page: Pick<DescribeTopicPartitionsRequest, 'topics' | 'cursor'>) => Promise<DescribeTopicPartitionsResponse>
+): Promise<DescribedTopic[]> {
+  const names = keys.toSorted()
+  const pages = new Map<string, DescribedTopic>()
+  let cursor: DescribeTopicPartitionsResponse['nextCursor'] = null
+  let count = PAGE_NAMES.max
+
+  for (let start = 0; start < names.length; ) {
+    const asked = names.slice(start, start + count)
+    const page = await send({ topics: asked.map((name) => ({ name })), cursor })
+    for (const topic of page.topics) addPage(pages, topic)
+    cursor = requireProgress(cursor, page.nextCursor)
+
+    const covered = asked.filter((name) => cursor === null || name < cursor.topicName).length
+    start += covered
+    count = Math.min(PAGE_NAMES.max, Math.max(PAGE_NAMES.min, 2 * covered))
+  }
+  return [...pages.values()]
 }
 
 function addPage(pages: Map<string, DescribedTopic>, topic: DescribedTopic): void {

@@ -139,6 +139,14 @@ scenario('special offsets that an older broker does not know fail alone', async 
   assert.equal(errors.get('a-1')?.code, 'UNSUPPORTED_VERSION')
 })
 
+scenario('a description continues after a request whose topics all fit in its page', async ({ kafka }) => {
+  const missing = Array.from({ length: 2000 }, (_, index) => `A-${index}`)
+  const describing = kafka.admin().describeTopics([...missing, 'a'], { partitionSizeLimitPerResponse: 1 })
+  const { values, errors } = await describing.outcomes()
+  assert.equal(values.get('a')?.partitions.length, 2)
+  assert.equal([...errors.values()].filter(({ code }) => code === 'UNKNOWN_TOPIC_OR_PARTITION').length, 2000)
+})
+
 scenario('a description ends although a broker returns pages forever', async ({ kafka, wire }) => {
   const nextCursor = { topicName: 'a', partitionIndex: 1 }
   wire.rewrite(DescribeTopicPartitionsResponse, (response) => ({ ...response, nextCursor }))

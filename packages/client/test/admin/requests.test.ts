@@ -1,6 +1,7 @@
 // What the calls of the admin send, when they send it again, and what they make of older brokers.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import type { DescribeTopicPartitionsRequest } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import type { Admin } from '../../src/index.ts'
 import {
@@ -444,6 +445,32 @@ test('the pages of a description are joined, as long as the cursor advances', as
       await brokers.respond('DescribeTopicPartitions', { topics: about({}), nextCursor })
     assert.equal(result.value?.get('a')?.partitions.length ?? result.state, expected)
     assertFields(brokers.last('DescribeTopicPartitions'), { cursor, topics: [{ name: 'a' }] })
+  }
+})
+
+test('a description of many topics sends each name a few times, however many pages it has', async (t) => {
+  const { brokers, admin } = start(t)
+  for (const size of [1000, 5000]) {
+    const names = Array.from({ length: size }, (_, index) => `topic-${index}`)
+    const result = watch(admin.describeTopics(names))
+    let sent = 0
+    for (await brokers.advance(0); result.state === 'pending'; ) {
+      const request = brokers.last<DescribeTopicPartitionsRequest>('DescribeTopicPartitions')
+      sent += request.topics.length
+      // Each topic has two partitions, and every other page ends within a topic.
+      const rest = request.topics
+        .slice(0, 102)
+        .flatMap(({ name }) => [0, 1].map((partitionIndex) => ({ topicName: name, partitionIndex })))
+        .slice(request.cursor?.partitionIndex)
+      const topics = rest
+        .slice(0, 201)
+        .map(({ topicName, partitionIndex }) => ({ name: topicName, partitions: [{ partitionIndex }] }))
+      await brokers.respond('DescribeTopicPartitions', { topics, nextCursor: rest[201] ?? null })
+    }
+
+    const described = names.map((name) => result.value?.get(name)?.partitions.map(({ partition }) => partition))
+    assert.deepEqual(described, Array(size).fill([0, 1]))
+    assert.ok(sent <= 3 * size, `${sent} names for ${size} topics`)
   }
 })
 
