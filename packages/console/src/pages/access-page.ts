@@ -1,5 +1,5 @@
 // The page of ACLs, users and quotas.
-import type { AclBinding } from '@odradek/client'
+import type { AclBinding, ClientQuota } from '@odradek/client'
 import {
   type Access,
   type Clients,
@@ -7,18 +7,31 @@ import {
   deleteAcl,
   entityText,
   operations,
+  paginate,
   parseAcl,
   quotaNames,
   readAccess,
   removeUser,
   resourceTypes,
   setPassword,
-  setQuota
+  setQuota,
+  wholeNumber
 } from '@odradek/operations'
 import { HttpError } from '../http.ts'
 import type { Route } from '../router.ts'
-import { type Html, html, ROOT } from './html.ts'
-import { action, confirmButton, empty, number, type Page, parseForm, type Redirect, table } from './page-parts.ts'
+import { type Html, html, type Part, ROOT } from './html.ts'
+import {
+  action,
+  confirmButton,
+  empty,
+  number,
+  type Page,
+  pager,
+  parseForm,
+  type Redirect,
+  searchForm,
+  table
+} from './page-parts.ts'
 
 type Form = (name: string) => string
 
@@ -38,7 +51,7 @@ const change = (path: string, run: (clients: Clients, field: Form) => Promise<un
 })
 
 export const accessRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/access', run: async ({ clients }) => accessPage(await readAccess(clients)) },
+  { method: 'GET', path: '/access', run: async ({ clients, query }) => accessPage(await readAccess(clients), query) },
   change('acls', (clients, field) => createAcl(clients, parseAcl(field))),
   change('acls/preset', (clients, field) => Promise.all(presetAcls(field).map((acl) => createAcl(clients, acl)))),
   change('acls/remove', (clients, field) => deleteAcl(clients, parseAcl(field))),
@@ -84,24 +97,59 @@ const options = (names: readonly string[]): Html[] => names.map((name) => html`<
 const remove = (path: string, thing: string, fields: Readonly<Record<string, string>>): Html =>
   confirmButton('Remove', { path: `/access/${path}`, question: `Remove ${thing}?`, fields })
 
-function accessPage({ acls, users, quotas }: Access): Page {
+/** A longer list is searched and paginated here instead of in the browser. */
+const WHOLE_LIST_MAX = 1000
+
+interface List<T> {
+  readonly noun: string
+  readonly columns: readonly string[]
+  readonly whenEmpty: string
+  /** The text that a search looks at. */
+  searchText(item: T): string
+  row(item: T): Part[]
+}
+
+function listTable<T>(items: readonly T[], list: List<T>, query: URLSearchParams): Html {
+  const search = query.get('search')?.trim().toLowerCase() ?? ''
+  const found = search === '' ? items : items.filter((item) => list.searchText(item).toLowerCase().includes(search))
+  const whenEmpty = items.length === 0 ? list.whenEmpty : `No ${list.noun} matches the search.`
+  if (found.length <= WHOLE_LIST_MAX) return table(list.columns, found.map(list.row), whenEmpty)
+
+  const parameter = `${list.noun.toLowerCase()}-page`
+  const page = paginate(found, wholeNumber(query.get(parameter), parameter, { least: 1 }) ?? 1)
+  const unsorted = { query, current: '', columns: {} }
+  return html`${table(list.columns, page.items.map(list.row), whenEmpty, unsorted)}${pager(page, list.noun, query, parameter)}`
+}
+
+function accessPage({ acls, users, quotas }: Access, query: URLSearchParams): Page {
+  const limits = typeof quotas === 'string' ? quotas : quotas.flatMap(listLimits)
+  const isLong = [acls, users, limits].some((list) => typeof list !== 'string' && list.length > WHOLE_LIST_MAX)
+  const search =
+    (isLong || query.has('search')) && searchForm(query.get('search') ?? '', 'Search ACLs, users and quotas')
   return {
     title: 'Access',
-    main: html`<h1>Access</h1><h2>ACLs</h2>${aclPart(acls)}<h2>Users with passwords</h2>${userPart(users)}<h2>Quotas</h2>${quotaPart(quotas)}`
+    main: html`<h1>Access</h1>${search}<div id="results"><h2>ACLs</h2>${aclPart(acls, query)}<h2>Users with passwords</h2>${userPart(users, query)}<h2>Quotas</h2>${quotaPart(limits, query)}</div>`
   }
 }
 
-function aclPart(acls: Access['acls']): Html {
-  if (typeof acls === 'string') return empty(acls)
-  const rows = acls.map((acl) => [
+const ACLS: List<Required<AclBinding>> = {
+  noun: 'ACL',
+  columns: ['Principal', 'Permission', 'Operation', 'Resource', 'Host', ''],
+  whenEmpty: 'There are no ACLs.',
+  searchText: (acl) => [acl.principal, acl.permission, acl.operation, describeResource(acl), acl.host].join(' '),
+  row: (acl) => [
     acl.principal,
     html`<span class="tag ${acl.permission === 'DENY' ? 'error' : 'good'}">${acl.permission}</span>`,
     acl.operation,
     describeResource(acl),
     acl.host,
     remove('acls/remove', `this ACL of ${acl.principal}`, { ...acl })
-  ])
-  return html`${table(['Principal', 'Permission', 'Operation', 'Resource', 'Host', ''], rows, 'There are no ACLs.')}
+  ]
+}
+
+function aclPart(acls: Access['acls'], query: URLSearchParams): Html {
+  if (typeof acls === 'string') return empty(acls)
+  return html`${listTable(acls, ACLS, query)}
 <div class="buttons">${presetForm('producer', html`<label>Transactional id<input name="TRANSACTIONAL_ID" placeholder="none"></label>`)}
 ${presetForm('consumer', html`<label>Group<input name="GROUP" placeholder="billing, or * for all" required></label>`)}
 ${action(
@@ -120,14 +168,21 @@ ${action(
 const describeResource = ({ resourceType, resourceName, patternType }: Required<AclBinding>): string =>
   `${resourceType.toLowerCase().replaceAll('_', ' ')} ${resourceName}${patternType === 'PREFIXED' ? '…' : ''}`
 
-function userPart(users: Access['users']): Html {
-  if (typeof users === 'string') return empty(users)
-  const rows = users.map(({ name, mechanisms }) => [
+const USERS: List<Exclude<Access['users'], string>[number]> = {
+  noun: 'user',
+  columns: ['User', 'Mechanisms', ''],
+  whenEmpty: 'No user has a SCRAM password. Passwords for PLAIN are in the settings of the brokers.',
+  searchText: ({ name, mechanisms }) => [name, ...mechanisms].join(' '),
+  row: ({ name, mechanisms }) => [
     name,
     mechanisms.join(', '),
     remove('users/remove', `the passwords of ${name}`, { name })
-  ])
-  return html`${table(['User', 'Mechanisms', ''], rows, 'No user has a SCRAM password. Passwords for PLAIN are in the settings of the brokers.')}
+  ]
+}
+
+function userPart(users: Access['users'], query: URLSearchParams): Html {
+  if (typeof users === 'string') return empty(users)
+  return html`${listTable(users, USERS, query)}
 ${action(
   'New user or password',
   html`<form method="post" action="${ROOT}/access/users"><label>Name<input name="name" autocomplete="off" required></label>
@@ -135,17 +190,31 @@ ${action(
 )}`
 }
 
-function quotaPart(quotas: Access['quotas']): Html {
-  if (typeof quotas === 'string') return empty(quotas)
-  const rows = quotas.flatMap(({ entity, quotas: limits }) =>
-    Object.entries(limits).map(([name, value]) => [
-      entityText(entity),
-      name,
-      number(value),
-      remove('quotas', `the quota ${name}`, { entity: entityText(entity), name })
-    ])
-  )
-  return html`${table(['For', 'Quota', '#Value', ''], rows, 'No client has a quota.')}
+interface Limit {
+  readonly entity: string
+  readonly name: string
+  readonly value: number
+}
+
+const listLimits = ({ entity, quotas }: ClientQuota): Limit[] =>
+  Object.entries(quotas).map(([name, value]) => ({ entity: entityText(entity), name, value }))
+
+const QUOTAS: List<Limit> = {
+  noun: 'quota',
+  columns: ['For', 'Quota', '#Value', ''],
+  whenEmpty: 'No client has a quota.',
+  searchText: ({ entity, name }) => `${entity} ${name}`,
+  row: ({ entity, name, value }) => [
+    entity,
+    name,
+    number(value),
+    remove('quotas', `the quota ${name}`, { entity, name })
+  ]
+}
+
+function quotaPart(limits: readonly Limit[] | string, query: URLSearchParams): Html {
+  if (typeof limits === 'string') return empty(limits)
+  return html`${listTable(limits, QUOTAS, query)}
 ${action(
   'New quota',
   html`<form method="post" action="${ROOT}/access/quotas">

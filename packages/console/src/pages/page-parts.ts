@@ -181,9 +181,10 @@ export const heading = <K extends keyof typeof tabs>(
 export const withQuery = (query: URLSearchParams, more: Readonly<Record<string, string>>): string =>
   `?${new URLSearchParams({ ...Object.fromEntries(query), ...more })}`
 
-export function pager({ total, page, pages }: Paging, noun: string, query: URLSearchParams): Html {
+/** `parameter` distinguishes the lists of a page that has several. */
+export function pager({ total, page, pages }: Paging, noun: string, query: URLSearchParams, parameter = 'page'): Html {
   const link = (to: number, label: string): Html =>
-    html` <a href="${withQuery(query, { page: String(to) })}">${label}</a>`
+    html` <a href="${withQuery(query, { [parameter]: String(to) })}">${label}</a>`
   return html`<p class="hint">${counted(total, noun)}${pages > 1 && `, page ${page} of ${pages}`}${page > 1 && link(page - 1, 'Back')}${page < pages && link(page + 1, 'Next')}</p>`
 }
 
