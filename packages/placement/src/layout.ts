@@ -71,6 +71,8 @@ export class Holder {
   slots: number
   /** The position in `held` at which the next search begins. */
   cursor = 0
+  /** No replica in `held` is smaller. */
+  bytesMin = Infinity
 
   constructor(broker: BalancedBroker) {
     this.broker = broker
@@ -160,6 +162,7 @@ export class Layout {
       const leads = Number(id === replicas[0])
       holder.loads[0] += sign * source.bytes
       holder.loads[1] += sign * ((source.writeRate ?? 0) + leads * leaderTraffic(source))
+      holder.bytesMin = Math.min(holder.bytesMin, source.bytes)
       holder.loads[2] += sign
       holder.loads[3] += sign * leads
       holder.byTopic.set(source.topic, (holder.byTopic.get(source.topic) ?? 0) + sign)

@@ -142,10 +142,28 @@ export class Levelling {
     return undefined
   }
 
+  /** False if moving any amount of the measure gains nothing. */
+  #mayGain(measure: number, from: Holder, to: Holder): boolean {
+    const { low, high } = this.#bands[measure]
+    const [given, taken] = [from.loads[measure], to.loads[measure]]
+    return given > taken && (given > high || taken < low)
+  }
+
+  #copyCost(bytes: number): number {
+    return COPY_COST * bytes ** 2 * this.#bands[BYTES].weight
+  }
+
   /** Among equal gains: the smallest partition of the topic that is spread least evenly between the two. */
   #bestToMove(from: Holder, to: Holder): Placed | undefined {
     const { held } = from
     const countGain = this.#gain(REPLICAS, from, to, 1)
+    // Most pairs of brokers are nearly even, and searching all replicas for each of them would find nothing.
+    const mayGainLoad = this.#mayGain(BYTES, from, to) || this.#mayGain(TRAFFIC, from, to)
+    if (!mayGainLoad && countGain <= this.#copyCost(from.bytesMin)) {
+      from.cursor += held.length
+      return undefined
+    }
+
     const leaderGain = this.#gain(LEADERS, from, to, 1)
     let best: { placed: Placed; gain: number; skew: number } | undefined
     for (let seen = 0, candidates = 0; seen < held.length && candidates < CANDIDATES_MAX; seen++) {
@@ -155,7 +173,7 @@ export class Levelling {
       const leads = Number(placed.replicas[0] === from.id)
       const traffic = writeRate + leads * leaderTraffic(placed.source)
       let gain = countGain + this.#gain(BYTES, from, to, bytes) + this.#gain(TRAFFIC, from, to, traffic)
-      if (gain + Math.min(0, leads * leaderGain) <= COPY_COST * bytes ** 2 * this.#bands[BYTES].weight) continue
+      if (gain + Math.min(0, leads * leaderGain) <= this.#copyCost(bytes)) continue
       // A move that overfills its destination makes another move necessary.
       if (to.loads[BYTES] + bytes > this.#bands[BYTES].high) gain /= 2
       if (best !== undefined && gain < best.gain) continue

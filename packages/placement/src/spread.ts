@@ -36,7 +36,9 @@ export class Spread {
   /** The number of `replicas` in the rack of a broker. Brokers without a rack share one, as in Apache Kafka. */
   countInRack(brokerId: number, replicas: readonly number[]): number {
     const rack = this.#racks.get(brokerId)
-    return replicas.filter((id) => this.#racks.get(id) === rack).length
+    let count = 0
+    for (const id of replicas) count += Number(this.#racks.get(id) === rack)
+    return count
   }
 
   /** Returns the failure domain whose spread the move improves, or undefined if it makes the replicas no safer. */

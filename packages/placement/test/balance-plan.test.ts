@@ -192,3 +192,23 @@ test('a plan waits for its pauses, and ends with one that fails', async () => {
     /planned/
   )
 })
+
+test('racks that cannot be evened out cost the same for each partition, however many brokers they have', () => {
+  const [small, large] = [6, 30].map((rackSize) => {
+    // The first rack lacks a broker, so its brokers stay above the mean, and those of the others below it.
+    const all = Array.from({ length: 3 * rackSize }, (_, id) => ({ id, rack: `r${id % 3}` })).slice(1)
+    let reads = 0
+    const partitions = Array.from({ length: 100 * rackSize + rackSize / 2 }, (_, partition) => ({
+      topic: 'a',
+      partition,
+      replicas: [0, 1, 2].map((rack) => 3 * (partition % rackSize) + rack),
+      get bytes() {
+        reads++
+        return 1e8
+      }
+    }))
+    assert.ok(planBalance(partitions, all).every(({ to }) => !to.includes(0)))
+    return reads / partitions.length
+  })
+  assert.ok(large <= 1.5 * small, `${small} and ${large} reads for each partition`)
+})
