@@ -43,12 +43,12 @@ function accessMetadata(
 ): Verdict<MetadataRequest, Response> | undefined {
   const { gate, node, context } = asked
   if (isForAll(request, context)) return undefined
+  const needsCreate = mayAutoCreate(node, request, context) && !gate.shows(CREATE, CLUSTER, CLUSTER_NAME)
   const isNew = (name: string | null): boolean =>
-    name !== null &&
-    topicsToAutoCreate(node, { ...request, topics: [{ name, topicId: ZERO_UUID }] }, context).length > 0
+    name !== null && node.image.topic(name) === undefined && topicNameProblem(name) === undefined
   const verdict = forEachItem<BrokerContext, MetadataRequest, Response, 'topics'>('topics', ({ name, topicId }) => {
     const errorCode = gate.codeFor(DESCRIBE, TOPIC, topicId === ZERO_UUID ? name : node.image.topicById(topicId)?.name)
-    if (errorCode !== ErrorCode.NONE || !isNew(name) || gate.shows(CREATE, CLUSTER, CLUSTER_NAME)) return errorCode
+    if (errorCode !== ErrorCode.NONE || !needsCreate || !isNew(name)) return errorCode
     return gate.codeFor(CREATE, TOPIC, name)
   })(request, asked)
   if (verdict === undefined || verdict.rest !== undefined) return verdict
@@ -92,23 +92,21 @@ function handleMetadata(
     return respond(broker, request, context, visibleTopics(broker, context))
   const found = requested(broker, topics, context)
   // the creation is not awaited: a client that deletes a topic and requests it again expects that it no longer exists
-  const names = topicsToAutoCreate(broker, request, context)
+  const names = mayAutoCreate(broker, request, context) ? found.filter(isMissing).map(({ name }) => name as string) : []
   broker.topicCreation.begin(names, context)
   const created = broker.topicCreation.awaitedBy(context.connectionId, names)
   if (created === undefined) return respond(broker, request, context, found)
   return created.then(() => respond(broker, request, context, requested(broker, topics, context)))
 }
 
-/** Missing topics that the request may create. */
-function topicsToAutoCreate(broker: BrokerContext, request: MetadataRequest, context: RequestContext): string[] {
-  const isWanted = context.apiVersion < AUTO_CREATION_VERSION || request.allowAutoTopicCreation
-  if (!isWanted || !broker.config.get('auto.create.topics.enable')) return []
-  const names = new Set<string>()
-  for (const { name, topicId } of request.topics ?? []) {
-    if (name === null || topicId !== ZERO_UUID || broker.image.topic(name) !== undefined) continue
-    if (codeOfUnknown(name) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) names.add(name)
-  }
-  return [...names]
+function mayAutoCreate(broker: BrokerContext, request: MetadataRequest, { apiVersion }: RequestContext): boolean {
+  const isWanted = apiVersion < AUTO_CREATION_VERSION || request.allowAutoTopicCreation
+  return isWanted && broker.config.get('auto.create.topics.enable')
+}
+
+/** True for a valid name that no topic has. */
+function isMissing(topic: TopicImage | Topic): boolean {
+  return !isImage(topic) && topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }
 
 function requested(

@@ -80,6 +80,7 @@ function createBroker(records: readonly MetadataRecord[]) {
     logs: { liveDirectories: [] },
     ownEndpoint: () => undefined,
     controllerId: () => 1,
+    topicCreation: { begin() {}, awaitedBy: () => undefined },
     publish(...changes: MetadataRecord[]): void {
       const delta = new MetadataDelta(broker.image)
       for (const record of changes) delta.replay(record)
@@ -211,6 +212,18 @@ test('the metadata of many partitions takes turns in proportion, and shows the c
     assert.equal(partitions.filter(({ offlineReplicas }) => offlineReplicas.length === 0).length, topics * 1000)
     assert.equal(response.topics.length, topics)
     assert.ok(turns >= turnsMin && turns <= turnsMax, `${turns} turns for ${topics} topics`)
+  }
+})
+
+test('the metadata of topics by name looks each name up once before its slices', async (t) => {
+  for (const [index, broker] of brokers.entries()) {
+    const topics = range([100, 1000][index], (at) => ({ name: `topic-${at}` }))
+    const { mock } = t.mock.method(MetadataImage.prototype, 'topic')
+    const request = { topics, allowAutoTopicCreation: true }
+    const response = await callHandler<MetadataResponse>(metadataHandler, broker, request)
+    assert.equal(response.topics.filter(({ partitions }) => partitions.length === 1).length, topics.length)
+    assert.equal(mock.callCount(), topics.length)
+    mock.restore()
   }
 })
 
