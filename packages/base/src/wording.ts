@@ -8,7 +8,18 @@ export const counted = (count: number, noun: string): string => `${count} ${noun
  * internal topics last, so that one topic's many partitions do not hide other affected topics.
  */
 export function samplePartitions(names: readonly string[], max: number): string[] {
-  const topics = Map.groupBy(names, (name) => name.slice(0, name.lastIndexOf('-')))
+  const topics = new Map<string, string[]>()
+  let userTopics = 0
+  for (const name of names) {
+    // The first partitions of that many topics fill the sample.
+    if (userTopics === max) break
+    const topic = name.slice(0, name.lastIndexOf('-'))
+    if (!topics.has(topic)) {
+      topics.set(topic, [])
+      if (!isInternalTopic(topic)) userTopics++
+    }
+    topics.get(topic)?.push(name)
+  }
   const ranked = [...topics].flatMap(([topic, partitions]) => {
     const isInternal = isInternalTopic(topic)
     return partitions

@@ -45,6 +45,8 @@ export class MetadataImages {
   #published: MetadataImage
   /** Batches after the published image, by offset; those below `#loadedEndOffset` are only on disk. */
   #batches: WaitingBatch[] = []
+  /** The last of `#batches`, if this node's controller has proposed them and they have no image yet. */
+  #unreplayed: MetadataBatch[] = []
   #loadedEndOffset: number
   readonly #awaited = new Set<{ readonly offset: number; resolve(): void }>()
   /** False while the images are being read again. */
@@ -61,6 +63,7 @@ export class MetadataImages {
 
   /** The newest image, with all batches of the controller. */
   get newest(): MetadataImage {
+    this.replayProposed()
     return this.#chain.newest
   }
 
@@ -111,12 +114,22 @@ export class MetadataImages {
     this.#awaited.clear()
   }
 
-  /** Adds a batch of this node's controller; its image exists immediately. */
+  /** Adds a batch of this node's controller. Its image is made by `replayProposed`, or as soon as it is needed. */
   propose(batch: MetadataBatch, sizeInBytes: number): void {
-    const lastOffset = this.#batches.at(-1)?.lastOffset ?? -1
+    const lastOffset = this.#batches.at(-1 - this.#unreplayed.length)?.lastOffset ?? -1
     assert(lastOffset <= this.#chain.newest.provenance.offset, 'the controller has replayed all batches before its own')
     this.#batches.push({ ...batch, sizeInBytes })
-    this.#replay(batch)
+    this.#unreplayed.push(batch)
+  }
+
+  replayProposed(): void {
+    if (this.#unreplayed.length === 0) return
+    try {
+      for (const batch of this.#unreplayed.splice(0)) this.#replay(batch)
+    } catch (error) {
+      this.#options.onFault('The controller cannot replay its own records', error)
+      throw error
+    }
   }
 
   /** Applies batches of another leader. */
@@ -133,7 +146,7 @@ export class MetadataImages {
    */
   commit(highWatermark: number): number {
     if (!this.#isCurrent) return 0
-    const { offset } = this.#chain.newest.provenance
+    const { offset } = this.newest.provenance
     const due = this.#batches.filter((batch) => batch.lastOffset > offset && batch.lastOffset < highWatermark)
     for (const [index, batch] of due.entries()) this.#replay(batch, index < due.length - 1)
     for (const publication of this.#chain.commit(highWatermark)) this.#publish(publication)
@@ -145,6 +158,7 @@ export class MetadataImages {
    * watermark, like records from other leaders.
    */
   rollBack(): void {
+    this.#unreplayed = []
     // Unpublished records that were read from the disk cannot be replayed from memory. Their images stay until the log
     // is truncated.
     if (this.#loadedEndOffset <= this.#published.provenance.offset + 1) this.#chain = new ImageChain(this.#published)

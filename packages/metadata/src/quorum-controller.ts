@@ -1,7 +1,7 @@
 // The controller of this node, which is active while the node leads the quorum.
 //
 // A call is handled with the newest image, including uncommitted records. Its records are appended as one batch, and
-// the next image exists immediately. Its response waits until the high watermark has passed that batch; so does the
+// the next call sees them in its image. Its response waits until the high watermark has passed that batch; so does the
 // response of a call without records, because it may depend on uncommitted ones. A new leader may drop uncommitted
 // records: waiting calls then get NOT_CONTROLLER, and their callers ask that leader.
 import { AssertionError, OdradekError } from '@odradek/base'
@@ -38,6 +38,7 @@ import { supportedFeatures } from './features.ts'
 import { HostWatch } from './host-watch.ts'
 import type { MetadataImages } from './metadata-images.ts'
 import type { MetadataStats } from './metadata-stats.ts'
+import { inNextTurn, RECORDS_PER_TURN } from './next-turn.ts'
 import { ProcessWatch } from './process-watch.ts'
 import type { QuorumMember } from './quorum-member.ts'
 import { encodeMetadataRecord, type MetadataRecord } from './records.ts'
@@ -94,6 +95,8 @@ export class QuorumController {
   /** True from the expiry of a session until this controller has decided whether to hand over. */
   #hasExpiredSession = false
   #healing: HealingLoop | undefined
+  /** Set while a large change waits for the turn of its replay. */
+  #replayed: Promise<void> | undefined
 
   constructor(options: QuorumControllerOptions) {
     const { world, config, clusterId } = options
@@ -168,6 +171,7 @@ export class QuorumController {
     request: ControllerRequest<K>,
     timeoutMs: number
   ): Promise<ControllerResponse<K>> {
+    while (this.#replayed !== undefined) await this.#replayed
     if (!this.#isActive) return refuseControllerRequest(api, request, this.#notActive())
     if (timeoutMs <= 0) return this.#refuse(api, request, TIMED_OUT)
 
@@ -187,15 +191,20 @@ export class QuorumController {
     if (kraftVersion !== undefined) quorum.upgradeKRaftVersion(kraftVersion)
     const offset = this.#append(batches)
     this.#tasks.onCall()
-    if (api === 'brokerHeartbeat') this.#onHeartbeat(request as ControllerRequest<'brokerHeartbeat'>)
-    if (api === 'alterPartition') this.#healing?.onIsrChanged()
-    if (api === 'brokerHeartbeat' || (api === 'assignReplicasToDirs' && this.#recovery.hasOutages))
-      this.#recoverPartitions()
+    if (this.#replayed === undefined) this.#afterCall(api, request)
+    else void this.#replayed.then(() => this.#isActive && this.#afterCall(api, request))
 
     // The response waits until the quorum has committed the records.
     if (offset < quorum.highWatermark) return response
     const refusal = await this.#committed(offset, Math.max(timeoutMs, COMMIT_WAIT_MIN_MS))
     return refusal === undefined ? response : this.#refuse(api, request, refusal)
+  }
+
+  #afterCall<K extends ControllerApi>(api: K, request: ControllerRequest<K>): void {
+    if (api === 'brokerHeartbeat') this.#onHeartbeat(request as ControllerRequest<'brokerHeartbeat'>)
+    if (api === 'alterPartition') this.#healing?.onIsrChanged()
+    if (api === 'brokerHeartbeat' || (api === 'assignReplicasToDirs' && this.#recovery.hasOutages))
+      this.#recoverPartitions()
   }
 
   #onHeartbeat(request: ControllerRequest<'brokerHeartbeat'>): void {
@@ -351,23 +360,30 @@ export class QuorumController {
     if (round.records.length > 0) this.#propose(() => ({ records: round.records, response: undefined }))
   }
 
-  /**
-   * Appends the batches and makes their images. Returns the offset that must be committed before the call is answered.
-   */
+  /** Returns the offset that must be committed before the call is answered. */
   #append(batches: readonly RecordsBatch[]): number {
-    const { quorum, images, onFault } = this.#options
+    const { quorum, images } = this.#options
     for (const { bytes, records, timestampMs } of batches) {
       const baseOffset = quorum.append(bytes, records.length)
       const lastOffset = baseOffset + records.length - 1
-      try {
-        images.propose({ baseOffset, lastOffset, epoch: quorum.epoch, timestampMs, records }, bytes.length)
-      } catch (error) {
-        onFault('The controller cannot replay its own records', error)
-        throw error
-      }
+      images.propose({ baseOffset, lastOffset, epoch: quorum.epoch, timestampMs, records }, bytes.length)
       this.#tasks.onAppend()
     }
+    if (batches[0]?.records.length > RECORDS_PER_TURN) this.#replayed ??= this.#replayLater()
+    else images.replayProposed()
     return quorum.logEndOffset - 1
+  }
+
+  /** Calls wait for this. The controller's own tasks do not: reading the newest image replays the records at once. */
+  #replayLater(): Promise<void> {
+    const { world, images } = this.#options
+    return new Promise((resolve) =>
+      inNextTurn(world, () => {
+        this.#replayed = undefined
+        resolve()
+        images.replayProposed()
+      })
+    )
   }
 
   /** Resolves when everything up to the offset is committed, or with an error when that remains unknown. */

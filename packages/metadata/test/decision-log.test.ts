@@ -21,10 +21,13 @@ const partitionChange = (partitionId: number, change: object) =>
 function controller(partitions = 1) {
   let image = MetadataImage.EMPTY
   const lines: string[] = []
-  const state = { isActive: false, timers: [] as (() => void)[] }
+  const state = { isActive: false, timers: [] as (() => void)[], deferred: [] as (() => void)[] }
   const world = {
     clock: { monotonicMs: () => 0 },
-    timers: { schedule: (_: number, run: () => void) => ({ cancel() {}, at: state.timers.push(run) }) },
+    timers: {
+      schedule: (_: number, run: () => void) => ({ cancel() {}, at: state.timers.push(run) }),
+      defer: (run: () => void) => void state.deferred.push(run)
+    },
     logger: { isEnabled: () => true, log: (level: string, _: string, text: string) => lines.push(`${level} ${text}`) }
   }
   const log = new DecisionLog(partial<World>(world), () => state.isActive)
@@ -45,17 +48,31 @@ function controller(partitions = 1) {
     'only the active controller logs'
   )
   state.isActive = true
-  return { decide, state, lines }
+  return { log, decide, state, lines }
 }
 
 test('a failed broker is three lines with their cause, however many partitions it led', () => {
   const changes = Array.from({ length: 5000 }, (_, index) => partitionChange(index, { leader: 2, isr: [2] }))
   const names = `${Array.from({ length: 10 }, (_, index) => `orders-${index}`).join(', ')} and 4990 more`
-  assert.deepEqual(controller(5000).decide(...changes, brokerChange(1, { fenced: 1 })), [
+  const { decide, state, lines } = controller(5000)
+  assert.deepEqual(decide(...changes, brokerChange(1, { fenced: 1 })), [], 'a large decision gets its own turn')
+  for (const run of state.deferred) run()
+  assert.deepEqual(lines, [
     'WARN Broker 1 is fenced: it has stopped, or its heartbeats do not reach the controller',
     `INFO Broker 2 leads instead of broker 1, because broker 1 is fenced: ${names}`,
     `INFO Broker 1 left the ISR, because broker 1 is fenced: ${names}`
   ])
+})
+
+test('a large decision is logged once, before the next one and before a resignation', () => {
+  const { log, decide, state, lines } = controller(1001)
+  const change = (isr: number[]) => Array.from({ length: 1001 }, (_, index) => partitionChange(index, { isr }))
+  decide(...change([1]))
+  assert.match(decide(...change([1, 2])).join(), /^INFO Broker 2 left the ISR[^:]*: [^:]*$/)
+  log.flush()
+  assert.match(lines.splice(0).join(), /^INFO Broker 2 joined the ISR: [^:]*$/)
+  for (const run of state.deferred) run()
+  assert.deepEqual(lines, [])
 })
 
 test('an unclean election is a warning, and the election of an eligible replica is not', () => {

@@ -212,29 +212,26 @@ export class MetadataApplier {
   ): void {
     const topic = image.topicById(id)
     if (topic === undefined) return
-    const config = this.#topicConfig(image, topic.name)
+    const { logs, nodeId, replicas } = this.#options
+    // In a large cluster most changes are of other brokers' partitions, which need no configuration.
+    let config: TopicConfig | undefined
     for (const index of indexes) {
       const registration = topic.partitions.get(index)
-      if (registration !== undefined)
-        this.#applyPartition({ image, topic, index, registration, config, previous }, opening)
-    }
-  }
-
-  #applyPartition(change: PartitionChange, opening: (() => Promise<void>)[]): void {
-    const { topic, index, registration } = change
-    const { logs, nodeId, replicas } = this.#options
-    const existing = replicas.get(topic.name, index)
-    if (registration.replicas.includes(nodeId)) {
-      if (existing === undefined) opening.push(() => this.#open(change))
-      else {
+      if (registration === undefined) continue
+      const existing = replicas.get(topic.name, index)
+      if (!registration.replicas.includes(nodeId)) {
+        if (existing !== undefined) replicas.remove(existing, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        replicas.forgetOffline(topic.name, index)
+        if (existing !== undefined || !logs.mayBeForgotten({ image, topic, index })) logs.remove(topic, index)
+      } else if (existing === undefined) {
+        config ??= this.#topicConfig(image, topic.name)
+        const change = { image, topic, index, registration, config, previous }
+        opening.push(() => this.#open(change))
+      } else {
         existing.setState(registration)
-        logs.checkDirectory(change, existing.log)
+        logs.checkDirectory({ image, registration }, existing.log)
       }
-      return
     }
-    if (existing !== undefined) replicas.remove(existing, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    replicas.forgetOffline(topic.name, index)
-    if (existing !== undefined || !logs.mayBeForgotten(change)) logs.remove(topic, index)
   }
 
   async #open(change: PartitionChange): Promise<void> {
@@ -318,8 +315,9 @@ export class MetadataApplier {
         for (const [index] of partitions.entries()) coordinator.onResignation(index)
       }
     }
-    for (const { id, changedPartitions } of delta.changedTopics.values())
-      this.#electCoordinators(image, id, changedPartitions)
+    for (const { id, name, changedPartitions } of delta.changedTopics.values()) {
+      if (this.#coordinatorForTopic(name) !== undefined) this.#electCoordinators(image, id, changedPartitions)
+    }
   }
 
   /** The coordinator that stores its records in the topic. */

@@ -268,6 +268,8 @@ export class PartitionLogs {
   /** Removes a replica after a reassignment. A tiered replica may hold the last copy of a lost remote segment. */
   remove({ name, id }: TopicImage, partition: number): void {
     const log = this.#options.logs.get({ topic: name, partition })
+    // Every change of another broker's partition comes here.
+    if (log === undefined && this.#leaving.size === 0) return
     const remote = this.#options.remote?.()
     if (remote === undefined || log?.config.tier === undefined || log.topicId !== id) this.delete(name, partition)
     else if (!this.#leaving.has(log.name)) {

@@ -17,8 +17,9 @@ export function reportUnsafeTopics(
     if (holdsBrokerState(name)) log('ERROR', `${name} was deleted, and the state that its coordinators kept is lost`)
   }
   for (const { id, name, before } of delta.changedTopics.values()) {
+    if (before === undefined || !holdsBrokerState(name)) continue
     const count = image.topicById(id)?.partitions.size ?? 0
-    if (before === undefined || !holdsBrokerState(name) || count <= before.partitions.size) continue
+    if (count <= before.partitions.size) continue
     log(
       'ERROR',
       `${name} has grown from ${before.partitions.size} to ${count} partitions. This broker keeps the old number until it restarts, and then cannot find ` +

@@ -1,5 +1,5 @@
 // ACLs: CreateAcls and DeleteAcls. Each entry has its own id in the log; an existing one is not written again.
-import { randomUuid, type Uuid } from '@odradek/base'
+import { randomUuid, type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   AclOperation,
   AclPermissionType,
@@ -24,14 +24,19 @@ type FilterResult = DeleteAclsResponse['filterResults'][number]
 export function createAcls(state: ControllerState, request: CreateAclsRequest): ControllerOutcome<CreateAclsResponse> {
   const requested = new Set<string>()
   const records: MetadataRecord[] = []
+  const newId = createIdSource(state, request.creations.length)
   const results = request.creations.map((creation) => {
     const problem = validateAcl(creation) ?? hostProblem(state, creation.host)
     if (problem !== undefined) return problem
-    const { resourcePatternType: patternType, unknownTaggedFields: _, ...fields } = creation
-    const entry = { ...fields, patternType }
+    // The fields are listed, because object rest and spread are slow, and a request may have thousands of entries.
+    const { resourceType, resourceName, principal, host, operation, permissionType } = creation
+    const patternType = creation.resourcePatternType
+    const entry = { id: ZERO_UUID, resourceType, resourceName, patternType, principal, host, operation, permissionType }
     const key = aclKey(entry)
-    const isNew = !requested.has(key) && findAcls(state.image, exactFilter(entry)).length === 0
-    if (isNew) records.push(metadataRecord('AccessControlEntryRecord', 0, { id: newId(state), ...entry }))
+    if (!requested.has(key) && findAcls(state.image, exactFilter(entry)).length === 0) {
+      entry.id = newId()
+      records.push(metadataRecord('AccessControlEntryRecord', 0, entry))
+    }
     requested.add(key)
     return NO_ERROR
   })
@@ -75,11 +80,21 @@ function tooMany(): ApiError {
   return apiError('POLICY_VIOLATION', 'Unable to perform excessively large batch operation.')
 }
 
-function newId(state: ControllerState): Uuid {
-  let id: Uuid
-  do id = randomUuid((size) => state.randomBytes(size))
-  while (state.image.acls.has(id))
-  return id
+/** Draws the random bytes of `count` ids together, because each call to the generator costs more than an entry. */
+function createIdSource(state: ControllerState, count: number): () => Uuid {
+  let drawn: Buffer = Buffer.alloc(0)
+  let end = 0
+  const take = (size: number): Buffer => {
+    if (end === drawn.length) [drawn, end] = [state.randomBytes(size * count), 0]
+    end += size
+    return drawn.subarray(end - size, end)
+  }
+  return () => {
+    let id: Uuid
+    do id = randomUuid(take)
+    while (state.image.acls.has(id))
+    return id
+  }
 }
 
 function exactFilter(entry: AclEntry): AclFilter {

@@ -94,14 +94,21 @@ export function* hostedPartitions(
   brokerId: number,
   matches: (partition: PartitionRegistration) => boolean = () => true
 ): Generator<PartitionAt> {
-  const bit = replicaMask([brokerId])
+  const bits = replicaMask([brokerId])
   for (const topic of image.topicsById.valuesWhere(() => true)) {
-    for (let partitionId = 0; partitionId < topic.replicaMasks.size; partitionId++) {
-      if (((topic.replicaMasks.get(partitionId) as number) & bit) === 0) continue
+    for (const partitionId of findMasks(topic.replicaMasks, bits)) {
       const partition = topic.partitions.get(partitionId) as PartitionRegistration
-      if (matches(partition) && partition.replicas.includes(brokerId)) yield { topic, partitionId, partition }
+      if (partition.replicas.includes(brokerId) && matches(partition)) yield { topic, partitionId, partition }
     }
   }
+}
+
+function findMasks(masks: TopicImage['replicaMasks'], bits: number): number[] {
+  const found: number[] = []
+  masks.forEach((mask, partitionId) => {
+    if ((mask & bits) === bits) found.push(partitionId)
+  })
+  return found
 }
 
 /** Visits only the topics that have such a partition. */

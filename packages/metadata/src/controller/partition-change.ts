@@ -204,7 +204,8 @@ function setLastKnownLeader(change: PartitionChange, fields: ChangeFields): void
 
 function setAssignment(change: PartitionChange, targets: Targets, fields: ChangeFields): void {
   const { partition } = change
-  if (targets.replicas.length > 0) {
+  const mayChange = targets.replicas !== partition.replicas || change.assignedDirectory !== undefined
+  if (mayChange && targets.replicas.length > 0) {
     if (change.metadataVersion.dirAssignment) {
       const directories = targets.replicas.map((replica) =>
         change.assignedDirectory?.replica === replica

@@ -1,9 +1,11 @@
 // The log of the active controller: a line for each committed decision. Beyond a limit for each type, lines are counted
 // instead.
 import type { TimerHandle, World } from '@odradek/world'
+import type { Publication } from '../image/image-chain.ts'
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'
 import type { MetadataPublisher } from '../metadata-images.ts'
+import { inNextTurn, RECORDS_PER_TURN } from '../next-turn.ts'
 import type { ClusterEvent } from './cluster-event.ts'
 import { deltaEvents } from './delta-events.ts'
 
@@ -22,6 +24,8 @@ export class DecisionLog implements MetadataPublisher {
   readonly #world: World
   readonly #isActive: () => boolean
   readonly #counts = new Map<string, Count>()
+  /** A large decision, which is described in a turn of its own. */
+  #postponed: Publication | undefined
   #windowStartMs = Number.NEGATIVE_INFINITY
   /** Runs while lines are left out. */
   #timer: TimerHandle | undefined
@@ -33,11 +37,27 @@ export class DecisionLog implements MetadataPublisher {
 
   onImage(delta: MetadataDelta, image: MetadataImage): void {
     if (!this.#isActive() || !this.#world.logger.isEnabled('WARN', LOGGER)) return
+    this.#logPostponed()
+    this.#postponed = { delta, image }
+    if (countChanges(delta) > RECORDS_PER_TURN) inNextTurn(this.#world, () => this.#logPostponed())
+    else this.#logPostponed()
+  }
+
+  /** Logs everything that is still due. */
+  flush(): void {
+    this.#logPostponed()
+    this.#logCounts()
+  }
+
+  #logPostponed(): void {
+    if (this.#postponed === undefined) return
+    const { delta, image } = this.#postponed
+    this.#postponed = undefined
     for (const event of deltaEvents(delta, image)) this.#log(event)
   }
 
   /** Logs the numbers of the lines that were left out. */
-  flush(): void {
+  #logCounts(): void {
     this.#timer?.cancel()
     this.#timer = undefined
     for (const { type, level, count } of this.#counts.values()) {
@@ -55,13 +75,19 @@ export class DecisionLog implements MetadataPublisher {
   #log({ type, level, message }: ClusterEvent): void {
     const { clock, timers, logger } = this.#world
     if (clock.monotonicMs() - this.#windowStartMs >= WINDOW_MS) {
-      this.flush()
+      this.#logCounts()
       this.#windowStartMs = clock.monotonicMs()
     }
     const key = `${level} ${type}`
     const counted = this.#counts.get(key) ?? { type, level, count: 0 }
     this.#counts.set(key, counted)
     if (++counted.count <= LINES_MAX) logger.log(level, LOGGER, message)
-    else this.#timer ??= timers.schedule(WINDOW_MS, () => this.flush())
+    else this.#timer ??= timers.schedule(WINDOW_MS, () => this.#logCounts())
   }
+}
+
+function countChanges({ changedTopics, deletedTopics, changedAcls }: MetadataDelta): number {
+  let count = deletedTopics.size + changedAcls.size
+  for (const { changedPartitions } of changedTopics.values()) count += changedPartitions.size
+  return count
 }

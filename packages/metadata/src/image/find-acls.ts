@@ -17,6 +17,7 @@ interface Lookup {
 export function findAcls(image: MetadataImage, filter: AclFilter): AccessControlEntry[] {
   const lookup = cheapestLookup(image, filter)
   if (lookup === undefined) return image.acls.valuesWhere((entry) => aclMatches(filter, entry))
+  if (lookup.count === 0) return []
   return lookup.groups
     .flatMap((group) => lookup.index.keys(group))
     .map((id) => image.acls.get(id) as AccessControlEntry)

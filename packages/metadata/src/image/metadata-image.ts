@@ -226,9 +226,9 @@ export class MetadataImage implements MetadataParts {
   }
 }
 
-/** One bit for each broker. Several brokers share a bit, so only a missing bit is conclusive. */
+/** A Bloom filter with two bits for each broker. Several brokers share a bit, so only a missing bit is conclusive. */
 export function replicaMask(brokerIds: readonly number[]): number {
-  return brokerIds.reduce((mask, id) => mask | (1 << (id % 31)), 0)
+  return brokerIds.reduce((mask, id) => mask | (1 << (id % 31)) | (1 << (id % 29)), 0)
 }
 
 export function configResourceKey(resource: ConfigResource): string {

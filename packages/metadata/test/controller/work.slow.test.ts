@@ -8,6 +8,7 @@ import { handleControllerRequest } from '../../src/controller/controller-api.ts'
 import { tokenSecret } from '../../src/controller/delegation-tokens.ts'
 import { balanceLeaders, electUncleanLeaders } from '../../src/controller/elections.ts'
 import { LeftoverThrottles } from '../../src/controller/healing/leftover-throttles.ts'
+import { abbreviatePartitions } from '../../src/events/cluster-event.ts'
 import { deltaBetween } from '../../src/image/image-difference.ts'
 import { deltaFromEmpty, MetadataDelta, metadataRecord } from '../../src/index.ts'
 import { directoryIdOf, incarnation, newTopic, TestController } from './support.ts'
@@ -26,9 +27,9 @@ const anyAcl = {
   permissionType: 1
 }
 
-/** Has `size` topics of ten partitions on broker 1, and as many settings, users and tokens. Broker 2 has no replicas. */
+/** Has `size` topics of ten partitions on broker 1, and as many settings, users and tokens. Broker 32 has no replicas. */
 function createCluster(size: number): TestController {
-  const controller = new TestController({ brokers: [1, 2] })
+  const controller = new TestController({ brokers: [1, 32] })
   const placement = { replicas: [1], isr: [1], leader: 1, directories: [directoryIdOf(1)] }
   const records = range(size, (index) => {
     const [name, id, user] = [`topic-${index}`, topicId(index), `User:user-${index}`]
@@ -140,25 +141,54 @@ for (const [title, operation, changes] of operations) {
   })
 }
 
+test('a request draws the random ids of its ACLs together', () => {
+  for (const size of [100, 1000]) {
+    const state = clusters[0].state()
+    let draws = 0
+    const randomBytes = (count: number) => {
+      draws++
+      return state.randomBytes(count)
+    }
+    const entry = { ...acl, resourcePatternType: 3, principal: 'User:new' }
+    const creations = range(size, (index) => ({ ...entry, resourceName: `new-${index}` }))
+    const { records } = handleControllerRequest({ ...state, randomBytes }, 'createAcls', { creations })
+    assert.equal(new Set(records.map(({ data }) => 'id' in data && data.id)).size, size)
+    // Some ids are rejected for their first character.
+    assert.ok(draws <= 2, `${draws} draws`)
+  }
+})
+
 test('filters without a name or principal share their pass over the ACLs', async () => {
   const filters = range(100, (at) => ({ ...anyAcl, ...(at % 2 ? { hostFilter: `10.0.0.${at}` } : { operation: 4 }) }))
   const [small, large] = await countAtBothSizes((controller) => run(controller, 'deleteAcls', { filters }))
   assert.ok(large - small < 20 * 2 * (600 - 60), `${small} and ${large} calls`)
 })
 
-test('fencing a broker loads no partition of a broker with another bit in the replica masks', () => {
+test('fencing a broker loads no partition of a broker that shares only one bit of the replica masks', () => {
   for (const size of [10, 100]) {
     const controller = createCluster(size)
     let reads = 0
     for (const topic of controller.image.topics()) {
       for (const partition of topic.partitions)
-        Object.defineProperty(partition, 'isr', { get: () => [Math.sign(++reads)] })
+        for (const list of ['isr', 'replicas'])
+          Object.defineProperty(partition, list, { get: () => [Math.sign(++reads)] })
     }
-    const brokerEpoch = controller.image.brokers.get(2)?.epoch
-    const heartbeat = { brokerId: 2, brokerEpoch, wantFence: true, offlineLogDirs: [], cordonedLogDirs: null }
+    const brokerEpoch = controller.image.brokers.get(32)?.epoch
+    const heartbeat = { brokerId: 32, brokerEpoch, wantFence: true, offlineLogDirs: [], cordonedLogDirs: null }
     assert.equal(run(controller, 'brokerHeartbeat', heartbeat), 1)
     assert.equal(reads, 0)
   }
+})
+
+test('the log of a failure samples its partitions without ranking all of them', async () => {
+  const counts: number[] = []
+  for (const size of [100, 1000]) {
+    const names = range(size, (index) => `topic-${index}-0`)
+    counts.push(
+      await countCalls(() => assert.match(abbreviatePartitions(names), /^topic-0-0, .*topic-9-0 and \d+ more$/))
+    )
+  }
+  assert.ok(counts[1] - counts[0] <= 900, `${counts.join(' and ')} calls`)
 })
 
 test('a new publisher gets its first delta without a replay', async () => {

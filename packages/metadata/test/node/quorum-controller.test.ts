@@ -7,7 +7,7 @@ import { BrokerHeartbeatRequest, CreateTopicsRequest, ErrorCode } from '@odradek
 import { partial } from '@odradek/testkit/partial'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { ImageChain } from '../../src/image/image-chain.ts'
-import { encodeLogEnds, metadataRecord } from '../../src/index.ts'
+import { encodeLogEnds, type MetadataImage, metadataRecord } from '../../src/index.ts'
 import { MetadataImages, type MetadataImagesOptions } from '../../src/metadata-images.ts'
 import { MetadataStats } from '../../src/metadata-stats.ts'
 import { QuorumController, type QuorumControllerOptions } from '../../src/quorum-controller.ts'
@@ -20,7 +20,7 @@ const config = testConfig({
   'delegation.token.expiry.check.interval.ms': '4000'
 })
 
-async function prepare(before?: (earlier: TestController) => void) {
+async function prepare(before?: (earlier: TestController) => void, batchBytesMax = 2000) {
   const earlier = new TestController({ brokers: [1, 2, 3], config })
   earlier.createTopic('t', { assignments: [[2, 3]] })
   before?.(earlier)
@@ -28,9 +28,12 @@ async function prepare(before?: (earlier: TestController) => void) {
   const connect = async () =>
     state.connectError ? Promise.reject({ code: state.connectError }) : { setHandlers() {}, destroy() {} }
   const world = Object.assign(new VirtualWorld(), { network: { connect } })
-  const images = new MetadataImages({
-    loaded: { chain: new ImageChain(earlier.image), endOffset: 0 }
-  } as MetadataImagesOptions)
+  const images = new MetadataImages(
+    partial<MetadataImagesOptions>({
+      loaded: { chain: new ImageChain(earlier.image), endOffset: 0 },
+      onFault: () => state.faults++
+    })
+  )
   const commit = (): void => {
     if (state.isCommitting) quorum.highWatermark = quorum.logEndOffset
     images.commit(quorum.highWatermark)
@@ -59,7 +62,7 @@ async function prepare(before?: (earlier: TestController) => void) {
     images,
     stats,
     bootstrapRecords: () => [],
-    batchBytesMax: 2000,
+    batchBytesMax,
     onActive() {},
     onFault: () => state.faults++
   }
@@ -225,7 +228,7 @@ test('a call that is too large or too late writes nothing, and a started one wai
 })
 
 test('a broken invariant or a record that cannot be replayed stops the node, and another exception only its call', async (t) => {
-  const { world, state, images, create } = await prepare()
+  const { world, state, create } = await prepare()
   const errors = [
     new TypeError('planned'),
     new OdradekError('CONFIG_INVALID', 'planned'),
@@ -236,7 +239,7 @@ test('a broken invariant or a record that cannot be replayed stops the node, and
     t.mock.method(world.random, 'bytes', fail, { times: 1 })
     faults.push(await assert.rejects(create(1), /planned/).then(() => state.faults))
   }
-  t.mock.method(images, 'propose', () => assert.fail(errors[0]))
+  t.mock.method(ImageChain.prototype, 'append', () => assert.fail(errors[0]))
   await assert.rejects(create(1), /planned/)
   assert.deepEqual([...faults, state.faults], [0, 0, 1, 2, 3])
 })
@@ -278,4 +281,61 @@ test('a decision is logged once in a later term', async () => {
   await elect()
   await beat(1, { wantFence: true })
   assert.equal(world.lines.filter(({ message }) => /^Broker 1 .*fenced/.test(message)).length, 1)
+})
+
+/** Broker 2 leads that many more partitions, and the quorum commits nothing. */
+async function prepareFencing(partitions: number) {
+  const assignments = Array.from({ length: partitions }, () => [2, 3])
+  const prepared = await prepare((earlier) => earlier.createTopic('wide', { assignments }), 1e6)
+  const request = BrokerHeartbeatRequest.create({ brokerId: 2, brokerEpoch: prepared.epoch(2), wantFence: true })
+  prepared.state.isCommitting = false
+  return { ...prepared, fence: () => prepared.controller.call('brokerHeartbeat', request, 1000) }
+}
+
+const leaders = (image: MetadataImage) => [...new Set(image.topic('wide')?.partitions.map(({ leader }) => leader))]
+
+test('a large change is one batch, which is replayed in a later turn than its decision', async (t) => {
+  for (const [partitions, replayedAtOnce] of [
+    [120, 1],
+    [1200, 0]
+  ]) {
+    const { world, state, images, commit, fence } = await prepareFencing(partitions)
+    const { mock } = t.mock.method(ImageChain.prototype, 'append')
+    const response = fence()
+    assert.equal(mock.callCount(), replayedAtOnce)
+    await world.settle()
+    const sizes = mock.calls.map((call) => call.arguments[0].records.length)
+    assert.deepEqual([sizes, leaders(images.published)], [[partitions + 2], [2]])
+
+    state.isCommitting = true
+    commit()
+    assert.deepEqual([(await response).isFenced, leaders(images.published)], [true, [3]])
+    mock.restore()
+  }
+})
+
+test('the next call waits for the replay of a large change, and a task of the controller sees it at once', async (t) => {
+  const { world, quorum, images, fence } = await prepareFencing(1200)
+  const { mock } = t.mock.method(ImageChain.prototype, 'append')
+  void fence()
+  const { logEndOffset } = quorum
+  void fence()
+  assert.equal(mock.callCount(), 0)
+  assert.deepEqual(leaders(images.newest), [3])
+  await world.settle()
+  assert.deepEqual([mock.callCount(), quorum.logEndOffset], [1, logEndOffset])
+})
+
+test('a large change that awaits its replay at a resignation has an effect only if it is committed', async () => {
+  const { world, state, images, controller, commit, fence } = await prepareFencing(1200)
+  const response = fence()
+  controller.onResigned()
+  images.rollBack()
+  assert.deepEqual([(await response).errorCode, leaders(images.newest)], [ErrorCode.NOT_CONTROLLER, [2]])
+  await world.settle()
+  assert.deepEqual(leaders(images.newest), [2])
+
+  state.isCommitting = true
+  commit()
+  assert.deepEqual(leaders(images.published), [3])
 })
