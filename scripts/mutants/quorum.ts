@@ -46,7 +46,7 @@ export const quorumMutants: MutantsBySimulation = {
       name: 'a replica that the recovered metadata lacks is deleted',
       breaks: 'D4',
       file: 'packages/broker/src/lifecycle/metadata-applier.ts',
-      edits: [['!logs.mayBeForgotten(change)', 'index >= 0']],
+      edits: [['!logs.mayBeForgotten({ image, topic, index })', 'index >= 0']],
       killedBy: {
         file: 'packages/broker/test/lifecycle/metadata-applier.test.ts',
         title: 'an unassigned log is kept as a stray if it predates a quorum recovery, and is deleted otherwise'
