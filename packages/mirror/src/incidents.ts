@@ -9,7 +9,10 @@ export type Incident =
   | { readonly kind: 'gap'; readonly from: number; readonly offset: number; readonly atMs: number }
   | { readonly kind: 'refusal'; readonly offset: number; readonly reason: string; readonly topicId: string | null }
 
-export function incidentRecord(partition: ConnectObject, incident: Incident): SourceRecord {
+/** A changelog was deleted and recreated with this id, so its copy starts with old state. Earlier releases ignore it. */
+export type Recreation = { readonly kind: 'recreation'; readonly offset: 0; readonly topicId: string | null }
+
+export function incidentRecord(partition: ConnectObject, incident: Incident | Recreation): SourceRecord {
   return { partition: { ...partition, incident: incident.kind }, offset: incident, value: null, isOffsetOnly: true }
 }
 

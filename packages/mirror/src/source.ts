@@ -22,6 +22,7 @@ import { ClusterPair, checkPair, resolveClientSettings } from './pair.ts'
 import { Poller } from './poller.ts'
 import { retryStartup } from './schedule.ts'
 import { mirrorSettings, taskSettings } from './settings.ts'
+import { CHANGELOG_TOPIC } from './streams-topics.ts'
 import { isOtherTopic, parseTopicId, topicIdHeaders, type WithTopicId } from './topic-ids.ts'
 import { TopicRefresher } from './topic-refresher.ts'
 
@@ -106,8 +107,11 @@ class Replicator {
   readonly #copied: CopyMetrics
   /** Positions that were reset because they were out of range. They are kept until the log start offsets are known. */
   readonly #resets = new Map<string, TopicPartition & { readonly offset: number }>()
+  readonly #recreations: SourceRecord[] = []
   readonly #plans = new Map<string, SyncPlan>()
   #assigned = new Set<string>()
+  /** By topic, its id in the last refresh. */
+  #refreshedIds: ReadonlyMap<string, string | undefined> = new Map()
   /** By partition, the id of the topic that the consumer's position belongs to. */
   readonly #topicIds = new Map<string, string | undefined>()
   /**
@@ -156,7 +160,27 @@ class Replicator {
   /** Applies the last topic refresh. Returns offset-only records that add the topic id to stored offsets. */
   async refresh(offsetOf: OffsetOf): Promise<SourceRecord[]> {
     const found = this.#refresher.takeFound()
-    return found === undefined ? [] : await this.#assign(this.#ownPartitions(found), offsetOf)
+    if (found === undefined) return []
+
+    const own = this.#ownPartitions(found)
+    this.#restartRecreated(own)
+    return await this.#assign(own, offsetOf)
+  }
+
+  /** A position at the end of a recreated topic fetches no record, from which the new id could be learned. */
+  #restartRecreated(topicPartitions: readonly TopicPartition[]): void {
+    const earlierIds = this.#refreshedIds
+    this.#refreshedIds = new Map(this.#refresher.topicIds)
+    for (const topicPartition of topicPartitions) {
+      const name = topicPartitionKey(topicPartition)
+      const [earlierId, topicId] = [earlierIds, this.#refreshedIds].map((ids) => ids.get(topicPartition.topic))
+      // A fetch may have seen a newer id than the refresh.
+      if (!this.#assigned.has(name) || this.#topicIds.get(name) !== earlierId || !isOtherTopic(earlierId, topicId))
+        continue
+
+      this.#topicIds.set(name, topicId)
+      this.#seekToNewTopic(topicPartition, topicId)
+    }
   }
 
   #ownPartitions(topics: ReadonlyMap<string, number>): TopicPartition[] {
@@ -184,7 +208,7 @@ class Replicator {
       const topicId = this.#refresher.topicIds.get(topicPartition.topic)
       this.#topicIds.set(name, topicId ?? earlierId)
       this.#probes.delete(name)
-      if (isOtherTopic(earlierId, topicId)) this.#seekToNewTopic(topicPartition)
+      if (isOtherTopic(earlierId, topicId)) this.#seekToNewTopic(topicPartition, topicId)
       else if (stored !== undefined) resumed.set(topicPartition, stored)
     }
     const logs = await this.#readLogRanges([...resumed.keys()])
@@ -195,8 +219,12 @@ class Replicator {
     return completed
   }
 
-  #seekToNewTopic({ topic, partition }: TopicPartition): void {
+  #seekToNewTopic({ topic, partition }: TopicPartition, topicId: string | undefined): void {
     this.#log(`${topic}-${partition} belongs to a new topic of the same name, and is copied from its start`, 'WARN')
+    if (CHANGELOG_TOPIC.test(topic)) {
+      const recreation = { kind: 'recreation', offset: 0, topicId: topicId ?? null } as const
+      this.#recreations.push(incidentRecord(this.#sourcePartition({ topic, partition }), recreation))
+    }
     this.#held.forget({ topic, partition })
     this.#resets.delete(topicPartitionKey({ topic, partition }))
     this.#consumer.seekToBeginning([{ topic, partition }])
@@ -269,7 +297,8 @@ class Replicator {
       this.#copied.onRead(copies)
       this.#refresher.deliveries.onSent(copies)
     }
-    return [refusals, await this.#findGaps(), ...batches].filter((batch) => batch.length > 0)
+    const incidents = [...refusals, ...this.#recreations.splice(0)]
+    return [incidents, await this.#findGaps(), ...batches].filter((batch) => batch.length > 0)
   }
 
   /** A probed record has already been replicated, so a gap can only start after it. */
@@ -332,7 +361,7 @@ class Replicator {
         const probe = this.#probes.get(name)
         const isProbe = this.#probes.delete(name) && probe?.offset === record.offset
         if (isOtherTopic(earlierId, record.topicId) || (isProbe && probe.timestamp !== record.timestamp)) {
-          this.#seekToNewTopic(record)
+          this.#seekToNewTopic(record, record.topicId)
           restarted.add(name)
         }
         this.#topicIds.set(name, record.topicId ?? earlierId)

@@ -2,6 +2,7 @@
 // application.
 
 export const STREAMS_TOPIC = /-(changelog|repartition|subscription-(registration|response)(-\d+)?-topic)$/i
+export const CHANGELOG_TOPIC = /-changelog$/
 /** Odradek's Streams describes an application's state in APPLICATION_ID-odradek-topology. */
 export const DESCRIPTION_TOPIC = /-odradek-topology$/
 

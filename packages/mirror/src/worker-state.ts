@@ -5,13 +5,15 @@ import { topicPartitionKey, tryParseJson } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
 import type { Settings } from '@odradek/connect'
 import { markerKey, type Takeover, toTakeover } from './failover/marker.ts'
-import type { Incident } from './incidents.ts'
+import type { Incident, Recreation } from './incidents.ts'
 import type { LogReader } from './log-reader.ts'
 import type { ClusterPair } from './pair.ts'
 import { mirrorSettings } from './settings.ts'
 import { isOtherTopic, parseTopicId } from './topic-ids.ts'
 
-type StoredOffset = (Incident | { readonly kind?: undefined; readonly offset: number }) & { readonly topicId?: unknown }
+type StoredOffset = (Incident | Recreation | { readonly kind?: undefined; readonly offset: number }) & {
+  readonly topicId?: unknown
+}
 
 export interface SourceOffset extends TopicPartition {
   /** The alias of the cluster that the topic was copied from. */
@@ -78,6 +80,7 @@ function toSourceOffsets(table: ReadonlyMap<string, StoredOffset>): SourceOffset
 
 /**
  * Returns the next offset to replicate and the unresolved incidents, by partition key, for the source topics in `ids`.
+ * `recreated` has the changelogs whose copies start with the records of an earlier topic.
  */
 export function findProgress(
   pair: ClusterPair,
@@ -85,12 +88,14 @@ export function findProgress(
   ids: ReadonlyMap<string, string | undefined>
 ) {
   const positions = new Map<string, number>()
+  const recreated = new Set<string>()
   const found: [key: string, Incident][] = []
   for (const { cluster, topic, partition, stored } of offsets) {
     if (cluster !== pair.source || !ids.has(topic) || isOtherTopic(parseTopicId(stored.topicId), ids.get(topic)))
       continue
     const key = topicPartitionKey({ topic, partition })
     if (stored.kind === undefined) positions.set(key, stored.offset + 1)
+    else if (stored.kind === 'recreation') recreated.add(topic)
     else found.push([key, stored])
   }
 
@@ -98,7 +103,7 @@ export function findProgress(
   const incidents = found.filter(([key, incident]) =>
     incident.kind === 'refusal' ? (positions.get(key) ?? 0) <= incident.offset : incident.atMs > acceptedMs
   )
-  return { positions, incidents }
+  return { positions, incidents, recreated }
 }
 
 /** The messages of an error and its causes, without their stacks. */

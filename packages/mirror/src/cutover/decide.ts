@@ -126,6 +126,7 @@ function* checkRecords(evidence: TopicEvidence, { sourceName: source, groups }: 
     )
   }
 
+  if (evidence.hasEarlierState) yield createFinding('STATE_WAS_RESET', { topic }, 'warning')
   yield* checkUncopiedJobs(topic, evidence)
 }
 

@@ -24,6 +24,8 @@ export interface TopicEvidence {
   readonly source: TopicFacts
   readonly copy: TopicFacts | undefined
   readonly partitions: readonly PartitionEvidence[]
+  /** A changelog was recreated in the source after it had been copied. */
+  readonly hasEarlierState?: boolean
   readonly delayedCount: number
   readonly parkedCount: number
   readonly scheduleCount: number

@@ -41,6 +41,7 @@ interface Fields {
   GROUP_REPLAYS: OfGroup
   INPUT_NOT_COPIED: { group: string; topic: string }
   STATE_NOT_COPIED: { group: string; topic: string }
+  STATE_WAS_RESET: { topic: string }
   SCHEMA_MISSING: OfSchema & { schemasTopic: string }
   SCHEMA_CONFLICT: OfSchema & { schemasTopic: string; target: OfSchema }
 }
@@ -186,6 +187,10 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
   STATE_NOT_COPIED: ({ group, topic }) => [
     `The Streams application ${group} needs ${topic}, which this flow does not copy under that name.`,
     `Add ${group}-.* to topics, and use IdentityReplicationPolicy. If the application stays, add it to groups.exclude.`
+  ],
+  STATE_WAS_RESET: ({ topic }) => [
+    `${topic} was recreated, as by a reset of its Streams application. Its copy still has the earlier state, so keys that the reset removed would return in the target.`,
+    `Unless you deleted the copy at the time of the reset, ${START_OVER}.`
   ],
   SCHEMA_MISSING: (fields) => [
     `The target cluster's registry lacks ${schema(fields)}.`,

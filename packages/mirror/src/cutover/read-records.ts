@@ -16,6 +16,7 @@ const SCAN_OFFSETS_MAX = 100_000
 interface Context extends Clusters {
   readonly positions: ReadonlyMap<string, number>
   readonly incidents: readonly [key: string, Incident][]
+  readonly recreated: ReadonlySet<string>
   readonly history: SyncHistory
   readonly nowMs: number
 }
@@ -36,6 +37,7 @@ export async function readTopics(context: Context): Promise<TopicEvidence[]> {
       source: facts,
       copy: target.topics.get(copyName),
       partitions,
+      hasEarlierState: context.recreated.has(topic),
       ...(await countUncopiedJobs(source, { topic, configs: facts.configs, existing: source.topicIds }))
     })
   }

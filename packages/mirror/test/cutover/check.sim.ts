@@ -208,3 +208,14 @@ scenario(
   },
   SHARE_GROUPS
 )
+
+scenario('the check warns if the copy of a changelog has state from before a reset', async (flow) => {
+  const settings = { ...MIGRATION, 'refresh.topics.interval.seconds': '1' }
+  for (const topic of ['app-sums-changelog', 'orders']) await flow.createTopic(topic, 'ab')
+  await flow.start(settings)
+  await flow.expectFindings([])
+
+  for (const topic of ['app-sums-changelog', 'orders']) await flow.createTopic(topic, 'c')
+  const { isReady, findings } = await flow.expectFindings(['STATE_WAS_RESET'])
+  assert.deepEqual([isReady, findings[0].fields.topic, await flow.problems(settings)], [true, 'app-sums-changelog', ''])
+})
