@@ -28,7 +28,8 @@ export async function deploy(site: SimulatedCluster, { id, build }: Application)
     applicationId: id,
     brokers: site.brokers,
     world: site.machine(`app-${id}`).world,
-    processingGuarantee: 'exactly_once_v2'
+    processingGuarantee: 'exactly_once_v2',
+    'statestore.cache.max.bytes': 0
   })
   await streams.start()
   await site.sleep(4000)
