@@ -39,3 +39,4 @@ function unmarkedEncoding([first, second]: Uint8Array): TextEncoding {
  * intended.
  */
 export const isQuoted = (value: string): boolean => /^\s*(["']).*\1\s*$/s.test(value)
+export const QUOTES_HINT = 'the quotes around the value are a part of it; leave them out'

@@ -4,7 +4,7 @@ import { assert } from '@odradek/base'
 import { setting } from '@odradek/config/define'
 import type { Connector, SettingDefinition } from './connector.ts'
 import { type Definitions, partNames, VERSION } from './parts.ts'
-import { missingSetting, type Settings } from './settings.ts'
+import { hintQuotes, missingSetting, type Settings } from './settings.ts'
 
 export interface SettingInfo {
   readonly name: string
@@ -425,7 +425,7 @@ export function validateField({ info, definition }: Field, text: string | undefi
   const { name, type, required } = info
   if (text === undefined) return required ? [missingSetting(name).message] : []
   const invalid = (why: string): string =>
-    `Invalid value ${type === 'PASSWORD' ? '[hidden]' : text} for configuration ${name}: ${why}`
+    `Invalid value ${type === 'PASSWORD' ? '[hidden]' : text} for configuration ${name}: ${why}${hintQuotes(text)}`
   const value = text.trim()
   const { values, isCaseless } = definition ?? {}
   const choice = setting.oneOf(values ?? [])

@@ -1,5 +1,6 @@
 // Reads plug-in settings, which are strings from properties files or the REST API.
 
+import { isQuoted, QUOTES_HINT } from '@odradek/base'
 import {
   defineSettings,
   type InvalidSetting,
@@ -13,6 +14,8 @@ import { ConnectError } from './connect-error.ts'
 
 export type Settings = Readonly<Record<string, string>>
 
+export const hintQuotes = (value = ''): string => (isQuoted(value) ? ` (${QUOTES_HINT})` : '')
+
 /** A missing or invalid setting. */
 export class ConfigError extends ConnectError {
   override readonly name = 'ConfigException'
@@ -20,7 +23,7 @@ export class ConfigError extends ConnectError {
 
   /** An invalid value, worded like Java's ConfigException. Omit `value` if it may be a secret. */
   static forSetting({ setting, value, problem }: { setting: string; value?: string; problem: string }): ConfigError {
-    const message = `Invalid value ${value === undefined ? '' : `${value} `}for configuration ${setting}: ${problem}`
+    const message = `Invalid value ${value === undefined ? '' : `${value} `}for configuration ${setting}: ${problem}${hintQuotes(value)}`
     return new ConfigError(message, { reason: 'SETTING_INVALID', details: { setting, problem } })
   }
 }

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
 import { JsonConverter } from '../src/converters/json-converter.ts'
 import {
+  ConfigError,
   type ConnectRecord,
   type ConnectValue,
   Decimal,
@@ -134,4 +135,11 @@ test('a string that is not Base64 is not read as bytes or as a decimal', () => {
   for (const text of ['12.50', '-125', '125'])
     assert.throws(() => json.readValue(logical('Decimal'), text), /not Base64/, text)
   assert.throws(() => json.readValue({ type: 'BYTES' }, 'paid!'), /not Base64/)
+})
+
+test('the error of a quoted value says that the quotes are the cause', () => {
+  const message = (value: string) =>
+    ConfigError.forSetting({ setting: 'mode', value, problem: 'Expected none' }).message
+  assert.match(message('"none"'), /Expected none \(the quotes around the value/)
+  assert.match(message('nine'), /Expected none$/)
 })

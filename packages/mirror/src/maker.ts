@@ -6,7 +6,7 @@
 // the task configs of these connectors.
 
 import { createHash } from 'node:crypto'
-import { isQuoted } from '@odradek/base'
+import { isQuoted, QUOTES_HINT } from '@odradek/base'
 import { Kafka, KafkaError } from '@odradek/client'
 import { adminConfigDefinitions } from '@odradek/config'
 import {
@@ -35,7 +35,7 @@ import { isScheduled, isUnavailable } from './schedule.ts'
 import { topicSettings } from './settings.ts'
 import { mirrorSource } from './source.ts'
 import { TaskRestarts } from './task-restarts.ts'
-import { findFatalSettings, QUOTES_HINT } from './warnings.ts'
+import { findFatalSettings } from './warnings.ts'
 import { readWorkerState, summarizeTrace } from './worker-state.ts'
 
 const BYTES = 'org.apache.kafka.connect.converters.ByteArrayConverter'

@@ -1,7 +1,7 @@
 // Finds the settings of a properties file that have no effect. Settings that name a custom Java class are rejected by
 // checkPair instead.
 
-import { closest, isQuoted } from '@odradek/base'
+import { closest, isQuoted, QUOTES_HINT } from '@odradek/base'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { list, type Settings } from '@odradek/connect'
 import type { Route } from './maker.ts'
@@ -32,7 +32,6 @@ const OF_CONNECT =
 const FIXED = /^(group\.id|(config|status)\.storage\.topic|metric\.(reporters|names\.formats))$/
 const CONVERTER = /^(key|value|header)\.converter$/
 const EXACTLY_ONCE = 'exactly.once.source.support'
-export const QUOTES_HINT = 'the quotes around the value are a part of it; leave them out'
 
 /** `properties` is the whole file; without it only the flows are examined. */
 export function listWarnings(routes: readonly Route[], properties: Settings = {}): string[] {

@@ -3,7 +3,7 @@
 
 import { subscribe } from 'node:diagnostics_channel'
 import { addAbortSignal } from 'node:stream'
-import { errorText, isQuoted, OdradekError, topicPartitionKey } from '@odradek/base'
+import { errorText, isQuoted, OdradekError, QUOTES_HINT, topicPartitionKey } from '@odradek/base'
 import type { Admin, AdminOptions, KafkaError, TopicPartition } from '@odradek/client'
 import { Pattern } from '@odradek/java'
 import { KAFKA_VERSION } from '@odradek/server/kafka-version'
@@ -113,7 +113,7 @@ export async function clientSettings(
   io: ToolIo
 ): Promise<ReadonlyMap<string, string>> {
   for (const [name, value] of given) {
-    if (isQuoted(value)) io.err(`WARN ${name}: the quotes around the value are a part of it; leave them out\n`)
+    if (isQuoted(value)) io.err(`WARN ${name}: ${QUOTES_HINT}\n`)
   }
   const settings = await withoutReferences(given, io)
   if ((io.env ?? process.env).KAFKA_OPTS === undefined) return settings

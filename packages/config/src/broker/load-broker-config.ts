@@ -1,4 +1,4 @@
-import { closest, copyReason, hasReason, isQuoted, OdradekError } from '@odradek/base'
+import { closest, copyReason, hasReason, isQuoted, OdradekError, QUOTES_HINT } from '@odradek/base'
 import { checkNoReference, checkStaticAllowed } from '../allow-list.ts'
 import type { Inheritance } from '../cluster/inheritance.ts'
 import { configInvalid, invalidValue, missingSetting, validationMessage } from '../config-error.ts'
@@ -67,7 +67,7 @@ export function loadBrokerConfig(sources: BrokerConfigSources): { config: Broker
       warnings.push(describeUnknown(name, variable, ': it is ignored').replace(/\.$/, ''))
     if (ofNetworkThreads.includes(name))
       warnings.push(`${variable ?? name} has no effect: set odradek.cores to use more than one core`)
-    if (isQuoted(text)) warnings.push(`${variable ?? name}: ${quotesCount}`)
+    if (isQuoted(text)) warnings.push(`${variable ?? name}: ${QUOTES_HINT}`)
   }
   const config = new BrokerConfig(texts, undefined, javaOptions)
   checkInheritedValues(config)
@@ -148,8 +148,6 @@ const ofPlugins: readonly string[] = ['super.users', 'allow.everyone.if.no.acl.f
 
 const ofNetworkThreads: readonly string[] = ['odradek.network.threads.enable', 'odradek.network.threads.start.bytes']
 
-const quotesCount = 'the quotes around the value are a part of it; leave them out'
-
 /** Checks in the order of Apache Kafka's errors. */
 function checkRequired(texts: ReadonlyMap<string, string>): void {
   const required = [...brokerConfigDefinitions.values()]
@@ -179,7 +177,7 @@ function checkValue(
     if (isLookedUp) throw invalidValue(definition.name, '[hidden]', problem)
 
     const source = variable === undefined ? '' : ` (environment variable ${variable})`
-    throw configInvalid(`${error.message}${source}${isQuoted(text) ? `: ${quotesCount}` : ''}`, copyReason(error))
+    throw configInvalid(`${error.message}${source}${isQuoted(text) ? `: ${QUOTES_HINT}` : ''}`, copyReason(error))
   }
 }
 
