@@ -32,6 +32,7 @@ function valueBytes(value: unknown, numberBytes: number): number {
   if (typeof value === 'number') return numberBytes
   if (typeof value === 'string' || value instanceof Uint8Array) return OBJECT_BYTES + value.length
   if (typeof value !== 'object' || value === null) return 0
+  if (Array.isArray(value) && typeof value[0] === 'number') return OBJECT_BYTES + value.length * numberBytes
   let sum = OBJECT_BYTES
   for (const each of Array.isArray(value) ? value : Object.values(value)) sum += valueBytes(each, numberBytes)
   return sum

@@ -13,6 +13,13 @@ interface MemberCapacity {
   free: number
 }
 
+interface Topic {
+  readonly id: Uuid
+  readonly hash: number
+  /** For each partition, 1 if a member has it in its current assignment. */
+  readonly isTaken: Uint8Array
+}
+
 export const uniformAssignor: Assignor = {
   name: 'uniform',
   assign(group) {
@@ -22,25 +29,27 @@ export const uniformAssignor: Assignor = {
 }
 
 function assignEvenly({ members, partitionCount }: GroupToAssign): Assignment {
-  const topics = new Map(
-    inHashOrder(members[0].topicIds, uuidHash).map((topicId) => [topicId, partitionCount(topicId)])
-  )
-  const total = [...topics.values()].reduce((sum, count) => sum + count, 0)
+  const listed = members[0].topicIds.map((id) => ({
+    id,
+    hash: uuidHash(id),
+    isTaken: new Uint8Array(partitionCount(id))
+  }))
+  const topics = new Map(inHashOrder(listed, ({ hash }) => hash).map((topic) => [topic.id, topic]))
+  const total = listed.reduce((sum, { isTaken }) => sum + isTaken.length, 0)
   const share = Math.floor(total / members.length)
   const larger = total % members.length
   const assignment = new Map<string, Map<Uuid, Set<number>>>()
   const capacities: MemberCapacity[] = []
   const revoked: [Uuid, number][] = []
-  const kept = new Map<Uuid, Set<number>>()
   const isLarger = largerMembers(members, topics, share, larger)
   members.forEach((member) => {
     const quota = share + (isLarger.has(member) ? 1 : 0)
-    const assigned = keepUpToQuota(member, topics, quota, kept, revoked)
+    const assigned = keepUpToQuota(member, topics, quota, revoked)
     assignment.set(member.memberId, assigned)
     const free = quota - countPartitions(assigned)
     if (free > 0) capacities.push({ assigned, free })
   })
-  fill(capacities, freePartitions(topics, kept, revoked))
+  fill(capacities, freePartitions(topics, revoked))
   return assignment
 }
 
@@ -50,7 +59,7 @@ function assignEvenly({ members, partitionCount }: GroupToAssign): Assignment {
  */
 function largerMembers(
   members: readonly AssignedMember[],
-  topics: ReadonlyMap<Uuid, number>,
+  topics: ReadonlyMap<Uuid, Topic>,
   share: number,
   count: number
 ): ReadonlySet<AssignedMember> {
@@ -68,19 +77,18 @@ function largerMembers(
 /** Keeps the member's partitions up to its quota and frees the others. */
 function keepUpToQuota(
   { current }: AssignedMember,
-  topics: ReadonlyMap<Uuid, number>,
+  topics: ReadonlyMap<Uuid, Topic>,
   quota: number,
-  kept: Map<Uuid, Set<number>>,
   revoked: [Uuid, number][]
 ): Map<Uuid, Set<number>> {
   const assigned = new Map<Uuid, Set<number>>()
   let room = quota
-  for (const topicId of inHashOrder([...current.keys()], uuidHash)) {
-    const count = topics.get(topicId)
-    if (count === undefined) continue
+  for (const topicId of inHashOrder([...current.keys()], (id) => topics.get(id)?.hash ?? 0)) {
+    const isTaken = topics.get(topicId)?.isTaken
+    if (isTaken === undefined) continue
     for (const partition of current.get(topicId) ?? []) {
-      if (partition >= count) continue
-      add(kept, topicId, partition)
+      if (partition >= isTaken.length) continue
+      isTaken[partition] = 1
       if (room > 0) {
         room--
         add(assigned, topicId, partition)
@@ -92,14 +100,12 @@ function keepUpToQuota(
 
 /** Yields the unassigned partitions first, then the partitions revoked from members above their quota. */
 function* freePartitions(
-  topics: ReadonlyMap<Uuid, number>,
-  kept: ReadonlyMap<Uuid, ReadonlySet<number>>,
+  topics: ReadonlyMap<Uuid, Topic>,
   revoked: readonly [Uuid, number][]
 ): Generator<[Uuid, number]> {
-  for (const [topicId, count] of topics) {
-    const had = kept.get(topicId)
-    for (let partition = 0; partition < count; partition++) {
-      if (had?.has(partition) !== true) yield [topicId, partition]
+  for (const { id, isTaken } of topics.values()) {
+    for (let partition = 0; partition < isTaken.length; partition++) {
+      if (isTaken[partition] === 0) yield [id, partition]
     }
   }
   yield* revoked
@@ -116,7 +122,7 @@ function fill(capacities: readonly MemberCapacity[], free: Iterable<[Uuid, numbe
 
 function add(partitions: Map<Uuid, Set<number>>, topicId: Uuid, partition: number): void {
   const of = partitions.get(topicId)
-  if (of === undefined) partitions.set(topicId, new Set([partition]))
+  if (of === undefined) partitions.set(topicId, new Set<number>().add(partition))
   else of.add(partition)
 }
 
