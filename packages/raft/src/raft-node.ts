@@ -26,7 +26,7 @@ import { RaftCore } from './raft-core.ts'
 import type { Fetched, RaftEffect, RaftEvent } from './raft-events.ts'
 import type { RaftLog } from './raft-log.ts'
 import type { QuorumRequestContext } from './served-requests.ts'
-import { decodeSnapshot, type SnapshotId } from './snapshot-file.ts'
+import { decodeSnapshotInSteps, type SnapshotContents, type SnapshotId } from './snapshot-file.ts'
 import type { SnapshotStore } from './snapshot-store.ts'
 import { VoterChanges } from './voter-changes.ts'
 import {
@@ -622,7 +622,7 @@ export class RaftNode {
             position += part.bytes.length
             this.#step({ type: 'snapshotFetched', id, outcome: 'part' })
           }
-          await this.#checkSnapshot(Buffer.concat(parts), from.nodeId)
+          await this.#checkSnapshot(id, Buffer.concat(parts), from.nodeId)
         } catch (error) {
           await writer.abandon()
           throw error
@@ -641,12 +641,27 @@ export class RaftNode {
   }
 
   /** A damaged snapshot under its final name would stop this node and fail every later startup. */
-  async #checkSnapshot(bytes: Buffer, leaderId: number): Promise<void> {
+  async #checkSnapshot(id: SnapshotId, bytes: Buffer, leaderId: number): Promise<void> {
     try {
-      decodeSnapshot(bytes, 'of the leader')
+      // No fetch runs meanwhile, so a voter would otherwise start an election during a long check.
+      await this.#decodeSnapshot(bytes, 'of the leader', () =>
+        this.#step({ type: 'snapshotFetched', id, outcome: 'part' })
+      )
     } catch (error) {
       await sleep(this.#world, DAMAGED_SNAPSHOT_RETRY_MS)
       throw new Error(`it is damaged (${errorText(error)}); if this repeats, restart node ${leaderId}`)
+    }
+  }
+
+  async #decodeSnapshot(bytes: Buffer, path: string, onPause?: () => void): Promise<SnapshotContents> {
+    const pause = this.#world.scheduler.slices('metadata snapshot')
+    const steps = decodeSnapshotInSteps(bytes, path)
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done) return step.value
+      const paused = pause()
+      if (paused === undefined) continue
+      onPause?.()
+      await paused
     }
   }
 
@@ -655,7 +670,7 @@ export class RaftNode {
     const install = async (): Promise<void> => {
       const { snapshots } = this.#options
       assert(snapshots !== undefined, 'a follower keeps snapshots')
-      const { membership } = decodeSnapshot(await snapshots.read(id), snapshots.path(id))
+      const { membership } = await this.#decodeSnapshot(await snapshots.read(id), snapshots.path(id))
       await this.#log.restartAt(id.offset)
       // The snapshot of a static quorum has no voters, and the dropped log may have had an uncommitted upgrade.
       if (membership === undefined) this.#memberships.truncate(0)

@@ -440,6 +440,27 @@ test('a damaged snapshot is fetched again after a second, and a sound one brings
   assert.equal(member.raft.role, 'observer')
 })
 
+test('a snapshot is checked and installed with a pause before each batch, and a long check starts no election', async (t) => {
+  for (const count of [2, 20]) {
+    const member = await new ScriptedMember().follow()
+    const pause = t.mock.fn(() => new Promise<void>((resolve) => member.world.timers.schedule(500, resolve)))
+    t.mock.method(member.world.scheduler, 'slices', () => pause)
+    const parts = new SnapshotBatches({ offset: snapshotId.endOffset, epoch: snapshotId.epoch }, 0)
+    const membership = { kraftVersion: 1, voters: [2, 4].map(voter) }
+    const unalignedRecords = Buffer.concat([
+      parts.header({ lastContainedLogTimestamp: 0, membership }),
+      ...Array.from({ length: count - 2 }, () => parts.records([Buffer.from('record')])),
+      parts.footer()
+    ])
+    await member.deliver({ snapshotId })
+    await member.reply('FetchSnapshot n2', onlyPartition({ size: unalignedRecords.length, unalignedRecords }))
+    for (let step = 0; step < 2 * count; step++) await member.pass(500)
+
+    assert.deepEqual([pause.mock.callCount(), member.waiting(/Vote/)], [2 * count, []])
+    assert.deepEqual(member.raft.membership, membership)
+  }
+})
+
 test('a truncation commits nothing, and records that replace synced ones need their own sync', async () => {
   const member = await new ScriptedMember().follow()
   await member.deliver({ records: Buffer.concat([fourVoters, batch(2)]) })
