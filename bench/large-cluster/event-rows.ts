@@ -114,7 +114,8 @@ const failover: Row = {
   async prepare(cluster) {
     const ports: number[] = []
     for (const voterId of [2, 3]) {
-      const { port } = await cluster.startController(voterId)
+      const started = await cluster.startController(voterId)
+      const { port } = started
       ports.push(port)
       await retry(async () => {
         const { topics } = await cluster.controller.call('DescribeQuorum', 2, QUORUM)
@@ -125,6 +126,8 @@ const failover: Row = {
         const listeners = [{ name: 'CONTROLLER', host: '127.0.0.1', port }]
         const voter = { clusterId: interopClusterId, voterId, voterDirectoryId, listeners }
         await cluster.controller.call('AddRaftVoter', 0, { ...voter, timeoutMs: 60_000 })
+      }).catch((error: Error) => {
+        throw new Error(`${error.message}\nController ${voterId} has logged:\n${started.output().slice(-3000)}`)
       })
     }
     // Loading the metadata is part of their startup.
