@@ -191,13 +191,17 @@ export class QuorumController {
     if (kraftVersion !== undefined) quorum.upgradeKRaftVersion(kraftVersion)
     const offset = this.#append(batches)
     this.#tasks.onCall()
-    if (this.#replayed === undefined) this.#afterCall(api, request)
-    else void this.#replayed.then(() => this.#isActive && this.#afterCall(api, request))
+    this.#afterReplay(() => this.#afterCall(api, request))
 
     // The response waits until the quorum has committed the records.
     if (offset < quorum.highWatermark) return response
     const refusal = await this.#committed(offset, Math.max(timeoutMs, COMMIT_WAIT_MIN_MS))
     return refusal === undefined ? response : this.#refuse(api, request, refusal)
+  }
+
+  #afterReplay(work: () => void): void {
+    if (this.#replayed === undefined) work()
+    else void this.#replayed.then(() => this.#isActive && work())
   }
 
   #afterCall<K extends ControllerApi>(api: K, request: ControllerRequest<K>): void {
