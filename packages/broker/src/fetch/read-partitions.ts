@@ -480,9 +480,9 @@ function readRemote(
 /**
  * The bytes that count for the minimum of a fetch. As in Apache Kafka, records that did not fit count up to the maximum
  * of their partition, and a reader of an earlier segment does not wait at all: a consumer that is behind would
- * otherwise wait in each fetch.
+ * otherwise wait in each fetch. Counting stops at `enoughBytes`.
  */
-export function availableBytes(reads: readonly PartitionRead[]): number {
+export function availableBytes(reads: readonly PartitionRead[], enoughBytes = Number.POSITIVE_INFINITY): number {
   if (!reads.some(({ sizeInBytes }) => sizeInBytes > 0)) return 0
 
   let bytes = 0
@@ -491,6 +491,7 @@ export function availableBytes(reads: readonly PartitionRead[]): number {
     const { state } = partition.log
     if (state.segmentIndexFor(entry.fetchOffset) < state.segmentIndexFor(readableEnd)) return Number.POSITIVE_INFINITY
     bytes += hasMore ? Math.max(sizeInBytes, entry.maxBytes) : sizeInBytes
+    if (bytes >= enoughBytes) break
   }
   return bytes
 }

@@ -237,7 +237,7 @@ class Fetch {
     const hasNothingToWaitFor = !hasUnreadPartitions && reads.every(isUnavailableTopic)
     if (this.#deadlineMs === 0 || hasNothingToWaitFor || reads.some(cannotWait)) return this.#respond(reads)
 
-    const bytes = availableBytes(reads)
+    const bytes = availableBytes(reads, this.#minBytes)
     if (bytes >= this.#minBytes || this.#owesHighWatermark(reads)) return this.#respond(reads)
     if (this.#deadlineMs <= this.#broker.world.clock.monotonicMs()) return this.#respond(reads)
 

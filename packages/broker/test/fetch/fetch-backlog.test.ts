@@ -66,6 +66,30 @@ test('a fetch from an earlier segment than the last does not wait for fetch.min.
   assert.equal(valuesOf(records).length, 1)
 })
 
+test('a fetch stops counting its bytes once it has fetch.min.bytes', async (context) => {
+  await using broker = await startBroker()
+  const client = await broker.connect()
+  await createTopic(client, 'wide', { partitions: 3 })
+  const indexes = [0, 1, 2]
+  for (const partition of indexes) await produce(client, 'wide', batchOf('x'.repeat(1000)), { partition })
+  const searches = indexes.map((partition) => {
+    const { log } = broker.server.replicas.get('wide', partition)!
+    const buffers = [batchOf('x'.repeat(1000))]
+    // The read itself may search the segments too.
+    log.read = () => ({ errorCode: ErrorCode.NONE, buffers, sizeInBytes: buffers[0].length, nextOffset: 1 })
+    return context.mock.method(log.state, 'segmentIndexFor').mock
+  })
+
+  const partitions = indexes.map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: MIB }))
+  const request = { minBytes: 2000, maxBytes: MIB, maxWaitMs, topics: [{ topic: 'wide', partitions }] }
+  const { responses } = await client.call(FetchRequest, FetchResponse, 12, request)
+  assert.equal(responses[0].partitions.flatMap(({ records }) => valuesOf(records)).length, 3)
+  assert.deepEqual(
+    searches.map((search) => search.callCount() > 0),
+    [true, true, false]
+  )
+})
+
 test('a fetch below fetch.min.bytes does not read its files again and again while a producer writes', async () => {
   await using broker = await startBroker()
   const [client, producer] = [await broker.connect(), await broker.connect()]

@@ -114,8 +114,8 @@ export class LogReader {
   #lend(offset: number, endOffset: number, { maxBytes, minOneBatch = false }: ReadOptions): ReadResult | undefined {
     const { state, highWatermark } = this.#log
     const minBytes = this.#regionBytesMin
-    if (maxBytes < minBytes) return undefined
     const segment = state.segments[Math.max(state.segmentIndexFor(offset), 0)]
+    if (Math.min(maxBytes, segment.writtenSize) < minBytes) return undefined
     const known = this.#findPosition(segment, offset)
     if (known?.ahead !== undefined) return undefined
     const wanted = { offset, endOffset: Math.min(endOffset, highWatermark), minBytes, maxBytes, minOneBatch }
@@ -148,7 +148,7 @@ export class LogReader {
     if (offset < segment.baseOffset || endOffset < state.writtenOffset || !mayLend(segment)) return undefined
 
     const known = this.#findPosition(segment, offset)
-    const position = known?.position ?? segment.offsets.lookup(offset)
+    const position = known?.position ?? (offset === segment.baseOffset ? 0 : segment.offsets.lookup(offset))
     const length = segment.writtenSize - position
     const isSmall = length >= WALK_BYTES && length <= Math.min(maxBytes, SMALL_REST_BYTES)
     if (!isSmall || known?.ahead !== undefined) return undefined

@@ -68,3 +68,16 @@ test('a read that checks CRCs finds a damaged record in a cached rest', async (c
   await file.write(0, [bytes])
   assert.equal((await log.read(0, { ...ALL, checksCrcs: true })).errorCode, ErrorCode.CORRUPT_MESSAGE)
 })
+
+test('a small log is read with one index search at most, and with none from its start', async (context) => {
+  const { log, cache, bytes } = await openLog(context)
+  cache.bytes = bytes
+  const lookup = context.mock.method(log.state.segments[0].offsets, 'lookup')
+  const options = { ...ALL, takesRegion: true }
+
+  assert.deepEqual(summarize(await log.read(0, options)).bytes, bytes)
+  assert.equal(lookup.mock.callCount(), 0)
+
+  assert.equal(summarize(await log.read(21, options)).nextOffset, 40)
+  assert.equal(lookup.mock.callCount(), 1)
+})
