@@ -79,5 +79,5 @@ test('a row of the large cluster misses by its stall or by the ratio that its gr
   assert.equal(verdict({ large: figures(1501, 151) }), 'stall, ratio of 15')
   assert.equal(verdict({ large: figures(1500, 151), isStartup: true }), '')
   assert.equal(verdict({ growth: 1, large: figures(201) }), 'ratio of 2')
-  assert.equal(verdict({ small: new Error('no response') }), 'failed: no response')
+  assert.equal(verdict({ small: new Error('no response') }), 'the small cluster failed: no response')
 })
