@@ -154,7 +154,10 @@ class Replicator {
   }
 
   metrics(): Metric[] {
-    return [...this.#copied.list(this.#pair.target), ...lagMetrics(this.#consumer)]
+    const { source, target, settings, task } = this.#pair
+    // Strimzi's dashboard selects the lag by the end of Apache Kafka's client id, including the quote that JMX adds.
+    const clientId = `"${source}->${target}|${settings.name}-${task}|replication-consumer"`
+    return [...this.#copied.list(this.#pair), ...lagMetrics(this.#consumer, clientId)]
   }
 
   /** Applies the last topic refresh. Returns offset-only records that add the topic id to stored offsets. */

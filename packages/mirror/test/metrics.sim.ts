@@ -22,10 +22,16 @@ for (const support of ['disabled', 'enabled']) {
     assert.equal(find('kafka_connect_source_task_source_record_write_total').value, 3)
     assert.ok(find('kafka_connect_worker_rebalance_completed_rebalances_total').value > 0)
     assert.equal(find('kafka_connect_worker_rebalance_rebalancing').value, 0)
-    assert.equal(find('kafka_consumer_fetch_manager_records_lag').value, 0)
+    assert.equal(find('kafka_connect_coordinator_assigned_tasks').value, find('kafka_connect_worker_task_count').value)
+    const lag = find('kafka_consumer_fetch_manager_records_lag')
+    const clientid = '"west->east|MirrorSourceConnector-0|replication-consumer"'
+    assert.deepEqual([lag.labels, lag.value], [{ ...task, clientid, topic: 'orders', partition: '0' }, 0])
 
     const { labels, value } = find(`${COPY}record_count`)
-    assert.deepEqual([labels, value], [{ ...task, target: 'east', topic: 'west.orders', partition: '0' }, 3])
+    assert.deepEqual(
+      [labels, value],
+      [{ ...task, source: 'west', target: 'east', topic: 'west.orders', partition: '0' }, 3]
+    )
     const [ageMs, latencyMs] = ['record_age_ms', 'replication_latency_ms'].map((name) => find(COPY + name).value)
     assert.ok(ageMs > 0 && ageMs <= latencyMs && latencyMs < flow.machine.world.clock.now() - TIMESTAMP)
     await maker.stop()

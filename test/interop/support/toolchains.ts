@@ -392,6 +392,33 @@ export function debeziumPlugins(): string {
   })
 }
 
+/** A `plugin.path` with Debezium's MySQL source. */
+export function debeziumMySqlPlugin(): string {
+  const pom = join(repositoryRoot, 'test/interop/java/debezium.xml')
+  const version = '3.7.1.Final'
+  return cached(`debezium-mysql-${version}-${hashOf(readFileSync(pom))}`, (target) => {
+    const options = ['-Dconnector=mysql', `-Ddebezium=${version}`, `-DoutputDirectory=${join(target, 'mysql')}`]
+    maven(['-f', pom, 'dependency:copy-dependencies', ...options])
+  })
+}
+
+/** The folder with `mysqld` and `mysql`, which `.ci/run --all` installs (MYSQL_BIN names another). */
+export function mySqlPrograms(): string {
+  const folder = process.env.MYSQL_BIN ?? join(cacheDir, 'mysql/bin')
+  if (!existsSync(join(folder, 'mysqld'))) throw new ToolchainMissing('install MySQL, and set MYSQL_BIN')
+  return folder
+}
+
+/** The Java agent that serves JMX metrics to Prometheus. */
+export function jmxExporterJar(): string {
+  const version = '1.0.1'
+  const dir = cached(`jmx-exporter-${version}`, (target) => {
+    const artifact = `io.prometheus.jmx:jmx_prometheus_javaagent:${version}`
+    maven(['dependency:copy', `-Dartifact=${artifact}`, `-DoutputDirectory=${target}`], { cwd: target })
+  })
+  return join(dir, `jmx_prometheus_javaagent-${version}.jar`)
+}
+
 /**
  * Compiles test/interop/java/<name>.java once and returns the class path that runs it, by default with today's Kafka.
  */

@@ -19,7 +19,7 @@ import {
 } from '../herder/herder.ts'
 import { type LoggerLevel, Loggers } from '../herder/loggers.ts'
 import { notStopped, patched } from '../herder/standalone.ts'
-import { type Metric, toMetrics } from '../metrics/task-metrics.ts'
+import { type Metric, toMetrics, withLabels } from '../metrics/task-metrics.ts'
 import { workerMetrics } from '../metrics/worker-metrics.ts'
 import type { ConnectorOffset } from '../offsets/offset-store.ts'
 import { alterSinkOffsets, listSinkOffsets } from '../offsets/sink-offsets.ts'
@@ -66,6 +66,7 @@ export class DistributedHerder implements Herder {
   readonly checks: SettingsChecks
   readonly loggers: Loggers
   readonly cluster: ClusterOperations
+  readonly #clientId: string
   readonly #configs: ConfigStore
   readonly #statuses: StatusStore
   readonly #offsets: OffsetTopics
@@ -108,6 +109,7 @@ export class DistributedHerder implements Herder {
     }
 
     this.options = options
+    this.#clientId = clientId
     this.checks = new SettingsChecks(options)
     this.loggers = new Loggers(world, options.levels)
     this.#requests = new RequestQueue(world, wake)
@@ -208,7 +210,12 @@ export class DistributedHerder implements Herder {
       completed_rebalances_total: this.#rebalanceCount,
       rebalancing: Number(this.#requests.stage === REBALANCING)
     })
-    return [...rebalances, ...(await workerMetrics(this.#work.describe()))]
+    const units = this.#work.describe()
+    const assigned = toMetrics('kafka_connect_coordinator_assigned_', {
+      connectors: units.connectors.length,
+      tasks: units.tasks.length
+    })
+    return [...rebalances, ...withLabels(assigned, { clientid: this.#clientId }), ...(await workerMetrics(units))]
   }
 
   // ---- ticks

@@ -50,9 +50,9 @@ export class LocalWork {
 
   /** The connectors and tasks of this worker, with the states that the REST API reports. */
   describe(): LocalUnits {
-    const all = Array.from(this.#started.values(), ({ unit, lastRun }) => {
+    const all = Array.from(this.#started.values(), ({ unit, connector, lastRun }) => {
       const state: State = this.#options.statuses.state.get(unit)?.state ?? 'UNASSIGNED'
-      return { connector: unit.connector, task: unit.task, state, lastRun }
+      return { connector: unit.connector, task: unit.task, state, plugin: connector, lastRun }
     })
     return {
       connectors: all.filter(({ task }) => task === CONNECTOR),

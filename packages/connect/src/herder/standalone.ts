@@ -51,7 +51,7 @@ export class StandaloneHerder implements Herder {
   metrics(): Promise<Metric[]> {
     const all = [...this.#connectors.values()]
     return workerMetrics({
-      connectors: all.map(({ name, state }) => ({ connector: name, state })),
+      connectors: all.map(({ name, state, connector }) => ({ connector: name, state, plugin: connector })),
       tasks: all.flatMap((each) =>
         each.tasks.map(({ lastRun }, task) => ({ connector: each.name, task, state: each.taskState(task), lastRun }))
       )

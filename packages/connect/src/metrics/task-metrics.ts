@@ -18,11 +18,13 @@ export function withLabels(metrics: readonly Metric[], labels: Readonly<Record<s
 }
 
 /** The lag as of the last fetch, for the partitions where it is known. */
-export function lagMetrics(consumer: Pick<Consumer, 'lag'>): Metric[] {
+export function lagMetrics(consumer: Pick<Consumer, 'lag'>, clientId: string): Metric[] {
   const name = 'kafka_consumer_fetch_manager_records_lag'
   return consumer
     .lag()
     .flatMap(({ topic, partition, lag }) =>
-      lag === undefined ? [] : [{ name, labels: { topic, partition: String(partition) }, value: lag }]
+      lag === undefined
+        ? []
+        : [{ name, labels: { clientid: clientId, topic, partition: String(partition) }, value: lag }]
     )
 }

@@ -1,15 +1,21 @@
 // The metrics of a worker. It reports only the connectors and tasks that it runs, so sums over workers are exact.
 
+import type { Connector } from '../connector.ts'
 import type { State } from '../herder/connector-state.ts'
 import type { RunningTask } from '../worker/task.ts'
 import { type Metric, toMetrics, withLabels } from './task-metrics.ts'
 
-interface LocalConnector {
+interface LocalUnit {
   readonly connector: string
   readonly state: State
 }
 
-interface LocalTask extends LocalConnector {
+interface LocalConnector extends LocalUnit {
+  /** Undefined if the connector failed to start. */
+  readonly plugin: Connector | undefined
+}
+
+interface LocalTask extends LocalUnit {
   readonly task: number
   /** The task's latest run, which keeps its counts after a failure. */
   readonly lastRun: RunningTask | undefined
@@ -30,14 +36,22 @@ export async function workerMetrics({ connectors, tasks }: LocalUnits): Promise<
 
   return [
     ...toMetrics('kafka_connect_worker_', { connector_count: connectors.length, task_count: tasks.length }),
-    ...connectors.map(({ connector, state }) => ({
-      name: 'kafka_connect_connector_status',
-      labels: { connector, status: state.toLowerCase() },
-      value: 1
-    })),
+    ...connectors.flatMap(connectorMetrics),
     ...[...byConnector].flatMap(([connector, states]) => withLabels(countStates(states), { connector })),
     ...(await Promise.all(tasks.map(taskMetrics))).flat()
   ]
+}
+
+function connectorMetrics({ connector, state, plugin }: LocalConnector): Metric[] {
+  const attributes = {
+    status: state.toLowerCase(),
+    ...(plugin && { connector_class: plugin.name, connector_type: plugin.type, connector_version: plugin.version })
+  }
+  return Object.entries(attributes).map(([label, text]) => ({
+    name: `kafka_connect_connector_${label}`,
+    labels: { connector, [label]: text },
+    value: 1
+  }))
 }
 
 function countStates(states: readonly State[]): Metric[] {
@@ -48,7 +62,9 @@ function countStates(states: readonly State[]): Metric[] {
     paused_task_count: count('PAUSED'),
     failed_task_count: count('FAILED'),
     unassigned_task_count: count('UNASSIGNED'),
-    restarting_task_count: count('RESTARTING')
+    restarting_task_count: count('RESTARTING'),
+    // A deleted task leaves the metrics at once.
+    destroyed_task_count: 0
   })
 }
 

@@ -45,6 +45,7 @@ export class SinkTask implements RunningTask {
   readonly #converters: ConverterSet
   readonly #conversion: SinkConversion
   readonly #failures: Failures
+  readonly #clientId: string
   readonly #consumer: Consumer
   /** Only for an upsert sink. */
   readonly #keyed: KeyedReading | undefined
@@ -89,8 +90,9 @@ export class SinkTask implements RunningTask {
 
     const copy = connector.keyedCopy?.(settings)
     const given = clientSettings(host.worker, settings, 'consumer')
+    this.#clientId = String(given['client.id'] ?? `connector-consumer-${taskName(id)}`)
     this.#consumer = host.kafka.consumer({
-      'client.id': `connector-consumer-${taskName(id)}`,
+      'client.id': this.#clientId,
       'group.id': `connect-${id.connector}`,
       'auto.offset.reset': 'earliest',
       ...(copy === undefined ? given : withWholeTopics(given, settings)),
@@ -141,7 +143,7 @@ export class SinkTask implements RunningTask {
       }),
       ...this.#failures.metrics(),
       ...this.#deadLetters.metrics(),
-      ...(this.#abort.signal.aborted ? [] : lagMetrics(this.#consumer))
+      ...(this.#abort.signal.aborted ? [] : lagMetrics(this.#consumer, this.#clientId))
     ]
   }
 

@@ -27,6 +27,10 @@ scenario('metrics count records and dead letters, and a failed task keeps its co
   assert.deepEqual(values('task_error_total_records_skipped'), [0, 1])
   assert.deepEqual(values('task_error_deadletterqueue_produce_requests'), [0, 1])
 
+  const labels = (name: string) => metrics.findLast((metric) => metric.name === name)?.labels
+  assert.deepEqual(labels('kafka_connect_connector_connector_type'), { connector: 'tolerant', connector_type: 'sink' })
+  assert.equal(labels('kafka_consumer_fetch_manager_records_lag')?.clientid, 'connector-consumer-tolerant-0')
+
   await herder.delete('strict')
   assert.ok((await herder.metrics()).every(({ labels }) => labels?.connector !== 'strict'))
   await herder.stop()

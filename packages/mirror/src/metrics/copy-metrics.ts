@@ -49,11 +49,11 @@ export class CopyMetrics {
     }
   }
 
-  list(target: string): Metric[] {
+  list({ source, target }: { readonly source: string; readonly target: string }): Metric[] {
     return [...this.#partitions.values()].flatMap(({ topic, partition, count, ageMs, latencyMs }) =>
       Object.entries({ record_count: count, record_age_ms: ageMs, replication_latency_ms: latencyMs }).flatMap(
         ([name, value]) =>
-          value === undefined ? [] : [{ name: PREFIX + name, labels: { target, topic, partition }, value }]
+          value === undefined ? [] : [{ name: PREFIX + name, labels: { source, target, topic, partition }, value }]
       )
     )
   }

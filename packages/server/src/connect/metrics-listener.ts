@@ -30,7 +30,7 @@ export async function openMetricsListener(
   }
 }
 
-function toFamilies(metrics: readonly Metric[]): Family[] {
+export function toFamilies(metrics: readonly Metric[]): Family[] {
   const families = new Map<string, Metric[]>()
   for (const metric of metrics) {
     const samples = families.get(metric.name) ?? []
