@@ -21,7 +21,7 @@ import { GenerationRouter, splitAtAdoption } from './generations/router.ts'
 import type { Target } from './generations/store.ts'
 import { Swapper } from './generations/swapper.ts'
 import type { Change, TransitionContext } from './generations/transitions.ts'
-import { isRowFault } from './row-faults.ts'
+import { explainNul, isRowFault } from './row-faults.ts'
 import { WatchedCopies } from './sink-copies.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
 import { reduceRows } from './sink-reduction.ts'
@@ -390,7 +390,7 @@ class TableSink implements Sink {
         if (!isRowFault(error)) throw error
         await database.query('ROLLBACK TO part; RELEASE part')
         if (some.length === 1) {
-          faults.set(some[0].record, error)
+          faults.set(some[0].record, explainNul(error, some[0]))
         } else {
           for (const half of [some.slice(0, some.length >> 1), some.slice(some.length >> 1)]) await bisect(half)
         }
