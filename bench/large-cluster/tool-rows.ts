@@ -9,8 +9,8 @@ import { type Cluster, retry } from './cluster.ts'
 import { type Row, row, ToolTime } from './row.ts'
 
 const TOOL_TIMEOUT_MS = 300_000
-/** The heap that a node gives its console. */
-const CONSOLE_HEAP = '--max-old-space-size=512'
+/** The heap that a node with 4 GB gives its console. */
+const CONSOLE_HEAP = '--max-old-space-size=2048'
 const REPORT_CPU = 'data:text/javascript,process.on("exit", () => console.error(JSON.stringify(process.cpuUsage())))'
 
 function startTool({ ports }: Cluster, words: readonly string[], nodeFlag: string) {

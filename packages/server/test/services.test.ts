@@ -8,6 +8,7 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import { connect as connectTls } from 'node:tls'
+import { getHeapStatistics } from 'node:v8'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { CertificateFolder } from '../src/certificates.ts'
 import { createConsoleHandler, createConsoleServer } from '../src/console/server.ts'
@@ -76,6 +77,18 @@ test('an idle service exits unless a connection is on its way to it, and a lost 
   assert.equal(children[1].connected, false)
   assert.equal(children[2].isKilled, false)
   assert.equal(losses.callCount(), 1)
+})
+
+test("only a service that grows with the cluster gets a share of the node's heap", (t) => {
+  const children = fakeProcesses(t)
+  for (const growsWithCluster of [false, true]) {
+    new ServedByChild({ name: 'n', program: 'p', growsWithCluster }, {}).take(new Socket())
+  }
+  const half = Math.ceil(getHeapStatistics().heap_size_limit / 2 ** 21)
+  assert.deepEqual(
+    children.map(({ options }) => options.execArgv?.[0]),
+    [512, Math.max(512, half)].map((megabytes) => `--max-old-space-size=${megabytes}`)
+  )
 })
 
 test('a service counts the connections that it has lost on their way, and exits with its parent but not with Ctrl-C', (t) => {

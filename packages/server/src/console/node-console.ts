@@ -95,7 +95,7 @@ export async function serveNodeConsole(
   const load = async () => {
     const { ServedByChild } = await import('../services/served-by-child.ts')
     return new ServedByChild(
-      { name: 'console', program: 'console/console-process', isBackground: true },
+      { name: 'console', program: 'console/console-process', isBackground: true, growsWithCluster: true },
       { ...access, hostNames, isReadOnly: plan.isReadOnly, pem, keyStore: plan.keyStore, registry }
     )
   }

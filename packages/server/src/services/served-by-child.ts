@@ -4,6 +4,7 @@
 
 import type { Socket } from 'node:net'
 import { constants, setPriority } from 'node:os'
+import { getHeapStatistics } from 'node:v8'
 import type { AuditEvent } from '@odradek/broker'
 import type { Audit } from '../registry/audit.ts'
 import type { ConnectionTaker } from './listener.ts'
@@ -18,6 +19,8 @@ export interface Service {
   readonly program: string
   /** Lowers the process's priority. Not for a service that applications wait for, which would starve on a busy host. */
   readonly isBackground?: boolean
+  /** For a service whose memory grows with the cluster. It gets half of the node's heap limit if that is more. */
+  readonly growsWithCluster?: boolean
   readonly audit?: Audit | undefined
 }
 
@@ -62,8 +65,9 @@ export class ServedByChild implements ConnectionTaker {
     clearTimeout(deadline)
   }
 
-  #start({ program, audit, isBackground }: Service, options: object): Child {
-    const child = new Child(programPath(program), { heapBytesMax: SERVICE_HEAP_BYTES_MAX })
+  #start({ program, audit, isBackground, growsWithCluster }: Service, options: object): Child {
+    const share = growsWithCluster ? getHeapStatistics().heap_size_limit / 2 : 0
+    const child = new Child(programPath(program), { heapBytesMax: Math.max(SERVICE_HEAP_BYTES_MAX, share) })
     this.#connections = 0
     child.on('message', ({ idleAfter, event }: FromChild) => {
       if (event !== undefined) audit?.(event)
