@@ -36,8 +36,9 @@ const RELOAD_SECONDS = 2
 /** Voters fetch several times a second. */
 const VOTER_TIMEOUT_MS = 3000
 const TOP_ROWS = 5
-/** Limits the cost of the overview, which reads the offsets of all groups and refreshes automatically. */
+/** These limit the cost of the overview, which reads the offsets of all groups and refreshes automatically. */
 const GROUPS_MAX = 2000
+const PARTITIONS_MAX = 100_000
 
 export const clusterRoutes: readonly Route<Page | Redirect>[] = [
   { method: 'GET', path: '/', run: clusterPage },
@@ -75,13 +76,14 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
     isOutdated
   } = view
   const silent = brokers.filter(({ isSilent }) => isSilent).map(({ id }) => id)
+  const readsLags = groups !== undefined && groups <= GROUPS_MAX && partitions <= PARTITIONS_MAX
   const [[records, lag, latency, bytesIn, bytesOut], lags, busiest, failedJobs] = await Promise.all([
     Promise.all(
       (['records', 'lag', 'latency', 'bytesIn', 'bytesOut'] as const).map((kind) =>
         readSeries(clients, { kind, silent })
       )
     ),
-    groups === undefined || groups > GROUPS_MAX ? undefined : clients.lags.read(clients).catch(() => undefined),
+    readsLags ? clients.lags.read(clients).catch(() => undefined) : undefined,
     busiestTopics(
       clients,
       brokers.filter(({ isSilent }) => !isSilent).map(({ id }) => id)
