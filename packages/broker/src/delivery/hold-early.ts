@@ -4,9 +4,11 @@
 
 import type { RecordBatch, RecordError, ValidatedRecords } from '@odradek/protocol'
 import {
+  BatchLayout,
   ErrorCode,
   formatJobRefusal,
   iterateBatches,
+  MAX_RECORD_OVERHEAD,
   openRecords,
   parseJobCommand,
   RecordBatchBuilder,
@@ -144,7 +146,8 @@ function refused(
 }
 
 function batchFrom(source: Buffer, parts: readonly RecordPart[], { compression }: RecordBatch): Buffer {
-  const builder = new RecordBatchBuilder({ compression })
+  const bytes = parts.reduce((sum, { tailStart, tailEnd }) => sum + MAX_RECORD_OVERHEAD + tailEnd - tailStart, 0)
+  const builder = new RecordBatchBuilder({ compression }, BatchLayout.records + bytes)
   parts.forEach(({ timestamp, tailStart, tailEnd }, index) => {
     builder.appendTail(timestamp, index, source, tailStart, tailEnd)
   })

@@ -208,7 +208,10 @@ export interface EncodeBatchOptions extends BatchOptions {
 /** Encodes `records` as one batch. */
 export function encodeBatch(options: EncodeBatchOptions): Buffer {
   let bytes = RECORD_BATCH_OVERHEAD
-  for (const { key, value } of options.records) bytes += MAX_RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0)
+  for (const { key, value, headers = NO_HEADERS } of options.records) {
+    bytes += MAX_RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0)
+    if (headers.length > 0) bytes += sizeOfHeaders(headers)
+  }
   const builder = new RecordBatchBuilder(options, bytes)
   for (const record of options.records) {
     builder.append(

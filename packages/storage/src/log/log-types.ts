@@ -46,7 +46,7 @@ export interface AppendOptions {
   validated?: ValidatedRecords
   /**
    * Replaces the checked batch of a client by other batches from the same offset on. The last of them has the producer
-   * and the sequence of the client's batch, and its offsets are the result of the append.
+   * and the sequence of the client's batch, and its offsets are the result of the append. The log may keep their buffer.
    */
   rewrite?: (checked: ValidatedRecords) => ValidatedRecords
 }

@@ -246,7 +246,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
       duplicate: false
     }
     const isInCallersMemory = validated.records === records || validated.records.buffer === records.buffer
-    this.#take(validated, now, isInCallersMemory ? options.loan : undefined)
+    const isRewritten = validated.records !== checked.records
+    this.#take(validated, now, isInCallersMemory || isRewritten ? options.loan : undefined)
     if (origin !== 'raft') this.directory.spend(bytes)
     return result
   }

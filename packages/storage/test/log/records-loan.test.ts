@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
+import type { ValidatedRecords } from '@odradek/protocol'
 import { RecordsLoan } from '../../src/index.ts'
 import { append, batchOf, createLog, memoryWorld, NOW, openManager, settle, values } from '../support.ts'
 
@@ -43,6 +44,17 @@ test('a log borrows records only after much was appended and a time has passed w
   time.ms += 5_000
   await log.writer.between(async () => assert.equal(lend('for a move'), false))
   assert.equal(lend('d'), true)
+})
+
+test('rewritten records without a reader bypass the cache too', async (t) => {
+  const { log, lend } = await setUp(t)
+  lend(large)
+  const loan = new RecordsLoan(() => {})
+  const rewrite = (checked: ValidatedRecords) => ({ ...checked, records: Buffer.from(checked.records) })
+  log.append(batchOf([large]), { origin: 'client', leaderEpoch: 0, now: NOW, loan, rewrite })
+  assert.equal(log.tail.firstOffset, Infinity)
+  await settle(log)
+  assert.deepEqual(await values(log), [large, large])
 })
 
 test('readers get every record, whichever were borrowed, and every loan ends once', async (t) => {
