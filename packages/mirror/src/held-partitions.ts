@@ -14,10 +14,13 @@ const RETRY_MS = 2000
 const DELIVERY_MS = 30_000
 
 type Reader = Pick<Consumer, 'pause' | 'resume' | 'seek'>
+type Lags = ReturnType<Consumer['lag']>
 
 interface Hold extends TopicPartition {
   /** The offset at which the next attempt starts. */
   next: number
+  /** The offset after the last record that was read since the latest attempt began. */
+  readEnd?: number
   /** The last rejected offset. The hold is released after this offset. */
   last: number
   /** The number of records of the next attempt. */
@@ -84,6 +87,7 @@ export class HeldPartitions {
       hold.isRefused = false
       hold.resume()
       this.#consumer.seek(hold, hold.next)
+      hold.readEnd = hold.next
       this.#consumer.resume([hold])
       if (hold.next > hold.last) this.#holds.delete(name)
     }
@@ -98,12 +102,21 @@ export class HeldPartitions {
     if (this.#holds.size === 0) return [records]
     return [...Map.groupBy(records, (record) => this.#find(record))].map(([hold, own]) => {
       if (hold === undefined) return own
+      hold.readEnd = Number(own[own.length - 1].offset.offset) + 1
       if (hold.dueMs !== undefined) return []
       const tried = own.slice(0, hold.count).filter(({ offset }, at) => at === 0 || Number(offset.offset) <= hold.last)
       hold.next = Number(tried[tried.length - 1].offset.offset) + 1
       hold.count *= 2
       hold.dueMs = this.#clock.monotonicMs() + DELIVERY_MS
       return tried
+    })
+  }
+
+  /** Adds the records of held partitions that the consumer has read, and must read again, to its lags. */
+  addWaiting(lags: Lags): Lags {
+    return lags.map((each) => {
+      const { next = 0, readEnd = next } = this.#holds.get(topicPartitionKey(each)) ?? {}
+      return each.lag === undefined ? each : { ...each, lag: each.lag + Math.max(0, readEnd - next) }
     })
   }
 

@@ -157,7 +157,8 @@ class Replicator {
     const { source, target, settings, task } = this.#pair
     // Strimzi's dashboard selects the lag by the end of Apache Kafka's client id, including the quote that JMX adds.
     const clientId = `"${source}->${target}|${settings.name}-${task}|replication-consumer"`
-    return [...this.#copied.list(this.#pair), ...lagMetrics(this.#consumer, clientId)]
+    const lag = () => this.#held.addWaiting(this.#consumer.lag())
+    return [...this.#copied.list(this.#pair), ...lagMetrics({ lag }, clientId)]
   }
 
   /** Applies the last topic refresh. Returns offset-only records that add the topic id to stored offsets. */

@@ -37,3 +37,21 @@ for (const support of ['disabled', 'enabled']) {
     await maker.stop()
   })
 }
+
+scenario('the lag of a partition includes the records that wait behind a rejected one', async (flow) => {
+  await flow.createTopic('orders', 'ab', 2)
+  await flow.west.kafka.producer().send('orders', { partition: 0, value: 'x'.repeat(1000), timestamp: TIMESTAMP })
+  const maker = await flow.start({ 'east.producer.max.request.size': '500' })
+  await flow.east.sleep(10_000)
+
+  for (const expected of [4, 7, 10]) {
+    await flow.send('orders', 'cde')
+    await flow.east.sleep(5000)
+    const lags = (await maker.metrics()).filter(({ name }) => name === 'kafka_consumer_fetch_manager_records_lag')
+    assert.deepEqual(Object.fromEntries(lags.map(({ labels, value }) => [labels?.partition, value])), {
+      0: expected,
+      1: 0
+    })
+  }
+  await maker.stop()
+})
