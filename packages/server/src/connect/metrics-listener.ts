@@ -4,8 +4,11 @@ import { type Family, formatFamilies } from '@odradek/broker/prometheus-text'
 import { parseBootstrapServers } from '@odradek/config'
 import { ConfigError, type Metric, type Settings } from '@odradek/connect'
 import type { World } from '@odradek/world'
+import { createRuntimeMetrics } from '@odradek/world/node'
 
 const SETTING = 'odradek.metrics.listener'
+/** The other metrics of a process have the names of a broker's. */
+const OF_ANY_PROCESS = /^(process|nodejs|jvm)_/
 
 /** Call it once the process has started, because /ready succeeds from then on. Without the setting it does nothing. */
 export async function openMetricsListener(
@@ -17,8 +20,11 @@ export async function openMetricsListener(
   if (!text) return undefined
 
   const [address] = parseBootstrapServers(SETTING, [text])
+  const runtime = createRuntimeMetrics()
+  const ofProcess = (): Metric[] =>
+    Object.entries(runtime()).flatMap(([name, value]) => (OF_ANY_PROCESS.test(name) ? { name, value } : []))
   const listener = await serveMetrics(world, address, {
-    collect: async () => formatFamilies(toFamilies(await source.metrics())),
+    collect: async () => formatFamilies(toFamilies([...(await source.metrics()), ...ofProcess()])),
     checkReady: async () => ({ isReady: true, text: 'ready' })
   }).catch((error: Error) => {
     throw new ConfigError(`${SETTING}: cannot listen on ${text}: ${error.message}`, { cause: error })
@@ -39,6 +45,6 @@ export function toFamilies(metrics: readonly Metric[]): Family[] {
   }
   return Array.from(
     families,
-    ([name, samples]): Family => ({ name, type: name.endsWith('_total') ? 'counter' : 'gauge', samples })
+    ([name, samples]): Family => ({ name, type: /_total$|^jvm_gc_/.test(name) ? 'counter' : 'gauge', samples })
   )
 }

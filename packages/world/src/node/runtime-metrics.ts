@@ -19,10 +19,10 @@ export function createRuntimeMetrics(machineShare = 1): () => Record<string, num
   const delay = monitorEventLoopDelay({ resolution })
   delay.enable()
   const collections = countCollections()
+  const heapLimit = heapBytesMax()
   let loop = performance.eventLoopUtilization()
   return () => {
     const { rss, heapTotal, heapUsed, external, arrayBuffers } = process.memoryUsage()
-    const heapLimit = getHeapStatistics().heap_size_limit
     const { user, system } = process.cpuUsage()
     const seconds = (nanos: number): number =>
       Number.isFinite(nanos) ? Math.max(0, nanos / NANOS_PER_SECOND - addedSeconds) : 0
@@ -56,6 +56,17 @@ export function createRuntimeMetrics(machineShare = 1): () => Record<string, num
     loop = loopNow
     return metrics
   }
+}
+
+/**
+ * A process runs out of memory when its old generation is full. V8's limit adds up to 192 MB for the young generation
+ * whatever --max-old-space-size is, so a small heap would never look full.
+ */
+function heapBytesMax(): number {
+  const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ')
+  const megabytes = Number([...flags.matchAll(/--max.old.space.size=(\d+)/g)].at(-1)?.[1])
+  const { heap_size_limit: limit } = getHeapStatistics()
+  return megabytes > 0 ? Math.min(megabytes * 2 ** 20, limit) : limit
 }
 
 function countCollections(): { readonly count: number; readonly ms: number } {
