@@ -1,31 +1,16 @@
-// The shipped Prometheus files: promtool runs each alert on given series, and Prometheus scrapes a cluster.
+// promtool runs each shipped alert on given series, with its real durations. prometheus-faults.e2e.ts causes real faults.
 import assert from 'node:assert/strict'
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { Kafka } from '@odradek/client'
-import type { BrokerInProcess } from '@odradek/embedded/embedded-broker'
-import { eventually } from '@odradek/testkit'
-import { freePort } from '@odradek/testkit/ports'
-import { startKafka } from 'odradek'
-import { parse, stringify } from 'yaml'
-
-interface Rule {
-  readonly alert: string
-  readonly expr: string
-  readonly annotations: { readonly runbook: string }
-}
+import { stringify } from 'yaml'
+import { FILES, RULES, skipWithout } from './prometheus-server.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const FILES = join(ROOT, 'deploy/helm/odradek/prometheus')
-const read = (file: string) => parse(readFileSync(join(FILES, file), 'utf8'))
-const RULES: Rule[] = read('alerts.yml').groups.flatMap((group: { rules: Rule[] }) => group.rules)
 const folder = mkdtempSync(join(tmpdir(), 'odradek-prometheus-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
-const skipWithout = (program: string) => spawnSync(program, ['--version']).status !== 0 && `no ${program}`
 
 function promtool(...args: string[]): void {
   const { status, stdout, stderr } = spawnSync('promtool', args, { encoding: 'utf8' })
@@ -63,7 +48,7 @@ const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string,
   ['KafkaBackupOverdue', { odradek_backup_age_seconds: fault(99, 101), odradek_backup_max_age_seconds: steady(100) }],
   ['KafkaProcessDown', { up: fault(1, 0) }],
   ['KafkaProcessDown', { up: steady(1), 'odradek_broker_up broker_id="2"': fault(1, 0) }],
-  ['KafkaHeapNearlyFull', { nodejs_heap_size_used_bytes: fault(89, 91), nodejs_heap_size_limit_bytes: steady(100) }],
+  ['KafkaHeapNearlyFull', { nodejs_heap_size_used_bytes: fault(84, 86), nodejs_heap_size_limit_bytes: steady(100) }],
   ['KafkaFileDescriptorsNearlyExhausted', { process_open_fds: fault(79, 81), process_max_fds: steady(100) }],
   [
     'KafkaConnectorFailed',
@@ -72,7 +57,14 @@ const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string,
       'kafka_connect_connector_status connector="b",status="running"': steady(1)
     }
   ],
-  ['KafkaConnectorTaskFailed', { 'kafka_connect_worker_connector_failed_task_count connector="a"': fault(0, 1) }]
+  ['KafkaConnectorTaskFailed', { 'kafka_connect_worker_connector_failed_task_count connector="a"': fault(0, 1) }],
+  [
+    'KafkaMirrorLagGrowing',
+    {
+      'kafka_consumer_fetch_manager_records_lag flow="a->b"': '0x19 10+10x40 0x40',
+      'kafka_consumer_fetch_manager_records_lag connector="sink"': '0+10x100'
+    }
+  ]
 ]
 
 test('each alert links to a section of the manual', () => {
@@ -105,68 +97,4 @@ test('each alert ignores a brief fault, fires during a lasting one, and resolves
   const file = join(folder, 'tests.yml')
   writeFileSync(file, stringify({ rule_files: [join(FILES, 'alerts.yml')], evaluation_interval: '1m', tests }))
   promtool('test', 'rules', file)
-})
-
-/** Runs Prometheus with the shipped files, for these nodes only. */
-async function startPrometheus(targets: readonly string[]) {
-  const config = read('prometheus.yml')
-  config.global = { scrape_interval: '1s', evaluation_interval: '1s' }
-  config.scrape_configs.length = 1
-  config.scrape_configs[0].static_configs[0].targets = targets
-  writeFileSync(join(folder, 'prometheus.yml'), stringify(config))
-  copyFileSync(join(FILES, 'alerts.yml'), join(folder, 'alerts.yml'))
-
-  const address = `127.0.0.1:${await freePort()}`
-  const flags = ['--config.file=prometheus.yml', '--storage.tsdb.path=data', `--web.listen-address=${address}`]
-  const child = spawn('prometheus', flags, { cwd: folder, stdio: 'ignore' })
-  const exited = once(child, 'exit')
-  return {
-    async query(expr: string): Promise<number[]> {
-      const response = await fetch(`http://${address}/api/v1/query?${new URLSearchParams({ query: expr })}`)
-      const { data } = (await response.json()) as { data: { result: { value: [number, string] }[] } }
-      return data.result.map(({ value }) => Number(value[1]))
-    },
-    async [Symbol.asyncDispose](): Promise<void> {
-      child.kill()
-      await exited
-    }
-  }
-}
-
-test('the selectors of public dashboards find the totals of a cluster, which raises no alert', {
-  skip: skipWithout('prometheus'),
-  timeout: 120_000
-}, async () => {
-  await using cluster = await startKafka({ brokers: 3, config: { 'odradek.metrics.listener': '127.0.0.1:0' } })
-  await using prometheus = await startPrometheus(
-    cluster.brokers.map((broker) => `127.0.0.1:${(broker as BrokerInProcess).server?.metricsPort}`)
-  )
-  await using kafka = new Kafka({ brokers: cluster.bootstrapServers })
-  const admin = kafka.admin()
-  await admin.createTopics([{ name: 'orders', numPartitions: 6 }])
-  const producer = kafka.producer()
-  for (let index = 0; index < 12; index++) await producer.send('orders', { partition: index % 6, value: 'order' })
-  const offsets = Array.from({ length: 6 }, (_, partition) => ({ topic: 'orders', partition, offset: 1 }))
-  await admin.alterConsumerGroupOffsets('billing', offsets)
-
-  const strimzi = 'namespace="default",strimzi_io_cluster="main"'
-  const pods = `${strimzi},strimzi_io_name="main-kafka",kubernetes_pod_name=~"main-.*",container="kafka"`
-  const expected: Record<string, number[]> = {
-    'sum(kafka_topic_partition_current_offset{instance="main",topic="orders"})': [12],
-    'sum(kafka_consumergroup_lag{instance="main",topic="orders"})': [6],
-    'kafka_topic_partitions{instance="main",topic="orders"}': [6],
-    // No label distinguishes the leaders.
-    'count without (partition) (kafka_topic_partition_leader{topic="orders"})': [6],
-    [`kafka_brokers{${strimzi}}`]: [3],
-    [`count(sum by (kubernetes_pod_name) (kafka_server_replicamanager_leadercount{${pods}}))`]: [3],
-    [`sum(kafka_server_brokertopicmetrics_messagesin_total{${pods},topic="orders"})`]: [12],
-    ALERTS: []
-  }
-  await eventually(async () => {
-    for (const [expr, values] of Object.entries(expected)) assert.deepEqual(await prometheus.query(expr), values, expr)
-  })
-
-  // A broker in a test process has no metrics of the process.
-  const names = RULES.flatMap(({ expr }) => expr.match(/\bkafka_(?!connect_)\w+(?=\{)/g) ?? [])
-  for (const name of names) assert.notDeepEqual(await prometheus.query(name), [], name)
 })

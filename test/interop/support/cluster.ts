@@ -21,6 +21,8 @@ export interface ClusterNode {
   /** Default: both. */
   readonly roles?: 'broker' | 'controller'
   readonly replication?: ReplicationListener
+  /** Settings of this node only. */
+  readonly overrides?: Readonly<Record<string, string>>
 }
 
 type ClusterOptions = Pick<
@@ -101,7 +103,8 @@ export class ProcessCluster implements AsyncDisposable {
       'offsets.topic.replication.factor': '3',
       'default.replication.factor': '3',
       'min.insync.replicas': '2',
-      ...this.#overrides
+      ...this.#overrides,
+      ...this.#places.get(id)?.overrides
     }
     const started = await startBroker({
       ...this.#options,

@@ -92,12 +92,13 @@ groups:
           summary: "{{ $labels.instance }}, or one of its brokers, does not respond."
           runbook: docs/runbook.md#brokers-away
 
+      # Without --max-old-space-size, the limit includes the young generation, so a heap can be full at 91%.
       - alert: KafkaHeapNearlyFull
-        expr: nodejs_heap_size_used_bytes{kafka_cluster!=""} / nodejs_heap_size_limit_bytes{kafka_cluster!=""} > 0.9
+        expr: nodejs_heap_size_used_bytes{kafka_cluster!=""} / nodejs_heap_size_limit_bytes{kafka_cluster!=""} > 0.85
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} uses over 90% of its heap. Raise --max-old-space-size."
+          summary: "{{ $labels.instance }} uses over 85% of its heap. Raise --max-old-space-size."
           runbook: docs/production.md#sizing
 
       - alert: KafkaFileDescriptorsNearlyExhausted
@@ -125,3 +126,14 @@ groups:
         annotations:
           summary: "A task of the connector {{ $labels.connector }} has failed."
           runbook: docs/guides/connect.md#manage-connectors
+
+      # A record that the target rejects stops its partition, but does not fail the task.
+      - alert: KafkaMirrorLagGrowing
+        expr: |-
+          min_over_time(kafka_consumer_fetch_manager_records_lag{kafka_cluster!="",flow!=""}[5m])
+          > max_over_time(kafka_consumer_fetch_manager_records_lag{kafka_cluster!="",flow!=""}[5m] offset 10m)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The flow {{ $labels.flow }} keeps falling behind in {{ $labels.topic }}."
+          runbook: docs/guides/mirror.md#monitor-a-flow

@@ -33,8 +33,15 @@ scrape_configs:
       # Alerts for JVMs select the heap by this label.
       - { source_labels: [__name__], regex: jvm_memory_.*, target_label: area, replacement: heap }
 
-  # Connect workers and MirrorMaker processes. Remove this job if you have none.
+  # Connect workers and MirrorMaker processes. Remove the entries that you do not need.
+  # Strimzi's dashboards select them by their kind, and by a name for each group of workers.
   - job_name: odradek-connect
     static_configs:
-      - targets: ["connect-1:9464"]
-        labels: { namespace: default, kafka_cluster: main }
+      - targets: ["connect-1:9404"]
+        labels: { namespace: default, kafka_cluster: main, strimzi_io_kind: KafkaConnect, strimzi_io_cluster: connect }
+      - targets: ["mirror-1:9404"]
+        labels: { namespace: default, kafka_cluster: main, strimzi_io_kind: KafkaMirrorMaker2, strimzi_io_cluster: mirror }
+    relabel_configs:
+      - { source_labels: [__address__], target_label: kubernetes_pod_name }
+    metric_relabel_configs:
+      - { source_labels: [__name__], regex: jvm_memory_.*, target_label: area, replacement: heap }
