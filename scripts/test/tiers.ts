@@ -83,7 +83,6 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/cluster/tiered/tiered-lost-copies.sim.ts',
   'test/cluster/tiered/tiered-replay.sim.ts',
   'test/cluster/tiered/tiered-wrong-store.sim.ts',
-  'test/iceberg/generations.sim.ts',
   'test/mirror/chain.sim.ts',
   'test/mirror/mirror.slow.test.ts',
   'test/operations/failure-paths.sim.ts',
