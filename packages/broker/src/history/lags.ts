@@ -21,7 +21,7 @@ const OFFSETS_MAX = 200_000
 
 /** The steps that a reader runs itself. A step visits about 2,000 offsets. */
 const IMMEDIATE_STEPS_MAX = 15
-const STEP_STATES = 2_000
+const STEP_OFFSETS = 2_000
 const UNKNOWN: MinuteMetrics = { total: Number.NaN, isPartial: true }
 
 export class Lags {
@@ -78,7 +78,7 @@ function* lagSteps(sources: LagSources): Generator<void, MinuteMetrics> {
   const { groups, sharing } = sources
   const { image } = sources.cluster
   const parts = new Map<string, number>()
-  let [total, offsets] = [0, 0]
+  let [total, offsets, stepStart] = [0, 0, 0]
   const add = (groupId: string, lag: number): void => {
     parts.set(groupId, (parts.get(groupId) ?? 0) + lag)
     total += lag
@@ -93,13 +93,16 @@ function* lagSteps(sources: LagSources): Generator<void, MinuteMetrics> {
       return partial
     }
     for (const { groupId, topic, partition, offset } of committed) add(groupId, lagAt(topic, partition, offset))
+    // Each coordinator partition has its own lists, however few offsets it has.
+    if (offsets - stepStart < STEP_OFFSETS) continue
+    stepStart = offsets
     yield
   }
   // A share group's state is spread over all coordinator partitions, so it is counted completely or not at all.
   const shared = sharing.coordinator.states(OFFSETS_MAX - offsets)
   if (shared === undefined) return partial
   for (const [index, { key, startOffset, deliveryCompleteCount }] of shared.entries()) {
-    if ((index + 1) % STEP_STATES === 0) yield
+    if ((index + 1) % STEP_OFFSETS === 0) yield
     const topic = image.topicById(key.topicId)?.name
     if (topic === undefined || deliveryCompleteCount < 0) continue
     const offsetCount = lagAt(topic, key.partition, startOffset + deliveryCompleteCount)

@@ -39,7 +39,7 @@ test('a reader does not wait for many offsets, and the next reader gets their la
     let visited = 0
     function* committedOffsets() {
       for (visited = 0; visited < partCount; visited++)
-        yield [{ groupId: 'g', topic: 'events', partition: 0, offset: 3 }]
+        yield Array(2000).fill({ groupId: 'g', topic: 'events', partition: 0, offset: 3 })
     }
     const groups = partial<GroupCoordinator>({ isLoading: false, committedOffsets })
     const sharing = partial<Sharing>({ coordinator: { states: () => [] } })
@@ -48,8 +48,17 @@ test('a reader does not wait for many offsets, and the next reader gets their la
     assert.equal(lags.sample().total, NaN)
     const atOnce = visited
     await node.world.scheduler.turn('metrics')
-    assert.equal(lags.sample().total, 2 * partCount)
+    assert.equal(lags.sample().total, 4000 * partCount)
     return atOnce
   }
-  assert.equal(await visitedAtOnce(200), await visitedAtOnce(20))
+  assert.equal(await visitedAtOnce(80), await visitedAtOnce(20))
+})
+
+test('a reader gets the lag of few offsets at once, however many coordinator partitions have them', async () => {
+  const node = await VirtualNode.open()
+  await node.addReplica({ records: 5 })
+  const committedOffsets = () => Array(50).fill([{ groupId: 'g', topic: 'events', partition: 0, offset: 3 }])
+  const groups = partial<GroupCoordinator>({ isLoading: false, committedOffsets })
+  const sharing = partial<Sharing>({ coordinator: { states: () => [] } })
+  assert.equal(new Lags({ cluster: node, replicas: node.replicas, groups, sharing }).sample().total, 100)
 })
