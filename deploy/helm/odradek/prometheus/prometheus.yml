@@ -40,7 +40,8 @@ scrape_configs:
       - targets: ["connect-1:9404"]
         labels: { namespace: default, kafka_cluster: main, strimzi_io_kind: KafkaConnect, strimzi_io_cluster: connect }
       - targets: ["mirror-1:9404"]
-        labels: { namespace: default, kafka_cluster: main, strimzi_io_kind: KafkaMirrorMaker2, strimzi_io_cluster: mirror }
+        labels:
+          { namespace: default, kafka_cluster: main, strimzi_io_kind: KafkaMirrorMaker2, strimzi_io_cluster: mirror }
     relabel_configs:
       - { source_labels: [__address__], target_label: kubernetes_pod_name }
     metric_relabel_configs:
