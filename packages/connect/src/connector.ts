@@ -102,7 +102,10 @@ export interface SourceContext {
    * the listener only with `transaction.boundary=poll`.
    */
   onRefused?(listener: (refusal: Refusal) => void): void
-  /** The worker calls `collect` for each scrape, and adds the labels `connector` and `task` to the result. */
+  /**
+   * The worker calls `collect` for each scrape, and adds the labels `connector` and `task` to the result. If it throws or
+   * returns an invalid name, the scrape omits its metrics, and the task logs one warning.
+   */
   onMetrics?(collect: () => readonly Metric[]): void
   log(message: string, level?: 'INFO' | 'WARN'): void
   /**

@@ -17,6 +17,12 @@ export function withLabels(metrics: readonly Metric[], labels: Readonly<Record<s
   return metrics.map((metric) => ({ ...metric, labels: { ...labels, ...metric.labels } }))
 }
 
+/** Throws for a name that would make Prometheus reject the whole page. */
+export function checkNames({ name, labels = {} }: Metric): void {
+  const invalid = /^[a-z_:][\w:]*$/i.test(name) ? Object.keys(labels).find((key) => !/^[a-z_]\w*$/i.test(key)) : name
+  if (invalid !== undefined) throw new Error(`${JSON.stringify(invalid)} is not a valid name in Prometheus`)
+}
+
 /** The lag as of the last fetch, for the partitions where it is known. */
 export function lagMetrics(consumer: Pick<Consumer, 'lag'>, clientId: string): Metric[] {
   const name = 'kafka_consumer_fetch_manager_records_lag'

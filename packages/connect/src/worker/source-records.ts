@@ -7,7 +7,7 @@ import { javaText } from '../data/java-text.ts'
 import type { Schema } from '../data/schema.ts'
 import type { ConnectObject, ConnectValue } from '../data/value.ts'
 import { isObject } from '../data/value.ts'
-import { type Metric, toMetrics } from '../metrics/task-metrics.ts'
+import { checkNames, type Metric, toMetrics } from '../metrics/task-metrics.ts'
 import { partitionText } from '../offsets/offset-store.ts'
 import type { ConnectRecord } from '../record.ts'
 import type { Settings } from '../settings.ts'
@@ -21,6 +21,7 @@ import type { PluginCalls } from './plugin-calls.ts'
 import { stableKey } from './source-keys.ts'
 import { type TaskHost, type TaskId, taskName } from './task.ts'
 
+const LOGGER = 'org.apache.kafka.connect.runtime.WorkerSourceTask'
 const NO_HEADERS: ConnectRecord['headers'] = []
 
 export interface Outgoing {
@@ -90,6 +91,8 @@ export class SourceRecords {
   readonly #settings: Settings
   readonly #converters: ConverterSet
   readonly #stages: readonly Stage[]
+  readonly #warn: (message: string) => void
+  #hasWarnedOfMetrics = false
 
   constructor(host: TaskHost, id: TaskId, settings: Settings) {
     this.#settings = settings
@@ -97,6 +100,7 @@ export class SourceRecords {
     this.#converters = taskConverters(host, settings)
     this.#stages = transformChain(host, settings)
     this.failures = new Failures(host.world, taskName(id), settings)
+    this.#warn = (message) => host.world.logger.log('WARN', LOGGER, `${taskName(id)}: ${message}`)
   }
 
   /**
@@ -128,8 +132,21 @@ export class SourceRecords {
     return [
       ...toMetrics('kafka_connect_source_task_source_record_', { poll_total: polled, write_total: written }),
       ...this.failures.metrics(),
-      ...(isRunning ? (this.collect?.() ?? []) : [])
+      ...(isRunning ? this.#ownMetrics() : [])
     ]
+  }
+
+  /** A faulty callback must not fail the scrape, which also reports the worker's failed connectors. */
+  #ownMetrics(): Metric[] {
+    try {
+      const metrics = [...(this.collect?.() ?? [])]
+      for (const metric of metrics) checkNames(metric)
+      return metrics
+    } catch (error) {
+      if (!this.#hasWarnedOfMetrics) this.#warn(`the metrics of its onMetrics callback are left out: ${String(error)}`)
+      this.#hasWarnedOfMetrics = true
+      return []
+    }
   }
 
   #recover(record: SourceRecord, step: Step, error: unknown, signal: AbortSignal): Promise<Outgoing | undefined> {

@@ -1,6 +1,9 @@
 // The metrics of a standalone worker and its sink tasks.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import type { World } from '@odradek/world'
 import { StandaloneHerder } from '../../src/herder/standalone.ts'
+import type { Metric } from '../../src/metrics/task-metrics.ts'
 import { scenario } from './bench.ts'
 
 scenario('metrics count records and dead letters, and a failed task keeps its counts', async (bench, cluster) => {
@@ -33,5 +36,43 @@ scenario('metrics count records and dead letters, and a failed task keeps its co
 
   await herder.delete('strict')
   assert.ok((await herder.metrics()).every(({ labels }) => labels?.connector !== 'strict'))
+  await herder.stop()
+})
+
+scenario("a source's faulty metrics are left out, with one warning, and the others remain", async (bench, cluster) => {
+  const collectors: Record<string, () => Metric[]> = {
+    throws: () => assert.fail('no connection'),
+    'bad name': () => [{ name: 'queue size', value: 1 }],
+    'bad label': () => [{ name: 'queue_size', labels: { 'queue-name': 'a' }, value: 1 }],
+    healthy: () => [{ name: 'queue_size', labels: { queue: 'a b' }, value: 1 }]
+  }
+  bench.host.plugins.add({
+    type: 'source',
+    name: 'Idle',
+    version: '1',
+    async *read({ settings, signal, onMetrics }) {
+      onMetrics?.(collectors[settings.name])
+      await once(signal, 'abort')
+      yield []
+    }
+  })
+  const warnings: string[] = []
+  const logger: World['logger'] = {
+    log: (level, _logger, message) => void (level === 'WARN' && warnings.push(message)),
+    isEnabled: () => true
+  }
+  const herder = new StandaloneHerder({ ...bench.host, world: { ...bench.host.world, logger } })
+  await herder.start()
+  for (const name of Object.keys(collectors)) await herder.create({ 'connector.class': 'Idle', name }, 'RUNNING')
+  await cluster.sleep(1000)
+
+  await herder.metrics()
+  const metrics = await herder.metrics()
+  const connectors = (pattern: RegExp) =>
+    metrics.filter(({ name }) => pattern.test(name)).map(({ labels }) => labels?.connector)
+  assert.deepEqual(connectors(/poll_total/), Object.keys(collectors))
+  assert.deepEqual(connectors(/^queue/), ['healthy'])
+  assert.equal(warnings.length, 3)
+  assert.match(warnings.join('\n'), /no connection.*"queue size".*"queue-name"/s)
   await herder.stop()
 })
