@@ -55,3 +55,16 @@ scenario('the lag of a partition includes the records that wait behind a rejecte
   }
   await maker.stop()
 })
+
+scenario('the series of a deleted topic disappear', async (flow) => {
+  await flow.createTopic('orders', 'abc')
+  const maker = await flow.start({ 'refresh.topics.interval.seconds': '1' })
+  await flow.expectCopy('orders', 'abc')
+  const hasSeries = async () => (await maker.metrics()).some(({ labels }) => labels?.topic?.endsWith('orders'))
+  assert.ok(await hasSeries())
+
+  await flow.west.admin.deleteTopics(['orders'])
+  await flow.east.sleep(5000)
+  assert.ok(!(await hasSeries()))
+  await maker.stop()
+})

@@ -23,3 +23,16 @@ test("one broker reports kafka_exporter's series of a partition without a leader
   ])
   assert.deepEqual(scrape(false), [])
 })
+
+test('a partition is reported once if the broker becomes its leader during a scrape', async () => {
+  const node = await VirtualNode.open()
+  await node.addReplica({ leader: -1, replicas: [1, 2], isr: [] })
+  const { image } = node
+  const elected = await VirtualNode.open()
+  await elected.addReplica({ leader: 1, replicas: [1, 2], isr: [1] })
+
+  const page = [...formatFamilies(partitionFamilies(elected.replicas, image, true))].join('')
+  assert.deepEqual(page.match(/^kafka_topic_partition_in_sync_replica.*/gm), [
+    'kafka_topic_partition_in_sync_replica{topic="events",partition="0"} 1'
+  ])
+})

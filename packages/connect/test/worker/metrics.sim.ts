@@ -34,6 +34,14 @@ scenario('metrics count records and dead letters, and a failed task keeps its co
   assert.deepEqual(labels('kafka_connect_connector_connector_type'), { connector: 'tolerant', connector_type: 'sink' })
   assert.equal(labels('kafka_consumer_fetch_manager_records_lag')?.clientid, 'connector-consumer-tolerant-0')
 
+  await herder.setTarget('tolerant', 'PAUSED')
+  await cluster.sleep(1000)
+  const paused = (await herder.metrics()).filter(({ name }) => name.endsWith('_paused_task_count'))
+  assert.deepEqual(
+    paused.map(({ value }) => value),
+    [0, 1]
+  )
+
   await herder.delete('strict')
   assert.ok((await herder.metrics()).every(({ labels }) => labels?.connector !== 'strict'))
   await herder.stop()
