@@ -74,6 +74,8 @@ export class ClassicGroup {
   hasNewMember = false
   /** Topics of the consumers' subscriptions; undefined when unknown. */
   subscribedTopics: ReadonlySet<string> | undefined
+  /** After a downgrade, each member uses its last epoch in the consumer group until the next generation starts. */
+  formerEpochs: ReadonlyMap<string, number> | undefined
   readonly #pendingJoins = new Set<string>()
   readonly #memberIdByInstance = new Map<string, string>()
   readonly #supporters = new Map<string, number>()
@@ -179,6 +181,10 @@ export class ClassicGroup {
       if (current !== memberId) return ErrorCode.FENCED_INSTANCE_ID
     }
     return this.members.has(memberId) ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
+  }
+
+  acceptsGeneration(memberId: string, generationId: number): boolean {
+    return generationId === this.generationId || generationId === this.formerEpochs?.get(memberId)
   }
 
   /** Returns whether a member of this type and with these protocols can join the current members. */
@@ -299,6 +305,7 @@ export class ClassicGroup {
   /** Completes the join phase: the next generation starts with the current members, or the group becomes empty. */
   startNextGeneration(now: number): void {
     this.generationId++
+    this.formerEpochs = undefined
     const isEmpty = this.members.size === 0
     this.protocolName = isEmpty ? undefined : this.selectProtocol()
     this.subscribedTopics = this.#computeSubscribedTopics()

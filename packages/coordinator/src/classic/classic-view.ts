@@ -34,7 +34,7 @@ export class ClassicView implements Group {
     if (generationId >= 0 || memberId !== '' || groupInstanceId !== null) {
       const errorCode = group.validateMember(memberId, groupInstanceId)
       if (errorCode !== ErrorCode.NONE) return errorCode
-      if (generationId !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
+      if (!group.acceptsGeneration(memberId, generationId)) return ErrorCode.ILLEGAL_GENERATION
     } else if (!isTransactional && group.state !== 'Empty') {
       // Transactional commits of old clients do not name their member.
       return ErrorCode.UNKNOWN_MEMBER_ID

@@ -18,7 +18,7 @@ function check(state: GroupState, request: HeartbeatRequest): number {
   const errorCode = group.validateMember(request.memberId, request.groupInstanceId)
   const member = group.members.get(request.memberId)
   if (errorCode !== ErrorCode.NONE || member === undefined) return errorCode
-  if (request.generationId !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
+  if (!group.acceptsGeneration(request.memberId, request.generationId)) return ErrorCode.ILLEGAL_GENERATION
   if (group.state === 'Empty') return ErrorCode.UNKNOWN_MEMBER_ID
   restartSession(state, group, member)
   return group.state === 'PreparingRebalance' ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE

@@ -48,7 +48,7 @@ export function syncGroup(state: GroupState, request: SyncGroupRequest, respond:
 function validate(group: ClassicGroup, request: SyncGroupRequest): number {
   const errorCode = group.validateMember(request.memberId, request.groupInstanceId)
   if (errorCode !== ErrorCode.NONE) return errorCode
-  if (request.generationId !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
+  if (!group.acceptsGeneration(request.memberId, request.generationId)) return ErrorCode.ILLEGAL_GENERATION
   // A member whose protocol differs from the group's would misread the assignment (KIP-559).
   if (isOther(request.protocolType, group.protocolType) || isOther(request.protocolName, group.protocolName)) {
     return ErrorCode.INCONSISTENT_GROUP_PROTOCOL

@@ -50,10 +50,12 @@ export function downgrade(
     }))
   }
   state.log('INFO', groupId, `becomes a classic group again: no member of the consumer protocol is left`)
+  state.downgrading.set(groupId, new Map(members.map(({ memberId, epoch }) => [memberId, epoch])))
 
   const rebalance = (): GroupStep => {
     // Restoring the classic group starts the sessions of its members.
     const classic = state.classicGroup(groupId)
+    state.downgrading.delete(groupId)
     return needsRebalance && classic?.state === 'Stable'
       ? prepareRebalance(state, classic, 'the last member of the consumer protocol left')
       : DONE
@@ -62,7 +64,10 @@ export function downgrade(
     records: [...group.tombstones(), groupMetadataRecord(groupId, value)],
     response: undefined,
     onAppended: (errorCode) => {
-      if (errorCode !== ErrorCode.NONE) return
+      if (errorCode !== ErrorCode.NONE) {
+        state.downgrading.delete(groupId)
+        return
+      }
       for (const { memberId } of members) cancelTimers(state, groupId, memberId, { keepSession: true })
       state.environment.timers.schedule(`downgrade ${groupId}`, 0, rebalance)
     }

@@ -59,6 +59,8 @@ export class GroupState {
   readonly offsets: OffsetStore
   readonly memory: ShardMemory
   readonly #nodeMemory: NodeMemory | undefined
+  /** The member epochs of each consumer group that is being downgraded, for the classic group that replaces it. */
+  readonly downgrading = new Map<string, ReadonlyMap<string, number>>()
   readonly #classicGroups = new Map<string, ClassicGroup>()
   readonly #types: GroupTypes
   /** The metadata that this node has applied. */
@@ -199,6 +201,7 @@ export class GroupState {
     if (active !== undefined) return active
     const group = ClassicGroup.restore(groupId, stored.value)
     if (group.members.size > 0) {
+      group.formerEpochs = this.downgrading.get(groupId)
       this.keep(group)
       this.#types.startSessions(this, group)
     }

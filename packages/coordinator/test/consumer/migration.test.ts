@@ -184,3 +184,43 @@ test('the last static member of the consumer protocol returns as a classic one, 
     assertFields(typeOf(bench), { groupType: 'classic', groupState: 'Stable' })
   }
 })
+
+test('classic members that are behind the epoch keep their partitions and can commit during a downgrade', async () => {
+  const bench = await GroupBench.start()
+  bench.setTopics({ orders: 8 })
+  const [behind, ahead] = [new ClassicConsumer(bench, ['orders']), new ClassicConsumer(bench, ['orders'])]
+  const [first, last] = ['c', 'd'].map((id) => new ConsumerClient(bench, id, { subscribedTopicNames: ['orders'] }))
+  await settle(bench, behind, ahead, first, last)
+
+  await first.beat({ memberEpoch: -1 })
+  await ahead.step()
+  assert.ok(ahead.generationId > behind.generationId)
+  const [behindEpoch, aheadEpoch] = [behind.generationId, ahead.generationId]
+  const group = bench.group()
+  const heartbeat = (member: ClassicConsumer, generationId: number) => group.heartbeat(member.memberId, generationId)
+
+  // The first heartbeat arrives before the downgrade is committed.
+  bench.log.isAutoCommitting = false
+  const leaving = group.leave({ memberId: last.memberId })
+  const early = heartbeat(behind, behindEpoch)
+  await bench.advance(100)
+  bench.log.isAutoCommitting = true
+  bench.log.commit()
+  await leaving.expect({ errorCode: ErrorCode.NONE })
+  await early.expect({ errorCode: ErrorCode.NONE })
+  await bench.advance(0)
+
+  await heartbeat(behind, behindEpoch).expect({ errorCode: ErrorCode.REBALANCE_IN_PROGRESS })
+  await heartbeat(ahead, aheadEpoch).expect({ errorCode: ErrorCode.REBALANCE_IN_PROGRESS })
+  await heartbeat(ahead, behindEpoch).expect({ errorCode: ErrorCode.ILLEGAL_GENERATION })
+  await group
+    .sync(behind.memberId, behindEpoch, {}, { protocolName: 'cooperative-sticky' })
+    .expect({ errorCode: ErrorCode.REBALANCE_IN_PROGRESS })
+  const committer = { topic: 'orders', memberId: behind.memberId, generationIdOrMemberEpoch: behindEpoch }
+  const { topics } = await group.commit({ 0: 5 }, committer).value()
+  assert.equal(topics[0].partitions[0].errorCode, ErrorCode.NONE)
+
+  await settle(bench, behind, ahead)
+  assert.deepEqual(sizes(behind, ahead), [4, 4])
+  await heartbeat(behind, behindEpoch).expect({ errorCode: ErrorCode.ILLEGAL_GENERATION })
+})
