@@ -55,6 +55,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/client/test/faults/every-failure.sim.ts',
   'packages/client/test/hostile/leaks.sim.ts',
   'packages/client/test/hostile/lying-broker.sim.ts',
+  'packages/client/test/queue/ids/overtaking.sim.ts',
   'packages/client/test/queue/ids/year.sim.ts',
   'packages/client/test/share/worker/share-worker.sim.ts',
   'packages/connect/test/worker/contract.sim.ts',

@@ -16,7 +16,7 @@ import {
 } from '@odradek/protocol'
 import { readHeaders } from './deliver-at.ts'
 import type { HeldGroup } from './held-group.ts'
-import { decodeIdList, encodeIdList } from './id-list.ts'
+import { decodeIdList, encodeIdList, type IdListDraft } from './id-list.ts'
 
 const { HELD_RECORDS: HELD, DELIVERED_RECORDS: DELIVERED, WAITING_LIST: OPEN } = ExtensionValue
 
@@ -101,10 +101,11 @@ export function encodeFiller(position: ControlPosition): Buffer {
 export function encodeOpen(
   position: ControlPosition,
   groups: readonly HeldGroup[],
-  running?: ReadonlyMap<string, number>
+  running?: ReadonlyMap<string, number>,
+  draft?: IdListDraft
 ): Buffer {
   if (running !== undefined) {
-    const value = encodeIdList(VERSION_BYTES, { groups, running })
+    const value = encodeIdList(VERSION_BYTES, { groups, running }, draft)
     value.writeInt16BE(ID_LIST_VERSION, 0)
     return encodeControl(position, [{ key: controlKey(OPEN), value }])
   }
@@ -224,6 +225,7 @@ class Fields {
   }
 
   write(value: number): void {
-    this.#position = this.bytes.writeBigInt64BE(BigInt(value), this.#position)
+    const high = Math.floor(value / 2 ** 32)
+    this.#position = this.bytes.writeUInt32BE(value - high * 2 ** 32, this.bytes.writeInt32BE(high, this.#position))
   }
 }

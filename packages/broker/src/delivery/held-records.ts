@@ -14,6 +14,7 @@ import {
   WITHOUT_NEXT
 } from './delivery-records.ts'
 import type { HeldGroup } from './held-group.ts'
+import { draftIdList, type IdListDraft } from './id-list.ts'
 import { isJobEntry, JobTable } from './job-table.ts'
 import { endsWithEmptyBatch, type OpenGroups, readOpenGroups } from './open-groups.ts'
 import { readHeld } from './read-held.ts'
@@ -222,15 +223,20 @@ export class HeldRecords {
   // ---- lists for the next leader
 
   /** Starts each segment with a list of the open groups, so that a new leader does not have to read older segments. */
-  listInNewSegment(): void {
+  async listInNewSegment(): Promise<void> {
     const { state, logEndOffset } = this.partition.log
     const { baseOffset } = state.activeSegment
     if (baseOffset === this.#listedSegment) return
     // A list of ids can fill a small segment, and must not cause the next list.
     if (this.#idListOffset >= 0 && logEndOffset - this.#idListOffset < this.open.size) return
 
+    const needsList = state.segments.length > 1
+    const pause = this.world.scheduler.slices('delivery')
+    const draft = needsList && !this.jobs.isEmpty ? await draftIdList([...this.open.values()], pause) : undefined
+    if (!this.isServing) return
+
     this.#listedSegment = baseOffset
-    if (state.segments.length > 1) this.#list({ hasIds: !this.jobs.isEmpty })
+    if (needsList) this.#list({ hasIds: !this.jobs.isEmpty, draft })
   }
 
   /** True if the log lacks a list with ids. A leader of an earlier release stops at it, and so never runs a held job. */
@@ -256,9 +262,9 @@ export class HeldRecords {
     this.#uncommittedMarks.push({ firstOffset: 0, endOffset: this.partition.log.logEndOffset })
   }
 
-  #list({ hasIds }: { readonly hasIds: boolean }): void {
+  #list({ hasIds, draft }: { readonly hasIds: boolean; readonly draft?: IdListDraft | undefined }): void {
     const position = this.#position()
-    this.#append(encodeOpen(position, [...this.open.values()], hasIds ? this.jobs.running : undefined))
+    this.#append(encodeOpen(position, [...this.open.values()], hasIds ? this.jobs.running : undefined, draft))
     this.#idListOffset = hasIds ? position.baseOffset : -1
   }
 

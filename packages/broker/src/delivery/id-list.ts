@@ -1,6 +1,7 @@
 // The value of an OPEN record of version 1, which lists the pending and running ids too (docs/internals/job-ids.md).
 // Its numbers are float64, which is exact for offsets and times, and several times faster to convert than int64.
 import { DecodeError } from '@odradek/base'
+import type { Pause } from '@odradek/world'
 import type { HeldGroup } from './held-group.ts'
 
 interface IdList<Groups extends Iterable<HeldGroup>> {
@@ -8,42 +9,105 @@ interface IdList<Groups extends Iterable<HeldGroup>> {
   readonly running: ReadonlyMap<string, number>
 }
 
+interface EncodedGroups {
+  readonly groups: readonly HeldGroup[]
+  readonly bytes: Buffer
+  /** The position of each group in `bytes`, and then the end. */
+  readonly positions: Uint32Array
+}
+
+export type IdListDraft = readonly EncodedGroups[]
+
+const ENCODED_AT_ONCE = 4096
 const NUMBER_BYTES = 8
 const LENGTH_BYTES = 2
 
-/** The result starts with `start` bytes for the caller. */
-export function encodeIdList(start: number, { groups, running }: IdList<readonly HeldGroup[]>): Buffer {
-  const measure = (text = '') => LENGTH_BYTES + (text === '' ? 0 : Buffer.byteLength(text))
-  let size = start + 2 * NUMBER_BYTES
-  for (const { id, rule } of groups) size += 4 * NUMBER_BYTES + measure(id) + measure(rule)
-  for (const id of running.keys()) size += NUMBER_BYTES + measure(id)
-
-  const bytes = Buffer.alloc(size)
-  let position = start
-  const number = (value: number): void => {
-    position = bytes.writeDoubleBE(value, position)
+/** Encodes groups in slices, because a long list takes too long for one turn of the event loop. */
+export async function draftIdList(groups: readonly HeldGroup[], pause: Pause): Promise<IdListDraft> {
+  const draft: EncodedGroups[] = []
+  for (let from = 0; from < groups.length; from += ENCODED_AT_ONCE) {
+    if (from > 0) await pause()
+    draft.push(encodeGroups(groups.slice(from, from + ENCODED_AT_ONCE)))
   }
-  const string = (text = ''): void => {
-    const length = text === '' ? 0 : bytes.write(text, position + LENGTH_BYTES)
-    position = bytes.writeUInt16BE(length, position) + length
-  }
+  return draft
+}
 
-  number(groups.length)
+/** The result starts with `start` bytes for the caller. Groups may have been removed or appended since the draft. */
+export function encodeIdList(
+  start: number,
+  { groups, running }: IdList<readonly HeldGroup[]>,
+  draft: IdListDraft = []
+): Buffer {
+  const head = new ListWriter(start + NUMBER_BYTES)
+  head.position = start
+  head.number(groups.length)
+
+  const parts = [head.bytes]
+  let reused = 0
+  for (const { groups: drafted, bytes, positions } of draft) {
+    let from = 0
+    for (let at = 0; at < drafted.length; at++) {
+      if (drafted[at] === groups[reused]) reused++
+      else {
+        if (from < positions[at]) parts.push(bytes.subarray(from, positions[at]))
+        from = positions[at + 1]
+      }
+    }
+    parts.push(bytes.subarray(from))
+  }
+  return Buffer.concat([...parts, encodeGroups(groups.slice(reused)).bytes, encodeRunning(running)])
+}
+
+function encodeGroups(groups: readonly HeldGroup[]): EncodedGroups {
+  const positions = new Uint32Array(groups.length + 1)
+  groups.forEach(({ id, rule }, at) => {
+    positions[at + 1] = positions[at] + 4 * NUMBER_BYTES + measure(id) + measure(rule)
+  })
+
+  const writer = new ListWriter(positions[groups.length])
   for (const { offset, dueMs, originOffset, producerId, id, rule } of groups) {
-    number(offset)
-    number(dueMs)
-    number(originOffset)
-    number(producerId)
-    string(id)
-    string(rule)
+    writer.number(offset)
+    writer.number(dueMs)
+    writer.number(originOffset)
+    writer.number(producerId)
+    writer.string(id)
+    writer.string(rule)
+  }
+  return { groups, bytes: writer.bytes, positions }
+}
+
+function encodeRunning(running: ReadonlyMap<string, number>): Buffer {
+  const writer = new ListWriter(running.keys().reduce((size, id) => size + NUMBER_BYTES + measure(id), NUMBER_BYTES))
+  writer.number(running.size)
+  for (const [id, offset] of running) {
+    writer.number(offset)
+    writer.string(id)
+  }
+  return writer.bytes
+}
+
+const measure = (text = ''): number => LENGTH_BYTES + (text === '' ? 0 : Buffer.byteLength(text))
+
+class ListWriter {
+  readonly bytes: Buffer
+  position = 0
+  readonly #view: DataView
+
+  constructor(size: number) {
+    this.bytes = Buffer.alloc(size)
+    this.#view = new DataView(this.bytes.buffer, this.bytes.byteOffset, size)
   }
 
-  number(running.size)
-  for (const [id, offset] of running) {
-    number(offset)
-    string(id)
+  number(value: number): void {
+    this.#view.setFloat64(this.position, value)
+    this.position += NUMBER_BYTES
   }
-  return bytes
+
+  string(text = ''): void {
+    const length = text === '' ? 0 : this.bytes.write(text, this.position + LENGTH_BYTES)
+    this.#view.setUint16(this.position, length)
+    this.position += LENGTH_BYTES + length
+  }
 }
 
 /** The groups are decoded during the iteration, so that the caller can pause. `bytes` must stay valid until then. */

@@ -210,7 +210,7 @@ export class PartitionDelivery {
     try {
       if (held.state === 'loading') await held.load()
       if (held.isServing) {
-        held.listInNewSegment()
+        await held.listInNewSegment()
         await this.#deliverDue()
         if (!held.jobs.isEmpty) await this.#serveJobs()
         await this.#moves.run(this.#reviewMs())

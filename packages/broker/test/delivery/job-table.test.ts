@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decodeIdList, encodeIdList } from '../../src/delivery/id-list.ts'
+import { decodeIdList, draftIdList, encodeIdList } from '../../src/delivery/id-list.ts'
 import { decideCommand, type JobEntry, JobTable } from '../../src/delivery/job-table.ts'
 import { findNextRun } from '../../src/delivery/schedule-times.ts'
 import { AcknowledgeType, SharedRecords } from '../../src/share/shared-records.ts'
@@ -108,6 +108,29 @@ test('a list of ids is read as it was written, and a truncated one is refused', 
   const decoded = decodeIdList(bytes)
   assert.deepEqual({ ...decoded, groups: [...decoded.groups] }, list)
   assert.throws(() => decodeIdList(bytes.subarray(0, -1)), { name: 'DecodeError' })
+})
+
+test('a long list of ids is drafted in slices, and only the groups that came later are encoded at the end', async () => {
+  const encoded = new Set<number>()
+  const create = (offset: number): JobEntry => ({
+    ...entry(`é${offset}`, offset),
+    get dueMs() {
+      encoded.add(offset)
+      return offset
+    }
+  })
+  const drafted = Array.from({ length: 10_000 }, (_, offset) => create(offset))
+  const encodedAtPauses: number[] = []
+  const draft = await draftIdList(drafted, async () => void encodedAtPauses.push(encoded.size))
+  assert.deepEqual(encodedAtPauses, [4096, 8192])
+
+  const isRemoved = (offset: number) => offset % 7 === 0 || (offset > 4000 && offset < 8300) || offset === 9999
+  const groups = [...drafted.filter(({ offset }) => !isRemoved(offset)), create(20_000)]
+  const list = { groups, running: new Map([['b', 7]]) }
+  encoded.clear()
+  const bytes = encodeIdList(2, list, draft)
+  assert.deepEqual([...encoded], [20_000])
+  assert.ok(bytes.equals(encodeIdList(2, list)))
 })
 
 test('the next run skips missed ones, and a fixed time runs once at a clock change', () => {
