@@ -74,6 +74,7 @@ export const TOOL_ROWS: readonly Row[] = [
     '/checkup',
     '/topics',
     '/topics?sort=-bytes',
+    '/topics?sort=-records',
     `/topics/${TOPIC}`,
     `/topics/${TOPIC}/groups`
   ].map(page),

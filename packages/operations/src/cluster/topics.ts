@@ -82,8 +82,9 @@ async function listTopicSummaries(
   const { topics: all, listedAtMs } = await catalog.read({ isFresh })
   const found = all.filter(({ name }) => name.toLowerCase().includes(wanted) && (hasInternal || !name.startsWith('__')))
   if (sort === undefined) return { ...paginate(found, page), listedAtMs }
-  // Sorting by records or size needs these values for all topics.
-  const rows: Partial<TopicRow>[] = /records|bytes/.test(sort) ? await withSizes(admin, found) : found
+  // Sorting by records or size needs that value for all topics.
+  const wants = { records: sort.endsWith('records'), bytes: sort.endsWith('bytes') }
+  const rows: Partial<TopicRow>[] = wants.records || wants.bytes ? await withSizes(admin, found, wants) : found
   const columns = Object.fromEntries(SORTED.map((name) => [name, (row: Partial<TopicRow>) => row[name]]))
   return { ...paginate(sorted(rows, sort, columns) as TopicSummary[], page), listedAtMs }
 }
@@ -93,11 +94,18 @@ export async function listTopics(clients: Clients, query: TopicQuery): Promise<T
   return { topics: await withSizes(clients.admin, items), ...paging, listedAtMs }
 }
 
-async function withSizes(admin: Clients['admin'], items: readonly TopicSummary[]): Promise<TopicRow[]> {
+async function withSizes(
+  admin: Clients['admin'],
+  items: readonly TopicSummary[],
+  wants = { records: true, bytes: true }
+): Promise<TopicRow[]> {
   const listPartitions = ({ name, partitions }: TopicSummary): Partition[] =>
     Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition }))
   const online = items.filter(({ offline }) => offline === 0).flatMap(listPartitions)
-  const [{ starts, ends }, sizes] = await Promise.all([listLogOffsets(admin, online), describeSizes(admin, online)])
+  const [{ starts, ends }, sizes] = await Promise.all([
+    listLogOffsets(admin, wants.records ? online : []),
+    wants.bytes ? describeSizes(admin, online) : new Map<string, number>()
+  ])
   return items.map((topic) => {
     const keys = listPartitions(topic).map(topicPartitionKey)
     const [start, end, bytes] = [starts, ends, sizes].map((values) => sumKnown(keys.map((key) => values.get(key))))

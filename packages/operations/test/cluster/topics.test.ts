@@ -19,7 +19,10 @@ async function countNamed({ brokers, topics }: { brokers: number; topics: number
   const admin = {
     describeCluster: async () => ({ nodes: Array.from({ length: brokers }, (_, id) => ({ id })) }),
     describeConfigs: () => result(new Map()),
-    listOffsets: () => result(new Map()),
+    listOffsets(partitions: unknown[]) {
+      assert.ok(partitions.length < topics * PARTITIONS, 'only the topics on the page need their offsets')
+      return result(new Map())
+    },
     describeLogDirs(ids: number[], { topicPartitions = [] }) {
       named += ids.length * topicPartitions.length
       return result(new Map([['0', [{ replicas: new Map(sizes) }]]]))
