@@ -120,7 +120,8 @@ async function encodeLongestList(value: Message, encoding: Encoding): Promise<Bu
   const ofItem = { ...encoding, encode: (item: Message) => encode([item]) }
   for (const slice of slices) {
     await pause()
-    const bytes = Buffer.concat(isHuge(slice[0]) ? await encodeLongestList(slice[0], ofItem) : encode(slice))
+    const chunks = isHuge(slice[0]) ? await encodeLongestList(slice[0], ofItem) : encode(slice)
+    const bytes = chunks.length === 1 ? chunks[0] : Buffer.concat(chunks)
     buffers.push(bytes.subarray(head.length + encodeLength(slice.length, isCompact).length, bytes.length - tail.length))
   }
   buffers.push(tail)
