@@ -66,7 +66,7 @@ function checkListeners(config: BrokerConfig): void {
   if (config.isController) {
     requireThat(
       controllerNames.some((name) => names.includes(name)),
-      "controller.listener.names must contain at least one value from 'listeners', because this node is a controller"
+      "controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role"
     )
     requireThat(
       controllerNames.every((name) => names.includes(name)),
@@ -137,7 +137,10 @@ function checkBrokerListeners(config: BrokerConfig): void {
 function checkLogs(config: BrokerConfig): void {
   requireThat(config.get('log.roll.ms') >= 1, 'log.roll.ms must be greater than or equal to 1')
   requireThat(config.get('log.roll.jitter.ms') >= 0, 'log.roll.jitter.ms must be greater than or equal to 0')
-  requireThat(config.get('log.retention.ms') !== 0, 'log.retention.ms must be unlimited (-1) or at least 1')
+  requireThat(
+    config.get('log.retention.ms') !== 0,
+    'log.retention.ms must be unlimited (-1) or, greater than or equal to 1'
+  )
   const threads = config.get('log.cleaner.threads')
   requireThat(
     threads === 0 || config.get('log.cleaner.dedupe.buffer.size') / threads > 1024 * 1024,
@@ -183,7 +186,7 @@ function checkLimits(config: BrokerConfig): void {
   const overrides = config.connectionsPerIpOverrides
   requireThat(
     config.get('max.connections.per.ip') !== 0 || overrides.size > 0,
-    'max.connections.per.ip can be set to zero only with max.connections.per.ip.overrides, or nobody could connect.'
+    'max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set.'
   )
 }
 
