@@ -39,8 +39,7 @@ const bundle = await rolldown({
         // A tab cannot listen for HTTP, so the servers of the console and the registry stay out of the page.
         if (source === '@odradek/server/registry') return '\0node:http'
         if (/server.src.(console.index|services.served-by-child)\.ts$/.test(path)) return '\0node:http'
-        const isNetwork =
-          source === '@odradek/server/free-port' || /(world.src.node.network|server.src.free-port)\.ts$/.test(path)
+        const isNetwork = /(world.src.node.network|embedded.src.reserve-ports)\.ts$/.test(path)
         return isNetwork ? here('network.ts') : null
       },
       load: (id) => (id.startsWith('\0node:') ? standIn(id.slice(1)) : null)

@@ -83,10 +83,10 @@ class TabSocket implements Socket {
   }
 }
 
-/** The first of `count` unused ports. */
-export async function freePort(_host: string, count = 1): Promise<number> {
+/** Reserves `count` consecutive ports. A tab never uses them again. */
+export async function reservePorts(_host: string, count: number): Promise<{ port: number; release(): void }> {
   nextPort += count
-  return nextPort - count
+  return { port: nextPort - count, release: () => undefined }
 }
 
 export const createNodeNetwork = (): Network => ({
