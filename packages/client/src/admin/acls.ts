@@ -132,11 +132,13 @@ interface WireAcl {
   permissionType: number
 }
 
-function binding(acl: WireAcl): Required<AclBinding> {
+type ResourceField = 'resourceType' | 'resourceName' | 'patternType'
+
+function binding(resource: Pick<WireAcl, ResourceField>, acl: Omit<WireAcl, ResourceField>): Required<AclBinding> {
   return {
-    resourceType: resourceTypes.name(acl.resourceType),
-    resourceName: acl.resourceName,
-    patternType: patternTypes.name(acl.patternType),
+    resourceType: resourceTypes.name(resource.resourceType),
+    resourceName: resource.resourceName,
+    patternType: patternTypes.name(resource.patternType),
     principal: acl.principal,
     host: acl.host,
     operation: aclOperations.name(acl.operation),
@@ -160,7 +162,7 @@ export async function describeAcls(
       findError: ({ errorCode, errorMessage }) => errorForCode(errorCode, errorMessage)
     }
   )
-  return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => binding({ ...resource, ...acl })))
+  return response.resources.flatMap((resource) => resource.acls.map((acl) => binding(resource, acl)))
 }
 
 /** The ACLs that one filter has deleted. */
@@ -241,7 +243,7 @@ function deletedAcls(matching: readonly (WireAcl & { errorCode: number; errorMes
   const deleted: Required<AclBinding>[] = []
   const failed = new Map<string, KafkaError>()
   for (const each of matching) {
-    const acl = binding(each)
+    const acl = binding(each, each)
     const error = errorForCode(each.errorCode, each.errorMessage)
     if (error === undefined) deleted.push(acl)
     else failed.set(aclKey(acl), error)
