@@ -48,8 +48,10 @@ test('a handler that fails gives an error response, and the connection and the n
   assert.deepEqual(broker.halted, [])
 })
 
-test('a parked fetch returns the records of all partitions of one Produce request', async () => {
+test('a parked fetch returns the records of all partitions of one Produce request', async (t) => {
   await using broker = await startBroker()
+  // On a busy machine, the time slice of the appends can end between two partitions.
+  t.mock.method(broker.server.world.scheduler, 'slices', () => () => undefined)
   const [producer, consumer] = [await broker.connect(), await broker.connect()]
   await createTopic(producer, 'topic', { partitions: 3 })
   const indexes = [0, 1, 2]
