@@ -11,6 +11,7 @@ import {
   toCommandHeaders
 } from '@odradek/protocol'
 import { decodeDelivery, encodeOpen } from '../../src/delivery/delivery-records.ts'
+import type { HeldGroup } from '../../src/delivery/held-group.ts'
 import type { WorkerProgress } from '../../src/delivery/job-releases.ts'
 import { readOpenGroups } from '../../src/delivery/open-groups.ts'
 import { PartitionDelivery } from '../../src/delivery/partition-delivery.ts'
@@ -182,6 +183,30 @@ test('a long list of ids is read in slices', async () => {
   const open = await readOpenGroups(bench.log, 1, () => void pauses++)
   assert.equal(open.size, groups.length)
   assert.ok(pauses >= groups.length / 5000, `${pauses} pauses`)
+})
+
+test('a new leader knows the commands that arrived while a long list of ids was encoded', async (t) => {
+  const bench = await openQueue({ groupsMax: 5000 })
+  const { world, log } = bench
+  for (let index = 0; index < 4200; index++) bench.send('keep', 'old', { id: `job${index}` })
+  await world.advance(100)
+
+  const codes: number[] = []
+  const pause = async () => {
+    codes.push(bench.send('cancel', '', { id: 'job0' }), bench.send('replace', 'new', { id: 'job1' }))
+    codes.push(bench.send('cancel', '', { id: 'job4199' }), bench.send('keep', 'new', { id: 'late' }))
+  }
+  t.mock.method(world.scheduler, 'slices', () => pause, { times: 1 })
+  await log.runTask(async () => void log.roll(world.clock.now()))
+  await world.advance(60_000)
+  const listed = decodeDelivery((await bench.readBatches()).at(-1) ?? assert.fail())[0].type
+  const before = bench.delivery().listWaiting()
+  assert.deepEqual([codes, listed, before?.length], [[NONE, NONE, NONE, NONE], 'open', 4199])
+
+  bench.elect()
+  await world.advance(100)
+  const toRow = ({ id, offset }: HeldGroup) => `${id} at ${offset}`
+  assert.deepEqual(bench.delivery().listWaiting()?.map(toRow), before?.map(toRow))
 })
 
 for (const isCommit of [true, false]) {

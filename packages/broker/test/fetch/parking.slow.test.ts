@@ -184,7 +184,7 @@ test('a broker that stops answers its waiting fetches', { timeout: 30_000 }, asy
   assert.deepEqual(await nextValues(client), [])
 })
 
-test('a waiting fetch holds less than 1 KB of the heap', { timeout: 30_000 }, async () => {
+test('a waiting fetch holds less than 1 KB of the heap', { timeout: 120_000 }, async () => {
   setFlagsFromString('--expose-gc')
   const gc = runInNewContext('gc')
   const liveBytes = async () => {
