@@ -50,7 +50,9 @@ export function downgrade(
     }))
   }
   state.log('INFO', groupId, `becomes a classic group again: no member of the consumer protocol is left`)
-  state.downgrading.set(groupId, new Map(members.map(({ memberId, epoch }) => [memberId, epoch])))
+  // A member in epoch 0 has just joined, and has no partitions to keep.
+  const owners = members.filter(({ epoch }) => epoch > 0)
+  state.downgrading.set(groupId, new Map(owners.map(({ memberId, epoch }) => [memberId, epoch])))
 
   const rebalance = (): GroupStep => {
     // Restoring the classic group starts the sessions of its members.

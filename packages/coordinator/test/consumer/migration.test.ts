@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, encodeConsumerSubscription } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { ClassicConsumer } from '../support/classic-consumer.ts'
 import { ConsumerClient } from '../support/consumer-member.ts'
@@ -223,4 +223,18 @@ test('classic members that are behind the epoch keep their partitions and can co
   await settle(bench, behind, ahead)
   assert.deepEqual(sizes(behind, ahead), [4, 4])
   await heartbeat(behind, behindEpoch).expect({ errorCode: ErrorCode.ILLEGAL_GENERATION })
+})
+
+test('a static member that causes a downgrade before it has an epoch is fenced, as in Apache Kafka', async () => {
+  const bench = await GroupBench.start()
+  bench.setTopics({ orders: 4, other: 2 })
+  const a = new ConsumerClient(bench, 'a', { subscribedTopicNames: ['orders'], instanceId: 'one' })
+  await settle(bench, a)
+  const group = bench.group()
+  const protocols = [{ name: 'range', metadata: encodeConsumerSubscription({ topics: ['other'] }) }]
+  const { memberId, generationId } = await group.join('', { protocols, groupInstanceId: 'one' }).value()
+  await bench.advance(0)
+
+  assert.equal(generationId, 0)
+  await group.heartbeat(memberId, generationId, 'one').expect({ errorCode: ErrorCode.ILLEGAL_GENERATION })
 })
