@@ -188,6 +188,7 @@ test('a long list of ids is read in slices', async () => {
 test('a new leader knows the commands that arrived while a long list of ids was encoded', async (t) => {
   const bench = await openQueue({ groupsMax: 5000 })
   const { world, log } = bench
+  // More than the 4,096 ids that are encoded between two pauses.
   for (let index = 0; index < 4200; index++) bench.send('keep', 'old', { id: `job${index}` })
   await world.advance(100)
 
