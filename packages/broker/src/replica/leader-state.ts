@@ -32,7 +32,12 @@ export interface CommitRules {
   readonly lagMaxMs: number
   /** True when the broker may join the in-sync replicas: it is alive and not stopping. */
   readonly isEligible: (replicaId: number, brokerEpoch: number) => boolean
+  /** The leader's throttle for replication to this replica, if one applies. */
+  readonly findQuota: (replicaId: number) => { readonly isExceeded: boolean } | undefined
 }
+
+/** The share of replica.lag.time.max.ms for which the high watermark waits for a throttled replica outside the ISR. */
+const THROTTLED_WAIT_SHARE = 0.1
 
 export class LeaderState {
   readonly leaderEpoch: number
@@ -165,14 +170,21 @@ export class LeaderState {
   /**
    * A replica that was removed from the ISR must catch up again first. A broker that returns from a network outage is
    * unfenced before its fetches get through, and would otherwise stall all writes.
+   *
+   * Writes do not wait for a throttle either. The leader cannot see when the follower's own quota pauses it, so it waits
+   * only briefly for any throttled replica.
    */
   #isAboutToJoin(
     id: number,
     progress: ReplicaProgress,
     ownEndOffset: number,
-    { nowMs, lagMaxMs, isEligible }: CommitRules
+    { nowMs, lagMaxMs, isEligible, findQuota }: CommitRules
   ): boolean {
-    const sinceMs = Math.max(nowMs - lagMaxMs, progress.removedMs)
+    const quota = findQuota(id)
+    if (quota?.isExceeded) return false
+
+    const waitMs = quota === undefined ? lagMaxMs : lagMaxMs * THROTTLED_WAIT_SHARE
+    const sinceMs = Math.max(nowMs - waitMs, progress.removedMs)
     return isCaughtUp(progress, ownEndOffset, sinceMs) && isEligible(id, progress.brokerEpoch)
   }
 

@@ -57,7 +57,7 @@ export interface IsrChange {
 export type IsrDecision = Pick<PartitionState, 'leaderEpoch' | 'partitionEpoch' | 'isr'>
 
 /** The services of the broker that a partition uses. */
-export interface PartitionHost extends Quotas, Omit<CommitRules, 'nowMs' | 'lagMaxMs'> {
+export interface PartitionHost extends Quotas, Pick<CommitRules, 'isEligible'> {
   readonly nodeId: number
   /** The monotonic time. */
   nowMs(): number
@@ -500,7 +500,7 @@ export class Partition implements RestingSource {
 
   /** Appends the leader's records, byte for byte. Returns the error when the log refuses them. */
   appendFetched(fetched: FetchedRecords, times: FetchTimes, loan?: RecordsLoan): string | undefined {
-    const { records: sent, highWatermark, logStartOffset } = fetched
+    const { records: sent, highWatermark } = fetched
     assert(!this.isLeader, 'a leader appends the records of another broker')
     const { log, leaderEpoch } = this
     const now = times.nowMs
@@ -508,16 +508,22 @@ export class Partition implements RestingSource {
     const records = sent === null ? NO_RECORDS : upToEpoch(sent, leaderEpoch)
     if (records.length > 0) {
       const { errorCode, message } = log.append(records, { origin: 'replication', now, leaderEpoch, loan })
+      // A full disk still needs the leader's offsets: retention deletes only what is known to be committed.
+      if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR) this.#takeLeaderOffsets(fetched)
       if (errorCode !== ErrorCode.NONE) return message ?? errorByCode(errorCode).name
       this.#appended.add(log.logEndOffset, records.length)
       if (log.logEndOffset >= highWatermark) this.#missedRemovals.onCaughtUp(times.requestedMs)
       findQuota(this.#host, this)?.record(records.length, { isInSync: !this.isThrottledAsFollower })
     }
 
+    this.#takeLeaderOffsets(fetched)
+    return undefined
+  }
+
+  #takeLeaderOffsets({ highWatermark, logStartOffset }: FetchedRecords): void {
     this.#leaderHighWatermark = highWatermark
     this.#leaderStartOffset = logStartOffset
     this.#followOffsets()
-    return undefined
   }
 
   /**
@@ -702,7 +708,12 @@ export class Partition implements RestingSource {
 
   #rules(): CommitRules {
     const host = this.#host
-    return { nowMs: host.nowMs(), lagMaxMs: host.lagMaxMs(), isEligible: (id, epoch) => this.#mayCatchUp(id, epoch) }
+    return {
+      nowMs: host.nowMs(),
+      lagMaxMs: host.lagMaxMs(),
+      isEligible: (id, epoch) => this.#mayCatchUp(id, epoch),
+      findQuota: (id) => findQuota(host, this, id)
+    }
   }
 
   /**
