@@ -55,7 +55,6 @@ async function startMove(broker: BrokerContext, { topic, partition, path }: Move
   if (local.errorCode !== ErrorCode.NONE) return local.errorCode
   try {
     await broker.logs.move({ topic, partition }, path)
-    broker.onLogMoving(local)
     return ErrorCode.NONE
   } catch (error) {
     broker.world.logger.log(

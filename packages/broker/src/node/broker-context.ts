@@ -9,7 +9,6 @@ import type { History } from '../history/history.ts'
 import type { Isolation } from '../lifecycle/isolation.ts'
 import type { ProducerIds } from '../produce/producer-ids.ts'
 import type { SchemaValidation } from '../produce/schema-validation.ts'
-import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Sharing } from '../share/sharing.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
@@ -43,6 +42,4 @@ export interface BrokerContext extends NodeContext {
   readonly responseMemory: MemoryBudget
   /** fetch.max.bytes, or less while memory for responses is short. */
   fetchBytesMax(client: { readonly owner: string }): number
-  /** The log of the partition has begun to move to another directory. */
-  onLogMoving(partition: Partition): void
 }

@@ -46,7 +46,6 @@ import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import { heapLimit } from '../quotas/heap-limit.ts'
 import type { RemoteLogManager } from '../remote/remote-log-manager.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
-import type { Partition } from '../replica/partition.ts'
 import { ReplicaManager } from '../replica/replica-manager.ts'
 import type { RequestContext } from '../request/handler.ts'
 import type { RequestInterceptor } from '../request/interceptor.ts'
@@ -136,7 +135,8 @@ export class BrokerServer implements BrokerContext {
       let membership: Membership | undefined
       const node = await openNode(options, startup, {
         brokerEpoch: () => membership?.brokerEpoch ?? -1,
-        onWritableChanged: (isWritable) => membership?.onWritableChanged(isWritable)
+        onWritableChanged: (isWritable) => membership?.onWritableChanged(isWritable),
+        onLogMoved: (log) => membership?.onLogMoved(log)
       })
       const server = new BrokerServer(node, startup, options)
       membership = server.#membership
@@ -321,11 +321,6 @@ export class BrokerServer implements BrokerContext {
       Math.floor(Math.min(all.limitBytes * RESPONSES.singleShare, roomBytes))
     )
     return Math.min(this.config.get('fetch.max.bytes'), share)
-  }
-
-  onLogMoving(partition: Partition): void {
-    const { topic, partition: index } = partition
-    void this.logs.whenMoved({ topic, partition: index }).then(() => this.#membership?.assignments.add(partition))
   }
 
   async whenMetadataApplied(logsAwaitedMax?: number): Promise<void> {

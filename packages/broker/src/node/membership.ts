@@ -3,6 +3,7 @@
 import { hasRemoteStorage } from '@odradek/config'
 import { checkTieredTopics, type MetadataImage } from '@odradek/metadata'
 import type { RemoteStorage } from '@odradek/remote'
+import type { PartitionLog } from '@odradek/storage'
 import { PeerConnection } from '@odradek/transport'
 import { BrokerPeers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
@@ -197,6 +198,12 @@ export class Membership {
   onWritableChanged(isWritable: boolean): void {
     if (isWritable) this.applier.openAgain()
     this.#failover.reviewSoon()
+  }
+
+  /** The controller must know each log's directory: otherwise a missing disk would pass for an empty log. */
+  onLogMoved(log: PartitionLog): void {
+    const { topicId, topicPartition } = log
+    if (topicId !== undefined) this.assignments.add({ topicId, partition: topicPartition.partition, log })
   }
 
   close(): void {

@@ -14,7 +14,13 @@ import {
   readRequiredRecords,
   supportedFeatures
 } from '@odradek/metadata'
-import { LogManager, logConfigFrom, logManagerSettingsFrom, readMetaProperties } from '@odradek/storage'
+import {
+  LogManager,
+  logConfigFrom,
+  logManagerSettingsFrom,
+  type PartitionLog,
+  readMetaProperties
+} from '@odradek/storage'
 import { type ClientSecurity, PeerConnection } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { AuditLog } from '../access/audit-log.ts'
@@ -53,6 +59,7 @@ interface LogsOwner {
   /** -1 for a node that is not registered. */
   brokerEpoch(): number
   onWritableChanged(isWritable: boolean): void
+  onLogMoved(log: PartitionLog): void
 }
 
 export interface OpenNode {
@@ -179,7 +186,8 @@ async function openLogs(
     producersMax: producersLimit(),
     limits: { openFiles: openLogFilesFrom(config, openFilesMax) },
     isCordoned: (path) => isCordoned(config, path),
-    onWritableChanged: (isWritable) => owner.onWritableChanged(isWritable)
+    onWritableChanged: (isWritable) => owner.onWritableChanged(isWritable),
+    onLogMoved: (log) => owner.onLogMoved(log)
   })
   startup.onCancel(() => logs.stopLoading())
   startup.onStop(() => logs.shutdown({ clean: true, brokerEpoch: owner.brokerEpoch() }))

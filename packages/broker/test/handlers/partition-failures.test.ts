@@ -25,7 +25,6 @@ import { alterReplicaLogDirsHandler } from '../../src/handlers/34-alter-replica-
 import { describeLogDirsHandler } from '../../src/handlers/35-describe-log-dirs.ts'
 import { describeProducersHandler } from '../../src/handlers/61-describe-producers.ts'
 import { SchemaValidation } from '../../src/produce/schema-validation.ts'
-import type { Partition } from '../../src/replica/partition.ts'
 import { CLOSE_CONNECTION, NO_RESPONSE } from '../../src/request/handler.ts'
 import { appendTo, stallWrites, written } from '../support/partitions.ts'
 import { callHandler, contextFor, errorCodesIn } from '../support/virtual-handlers.ts'
@@ -46,15 +45,13 @@ const { NONE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT, OF
 async function openBroker(placement: Placement = {}) {
   const node = await VirtualNode.open({ 'log.dirs': '/data,/second' })
   const partition = await node.addReplica({ records: 2, replicas: [1, 2], ...placement })
-  const moving: Partition[] = []
   const broker = Object.assign(node, {
     metadata: { isIsolated: false },
-    ownEndpoint: () => undefined,
-    onLogMoving: (one: Partition) => moving.push(one)
+    ownEndpoint: () => undefined
   })
   const follow = (fetchOffset: number, logStartOffset = 0) =>
     partition.onFollowerFetch({ replicaId: 2, brokerEpoch: 200, fetchOffset, logStartOffset })
-  return { broker, world: node.world, partition, log: partition.log, moving, follow }
+  return { broker, world: node.world, partition, log: partition.log, follow }
 }
 type Bench = Awaited<ReturnType<typeof openBroker>>
 
@@ -84,7 +81,7 @@ test('a follower, a failed replica and an unopened one refuse what they cannot s
     [alterReplicaLogDirsHandler, move, false]
   ] as const
   for (const state of ['follower', 'failed', 'unopened']) {
-    const { broker, partition, log, moving } = await openBroker({ leader: state === 'follower' ? 2 : 1 })
+    const { broker, partition, log } = await openBroker({ leader: state === 'follower' ? 2 : 1 })
     broker.replicas.setOffline('events', 0, KAFKA_STORAGE_ERROR)
     if (state === 'failed') partition.fail(KAFKA_STORAGE_ERROR)
     if (state === 'unopened') broker.replicas.remove(partition)
@@ -98,7 +95,7 @@ test('a follower, a failed replica and an unopened one refuse what they cannot s
     }
     assert.equal(log.logStartOffset, 0)
     assert.equal(log.logEndOffset, 2)
-    assert.equal(moving.length, Number(state === 'follower'))
+    assert.equal(broker.logs.isMoving(log), state === 'follower')
   }
 })
 
@@ -266,7 +263,7 @@ test('a directory that is full, hangs or has failed takes no log, and is describ
     const bench = await openBroker()
     change(bench)
     assert.deepEqual(errorCodesIn(await callHandler(alterReplicaLogDirsHandler, bench.broker, move)), [moveCode])
-    assert.deepEqual(bench.moving, [])
+    assert.equal(bench.broker.logs.isMoving(bench.log), false)
     const { results } = await callHandler<DescribeLogDirsResponse>(describeLogDirsHandler, bench.broker, {
       topics: null
     })

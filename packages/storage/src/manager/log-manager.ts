@@ -64,6 +64,8 @@ export interface LogManagerOptions {
   onDirectoryOffline?: (directory: DirectoryInfo, error: unknown) => void
   /** Called when a directory becomes full or stalls, and when it recovers. */
   onWritableChanged?: (isWritable: boolean) => void
+  /** A log has moved to another directory. Also called for a move that was resumed at startup. */
+  onLogMoved?: (log: PartitionLog) => void
 }
 
 export interface DirectoryInfo {
@@ -126,7 +128,10 @@ export class LogManager {
     this.updateSettings(options.settings ?? {})
     this.#placement = new LogPlacement(() => this.liveDirectories, options.isCordoned)
     this.#scheduler = new LogScheduler(this)
-    this.#moves = new LogMoves(this.node, this.#scheduler, () => this.settings.moveMaxBytesPerSecond)
+    this.#moves = new LogMoves(this.node, this.#scheduler, {
+      maxBytesPerSecond: () => this.settings.moveMaxBytesPerSecond,
+      onMoved: options.onLogMoved
+    })
   }
 
   get cleanerStats(): Readonly<CleanerStats> {

@@ -16,18 +16,26 @@ import { LogMove } from './log-move.ts'
 import type { LogScheduler } from './log-scheduler.ts'
 import { MoveThrottle } from './move-throttle.ts'
 
+interface LogMovesOptions {
+  readonly maxBytesPerSecond: () => number
+  /** Called when a log has changed its directory, whoever started the move. */
+  readonly onMoved: ((log: PartitionLog) => void) | undefined
+}
+
 export class LogMoves {
   readonly #node: StorageNode
   readonly #scheduler: LogScheduler
   readonly #throttle: MoveThrottle
+  readonly #onMoved: LogMovesOptions['onMoved']
   readonly #moves = new Map<string, LogMove>()
   /** Serializes changes per log. Concurrent requests could otherwise create two copies, or remove one copy twice. */
   readonly #changes = new SerialQueue()
 
-  constructor(node: StorageNode, scheduler: LogScheduler, maxBytesPerSecond: () => number) {
+  constructor(node: StorageNode, scheduler: LogScheduler, { maxBytesPerSecond, onMoved }: LogMovesOptions) {
     this.#node = node
     this.#scheduler = scheduler
     this.#throttle = new MoveThrottle(node.world, maxBytesPerSecond)
+    this.#onMoved = onMoved
   }
 
   /** The future logs of the running moves. */
@@ -116,6 +124,7 @@ export class LogMoves {
     this.#moves.set(log.name, move)
     void move.done.finally(() => {
       if (this.#moves.get(log.name) === move) this.#moves.delete(log.name)
+      if (log.directory === directory) this.#onMoved?.(log)
     })
   }
 
