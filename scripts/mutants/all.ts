@@ -3,6 +3,7 @@ import { clientMutants } from './client.ts'
 import { failoverMutants } from './failover.ts'
 import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
+import { loadMutants } from './load.ts'
 import type { Mutant } from './mutant.ts'
 import { quorumMutants } from './quorum.ts'
 import { replicationMutants } from './replication.ts'
@@ -24,4 +25,8 @@ const simulationMutants = [
   .flatMap((table) => Object.entries(table))
   .flatMap(([simulation, mutants]) => mutants.map((mutant) => ({ ...mutant, simulation })))
 
-export const allMutants: readonly (Mutant & { readonly simulation?: string })[] = [...simulationMutants, ...ruleMutants]
+export const allMutants: readonly (Mutant & { readonly simulation?: string })[] = [
+  ...simulationMutants,
+  ...ruleMutants,
+  ...loadMutants
+]

@@ -4,10 +4,22 @@
 // listeners that it already has, so a listener for each call would make many concurrent calls quadratic.
 import type { World } from './ports.ts'
 
-const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>()
+interface SharedListener {
+  readonly callbacks: Set<() => void>
+  /** Does not use `this`, which is not the signal if the signal is built on an EventEmitter. */
+  readonly dispatch: () => void
+}
 
-function dispatch(this: AbortSignal): void {
-  for (const callback of callbacksBySignal.get(this) ?? []) callback()
+const listeners = new WeakMap<AbortSignal, SharedListener>()
+
+function createListener(signal: AbortSignal): SharedListener {
+  const callbacks = new Set<() => void>()
+  const dispatch = (): void => {
+    for (const callback of callbacks) callback()
+  }
+  const listener = { callbacks, dispatch }
+  listeners.set(signal, listener)
+  return listener
 }
 
 /** Calls back when the signal aborts, or immediately if it has. Returns a function that stops listening. */
@@ -15,11 +27,8 @@ export function onAbort(signal: AbortSignal | undefined, callback: () => void): 
   if (signal?.aborted) callback()
   if (signal === undefined || signal.aborted) return () => {}
 
-  const callbacks = callbacksBySignal.get(signal) ?? new Set()
-  if (callbacks.size === 0) {
-    callbacksBySignal.set(signal, callbacks)
-    signal.addEventListener('abort', dispatch, { once: true })
-  }
+  const { callbacks, dispatch } = listeners.get(signal) ?? createListener(signal)
+  if (callbacks.size === 0) signal.addEventListener('abort', dispatch, { once: true })
   callbacks.add(callback)
   return () => {
     if (callbacks.delete(callback) && callbacks.size === 0) signal.removeEventListener('abort', dispatch)

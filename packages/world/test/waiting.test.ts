@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
-import { getEventListeners } from 'node:events'
+import { EventEmitter, getEventListeners } from 'node:events'
 import { test } from 'node:test'
+import { partial } from '@odradek/testkit/partial'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
-import { endsWithin, sleep, unlessAborted, untilAborted } from '../src/waiting.ts'
+import { endsWithin, onAbort, sleep, unlessAborted, untilAborted } from '../src/waiting.ts'
 
 test('waits end with their signal, also one that is aborted already, and leave no listener or timer', async () => {
   const [world, cancel] = [new VirtualWorld(), new AbortController()]
@@ -55,6 +56,23 @@ test('an abort ends every wait, also one that begins afterwards', async () => {
   for (const outcomes of [await earlier, await begin()]) {
     assert.deepEqual(outcomes, [rejected, rejected, { status: 'fulfilled', value: undefined }])
   }
+})
+
+test('a signal that is built on an EventEmitter calls back its own waits', () => {
+  const emitters = [new EventEmitter(), new EventEmitter()]
+  const called: string[] = []
+  for (const [index, emitter] of emitters.entries()) {
+    const signal = partial<AbortSignal>({
+      aborted: false,
+      addEventListener: emitter.on.bind(emitter) as never,
+      removeEventListener: emitter.off.bind(emitter) as never
+    })
+    onAbort(signal, () => called.push('ended wait'))()
+    for (const name of ['a', 'b']) onAbort(signal, () => called.push(`${name}${index}`))
+    assert.equal(emitter.listenerCount('abort'), 1)
+  }
+  emitters[1].emit('abort')
+  assert.deepEqual(called, ['a1', 'b1'])
 })
 
 test('endsWithin reports a timeout, and passes a rejection on', async () => {
