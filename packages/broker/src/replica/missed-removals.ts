@@ -36,6 +36,8 @@ export class MissedRemovals {
   /** Called before fetched records are appended. True when they must not continue this log. */
   isPossible(records: Buffer, leaderEpoch: number, { requestedMs, nowMs }: FetchTimes): boolean {
     const { localLogStartOffset, logEndOffset, config } = this.#log
+    // Delayed records and restores leave gaps too.
+    if (!config.isCompact) return false
     if (localLogStartOffset === logEndOffset) this.#copy = { leaderEpoch, sinceMs: requestedMs }
     // Only half of each period is used, to leave a margin for clock skew.
     if (this.#copy?.leaderEpoch === leaderEpoch && nowMs - this.#copy.sinceMs < REMOVAL_HOLD_MS / 2) return false

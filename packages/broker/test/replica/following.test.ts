@@ -33,6 +33,7 @@ import {
 
 type Fetched = Partial<FetchResponse['responses'][number]['partitions'][number]>
 const { NONE, OFFSET_OUT_OF_RANGE, OFFSET_MOVED_TO_TIERED_STORAGE, NOT_LEADER_OR_FOLLOWER } = ErrorCode
+const COMPACTED = { 'log.cleanup.policy': 'compact' }
 const OUT_OF_SYNC = { leader: 2, isr: [2, 3] }
 
 async function openFollower(placement: Placement & { records?: number; isTorn?: boolean } = {}, overrides = {}) {
@@ -110,7 +111,7 @@ test('a follower aligns its log with each kind of response, and fetches from its
     [{ divergingEpoch: { epoch: -1, endOffset: 1 } }, [0, 1]],
     [{ records: batchAt(2, 3, 4) }, [0, 2]],
     [{ records: batchAt(1, 3, 4), logStartOffset: 2, highWatermark: 5 }, [2, 5]],
-    [{ records: batchAt(7), logStartOffset: 1 }, [1, 1]],
+    [{ records: batchAt(7), logStartOffset: 1 }, [1, 8]],
     [{ records: batchAt(3), logStartOffset: 3 }, [3, 4]],
     [{ records: batchAt(3), logStartOffset: 3 }, [3, 3], OUT_OF_SYNC],
     [{ records: batchAt(3), logStartOffset: 2 }, [2, 4], OUT_OF_SYNC],
@@ -484,6 +485,7 @@ test('a gap may hide a removal unless the log was recently complete, or is being
     const node = await VirtualNode.open()
     const partition = await node.addReplica({ leader: 2, records: 1 })
     const { log } = partition
+    log.updateConfig({ ...log.config, isCompact: true })
     const requestedMs = node.world.clock.now()
     const times = { requestedMs, nowMs: requestedMs + laterMs }
     for (const step of steps) {
@@ -502,6 +504,12 @@ test('a gap may hide a removal unless the log was recently complete, or is being
   }
 })
 
+test('a follower of a topic that is not compacted keeps its log at a gap, however old its records are', async () => {
+  const { respond, range } = await openFollower()
+  await respond({ records: batchAt(9), highWatermark: 10 })
+  assert.deepEqual(range(), [0, 10])
+})
+
 test("the age of a log's end is that of its last record, but not less than that of its file", () => {
   for (const [maxTimestamp, lastModifiedMs, expected] of [
     [900, 900, false],
@@ -513,7 +521,8 @@ test("the age of a log's end is that of its last record, but not less than that 
       { size: 1, maxTimestamp, lastModifiedMs },
       { size: 0, maxTimestamp: -1, lastModifiedMs }
     ]
-    const log = { localLogStartOffset: 0, logEndOffset: 2, config: { deleteRetentionMs: 1000 }, state: { segments } }
+    const config = { isCompact: true, deleteRetentionMs: 1000 }
+    const log = { localLogStartOffset: 0, logEndOffset: 2, config, state: { segments } }
     assert.equal(
       new MissedRemovals(partial(log)).isPossible(batchAt(3), 3, { requestedMs: 1000, nowMs: 1000 }),
       expected
@@ -627,7 +636,7 @@ test('a fetch names the current broker epoch and log start, and goes to the curr
 })
 
 test('a response that a suspended follower sees a day later does not prove that its log is recent', async () => {
-  const { world, respond, range } = await openFollower({}, { 'replica.lag.time.max.ms': '999999999' })
+  const { world, respond, range } = await openFollower({}, { ...COMPACTED, 'replica.lag.time.max.ms': '999999999' })
   await world.advance(86_400_000)
   await respond({ records: batchAt(3), highWatermark: 4 })
   await respond({ records: batchAt(7) })
@@ -635,7 +644,7 @@ test('a response that a suspended follower sees a day later does not prove that 
 })
 
 test('a follower that has just reached the high watermark accepts a gap', async () => {
-  const { respond, range } = await openFollower()
+  const { respond, range } = await openFollower({}, COMPACTED)
   await respond({ records: batchAt(3), highWatermark: 4 })
   await respond({ records: batchAt(7) })
   assert.deepEqual(range(), [0, 8])
