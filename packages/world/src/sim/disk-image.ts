@@ -78,12 +78,14 @@ export class DiskImage {
   #nameSequence = 0
   capacityBytes = Infinity
   readonly #now: () => number
+  readonly #stamp: () => number
 
-  /** `now` is virtual time. */
-  constructor(now: () => number, rules: DiskRules) {
+  /** `now` is virtual time. `stamp` gives modification times: the wall clock, counted from the simulation's start. */
+  constructor({ now, stamp }: Record<'now' | 'stamp', () => number>, rules: DiskRules) {
     this.rules = rules
     this.#tree = new FileTree<Inode>(this.#root, rules)
     this.#now = now
+    this.#stamp = stamp
   }
 
   // ---- names
@@ -115,7 +117,7 @@ export class DiskImage {
       return existing
     }
     const inode = new Inode()
-    inode.mtimeMs = this.#now()
+    inode.mtimeMs = this.#stamp()
     this.#change([{ folder: parent as ImageFolder, name, node: inode }])
     return inode
   }
@@ -236,7 +238,7 @@ export class DiskImage {
   }
 
   #remember(inode: Inode, operation: FileOperation): void {
-    inode.mtimeMs = operation.atMs
+    inode.mtimeMs = this.#stamp()
     inode.operations++
     inode.unsynced.push(operation)
     while (inode.unsynced[0].atMs < operation.atMs - WRITE_BACK_MS)

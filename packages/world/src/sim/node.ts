@@ -26,7 +26,7 @@ export class SimNode {
   readonly host: SimHost
   /** The reasons of all halts of this node. */
   readonly halts: { reason: string; error: unknown }[] = []
-  /** Added to the wall clock; change it for a jump. It does not affect the monotonic clock. */
+  /** The error of this machine's wall clock, which 0 corrects. It does not affect the monotonic clock. */
   clockOffsetMs = 0
   /** The monotonic clock when its rate was last changed. */
   #clock = { sinceMs: 0, monotonicMs: 0, rate: 1 }
@@ -46,6 +46,12 @@ export class SimNode {
   get monotonicMs(): number {
     const { sinceMs, monotonicMs, rate } = this.#clock
     return monotonicMs + (this.simulation.nowMs - sinceMs) * rate
+  }
+
+  /** The time that this machine's wall clock shows, in ms since 1970. */
+  get wallMs(): number {
+    const { startMs, jumpedMs } = this.simulation
+    return Math.floor(startMs + this.monotonicMs + this.clockOffsetMs + jumpedMs)
   }
 
   /** The speed of this machine's clock and timers; 1 is exact. */

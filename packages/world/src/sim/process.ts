@@ -47,7 +47,7 @@ export class SimProcess {
   #createWorld(random: Prng): World {
     const { simulation, node } = this
     const clock = {
-      now: () => Math.floor(simulation.startMs + node.monotonicMs + node.clockOffsetMs),
+      now: () => node.wallMs,
       monotonicMs: () => node.monotonicMs
     }
     const timers: Timers = {

@@ -3,7 +3,7 @@
 // drains the microtask queue in a fixed order and reports unhandled rejections. Node also does this between the
 // callbacks of one event loop iteration, so many events are queued at once.
 
-import { createPrng, type Prng } from '@odradek/base'
+import { assert, createPrng, type Prng } from '@odradek/base'
 import type { LogLevel } from '../ports.ts'
 import { EventQueue, type SimEvent } from './event-queue.ts'
 import { forbidRealWorld, takeUncaughtErrors } from './guard.ts'
@@ -35,7 +35,7 @@ export interface SimulationOptions {
 export interface RunOptions {
   /** Called after each event; the run ends when it returns true. The run fails if that never happens. */
   until?(): boolean
-  /** Virtual ms from now. Default: one hour with `until`, no limit without. */
+  /** Virtual ms from now, not counting skipped time. Default: one hour with `until`, no limit without. */
   maxVirtualMs?: number
   /** Default 10 million. */
   maxEvents?: number
@@ -76,6 +76,8 @@ export class Simulation {
   readonly #nodes = new Map<string, SimNode>()
   readonly #invariants = new Set<{ name: string; check: () => void }>()
   #nowMs = 0
+  #skippedMs = 0
+  #jumpedMs = 0
   #sequence = 0
   #events = 0
   #isRunning = false
@@ -96,6 +98,37 @@ export class Simulation {
   /** Virtual ms since the start. */
   get nowMs(): number {
     return this.#nowMs
+  }
+
+  /** The time that a correct wall clock shows, in ms since 1970. */
+  get wallMs(): number {
+    return Math.floor(this.startMs + this.#nowMs + this.#jumpedMs)
+  }
+
+  /** The sum of all calls of {@link jumpWallClocks}. */
+  get jumpedMs(): number {
+    return this.#jumpedMs
+  }
+
+  /**
+   * Moves all clocks and timers forward at no cost, as if every machine had been frozen. Overdue timers then fire once,
+   * in their order, so sessions and requests time out.
+   */
+  skip(ms: number): void {
+    assert(ms >= 0 && ms < Infinity, 'time moves forward by a finite amount')
+    this.trace.add(this.#nowMs, '-', `skip ${ms}`)
+    this.#nowMs += ms
+    this.#skippedMs += ms
+  }
+
+  /**
+   * Moves only the wall clocks forward, including those of machines that are created later. Timers do not notice, as on
+   * a Linux laptop that sleeps. No session expires, so this also stands for time in which nothing happens.
+   */
+  jumpWallClocks(ms: number): void {
+    assert(ms >= 0 && ms < Infinity, 'time moves forward by a finite amount')
+    this.trace.add(this.#nowMs, '-', `jump ${ms}`)
+    this.#jumpedMs += ms
   }
 
   /** Events run so far. */
@@ -205,6 +238,7 @@ export class Simulation {
 
   #pump(options: RunOptions): Promise<void> {
     const deadline = this.#nowMs + (options.maxVirtualMs ?? (options.until === undefined ? Infinity : 3_600_000))
+    const skippedBeforeMs = this.#skippedMs
     const lastEvent = this.#events + (options.maxEvents ?? 10_000_000)
     return new Promise((resolve) => {
       let isOver = false
@@ -218,7 +252,7 @@ export class Simulation {
       const turn = (): void => {
         if (isOver) return
         // All consequences of the last event have settled.
-        const event = this.#next(options, deadline, lastEvent)
+        const event = this.#next(options, deadline + (this.#skippedMs - skippedBeforeMs), lastEvent)
         if (event === undefined) {
           isOver = true
           resolve()
@@ -269,13 +303,14 @@ export class Simulation {
     this.#queue.take()
     const { process } = event
     const run = event.run as () => void
-    this.#nowMs = event.timeMs
+    // An event is overdue after a skip.
+    this.#nowMs = Math.max(this.#nowMs, event.timeMs)
     if (process?.isSuspended) {
       process.held.push(event)
       return
     }
     this.#events++
-    this.trace.add(event.timeMs, process?.node.name ?? '-', event.label)
+    this.trace.add(this.#nowMs, process?.node.name ?? '-', event.label)
     event.run = undefined
     try {
       run()

@@ -147,7 +147,8 @@ export class SimStorage {
     }
     const { system = 'linux' } = conditions
     const rules = system === 'any' ? prng.fork('system').pick(Object.values(DISK_RULES)) : DISK_RULES[system]
-    this.image = new DiskImage(() => simulation.nowMs, rules)
+    const offsetMs = (): number => simulation.jumpedMs + simulation.node(name).clockOffsetMs
+    this.image = new DiskImage({ now: () => simulation.nowMs, stamp: () => simulation.nowMs + offsetMs() }, rules)
   }
 
   // ---- faults

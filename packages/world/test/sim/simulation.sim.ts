@@ -68,6 +68,39 @@ describe('virtual time', () => {
     assert.equal(node.world.clock.monotonicMs(), 100)
     assert.equal(sim.node('b').world.clock.now(), 1_000_100)
   })
+
+  test('after a skip, overdue timers fire in order, agree with both clocks, and leave the run its time', async () => {
+    const sim = createSimulation({ seed: 1, startMs: 1_000_000, timerSlackMs: 0 })
+    const { timers, clock } = sim.node('a').world
+    const fired: number[][] = []
+    for (const ms of [5000, 60, 9050, 9200])
+      timers.schedule(ms, () => fired.push([ms, clock.monotonicMs(), clock.now()]))
+    sim.at(10, 'skip', () => sim.skip(9000))
+
+    await sim.advance(100)
+
+    assert.deepEqual(fired, [
+      [60, 9010, 1_009_010],
+      [5000, 9010, 1_009_010],
+      [9050, 9050, 1_009_050]
+    ])
+    assert.equal(sim.wallMs, 1_009_100)
+  })
+
+  test('a jump of the wall clocks fires no timer, and reaches later machines and modification times', async () => {
+    const sim = createSimulation({ seed: 1, startMs: 1_000_000, disk: { latencyMs: [0, 0], slowChance: 0 } })
+    const { timers, clock } = sim.node('a').world
+    timers.schedule(1000, () => assert.fail('the timer has fired'))
+
+    sim.jumpWallClocks(60_000)
+    await sim.advance(100)
+
+    assert.deepEqual([clock.monotonicMs(), clock.now(), sim.wallMs], [100, 1_060_100, 1_060_100])
+    const later = sim.node('b')
+    later.clockOffsetMs = -7
+    const file = await sim.complete(later.world.disk.open('/f', 'create'))
+    assert.deepEqual([later.wallMs, (await sim.complete(file.stat())).mtimeMs], [1_060_093, 1_060_093])
+  })
 })
 
 describe('one seed', () => {
