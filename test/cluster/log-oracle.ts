@@ -20,6 +20,14 @@ interface Batch {
 
 const HEADER_BYTES = 61
 
+/** The content of a segment's file. Undefined if the file does not exist yet, or is being renamed. */
+export function findSegmentBytes({ image }: SimStorage, log: PartitionLog, { baseOffset, file }: Segment) {
+  // A repaired segment joins the log before its file has the final name.
+  const names = [file.path, `${log.path}/${String(baseOffset).padStart(20, '0')}.log`]
+  const path = names.find((name) => image.find(name) !== undefined)
+  return path === undefined ? undefined : image.file(path).current
+}
+
 /** The batches of one replica, as in its file. */
 class LogView {
   readonly log: PartitionLog
@@ -62,13 +70,11 @@ class LogView {
   }
 
   /** The file is longer than `size` until a truncation has reached it. */
-  #read({ baseOffset: segment, size, file }: Segment, start: number): void {
+  #read(source: Segment, start: number): void {
     const { log } = this
-    // A repaired segment joins the log before its file has the final name.
-    const names = [file.path, `${log.path}/${String(segment).padStart(20, '0')}.log`]
-    const path = names.find((name) => this.#storage.image.find(name) !== undefined)
-    if (path === undefined) return
-    const bytes = this.#storage.image.file(path).current
+    const { baseOffset: segment, size } = source
+    const bytes = findSegmentBytes(this.#storage, log, source)
+    if (bytes === undefined) return
     const header = Buffer.alloc(HEADER_BYTES)
     for (let position = start; position + HEADER_BYTES <= Math.min(bytes.size, size); ) {
       bytes.read(position, header, 0, HEADER_BYTES)

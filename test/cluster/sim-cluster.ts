@@ -95,6 +95,13 @@ export class SimServer {
     )
   }
 
+  /** A controlled shutdown, after which the process exits. */
+  async stop(): Promise<void> {
+    this.#isStopping = true
+    await this.server?.shutdown()
+    this.node.kill()
+  }
+
   /** A controlled shutdown, and a new start after the pause. */
   restartCleanly(pauseMs: number): void {
     const { node } = this
