@@ -118,7 +118,14 @@ export const ExtensionTag = {
    * Writer: a node of a recovered quorum. Reader: the other nodes.
    * Without it: a node with metadata from before the recovery is refused, and does not learn why.
    */
-  QUORUM_GENERATION: 20_330
+  QUORUM_GENERATION: 20_330,
+  /**
+   * A partition of a Fetch response to a follower, for a compacted log: the offset below which tombstones or markers
+   * were removed, an id that changes with each removal, and the offset up to which the log is cleaned (int64 each).
+   * Writer: the leader. Reader: the follower.
+   * Without it: the follower estimates from gaps and timestamps whether it has missed a removal.
+   */
+  REMOVALS: 20_340
 } as const
 
 export type ExtensionTag = (typeof ExtensionTag)[keyof typeof ExtensionTag]

@@ -17,6 +17,8 @@ import {
   write
 } from './committed-model.ts'
 
+const UNWANTED = { unwanted: [{ startOffset: 0, endOffset: Infinity }] }
+
 const FIRST = '/data/orders-0/00000000000000000000.log'
 
 /** Writes a record, its marker, and three plain records. */
@@ -59,7 +61,7 @@ async function assertLikeLeader(steps: Incident): Promise<void> {
 
 const OCCASIONS: Record<string, (steps: Incident) => Promise<void>> = {
   async 'a truncation'(steps) {
-    await steps.cluster.sim.complete(steps.replica(2)?.truncateTo(4) ?? assert.fail())
+    await steps.cluster.sim.complete(steps.replica(2)?.truncateTo(4, UNWANTED) ?? assert.fail())
   },
   async 'a start without snapshots'(steps) {
     await steps.stop(2)
@@ -147,7 +149,7 @@ sweepSeeds('one flipped bit in any file of a replica loses nothing', { seeds: 7 
   await steps.until(() => steps.state().isr.length === 2, 90_000)
   if (occasion === 'truncates') {
     const offset = Number.parseInt(random.pick(steps.batches(1).slice(-10)), 10)
-    await sim.complete(steps.replica(2)?.truncateTo(offset) ?? assert.fail())
+    await sim.complete(steps.replica(2)?.truncateTo(offset, UNWANTED) ?? assert.fail())
   } else await steps.stop(1).then(() => steps.start(1))
   await sim.advance(3_000)
   await steps.until(() => isWhole(steps, ids), 90_000)
@@ -278,7 +280,7 @@ for (const [field, position] of [
         assert.equal((await sim.complete(Promise.resolve(read))).nextOffset, offset + 1)
       }
       await steps.assertInSync([1, 2], 8)
-      await sim.complete(steps.replica(2)?.truncateTo(field === 'offset' ? 2 : 4) ?? assert.fail())
+      await sim.complete(steps.replica(2)?.truncateTo(field === 'offset' ? 2 : 4, UNWANTED) ?? assert.fail())
       await sim.advance(2_000)
       await steps.assertInSync([1, 2], 8)
     }

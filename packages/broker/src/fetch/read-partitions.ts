@@ -3,12 +3,13 @@
 // The result is a plain value if the tail caches have all the data, and a promise once a read needs a file. Without a
 // session, the request's size limit is the only limit, because a smaller one would starve the later partitions.
 
-import { BatchLayout, ErrorCode, readBatchHeader } from '@odradek/protocol'
+import { BatchLayout, ErrorCode, readBatchHeader, type UnknownTaggedField } from '@odradek/protocol'
 import { mayHaveDelayedRecords, type ReadResult, type RemoteLoad } from '@odradek/storage'
 import type { FileRegion, Pause, World } from '@odradek/world'
 import type { LocalReplicas } from '../cluster/topic-lookup.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
 import { COPY_AGAIN } from '../replica/fetch-failures.ts'
+import { reportRemovals } from '../replica/missed-removals.ts'
 import type { Partition } from '../replica/partition.ts'
 import { closestReplica, type Reader } from '../replica/replica-selector.ts'
 import type { SoftLimit } from './bulk-limit.ts'
@@ -45,6 +46,8 @@ export interface PartitionRead extends FetchOutcome {
   readonly release: (() => void) | undefined
   /** Set while the records are being loaded from tiered storage. */
   readonly remoteLoad: RemoteLoad | undefined
+  /** For a follower: what compaction had removed when the records were read. */
+  readonly unknownTaggedFields: UnknownTaggedField[] | undefined
 }
 
 interface AbortedTransaction {
@@ -435,7 +438,8 @@ function withAborted(
 
   const { region, sizeInBytes, release, nextOffset } = read
   const buffers = region === undefined ? read.buffers : [region]
-  const found = { buffers, sizeInBytes, release, endOffset, hasMore: nextOffset < endOffset }
+  const isForReplica = end === 'logEnd'
+  const found = { buffers, sizeInBytes, release, endOffset, hasMore: nextOffset < endOffset, isForReplica }
   if (end !== 'lastStableOffset' || sizeInBytes === 0) return result(entry, partition, found)
 
   const aborted = partition.log.abortedTransactions(entry.fetchOffset, nextOffset)
@@ -506,6 +510,7 @@ interface Found {
   readonly diverging?: { epoch: number; endOffset: number }
   readonly preferredReadReplica?: number
   readonly remoteLoad?: RemoteLoad
+  readonly isForReplica?: boolean
 }
 
 function result(entry: FetchPartition, partition: Partition, found: Found): PartitionRead {
@@ -530,7 +535,8 @@ function result(entry: FetchPartition, partition: Partition, found: Found): Part
     currentLeader: undefined,
     preferredReadReplica: found.preferredReadReplica ?? -1,
     release: found.release,
-    remoteLoad: found.remoteLoad
+    remoteLoad: found.remoteLoad,
+    unknownTaggedFields: found.isForReplica ? reportRemovals(partition.log) : undefined
   }
 }
 
@@ -577,7 +583,8 @@ function unreadable(
     currentLeader: undefined,
     preferredReadReplica: -1,
     release: undefined,
-    remoteLoad: undefined
+    remoteLoad: undefined,
+    unknownTaggedFields: undefined
   }
 }
 

@@ -1,11 +1,12 @@
 // What a follower gets from its leader for one partition.
-import { nextBatch } from '@odradek/protocol'
+import { nextBatch, type UnknownTaggedField } from '@odradek/protocol'
 
 export interface FetchedRecords {
   readonly records: Buffer | null
   /** The leader's high watermark. */
   readonly highWatermark: number
   readonly logStartOffset: number
+  readonly unknownTaggedFields?: readonly UnknownTaggedField[] | undefined
 }
 
 /**

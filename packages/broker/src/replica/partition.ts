@@ -7,7 +7,7 @@
 // lowers it. Waiting requests are notified in the same event loop turn. The class owns no timer; the log reports
 // progress and failures.
 
-import { assert, type Uuid } from '@odradek/base'
+import { assert, assertDeletable, type DeletionGrounds, type Uuid } from '@odradek/base'
 import { DIRECTORY_LOST } from '@odradek/metadata'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 import {
@@ -24,8 +24,9 @@ import type { DelayedFetch, ReadableEnd } from '../fetch/delayed-fetch.ts'
 import { AppendedBytes } from './appended-bytes.ts'
 import { type FetchedRecords, upToEpoch } from './fetched-records.ts'
 import { type CommitRules, type FollowerFetch, LeaderState, type ReplicaProgress } from './leader-state.ts'
-import { type FetchTimes, MissedRemovals, REMOVAL_HOLD_MS } from './missed-removals.ts'
+import { type FetchTimes, MissedRemovals, REMOVAL_HOLD_MS, type RemovalStep } from './missed-removals.ts'
 import { type OffsetWaiter, OffsetWaiters } from './offset-waiters.ts'
+import { type FetchTarget, Recopy } from './recopy.ts'
 import type { ReplicaEvents } from './replica-events.ts'
 import { findQuota, type Quotas } from './replication-quota.ts'
 import { type EpochEnd, findCommonEnd, truncateFollower } from './truncation.ts'
@@ -110,6 +111,8 @@ export class Partition implements RestingSource {
   clientLog: ClientLog = this
   /** The reason of the last failed read. Readers retry, so it is logged once. */
   readFailure: string | undefined
+  /** Created when this follower first needs a second copy of its log. */
+  recopy: Recopy | undefined
   readonly #host: PartitionHost
   readonly #onLateLeader: (() => void) | undefined
   #state: PartitionState
@@ -121,7 +124,9 @@ export class Partition implements RestingSource {
   readonly #appended = new AppendedBytes()
   /** The bytes that the high watermark has passed since the last stable offset last equalled it. */
   #unstableBytes = 0
-  readonly #missedRemovals: MissedRemovals
+  readonly #ownTarget: FetchTarget
+  /** The last time at which a replica outside the ISR copied records of sealed segments from this leader. */
+  #copyAdvancedMs = Number.NEGATIVE_INFINITY
   readonly #commitWaiters = new OffsetWaiters()
   readonly #writeWaiters = new OffsetWaiters()
   readonly #deletionWaiters = new OffsetWaiters()
@@ -151,7 +156,8 @@ export class Partition implements RestingSource {
     this.#host = options.host
     this.#onLateLeader = options.onLateLeader
     this.#state = options.state
-    this.#missedRemovals = new MissedRemovals(this.log)
+    this.#ownTarget = { log: this.log, missedRemovals: new MissedRemovals(this.log) }
+    this.log.removalHoldMs = () => this.#removalHoldMs()
 
     this.log.setListener({
       onWritten: (offset) => this.#onWritten(offset),
@@ -259,9 +265,7 @@ export class Partition implements RestingSource {
   }
 
   #takeRole(): void {
-    const { leader, leaderEpoch, replicas, isr } = this.#state
-    // Followers also postpone removals, because each follower cleans its own log and may become the leader.
-    this.log.removalHoldMs = isr.length < replicas.length ? REMOVAL_HOLD_MS : 0
+    const { leader, leaderEpoch, replicas } = this.#state
 
     // An epoch begins at the log end, so it cannot begin during a truncation, which a full disk may have interrupted.
     const isSameEpoch = this.#leader?.leaderEpoch === leaderEpoch
@@ -279,11 +283,19 @@ export class Partition implements RestingSource {
     this.#host.onRole(this)
   }
 
+  /** Followers also postpone removals, because each follower cleans its own log and may become the leader. */
+  #removalHoldMs(): number {
+    const { isr, replicas } = this.#state
+    if (isr.length >= replicas.length) return 0
+    return this.#host.nowMs() - this.#copyAdvancedMs < REMOVAL_HOLD_MS ? Infinity : REMOVAL_HOLD_MS
+  }
+
   /** Begins a new leader epoch at the end of the log. Followers count from their first fetch in it. */
   #lead(nowMs: number): void {
     const { leaderEpoch, isr, replicas } = this.#state
     const epochStartOffset = this.log.logEndOffset
     this.#epochStartMs = nowMs
+    void this.recopy?.cancel()
     this.log.assignEpoch(leaderEpoch, epochStartOffset)
     this.#leader = new LeaderState({ nodeId: this.#host.nodeId, leaderEpoch, epochStartOffset, isr, replicas, nowMs })
   }
@@ -353,14 +365,17 @@ export class Partition implements RestingSource {
   onFollowerFetch(fetch: FollowerFetch): void {
     const leader = this.#leader
     if (leader === undefined) return
-    leader.onFetch(fetch, this.log.ackOffset, this.#host.nowMs())
+    const { replicaId, brokerEpoch, fetchOffset } = fetch
+    const nowMs = this.#host.nowMs()
+    const isCopying = fetchOffset < this.log.state.activeSegment.baseOffset && !leader.isRequired(replicaId)
+    if (isCopying && fetchOffset !== leader.replicaProgress(replicaId)?.endOffset) this.#copyAdvancedMs = nowMs
+    leader.onFetch(fetch, this.log.ackOffset, nowMs)
 
-    const { replicaId, brokerEpoch } = fetch
     // A replica that still has deleted records would show them again as the next leader.
     const hasDeleted = fetch.logStartOffset >= this.log.logStartOffset
     const mayJoin = hasDeleted && !leader.isChangingIsr && leader.mayJoinIsr(replicaId, this.log.highWatermark)
     if (mayJoin && this.#host.isEligible(replicaId, brokerEpoch)) {
-      const cause = `broker ${replicaId} has caught up at offset ${fetch.fetchOffset}`
+      const cause = `broker ${replicaId} has caught up at offset ${fetchOffset}`
       this.#requestIsr(leader, [...this.#state.isr, replicaId], cause)
     }
 
@@ -440,7 +455,7 @@ export class Partition implements RestingSource {
   isHeldBack(replicaId: number): boolean {
     if (this.isr.includes(replicaId)) return false
     const { damage } = this.log
-    // Gaps can make the follower discard its log (missed-removals.ts), which may hold the last copy of the records that
+    // Gaps can make the follower replace its log (recopy.ts), which may hold the last copy of the records that
     // are corrupt here.
     if (damage.isCompacted && damage.ranges.length > 0 && !damage.wasAsked(replicaId)) return true
     return findQuota(this.#host, this, replicaId)?.isExceeded === true
@@ -468,9 +483,14 @@ export class Partition implements RestingSource {
 
   // ---- the follower's side
 
+  /** True if this broker's metadata has the replica in the ISR. The controller may know better. */
+  get isInSync(): boolean {
+    return this.isr.includes(this.#host.nodeId)
+  }
+
   /** True if the replication throttle applies to this replica. */
   get isThrottledAsFollower(): boolean {
-    return findQuota(this.#host, this) !== undefined && !this.isr.includes(this.#host.nodeId)
+    return findQuota(this.#host, this) !== undefined && !this.isInSync
   }
 
   /** True while this replica fetches nothing, because it is throttled and not in sync. */
@@ -480,7 +500,7 @@ export class Partition implements RestingSource {
 
   /** A replica that was withdrawn for repair does not fetch, because its leader would add it back to the ISR. */
   get isWaitingForRepair(): boolean {
-    return !this.log.damage.permits('lead') || (!this.isr.includes(this.#host.nodeId) && this.stepsAsideForRepair)
+    return !this.log.damage.permits('lead') || (!this.isInSync && this.stepsAsideForRepair)
   }
 
   /**
@@ -489,20 +509,27 @@ export class Partition implements RestingSource {
    */
   get stepsAsideForRepair(): boolean {
     const { stepsAside } = this.log.damage
-    const otherCount = this.isr.length - Number(this.isr.includes(this.#host.nodeId))
+    const otherCount = this.isr.length - Number(this.isInSync)
     return stepsAside === 'always' || (stepsAside === 'ifOthersSuffice' && otherCount >= this.effectiveMinIsr)
   }
 
-  /** True when the fetched records must not continue this log: see missed-removals.ts. */
-  mayHaveMissedRemovals(records: Buffer, times: FetchTimes): boolean {
-    return this.#missedRemovals.isPossible(records, this.leaderEpoch, times)
+  /** Decides whether the fetched records may continue this log: see missed-removals.ts. */
+  checkRemovals(fetched: FetchedRecords, times: FetchTimes): RemovalStep {
+    return this.#ownTarget.missedRemovals.check(fetched, this.leaderEpoch, times)
+  }
+
+  /** Returns the step that starts to copy this log again, or undefined if that must wait. */
+  beginRecopy(fetched: FetchedRecords): (() => Promise<void>) | undefined {
+    this.recopy ??= new Recopy(this, this.#host.events)
+    return this.recopy.begin(fetched)
   }
 
   /** Appends the leader's records, byte for byte. Returns the error when the log refuses them. */
   appendFetched(fetched: FetchedRecords, times: FetchTimes, loan?: RecordsLoan): string | undefined {
     const { records: sent, highWatermark } = fetched
     assert(!this.isLeader, 'a leader appends the records of another broker')
-    const { log, leaderEpoch } = this
+    const { leaderEpoch } = this
+    const { log, missedRemovals } = this.recopy?.target ?? this.#ownTarget
     const now = times.nowMs
 
     const records = sent === null ? NO_RECORDS : upToEpoch(sent, leaderEpoch)
@@ -511,8 +538,8 @@ export class Partition implements RestingSource {
       // A full disk still needs the leader's offsets: retention deletes only what is known to be committed.
       if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR) this.#takeLeaderOffsets(fetched)
       if (errorCode !== ErrorCode.NONE) return message ?? errorByCode(errorCode).name
-      this.#appended.add(log.logEndOffset, records.length)
-      if (log.logEndOffset >= highWatermark) this.#missedRemovals.onCaughtUp(times.requestedMs)
+      if (log === this.log) this.#appended.add(log.logEndOffset, records.length)
+      if (log.logEndOffset >= highWatermark) missedRemovals.onCaughtUp(times.requestedMs)
       findQuota(this.#host, this)?.record(records.length, { isInSync: !this.isThrottledAsFollower })
     }
 
@@ -543,27 +570,39 @@ export class Partition implements RestingSource {
 
   /** Removes everything after the last epoch that this log shares with the leader's. */
   truncateToMatch(leaderEnd: EpochEnd): Promise<void> {
-    return this.truncateTo(findCommonEnd(this.log, leaderEnd))
+    const offset = findCommonEnd(this.log, leaderEnd)
+    return this.truncateTo(offset, { unwanted: [{ startOffset: offset, endOffset: Infinity }] })
   }
 
   /** Drops everything at or after `offset`. */
-  truncateTo(offset: number): Promise<void> {
-    const drop = (): Promise<void> => this.#truncate(() => this.log.truncateTo(offset))
+  truncateTo(offset: number, grounds: DeletionGrounds): Promise<void> {
+    const drop = (): Promise<void> => this.#truncate(offset, grounds, () => this.log.truncateTo(offset))
     return truncateFollower(this, offset, { events: this.#host.events, drop })
   }
 
   /** Drops all records; the log continues at `offset`. */
-  truncateFullyAndStartAt(offset: number, history?: LogHistory): Promise<void> {
-    return this.#truncate(() => this.log.truncateFullyAndStartAt(offset, history))
+  truncateFullyAndStartAt(offset: number, grounds: DeletionGrounds, history?: LogHistory): Promise<void> {
+    return this.#truncate(0, grounds, () => this.log.truncateFullyAndStartAt(offset, history))
   }
 
-  async #truncate(work: () => Promise<void>): Promise<void> {
+  /** Runs `swap`, which replaces all records with those of a second copy. */
+  replaceLog(swap: () => Promise<void>, grounds: DeletionGrounds): Promise<void> {
+    return this.#truncate(0, grounds, swap)
+  }
+
+  /** Every removal of a replica's records passes here. It rejects unless `grounds` cover the committed ones (L4). */
+  async #truncate(fromOffset: number, grounds: DeletionGrounds, work: () => Promise<void>): Promise<void> {
+    const { localLogStartOffset, highWatermark } = this.log
+    const startOffset = Math.max(fromOffset, localLogStartOffset)
+    if (startOffset < highWatermark) assertDeletable({ startOffset, endOffset: highWatermark }, grounds)
+
+    void this.recopy?.cancel()
     this.#truncations++
     this.restingReaders.wakeAll()
     this.#leaderHighWatermark = 0
     this.#leaderStartOffset = 0
     this.#appended.clear()
-    this.#missedRemovals.onTruncated()
+    this.#ownTarget.missedRemovals.onTruncated()
     this.#writeWaiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
 
     try {
@@ -664,6 +703,7 @@ export class Partition implements RestingSource {
   fail(errorCode: number): void {
     if (this.#errorCode !== ErrorCode.NONE) return
     this.#errorCode = errorCode
+    void this.recopy?.cancel()
     this.#failWaiters(errorCode)
     this.wakeFetches()
     this.#host.onRole(this)

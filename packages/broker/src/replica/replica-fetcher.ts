@@ -5,7 +5,7 @@
 // A partition is fetched only after its log has acknowledged all its records, because the fetch offset tells the leader
 // which records are safe on this replica. A failing partition has its own backoff, and does not block the others.
 
-import { errorText, topicIdPartitionKey, type Uuid } from '@odradek/base'
+import { type DeletionGrounds, errorText, topicIdPartitionKey, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
   BatchLayout,
@@ -18,15 +18,17 @@ import {
   ListOffsetsResponse,
   type MessageCodec,
   OffsetForLeaderEpochRequest,
-  OffsetForLeaderEpochResponse
+  OffsetForLeaderEpochResponse,
+  readBatchHeader
 } from '@odradek/protocol'
-import { RecordsLoan } from '@odradek/storage'
+import { type PartitionLog, RecordsLoan } from '@odradek/storage'
 import { FetchSession, type SendOptions, type SessionPartition, type SessionRequest } from '@odradek/transport'
 import { atEndOfTurn, exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
 import type { Traffic } from '../metrics/traffic.ts'
 import { appendFailure, type FetchFailure, leaderFailure, restoreFailure, truncationFailure } from './fetch-failures.ts'
 import type { FetchTimes } from './missed-removals.ts'
 import type { Partition } from './partition.ts'
+import type { Recopy } from './recopy.ts'
 import type { ReplicaEvents } from './replica-events.ts'
 
 /** The connection to the leader; a PeerConnection. */
@@ -91,6 +93,8 @@ const RETRY_MS_MIN = 50
 /** The maximum delay until the leader learns that retention has advanced this replica's log start offset. */
 const REVIEW_MS = 3000
 const LOG_START_MS = 10_000
+/** The delay until a follower checks again whether its disk has room for a second copy. */
+const RECOPY_RETRY_MS = 5_000
 /** The fetch wait during a restore. It is short, because the restore's requests queue behind the running fetch. */
 const RESTORING_WAIT_MS = 10
 const LATEST = -1
@@ -170,8 +174,8 @@ export class ReplicaFetcher {
 
   /** Ends the pause of the loop now, and again when the partition has written its records and can be fetched. */
   #wakeFor(partition: Partition): void {
-    const { ackOffset, logEndOffset } = partition.log
-    if (ackOffset < logEndOffset) partition.whenWritten(logEndOffset, () => this.#wake?.())
+    const { ackOffset, logEndOffset } = targetLog(partition)
+    if (ackOffset < logEndOffset) whenWritten(partition, () => this.#wake?.())
     this.#wake?.()
   }
 
@@ -246,7 +250,8 @@ export class ReplicaFetcher {
       }
 
       const { partition } = copied
-      const { log, topic, topicId, leaderEpoch } = partition
+      const { topic, topicId, leaderEpoch } = partition
+      const log = targetLog(partition)
       // A quota can run out at any time.
       if (partition.isThrottledAsFollower) this.#outdated.add(key)
       this.#wanted.set(key, {
@@ -256,7 +261,7 @@ export class ReplicaFetcher {
         currentLeaderEpoch: leaderEpoch,
         fetchOffset: log.logEndOffset,
         lastFetchedEpoch: log.latestEpoch,
-        logStartOffset: log.logStartOffset,
+        logStartOffset: partition.log.logStartOffset,
         partitionMaxBytes
       })
     }
@@ -264,13 +269,15 @@ export class ReplicaFetcher {
 
   #mayFetch(copied: FollowedPartition, nowMs: number): boolean {
     const { partition, retryAtMs, isBusy } = copied
-    const { log } = partition
+    const log = targetLog(partition)
     if (partition.isWaitingForQuota || partition.isWaitingForRepair) return false
     // Records would be fetched in vain, and the leader might take this replica back into the ISR.
     if (copied.isRefused && !log.directory.isWritable) {
       if (nowMs >= (copied.logStartAtMs ?? 0)) void this.#followLogStart(copied)
       return false
     }
+    // A log that is being replaced does not have its new end durably yet.
+    if (partition.log.status === 'truncating') return false
     return !isBusy && retryAtMs <= nowMs && log.ackOffset >= log.logEndOffset
   }
 
@@ -367,9 +374,9 @@ export class ReplicaFetcher {
         if (copied === undefined || asked === undefined || copied.isBusy) continue
 
         // During the request, a metadata change may have moved the partition or truncated its log.
-        const { leaderEpoch, log, isLeader } = copied.partition
-        const isOutdated =
-          isLeader || leaderEpoch !== asked.currentLeaderEpoch || log.logEndOffset !== asked.fetchOffset
+        const { leaderEpoch, isLeader } = copied.partition
+        const { logEndOffset } = targetLog(copied.partition)
+        const isOutdated = isLeader || leaderEpoch !== asked.currentLeaderEpoch || logEndOffset !== asked.fetchOffset
         if (isOutdated) {
           this.#session.onFailure()
           continue
@@ -377,8 +384,9 @@ export class ReplicaFetcher {
 
         this.#takePartition(copied, fetched, times, loan)
         // An entry with only a new high watermark does not change the next request.
-        const { key, partition, isBusy, failures } = copied
-        if (!isBusy && failures === 0 && isCurrent(asked, partition, asked.partitionMaxBytes)) continue
+        const { key, partition, isBusy, failures, retryAtMs } = copied
+        const isWaiting = isBusy || failures > 0 || retryAtMs > 0
+        if (!isWaiting && isCurrent(asked, partition, asked.partitionMaxBytes)) continue
         this.#outdated.add(key)
         taken.push(copied)
         if (fetched.records?.length) copied.servedIn = this.counts.responses
@@ -390,30 +398,67 @@ export class ReplicaFetcher {
   /** Acts on the leader's response for one partition: appends its records, or first makes the log fit the leader's. */
   #takePartition(copied: FollowedPartition, fetched: FetchedPartition, times: FetchTimes, loan?: RecordsLoan): void {
     const { partition } = copied
-    const { errorCode, divergingEpoch, records, logStartOffset } = fetched
+    const { errorCode, records, logStartOffset } = fetched
 
-    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
+    if (partition.recopy?.target !== undefined) {
+      this.#takeIntoCopy(copied, partition.recopy, fetched, times)
+    } else if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
       this.#runExclusively(copied, () => this.#handleOutOfRange(partition))
     } else if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) {
       this.#continueAfterRemote(copied, fetched)
     } else if (errorCode !== ErrorCode.NONE) {
       this.#backOff(copied, leaderFailure(errorCode))
-    } else if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0) {
-      this.#runExclusively(copied, () => partition.truncateToMatch(divergingEpoch))
-    } else if (mayHaveDivergedBelow(partition, logStartOffset, this.#options.config.nodeId)) {
-      this.#runExclusively(copied, () => partition.truncateFullyAndStartAt(logStartOffset))
+    } else if (hasDiverged(fetched)) {
+      this.#runExclusively(copied, () => partition.truncateToMatch(fetched.divergingEpoch))
+    } else if (mayHaveDivergedBelow(partition, logStartOffset)) {
+      this.#runExclusively(copied, () =>
+        partition.truncateFullyAndStartAt(logStartOffset, deletedBelow(logStartOffset))
+      )
     } else if (records === null || records.length < BatchLayout.length) {
       // Without a batch, only the leader's offsets are taken over.
       this.#append(copied, fetched, times)
+    } else if (Number(records.readBigInt64BE(BatchLayout.baseOffset)) < partition.log.logEndOffset) {
+      this.#continueAtBatch(copied, fetched, { records, times })
     } else {
-      const baseOffset = Number(records.readBigInt64BE(BatchLayout.baseOffset))
-      if (baseOffset < partition.log.logEndOffset) {
-        this.#runExclusively(copied, () => this.#continueAtBatch(copied, fetched, { baseOffset, times }))
-      } else if (partition.mayHaveMissedRemovals(records, times)) {
-        this.#runExclusively(copied, () => this.#rebuild(partition, logStartOffset))
-      } else {
-        this.#append(copied, fetched, times, loan)
-      }
+      const step = partition.checkRemovals(fetched, times)
+      if (step === 'append') this.#append(copied, fetched, times, loan)
+      else if (step === 'recopy') this.#beginRecopy(copied, fetched)
+      else this.#takeAfter(step, copied, fetched, times)
+    }
+  }
+
+  /** Runs `step`, and then takes the same response, unless the leader has changed meanwhile. */
+  #takeAfter(step: () => Promise<void>, copied: FollowedPartition, fetched: FetchedPartition, times: FetchTimes): void {
+    const { partition } = copied
+    const { leaderEpoch } = partition
+    const target = targetLog(partition)
+    const isUnchanged = (): boolean =>
+      partition.leaderEpoch === leaderEpoch && !partition.isLeader && targetLog(partition) === target
+    this.#runExclusively(copied, step, truncationFailure, () => {
+      if (isUnchanged()) this.#takePartition(copied, fetched, times)
+    })
+  }
+
+  #beginRecopy(copied: FollowedPartition, fetched: FetchedPartition): void {
+    const begin = copied.partition.beginRecopy(fetched)
+    if (begin !== undefined) this.#runExclusively(copied, begin)
+    else copied.retryAtMs = this.#options.world.clock.monotonicMs() + RECOPY_RETRY_MS
+  }
+
+  /** A second copy that does not fit the leader's log is discarded. The next fetch is for the log itself. */
+  #takeIntoCopy(copied: FollowedPartition, recopy: Recopy, fetched: FetchedPartition, times: FetchTimes): void {
+    const { errorCode } = fetched
+    const isOutside =
+      errorCode === ErrorCode.OFFSET_OUT_OF_RANGE || errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE
+    if (isOutside || hasDiverged(fetched)) {
+      this.#runExclusively(copied, () => recopy.cancel())
+    } else if (errorCode !== ErrorCode.NONE) {
+      this.#backOff(copied, leaderFailure(errorCode))
+    } else {
+      const first = recopy.prepare(fetched, times)
+      if (first === undefined) this.#append(copied, fetched, times)
+      else if (first.isUsable) this.#takeAfter(first.step, copied, fetched, times)
+      else this.#runExclusively(copied, first.step)
     }
   }
 
@@ -444,35 +489,32 @@ export class ReplicaFetcher {
    * Makes the log end where the fetched batch begins. It can end within a batch: DeleteRecords may move the leader's
    * log start into one, and an empty or diverged log then continues at that start.
    */
-  async #continueAtBatch(
+  #continueAtBatch(
     copied: FollowedPartition,
     fetched: FetchedPartition,
-    { baseOffset, times }: { readonly baseOffset: number; readonly times: FetchTimes }
-  ): Promise<void> {
+    { records, times }: { readonly records: Buffer; readonly times: FetchTimes }
+  ): void {
     const { partition } = copied
-    const { leaderEpoch, log } = partition
-    if (baseOffset > Math.max(log.logStartOffset, fetched.logStartOffset)) return partition.truncateTo(baseOffset)
+    const { clock } = this.#options.world
+    const baseOffset = Number(records.readBigInt64BE(BatchLayout.baseOffset))
+    const endOffset = records.length < BatchLayout.records ? baseOffset : readBatchHeader(records, 0).nextOffset
+    const nowMs = clock.monotonicMs()
+    const copies = [{ startOffset: baseOffset, endOffset, seenMs: nowMs }]
+    const grounds = { ...deletedBelow(fetched.logStartOffset), copies, nowMs }
 
-    await partition.truncateFullyAndStartAt(baseOffset)
-    // A fetch at the base offset would be out of the leader's range, so these records are used.
-    if (partition.leaderEpoch === leaderEpoch && !partition.isLeader) this.#takePartition(copied, fetched, times)
-  }
-
-  #rebuild(partition: Partition, leaderStartOffset: number): Promise<void> {
-    const { events, leaderId } = this.#options
-    const { name, logEndOffset } = partition.log
-    events.write(
-      'rebuilt',
-      `${name} is copied again from offset ${leaderStartOffset}: broker ${leaderId} has compacted its log beyond offset ${logEndOffset}, where this replica ends, ` +
-        'and may have removed tombstones or transaction markers that this replica lacks. If this repeats, raise delete.retention.ms or the replication throttle'
-    )
-    return partition.truncateFullyAndStartAt(leaderStartOffset)
+    if (baseOffset > Math.max(partition.log.logStartOffset, fetched.logStartOffset)) {
+      this.#runExclusively(copied, () => partition.truncateTo(baseOffset, grounds))
+    } else {
+      // A fetch at the base offset would be out of the leader's range, so these records are used.
+      this.#takeAfter(() => partition.truncateFullyAndStartAt(baseOffset, grounds), copied, fetched, times)
+    }
   }
 
   #append(copied: FollowedPartition, fetched: FetchedPartition, times: FetchTimes, loan?: RecordsLoan): void {
-    const { log } = copied.partition
+    const { log, recopy } = copied.partition
     const refusal = copied.partition.appendFetched(fetched, times, loan)
-    copied.isRefused = refusal !== undefined
+    // A second copy that has filled the disk is fetched again, and then makes room.
+    copied.isRefused = refusal !== undefined && recopy?.target === undefined
     if (refusal !== undefined) {
       this.#backOff(copied, appendFailure(refusal, log))
       return
@@ -481,6 +523,10 @@ export class ReplicaFetcher {
     if (copied.failing?.isLogged) this.#options.events.write('recovered', `${log.name} is replicated again`)
     copied.failing = undefined
     copied.failures = 0
+    copied.retryAtMs = 0
+
+    const replace = recopy?.finish(fetched)
+    if (replace !== undefined) this.#runExclusively(copied, replace)
 
     const { traffic, config } = this.#options
     const bytes = fetched.records?.length ?? 0
@@ -511,18 +557,27 @@ export class ReplicaFetcher {
   }
 
   /**
-   * Runs `work`, such as a truncation, and fetches the partition again afterwards. The session restarts, because the
-   * leader sends each high watermark only once, and this response's is discarded.
+   * Runs `work`, such as a truncation, then `next` if it has succeeded, and fetches the partition again. The session
+   * restarts, because the leader sends each high watermark only once, and this response's is discarded.
    */
-  #runExclusively(copied: FollowedPartition, work: () => Promise<void>, describe = truncationFailure): void {
+  #runExclusively(
+    copied: FollowedPartition,
+    work: () => Promise<void>,
+    describe = truncationFailure,
+    next?: () => void
+  ): void {
     this.#session.onFailure()
     copied.isBusy = true
     work()
-      .catch((error: unknown) => this.#backOff(copied, describe(error)))
-      .finally(() => {
+      .then(() => {
         copied.isBusy = false
-        this.#wakeFor(copied.partition)
+        next?.()
       })
+      .catch((error: unknown) => {
+        this.#backOff(copied, describe(error))
+        copied.isBusy = false
+      })
+      .finally(() => this.#wakeFor(copied.partition))
   }
 
   /**
@@ -530,24 +585,29 @@ export class ReplicaFetcher {
    * leader's is truncated: an unclean election chose that leader. Otherwise the next fetch succeeds.
    */
   async #handleOutOfRange(partition: Partition): Promise<void> {
-    // The CRC does not cover a batch's epoch. Recovery may have read an epoch that never existed, which makes every
-    // fetch fail.
-    const impossible = partition.log.leaderEpochs.find(({ epoch }) => epoch > partition.leaderEpoch)
-    if (impossible !== undefined && impossible.startOffset < partition.log.logEndOffset) {
-      return partition.truncateTo(impossible.startOffset)
-    }
-
     const { leaderEpoch, log } = partition
     const latest = await this.#fetchLeaderOffset(partition, LATEST)
-    const earliest = latest < log.logEndOffset ? latest : await this.#fetchLeaderOffset(partition, EARLIEST)
+    const seenMs = this.#options.world.clock.monotonicMs()
+    const earliest = await this.#fetchLeaderOffset(partition, EARLIEST)
     if (partition.leaderEpoch !== leaderEpoch || partition.isLeader) return
+    const beyondLeader = { startOffset: latest, endOffset: Infinity }
 
-    if (latest < log.logEndOffset) {
-      await partition.truncateTo(latest)
+    // The CRC does not cover a batch's epoch. Recovery may have read an epoch that never existed, which makes every
+    // fetch fail. The records may be committed, so the replica drops them only after the leader has removed it from the
+    // ISR.
+    const impossible = log.leaderEpochs.find(({ epoch }) => epoch > leaderEpoch)
+    if (impossible !== undefined && impossible.startOffset < log.logEndOffset) {
+      if (partition.isInSync) throw new Error('a batch has a corrupt leader epoch, and the replica is still in sync')
+      const copies = [{ startOffset: earliest, endOffset: latest, seenMs }]
+      const unwanted = [{ startOffset: 0, endOffset: earliest }, beyondLeader]
+      const nowMs = this.#options.world.clock.monotonicMs()
+      await partition.truncateTo(impossible.startOffset, { unwanted, copies, nowMs })
+    } else if (latest < log.logEndOffset) {
+      await partition.truncateTo(latest, { unwanted: [beyondLeader] })
     } else if (earliest > log.logEndOffset) {
       const message = `${log.name} ends at offset ${log.logEndOffset} and continues at ${earliest}: the leader has deleted the records before`
       this.#options.events.write('truncated', message)
-      await partition.truncateFullyAndStartAt(earliest)
+      await partition.truncateFullyAndStartAt(earliest, deletedBelow(earliest))
       // The leader may have local records that the store has too (KIP-1023).
       const remote = log.config.tier && this.#options.remote?.()
       if (remote && this.#options.config.get('follower.fetch.last.tiered.offset.enable')) {
@@ -599,7 +659,7 @@ export class ReplicaFetcher {
   async #whenWritten(taken: readonly FollowedPartition[]): Promise<void> {
     const unwritten = taken
       .filter(isWriting)
-      .map(({ partition }) => new Promise((resolve) => partition.whenWritten(partition.log.logEndOffset, resolve)))
+      .map(({ partition }) => new Promise<void>((resolve) => whenWritten(partition, resolve)))
 
     let timer: TimerHandle | undefined
     const tooLong = new Promise<void>((resolve) => {
@@ -631,12 +691,34 @@ export class ReplicaFetcher {
  * records are deleted, but their producers and open transactions would stay. The fetches of an in-sync replica were
  * checked before the log start moved.
  */
-function mayHaveDivergedBelow({ log, isr }: Partition, leaderStartOffset: number, nodeId: number): boolean {
-  return log.logEndOffset === leaderStartOffset && log.logStartOffset < leaderStartOffset && !isr.includes(nodeId)
+function mayHaveDivergedBelow({ log, isInSync }: Partition, leaderStartOffset: number): boolean {
+  return log.logEndOffset === leaderStartOffset && log.logStartOffset < leaderStartOffset && !isInSync
 }
 
-function isWriting({ partition: { log }, isBusy }: FollowedPartition): boolean {
-  return !isBusy && log.ackOffset < log.logEndOffset
+function hasDiverged({ divergingEpoch }: FetchedPartition): boolean {
+  return divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0
+}
+
+/** The grounds for dropping what the leader has deleted. */
+function deletedBelow(leaderStartOffset: number): DeletionGrounds {
+  return { unwanted: [{ startOffset: 0, endOffset: leaderStartOffset }] }
+}
+
+/** The log that takes the fetched records: the partition's own, or a second copy that will replace it. */
+function targetLog({ log, recopy }: Partition): PartitionLog {
+  return recopy?.target?.log ?? log
+}
+
+/** Calls `done` when the target log has written all its records, or has failed to. */
+function whenWritten(partition: Partition, done: () => void): void {
+  const log = targetLog(partition)
+  if (log === partition.log) partition.whenWritten(log.logEndOffset, done)
+  else log.writer.whenWritten(log.logEndOffset).then(done, done)
+}
+
+function isWriting({ partition, isBusy }: FollowedPartition): boolean {
+  const { ackOffset, logEndOffset } = targetLog(partition)
+  return !isBusy && ackOffset < logEndOffset
 }
 
 /** True when `wanted` still fits the partition. Retention and settings change it without a notice to its fetcher. */
@@ -644,7 +726,7 @@ function isCurrent(wanted: SessionPartition | undefined, partition: Partition, p
   const { log } = partition
   return (
     wanted?.logStartOffset === log.logStartOffset &&
-    wanted.fetchOffset === log.logEndOffset &&
+    wanted.fetchOffset === targetLog(partition).logEndOffset &&
     wanted.partitionMaxBytes === partitionMaxBytes &&
     !partition.isThrottledAsFollower &&
     !partition.isWaitingForRepair

@@ -8,6 +8,7 @@ import { decodeDelivery, encodeOpen } from '../../src/delivery/delivery-records.
 import { holdEarly } from '../../src/delivery/hold-early.ts'
 import { readOpenGroups } from '../../src/delivery/open-groups.ts'
 import type { Partition } from '../../src/replica/partition.ts'
+import { UNWANTED } from '../support/partitions.ts'
 import { configRecord, fail, type Placement, VirtualNode } from '../support/virtual-node.ts'
 
 const ALONE = { replicas: [1] }
@@ -142,7 +143,7 @@ test('a new leader ends a log with a record where it finds an empty batch', asyn
   send('a')
   await world.settle()
   elect(-1)
-  await partition.truncateTo(log.logEndOffset - 1)
+  await partition.truncateTo(log.logEndOffset - 1, UNWANTED)
   elect(1)
   await world.advance(10)
 
@@ -167,7 +168,7 @@ test('a control record whose batch was truncated counts for nothing', async () =
     send('a')
     await world.advance(beforeMs)
     elect(-1)
-    await partition.truncateTo(log.logEndOffset - lostOffsets)
+    await partition.truncateTo(log.logEndOffset - lostOffsets, UNWANTED)
     elect(1)
     send('b', 0)
     assert.equal(await deliveredAfter(5000), expected)

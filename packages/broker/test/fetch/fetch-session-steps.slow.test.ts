@@ -19,7 +19,7 @@ import type { BrokerContext } from '../../src/node/broker-context.ts'
 import type { IsrChange, Partition } from '../../src/replica/partition.ts'
 import { ReplicaManager } from '../../src/replica/replica-manager.ts'
 import { PARKED, Parking } from '../../src/request/parking.ts'
-import { appendTo, openPartitions, type TestPartitions, written } from '../support/partitions.ts'
+import { appendTo, openPartitions, type TestPartitions, UNWANTED, written } from '../support/partitions.ts'
 import { createRequestContext } from '../support/request-context.ts'
 
 const SEEDS = 40
@@ -274,8 +274,8 @@ async function truncate(run: Run, partition: Partition, reader: Reader): Promise
   await run.endWait(reader)
   const cut =
     run.below(2) === 0
-      ? partition.truncateTo(Math.max(logStartOffset, logEndOffset - 1))
-      : partition.truncateFullyAndStartAt(logEndOffset + 5)
+      ? partition.truncateTo(Math.max(logStartOffset, logEndOffset - 1), UNWANTED)
+      : partition.truncateFullyAndStartAt(logEndOffset + 5, UNWANTED)
   const fetched = run.wait(reader).then(() => run.endWait(reader))
   await Promise.all([cut, fetched])
 }

@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertDeletable, type DeletionGrounds } from '@odradek/base'
 import { type BrokerConfigName, type BrokerSettings, developmentProperties, loadBrokerConfig } from '@odradek/config'
 import { encodeBatch, encodeEndTransactionMarker, iterateBatches } from '@odradek/protocol'
 import type { IndexType, RemoteSegment, RemoteSegmentState, RemoteStorage } from '@odradek/remote'
@@ -98,7 +99,10 @@ function createPartition(log: PartitionLog) {
     takeLateRole() {
       this.events.push('leads')
     },
-    truncateFullyAndStartAt: (offset: number, history?: LogHistory) => log.truncateFullyAndStartAt(offset, history)
+    truncateFullyAndStartAt(offset: number, grounds: DeletionGrounds, history?: LogHistory) {
+      assertDeletable({ startOffset: log.localLogStartOffset, endOffset: log.highWatermark }, grounds)
+      return log.truncateFullyAndStartAt(offset, history)
+    }
   }
 }
 

@@ -1,23 +1,14 @@
-// A follower with real logs and its Replication, whose leader and controller are played by the test.
+// How a follower fetches, and aligns its log with the responses of a leader that the test plays.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LOG_END_PENDING, type MetadataRecord } from '@odradek/metadata'
-import {
-  type AlterPartitionRequest,
-  ErrorCode,
-  FetchRequest,
-  FetchResponse,
-  type ListOffsetsRequest
-} from '@odradek/protocol'
+import { ErrorCode, FetchResponse } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
-import { MissedRemovals } from '../../src/replica/missed-removals.ts'
-import type { Partition } from '../../src/replica/partition.ts'
-import type { LeaderConnection, TieredLeader } from '../../src/replica/replica-fetcher.ts'
-import { Replication } from '../../src/replica/replication.ts'
-import { damageBatch, startTorn } from '../support/damage.ts'
-import { appendTo, written } from '../support/partitions.ts'
-import { controllerWith } from '../support/peers.ts'
+import type { TieredLeader } from '../../src/replica/replica-fetcher.ts'
+import { damageBatch } from '../support/damage.ts'
+import { type Fetched, type Follower, openFollower } from '../support/follower.ts'
+import { appendTo, UNWANTED, written } from '../support/partitions.ts'
 import {
   batchAt,
   brokerRecord,
@@ -26,80 +17,12 @@ import {
   never,
   type Placement,
   TOPIC_ID,
-  VirtualNode,
   versionRecord,
   WITHOUT_DIRECTORIES
 } from '../support/virtual-node.ts'
 
-type Fetched = Partial<FetchResponse['responses'][number]['partitions'][number]>
 const { NONE, OFFSET_OUT_OF_RANGE, OFFSET_MOVED_TO_TIERED_STORAGE, NOT_LEADER_OR_FOLLOWER } = ErrorCode
-const COMPACTED = { 'log.cleanup.policy': 'compact' }
 const OUT_OF_SYNC = { leader: 2, isr: [2, 3] }
-
-async function openFollower(placement: Placement & { records?: number; isTorn?: boolean } = {}, overrides = {}) {
-  const node = await VirtualNode.open(overrides)
-  if (placement.isTorn) await startTorn(node, { records: 3, tornOffset: 1 })
-  const { world } = node
-  const lines: { host: string; isClosed: boolean }[] = []
-  const waiting: ({ body: FetchRequest } & PromiseWithResolvers<object>)[] = []
-  const leader = {
-    errorCode: NONE as number,
-    earliest: 0,
-    latest: 0,
-    lookups: 0,
-    lastLookup: {},
-    returnedBuffers: 0,
-    onLookup: (): unknown => undefined
-  }
-  const remote = {
-    restore: async (_: Partition, _leader: TieredLeader): Promise<void> => undefined,
-    updatePartition() {},
-    mayLead: (): boolean => true
-  }
-  const request = async (
-    codec: unknown,
-    _: unknown,
-    body: FetchRequest & ListOffsetsRequest,
-    options?: { onBorrowed(giveBack: () => void): void }
-  ) => {
-    options?.onBorrowed(() => leader.returnedBuffers++)
-    if (codec === FetchRequest) return waiting[waiting.push({ body, ...Promise.withResolvers<object>() }) - 1].promise
-    assert.equal(body.topics[0].partitions[0].currentLeaderEpoch, node.image.partition('events', 0)?.leaderEpoch)
-    leader.lookups++
-    leader.lastLookup = body
-    await leader.onLookup()
-    const offset = body.topics[0].partitions[0].timestamp === -2 ? leader.earliest : leader.latest
-    return { topics: [{ partitions: [{ errorCode: leader.errorCode, offset, leaderEpoch: 2, endOffset: 8 }] }] }
-  }
-  const connect = ({ host }: { host: string }) => {
-    const line = { host, isClosed: false }
-    lines.push(line)
-    return partial<LeaderConnection>({ request, close: () => Object.assign(line, { isClosed: true }) })
-  }
-  const isrRequests: ({ body: AlterPartitionRequest } & PromiseWithResolvers<object>)[] = []
-  const call = (_: string, body: AlterPartitionRequest) =>
-    isrRequests[isrRequests.push({ body, ...Promise.withResolvers<object>() }) - 1].promise
-  const replication = new Replication({
-    ...node,
-    metadata: Object.assign(node, controllerWith(call)),
-    brokerEpoch: () => node.image.brokers.get(1)?.epoch ?? -1,
-    connect,
-    remote: () => remote
-  })
-  const partition = await node.addReplica({ leader: 2, records: placement.isTorn ? 0 : 3, ...placement }, replication)
-  await world.settle()
-  const respond = (fetched: Fetched = {}, errorCode = 0) => {
-    const partitions = [{ partitionIndex: 0, logStartOffset: 0, ...fetched }]
-    ;(waiting.shift() ?? assert.fail('no fetch waits')).resolve(
-      FetchResponse.create({ errorCode, sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions }] })
-    )
-    return world.settle()
-  }
-  const { log } = partition
-  const range = () => [log.logStartOffset, log.logEndOffset]
-  return { node, world, replication, partition, log, lines, waiting, leader, remote, respond, range, isrRequests }
-}
-type Follower = Awaited<ReturnType<typeof openFollower>>
 
 test('a follower aligns its log with each kind of response, and fetches from its new end', async () => {
   const outside = { errorCode: OFFSET_OUT_OF_RANGE }
@@ -118,7 +41,8 @@ test('a follower aligns its log with each kind of response, and fetches from its
     [outside, [0, 2], {}, { latest: 2 }],
     [outside, [5, 5], {}, { earliest: 5, latest: 9 }],
     [outside, [0, 3], {}, { earliest: 2, latest: 9 }],
-    [outside, [0, 0], { leaderEpoch: 2 }, { latest: 9 }]
+    [outside, [0, 3], { leaderEpoch: 2 }, { latest: 9 }],
+    [outside, [0, 0], { ...OUT_OF_SYNC, leaderEpoch: 2 }, { latest: 9 }]
   ]
   for (const [index, [fetched, expected, placement, offsets]] of rows.entries()) {
     const { world, respond, range, leader, waiting, log } = await openFollower(placement)
@@ -141,7 +65,7 @@ test('a follower aligns its log with each kind of response, and fetches from its
 test('a response is dropped, and the session with it, when the replica has changed during the fetch', async () => {
   const rows: [(follower: Follower) => unknown, sessionEpochs: number[]][] = [
     [({ node }) => node.place({ leader: 2, leaderEpoch: 4 }), [0]],
-    [({ partition }) => partition.truncateTo(2), [0]],
+    [({ partition }) => partition.truncateTo(2, UNWANTED), [0]],
     [({ node }) => node.place({ leader: 1, leaderEpoch: 4 }), []],
     [({ node, partition }) => node.replicas.remove(partition), []],
     [({ replication }) => replication.close(), []]
@@ -304,8 +228,8 @@ test('an empty log continues after the tiered records only for a tiered topic wh
 test('the records that made a log start again are dropped after an election, and a bug of the fetcher halts the broker', async (t) => {
   const { node, world, partition, respond, range } = await openFollower()
   const truncateFullyAndStartAt = partition.truncateFullyAndStartAt.bind(partition)
-  partition.truncateFullyAndStartAt = (offset) =>
-    truncateFullyAndStartAt(offset).then(() => void node.place({ leader: 2, leaderEpoch: 4 }))
+  partition.truncateFullyAndStartAt = (offset, grounds) =>
+    truncateFullyAndStartAt(offset, grounds).then(() => void node.place({ leader: 2, leaderEpoch: 4 }))
   await respond({ records: batchAt(1, 3, 4), logStartOffset: 2 })
   assert.deepEqual(range(), [1, 1])
   t.mock.method(partition, 'appendFetched', () => assert.fail())
@@ -345,7 +269,7 @@ test('the controller learns the end of a leaderless log only when it is certain,
   assert.deepEqual(replication.leaderlessLogEnds(), [
     { topicId: TOPIC_ID, partition: 0, leaderEpoch: 3, endOffset: 3, epochs: [{ epoch: 3, startOffset: 0 }] }
   ])
-  const truncated = partition.truncateTo(2)
+  const truncated = partition.truncateTo(2, UNWANTED)
   assert.deepEqual(ends(), [LOG_END_PENDING])
   await truncated
   for (const [mayLead, isLeader] of [
@@ -468,68 +392,6 @@ test('a new leader ends the waits of followers six times, or until each in-sync 
   }
 })
 
-test('a gap may hide a removal unless the log was recently complete, or is being copied from the start in one epoch', async () => {
-  const HALF_DAY_MS = 43_200_000
-  type Step = 'caught up' | 'behind' | 'truncated' | 'emptied' | 'elected'
-  const rows: [Step[], laterMs: number, mayHaveMissed: boolean][] = [
-    [['behind'], 0, true],
-    [['caught up'], HALF_DAY_MS - 1, false],
-    [['caught up'], HALF_DAY_MS, true],
-    [['caught up', 'truncated'], 0, true],
-    [['emptied', 'behind'], HALF_DAY_MS - 1, false],
-    [['emptied', 'behind'], HALF_DAY_MS, true],
-    [['emptied', 'behind', 'elected'], 0, true],
-    [['emptied', 'behind', 'caught up', 'truncated'], 0, true]
-  ]
-  for (const [steps, laterMs, expected] of rows) {
-    const node = await VirtualNode.open()
-    const partition = await node.addReplica({ leader: 2, records: 1 })
-    const { log } = partition
-    log.updateConfig({ ...log.config, isCompact: true })
-    const requestedMs = node.world.clock.now()
-    const times = { requestedMs, nowMs: requestedMs + laterMs }
-    for (const step of steps) {
-      const records = batchAt(log.logEndOffset)
-      assert.equal(partition.mayHaveMissedRemovals(records, times), false)
-      if (step === 'truncated') await partition.truncateTo(1)
-      else if (step === 'emptied') await partition.truncateFullyAndStartAt(0)
-      else if (step === 'elected') node.place({ leader: 3, leaderEpoch: 4 })
-      else partition.appendFetched({ records, highWatermark: step === 'behind' ? 99 : 0, logStartOffset: 0 }, times)
-    }
-    assert.equal(
-      partition.mayHaveMissedRemovals(Buffer.concat([batchAt(log.logEndOffset), batchAt(9)]), times),
-      expected,
-      `${steps} ${laterMs}`
-    )
-  }
-})
-
-test('a follower of a topic that is not compacted keeps its log at a gap, however old its records are', async () => {
-  const { respond, range } = await openFollower()
-  await respond({ records: batchAt(9), highWatermark: 10 })
-  assert.deepEqual(range(), [0, 10])
-})
-
-test("the age of a log's end is that of its last record, but not less than that of its file", () => {
-  for (const [maxTimestamp, lastModifiedMs, expected] of [
-    [900, 900, false],
-    [100, 900, true],
-    [5000, 100, true]
-  ] as const) {
-    const segments = [
-      { size: 1, maxTimestamp: 0, lastModifiedMs: 0 },
-      { size: 1, maxTimestamp, lastModifiedMs },
-      { size: 0, maxTimestamp: -1, lastModifiedMs }
-    ]
-    const config = { isCompact: true, deleteRetentionMs: 1000 }
-    const log = { localLogStartOffset: 0, logEndOffset: 2, config, state: { segments } }
-    assert.equal(
-      new MissedRemovals(partial(log)).isPossible(batchAt(3), 3, { requestedMs: 1000, nowMs: 1000 }),
-      expected
-    )
-  }
-})
-
 test('a log that has started again continues with the next records', async () => {
   const { respond, range } = await openFollower(OUT_OF_SYNC)
   for (const endOffset of [3, 4]) {
@@ -635,21 +497,6 @@ test('a fetch names the current broker epoch and log start, and goes to the curr
   )
 })
 
-test('a response that a suspended follower sees a day later does not prove that its log is recent', async () => {
-  const { world, respond, range } = await openFollower({}, { ...COMPACTED, 'replica.lag.time.max.ms': '999999999' })
-  await world.advance(86_400_000)
-  await respond({ records: batchAt(3), highWatermark: 4 })
-  await respond({ records: batchAt(7) })
-  assert.deepEqual(range(), [0, 0])
-})
-
-test('a follower that has just reached the high watermark accepts a gap', async () => {
-  const { respond, range } = await openFollower({}, COMPACTED)
-  await respond({ records: batchAt(3), highWatermark: 4 })
-  await respond({ records: batchAt(7) })
-  assert.deepEqual(range(), [0, 8])
-})
-
 test('a full follower deletes its committed records when the start of the leader is beyond them, and wakes its readers', async () => {
   const { node, partition, log, respond, leader, range } = await openFollower()
   await respond({ records: batchAt(3), highWatermark: 3 })
@@ -681,7 +528,7 @@ test('the delay doubles even when it is the truncation that fails', async (t) =>
 test("a truncation makes a follower forget the former leader's log start", async () => {
   const { partition, respond, range, node } = await openFollower()
   await respond({ logStartOffset: 2 })
-  await partition.truncateFullyAndStartAt(0)
+  await partition.truncateFullyAndStartAt(0, UNWANTED)
   node.place({ replicas: [1], leaderEpoch: 4 })
   await written(partition, appendTo(partition, 'a', 'b'))
   const endOffset = appendTo(partition, 'c')

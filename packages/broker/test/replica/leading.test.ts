@@ -14,7 +14,7 @@ import { ReplicaEvents } from '../../src/replica/replica-events.ts'
 import { closestReplica } from '../../src/replica/replica-selector.ts'
 import { findQuota, isThrottled } from '../../src/replica/replication-quota.ts'
 import { damageBatch, repairWith, startTorn } from '../support/damage.ts'
-import { appendTo, committed, stallWrites, TestHost, written } from '../support/partitions.ts'
+import { appendTo, committed, stallWrites, TestHost, UNWANTED, written } from '../support/partitions.ts'
 import {
   batchAt,
   brokerRecord,
@@ -224,10 +224,10 @@ test('a replica outside the ISR holds back removals, and gets no damaged compact
     await step()
     assert.deepEqual(partition.isHeldBack(2), isHeldBack)
     assert.equal(partition.isHeldBack(3), false)
-    assert.deepEqual(log.removalHoldMs, REMOVAL_HOLD_MS)
+    assert.deepEqual(log.removalHoldMs(), REMOVAL_HOLD_MS)
   }
   node.place()
-  assert.equal(log.removalHoldMs, 0)
+  assert.equal(log.removalHoldMs(), 0)
 })
 
 test("a truncation ends the waits for writes, and forgets the former leader's offsets", async () => {
@@ -242,7 +242,7 @@ test("a truncation ends the waits for writes, and forgets the former leader's of
   node.place({ leader: 2 })
   assert.equal(fenced.isDone, false)
   node.place({ leader: 3, leaderEpoch: 4 })
-  await partition.truncateTo(1)
+  await partition.truncateTo(1, UNWANTED)
   assert.equal(fenced.isDone, true)
   assert.deepEqual(wait.value, NOT_LEADER_OR_FOLLOWER)
   assert.equal(partition.followerLag, 0)
@@ -255,9 +255,9 @@ test('an election waits for the last of two truncations, even for one that fails
   const slow = Promise.withResolvers<void>()
   t.mock.method(log, 'truncateFullyAndStartAt', () => slow.promise)
   const onRole = t.mock.method(node.host, 'onRole')
-  const failing = partition.truncateFullyAndStartAt(5)
+  const failing = partition.truncateFullyAndStartAt(5, UNWANTED)
   node.place({ leaderEpoch: 4 })
-  await partition.truncateTo(1)
+  await partition.truncateTo(1, UNWANTED)
   partition.takeLateRole()
   assert.equal(partition.isLeader, false)
   assert.equal(onRole.mock.callCount(), 1)
@@ -545,7 +545,7 @@ test('an elected follower counts only the records after its truncation for a wai
   const { node, partition, append, park } = await openLeader()
   await written(partition, appendTo(partition, ...'abcde'))
   node.place({ leader: 2, leaderEpoch: 4 })
-  await partition.truncateTo(2)
+  await partition.truncateTo(2, UNWANTED)
   node.place({ replicas: [1], leaderEpoch: 5 })
   const waiting = park()
   await append()

@@ -7,7 +7,7 @@ import type { BrokerContext } from '../../src/node/broker-context.ts'
 import { appendRestored } from '../../src/produce/restored-batches.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import { writeMarker } from '../../src/transactions/write-marker.ts'
-import { appendTo, committed, openPartitions, written } from '../support/partitions.ts'
+import { appendTo, committed, openPartitions, UNWANTED, written } from '../support/partitions.ts'
 
 const ALONE = { leader: 1, leaderEpoch: 3, partitionEpoch: 5, isr: [1], replicas: [1] }
 const TOGETHER = { leader: 1, leaderEpoch: 3, partitionEpoch: 5, isr: [1, 2], replicas: [1, 2] }
@@ -211,7 +211,7 @@ test('an election during a truncation takes effect when the end of the log is kn
   await written(partition, appendTo(partition, 'a'))
   await written(partition, appendTo(partition, 'b'))
   partition.setState({ ...TOGETHER, leader: 2, leaderEpoch: 4, partitionEpoch: 6 })
-  const cut = partition.truncateTo(1)
+  const cut = partition.truncateTo(1, UNWANTED)
   partition.setState({ ...TOGETHER, leaderEpoch: 5, partitionEpoch: 7 })
   assert.equal(partition.checkLeader(), ErrorCode.NOT_LEADER_OR_FOLLOWER)
   await cut

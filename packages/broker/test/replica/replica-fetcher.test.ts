@@ -287,7 +287,7 @@ for (const { label, logEndOffset, events } of [
       leaderEpoch: 1,
       log,
       appendFetched,
-      mayHaveMissedRemovals: () => false,
+      checkRemovals: () => 'append' as const,
       async truncateFullyAndStartAt(offset: number) {
         log.logEndOffset = offset
       }
@@ -349,7 +349,7 @@ test('a follower gives the memory of a response back only when its log has writt
     log,
     appendFetched
   } satisfies Some<Partition>
-  fetcher.add(partial<Partition>({ ...own, mayHaveMissedRemovals: () => false }))
+  fetcher.add(partial<Partition>({ ...own, checkRemovals: () => 'append' as const }))
   await sim.advance(1_000)
   fetcher.close()
   assert.equal(loans.length, 1)

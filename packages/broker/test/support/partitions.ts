@@ -8,6 +8,9 @@ import { type IsrChange, Partition, type PartitionHost, type PartitionState } fr
 const DIRECTORY = '/data'
 const TOPIC_ID = 'partitionTestTopicIdAA'
 
+/** Grounds for any truncation. */
+export const UNWANTED = { unwanted: [{ startOffset: 0, endOffset: Infinity }] }
+
 export class TestHost implements PartitionHost {
   readonly nodeId: number
   clockMs = 0

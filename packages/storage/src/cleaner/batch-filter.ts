@@ -22,6 +22,8 @@ export interface FilterContext {
   deleteRetentionMs: number
   /** See PartitionLog.removalHoldMs. */
   removalHoldMs: number
+  /** Called with the offset after each tombstone or marker that is removed. */
+  onRemoval?(endOffset: number): void
   /** A batch that ends here keeps its header even without records. */
   endOffset: number
   decompressedBytesMax: number
@@ -40,6 +42,7 @@ export function filterBatch(batch: RecordBatch, context: FilterContext): Buffer 
     transactions.abortsDelayedRecords(batch)
   // Records of magic 0 and 1 are no longer written; the ones in old logs are kept.
   if (batch.magic < 2) return batch.bytes()
+  if (dropsRecords && batch.isControl && batch.count > 0) context.onRemoval?.(batch.nextOffset)
   const isEmpty = dropsRecords || batch.count === 0
   const kept = isEmpty ? undefined : keepRecords(batch, context, batch.isControl && canDiscard)
   return kept ?? (keepsHeader ? rebuildBatch(batch, batch.buffer, []) : undefined)
@@ -87,5 +90,7 @@ function staysRecord(batch: RecordBatch, reader: RecordReader, context: FilterCo
   // removed.
   if (reader.keyLength < 0) return false
   if (context.keys.isReplaced(reader.buffer, reader.keyStart, reader.keyStart + reader.keyLength, offset)) return false
-  return reader.valueLength >= 0 || !isPastHorizon(batch, context)
+  if (reader.valueLength >= 0 || !isPastHorizon(batch, context)) return true
+  context.onRemoval?.(offset + 1)
+  return false
 }

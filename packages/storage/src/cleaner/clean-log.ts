@@ -49,7 +49,9 @@ export async function cleanLog(range: CleanableRange, options: CleanOptions): Pr
 async function cleanRange(range: CleanableRange, options: CleanOptions, room: Buffer): Promise<number | undefined> {
   const { log, firstUncleanableOffset } = range
   const now = log.node.world.clock.now()
-  const { generation } = log.state
+  const { generation, cleanedOffset, logStartOffset } = log.state
+  // A repair or a second copy has replaced the clean records since the range was chosen.
+  if (range.firstDirtyOffset > Math.max(cleanedOffset, logStartOffset)) return undefined
 
   const keys = await latestOffsets(range, options, room)
   options.onKeysRead(keys.utilization)
@@ -65,7 +67,7 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
     lastRecords: lastRecordsByProducer(log),
     now,
     deleteRetentionMs: log.config.deleteRetentionMs,
-    removalHoldMs: log.removalHoldMs,
+    removalHoldMs: 0,
     endOffset,
     decompressedBytesMax: cleanedBytesMax(log),
     room
@@ -77,12 +79,12 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
 
   let lacksRoom = false
   for (const group of groupSegments(log, cleanable)) {
+    // The records of a group that did not fit still need their tombstones and markers.
+    context.removalHoldMs = lacksRoom ? Infinity : log.removalHoldMs()
     const output = await cleanGroup(log, group, context, options.slicer)
     if (output.lacksRoom) {
-      // Continue the pass, because later segments may shrink enough to fit. Stop removing tombstones and markers,
-      // because the records of this group still need them.
+      // Continue the pass, because later segments may shrink enough to fit.
       lacksRoom = true
-      context.removalHoldMs = Infinity
       continue
     }
 
@@ -246,6 +248,9 @@ async function cleanGroup(
   slicer: Slicer
 ): Promise<SegmentOutput> {
   const output = await SegmentOutput.open(log, group[0].baseOffset)
+  context.onRemoval = (endOffset) => {
+    output.removedEndOffset = endOffset
+  }
   try {
     for (const segment of group) {
       const endOffset = log.state.segmentEnd(log.state.segments.indexOf(segment))

@@ -22,6 +22,8 @@ export class SegmentOutput {
   /** The offset after the last batch. */
   nextOffset: number
   lacksRoom = false
+  /** The offset after the last tombstone or marker that this segment omits; 0 if it omits none. */
+  removedEndOffset = 0
   readonly #log: PartitionLog
   #pending: Buffer[] = []
 

@@ -9,6 +9,7 @@ import { sleep } from '@odradek/world'
 import { isDiskFull } from '../directory/disk-full.ts'
 import { CLEANED_SUFFIX, LOG_SUFFIX, SEGMENT_SUFFIXES, SWAP_SUFFIX } from '../directory/layout.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
+import { addRemovals } from '../log/removals.ts'
 import { deleteSegment } from '../log/retention.ts'
 import type { Segment } from '../segment/segment.ts'
 import { unlinkIfThere } from '../segment/segment-files.ts'
@@ -27,7 +28,7 @@ export async function swapSegments(
   old: readonly Segment[],
   isWanted: () => boolean
 ): Promise<boolean> {
-  const { segment: cleaned, nextOffset } = output
+  const { segment: cleaned, nextOffset, removedEndOffset } = output
   let isSwapped = false
   await cleaned.file.create()
 
@@ -44,15 +45,20 @@ export async function swapSegments(
       }
 
       isSwapped = true
+      const before = log.state.removals
+      const removals = removedEndOffset > 0 ? addRemovals(before, removedEndOffset, log.node.world) : before
       try {
         const endOffset = log.state.segmentEnd(index + old.length - 1)
-        if (nextOffset < endOffset) await log.damage.saveNotes({ gaps: [{ startOffset: nextOffset, endOffset }] })
+        const gaps = nextOffset < endOffset ? [{ startOffset: nextOffset, endOffset }] : []
+        if (gaps.length > 0 || removals !== before) await log.damage.saveNotes({ gaps, removals })
         await renameSegment(log, cleaned, CLEANED_SUFFIX, SWAP_SUFFIX)
       } catch (error) {
         if (isDiskFull(error)) await orOffline(log, undoSwap(log, output))
         throw error
       }
 
+      // Followers see the new id only together with the new segment.
+      log.state.setRemovals(removals)
       log.state.replaceFiles(index, old.length, cleaned)
       log.tail.forgetBelow(log.state.segmentEnd(index))
       await orOffline(log, completeSwap(log, cleaned, old))

@@ -11,6 +11,7 @@ import { type DiskError, systemErrorCode, type World } from '@odradek/world'
 import { METADATA_TOPIC, offsetName, parseSegmentFile, type TopicPartition } from '../directory/layout.ts'
 import { SEGMENT_NOTES, SKIPPED_SUFFIX } from '../directory/own-files.ts'
 import type { LogStateView } from '../log/log-state.ts'
+import type { Removals } from '../log/removals.ts'
 import type { DamagedRange, Segment } from '../segment/segment.ts'
 import {
   type Action,
@@ -196,6 +197,16 @@ export class LogDamage {
 
   onTruncation(): void {
     this.#truncationCount++
+  }
+
+  /** The log has taken over the files of an intact copy, with its notes. */
+  onReplaced(): void {
+    this.#skips = undefined
+    this.#tail = { state: 'settled' }
+    this.#search = NEW_SEARCH
+    this.#gaps = []
+    this.#hasUnverifiedGaps = false
+    this.#cleanedOffset = COMPACTED_MARK
   }
 
   /** A broker runs repairs for this log. */
@@ -391,6 +402,7 @@ export class LogDamage {
     gaps = [],
     cleanedOffset = 0,
     hasUnverifiedGaps = this.#hasUnverifiedGaps,
+    removals = this.#log.state.removals,
     sync = true
   }: NewNotes = {}): Promise<void> {
     const { state, node, path } = this.#log
@@ -407,7 +419,8 @@ export class LogDamage {
       cleanedOffset: this.#cleanedOffset,
       gaps: this.#gaps,
       hasUnverifiedGaps,
-      damaged: state.segments.filter(({ damage }) => damage.length > 0).map(({ baseOffset }) => baseOffset)
+      damaged: state.segments.filter(({ damage }) => damage.length > 0).map(({ baseOffset }) => baseOffset),
+      removals
     })
     await node.world.disk.writeFileAtomic(`${path}/${SEGMENT_NOTES}`, notes, { sync })
     this.#notedPath = path
@@ -418,6 +431,7 @@ interface NewNotes {
   readonly gaps?: readonly OffsetSpan[]
   readonly cleanedOffset?: number
   readonly hasUnverifiedGaps?: boolean
+  readonly removals?: Removals
   /** Default true. */
   readonly sync?: boolean
 }

@@ -1,5 +1,6 @@
 // The file `odradek-segments` records what the segments of a log cannot show: which gaps between them were created by
-// compaction, and which segments are damaged. Only a compacted or damaged log has the file. Apache Kafka ignores it.
+// compaction, how far it has removed tombstones and markers, and which segments are damaged. Only a compacted or damaged
+// log has the file. Apache Kafka ignores it.
 //
 // It holds the same line of JSON twice, then a trailer with the format version and the CRC-32C of that line. Releases
 // up to 0.5 compare the two lines, and neither write nor read the trailer.
@@ -8,6 +9,7 @@ import { crc32c, type OffsetSpan } from '@odradek/base'
 import type { Disk } from '@odradek/world'
 import { parsePartitionDirectory } from '../directory/layout.ts'
 import { CHECKED_DIRECTORIES, SEGMENT_NOTES } from '../directory/own-files.ts'
+import type { Removals } from '../log/removals.ts'
 
 const INT32_MAX = 2147483647
 const FORMAT_VERSION = 1
@@ -20,6 +22,8 @@ export interface SegmentNotes {
   readonly hasUnverifiedGaps: boolean
   /** The base offsets of damaged segments. */
   readonly damaged: readonly number[]
+  /** Releases up to 0.8 do not record removals, and drop this field when they clean the log. */
+  readonly removals?: Removals | undefined
 }
 
 /** The file stores `hasUnverifiedGaps` as `hasDoubts`. */
@@ -29,8 +33,14 @@ function formatTrailer(line: string): string {
   return `version=${FORMAT_VERSION} crc32c=${crc32c(Buffer.from(line)).toString(16).padStart(8, '0')}`
 }
 
-export function formatSegmentNotes({ cleanedOffset, gaps, hasUnverifiedGaps, damaged }: SegmentNotes): Buffer {
-  const stored: StoredNotes = { cleanedOffset, gaps, hasDoubts: hasUnverifiedGaps, damaged }
+export function formatSegmentNotes({
+  cleanedOffset,
+  gaps,
+  hasUnverifiedGaps,
+  damaged,
+  removals
+}: SegmentNotes): Buffer {
+  const stored: StoredNotes = { cleanedOffset, gaps, hasDoubts: hasUnverifiedGaps, damaged, removals }
   const line = JSON.stringify(stored)
   return Buffer.from(`${line}\n${line}\n${formatTrailer(line)}\n`)
 }

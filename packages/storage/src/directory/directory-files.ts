@@ -15,6 +15,7 @@ import {
 import {
   CLEAN_SHUTDOWN_FILE,
   CLEANER_CHECKPOINT,
+  DELETE_SUFFIX,
   FUTURE_SUFFIX,
   HIGH_WATERMARK_CHECKPOINT,
   LOG_START_OFFSET_CHECKPOINT,
@@ -191,11 +192,11 @@ async function writeAllCheckpoints(directory: CheckpointedDirectory): Promise<vo
 }
 
 /**
- * False for the metadata log, because raft tracks its offsets and it is always recovered, and for the future log of a
- * move.
+ * False for the metadata log, because raft tracks its offsets and it is always recovered, and for the copies that are
+ * to replace a log.
  */
-export function isCheckpointed(log: CheckpointedLog): boolean {
-  return log.topicPartition.topic !== METADATA_TOPIC && !log.path.endsWith(FUTURE_SUFFIX)
+export function isCheckpointed({ topicPartition, path }: CheckpointedLog): boolean {
+  return topicPartition.topic !== METADATA_TOPIC && !path.endsWith(FUTURE_SUFFIX) && !path.endsWith(DELETE_SUFFIX)
 }
 
 function checkpointed(directory: CheckpointedDirectory): CheckpointedLog[] {

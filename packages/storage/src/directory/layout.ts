@@ -15,6 +15,7 @@ export const SWAP_SUFFIX = '.swap'
 /** The suffix of a new file until it replaces the old one in a single step. */
 export const TEMPORARY_SUFFIX = '.tmp'
 export const FUTURE_SUFFIX = '-future'
+export const DELETE_SUFFIX = '-delete'
 export const SEGMENT_SUFFIXES = [LOG_SUFFIX, INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX] as const
 
 export const LEADER_EPOCH_CHECKPOINT = 'leader-epoch-checkpoint'

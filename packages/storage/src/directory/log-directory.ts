@@ -64,6 +64,8 @@ export class LogDirectory {
   readonly startOffsetsOfCopies = new Map<string, OffsetEntry>()
   /** The number of logs that are being created here, so that parallel creations are distributed evenly. */
   logsInMaking = 0
+  /** The expected size of the second copies that are being made here. */
+  secondCopyBytes = 0
   haveHighWatermarksMoved = false
   /** Bytes that can be appended before the disk's reserve is touched; unlimited until the space was first measured. */
   #roomBytes = Number.POSITIVE_INFINITY

@@ -162,10 +162,11 @@ export const OWN_FILES: readonly OwnFile[] = [
   {
     name: SEGMENT_NOTES,
     folder: 'partition',
-    content: 'the gaps that compaction has made between segments, and the damaged segments',
-    writer: 'the cleaner and repair',
+    content:
+      'the gaps that compaction has made between segments, how far it has removed tombstones and markers, and the damaged segments',
+    writer: 'the cleaner, repair, and a follower that copies a compacted log',
     reader: 'startup',
-    loss: "the log's own files cannot distinguish a compaction gap from a lost segment",
+    loss: "the log's own files cannot distinguish a compaction gap from a lost segment, and a lagging follower may be copied again",
     apacheKafka: 'ignores it'
   },
   {

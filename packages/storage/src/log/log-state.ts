@@ -11,6 +11,7 @@ import type { RecordBatch } from '@odradek/protocol'
 import type { ProducerState } from '../producers/producer-state.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { EpochCache } from './epoch-cache.ts'
+import { NO_REMOVALS, type Removals } from './removals.ts'
 
 export interface LoadedState {
   /** Ascending, at least one. */
@@ -47,6 +48,7 @@ export class LogState {
   snapshots: readonly number[]
   /** Below this offset only the latest value of each key remains; stored in cleaner-offset-checkpoint. */
   cleanedOffset = 0
+  removals: Removals = NO_REMOVALS
   /** The remote store has all local records below this offset. */
   copiedEndOffset = 0
   /** Counts truncations, deletions and replacements of segments: a read during one starts again. */
@@ -167,6 +169,10 @@ export class LogState {
     this.cleanedOffset = offset
   }
 
+  setRemovals(removals: Removals): void {
+    this.removals = removals
+  }
+
   setTiered(isTiered: boolean): void {
     this.#isTiered = isTiered
   }
@@ -278,6 +284,19 @@ export class LogState {
     this.cleanedOffset = Math.min(this.cleanedOffset, cleanedOffset)
     this.#check()
     this.replaceFiles(0, this.segments.length, ...copy.segments)
+  }
+
+  /** Takes the offsets, epochs and producers of `copy`, which has other records. `adopt` must follow at once. */
+  takeContent(copy: LogStateView): void {
+    this.#truncatedOffset = 0
+    this.logStartOffset = Math.max(this.logStartOffset, copy.logStartOffset)
+    this.highWatermark = Math.max(this.highWatermark, copy.highWatermark)
+    this.logEndOffset = copy.logEndOffset
+    this.removals = copy.removals
+    this.epochs.reset(copy.epochs.entries)
+    this.epochs.truncateFromStart(this.logStartOffset)
+    this.producers.replace(copy.producers)
+    this.producers.onHighWatermark(this.highWatermark)
   }
 
   #check(): void {

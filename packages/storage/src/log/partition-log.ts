@@ -35,6 +35,7 @@ import { LogWriter } from './log-writer.ts'
 import type { OpenLog, SmallFiles } from './open-log.ts'
 import type { ReadOptions, ReadResult, RemoteRecords, TimestampAndOffset } from './read-types.ts'
 import type { RecordsLoan } from './records-loan.ts'
+import type { Removals } from './removals.ts'
 import { drawRollJitter, isOffsetTooFar, shouldRoll } from './roll-policy.ts'
 import { LogTail } from './tail-cache.ts'
 import { validateAppend } from './validate-append.ts'
@@ -66,7 +67,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   /** True while a copy receives its last records before it replaces the log's files. No task may begin then. */
   isAboutToMove = false
   /** How long the cleaner keeps tombstones and markers beyond their delete horizon, for a replica that lacks them. */
-  removalHoldMs = 0
+  removalHoldMs = (): number => 0
   /** Returns the offset from which retention keeps all records, because they wait for their delivery. */
   retainedFrom: (() => number) | undefined
   /** Set by the broker while the log is tiered. */
@@ -514,6 +515,35 @@ export class PartitionLog implements OpenLog, DirectoryLog {
    */
   truncateFullyAndStartAt(offset: number, history?: LogHistory): Promise<void> {
     return this.#truncate(() => truncateFully(this, offset, this.config.tier && history))
+  }
+
+  /**
+   * Drops everything, and continues with the records and files of `copy`, which is idle and in the same directory.
+   * `finish` gets the old segments and renames the folders. A failure takes the directory offline.
+   */
+  replaceWith(copy: PartitionLog, finish: (old: readonly Segment[]) => Promise<void>): Promise<void> {
+    return this.#truncate(async () => {
+      // The log has moved meanwhile.
+      if (copy.directory !== this.directory) return
+      await this.writer.stop(new Error('the log is replaced'))
+
+      const old = this.state.segments
+      this.tail.clear()
+      copy.tail.clear()
+      this.state.takeContent(copy.state)
+      this.adopt(copy, 0)
+      this.damage.onReplaced()
+      await finish(old).catch((error: unknown) => this.directory.fail(error, `replacing the log of ${this.name}`))
+    })
+  }
+
+  /** Stores the record, and then applies it. `change` gets the current record. */
+  saveRemovals(change: (current: Removals) => Removals): Promise<void> {
+    return this.runTask(async () => {
+      const removals = change(this.state.removals)
+      await this.damage.saveNotes({ removals })
+      this.state.setRemovals(removals)
+    })
   }
 
   /** Truncation can run twice: one that a full disk interrupts is repeated when there is space. */

@@ -2,11 +2,12 @@
 
 import { type OffsetSpan, randomUuid } from '@odradek/base'
 import { isFileInUse } from '@odradek/world'
-import type { DirectoryCheckpoints } from '../directory/directory-files.ts'
+import { type DirectoryCheckpoints, writeCleanerOffsets, writeLogStartOffsets } from '../directory/directory-files.ts'
 import { isDiskFull } from '../directory/disk-full.ts'
 import { LOG_SUFFIX, renamedDirectory, type TopicPartition } from '../directory/layout.ts'
 import { writeStrayBounds } from '../directory/log-bounds.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
+import { MOVED_FILE } from '../directory/own-files.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 
 export interface LogFolder {
@@ -15,14 +16,57 @@ export interface LogFolder {
   readonly topicPartition: TopicPartition
 }
 
+/** A new, unique path for a folder of the partition that is not its live one. */
+export function copyFolderPath(
+  { node, path }: LogDirectory,
+  { topic, partition }: TopicPartition,
+  kind: 'delete' | 'future' | 'stray'
+): string {
+  const unique = randomUuid((size) => node.world.random.bytes(size))
+  return `${path}/${renamedDirectory(topic, partition, unique, kind)}`
+}
+
+/**
+ * For a log that has taken over the files in a `-future` folder: retires the folder that it has left, and gives its name
+ * to the new one. Returns the path of the retired folder if that still exists.
+ */
+export async function takeOverFolder(
+  log: PartitionLog,
+  left: Omit<LogFolder, 'topicPartition'>
+): Promise<string | undefined> {
+  const { disk } = log.node.world
+  // The copy becomes the log once the old directory is gone, so checkpoint its start and cleaner offsets first.
+  await Promise.all([writeLogStartOffsets(log.directory), writeCleanerOffsets(log.directory)]).catch((error: unknown) =>
+    log.directory.failUnlessFull(error, 'writing the checkpoints')
+  )
+
+  const old = { ...left, topicPartition: log.topicPartition }
+  let retired: string | undefined
+  try {
+    const target = await renameAway(old, 'delete')
+    if (target === undefined) {
+      await disk.writeFileAtomic(`${log.path}/${MOVED_FILE}`, Buffer.from(`${log.topicId} ${log.state.syncedOffset}`))
+      await removeInPlace(old)
+    }
+    // Makes the removal durable before the new folder gets the name, because the name must never exist twice.
+    await disk.syncDir(left.directory.path)
+    retired = target
+  } catch (error) {
+    left.directory.fail(error, `renaming ${left.path}`)
+  }
+
+  await log.directory.folders.moveIn(log.name, (path) => log.moveFolder(path))
+  await disk.syncDir(log.directory.path)
+  return retired
+}
+
 /** Returns the new path, or undefined if the rename is temporarily impossible on a healthy disk. */
 export async function renameAway(
   { directory, path, topicPartition }: LogFolder,
   kind: 'delete' | 'stray'
 ): Promise<string | undefined> {
-  const { files, world } = directory.node
-  const unique = randomUuid((size) => world.random.bytes(size))
-  const target = `${directory.path}/${renamedDirectory(topicPartition.topic, topicPartition.partition, unique, kind)}`
+  const { files } = directory.node
+  const target = copyFolderPath(directory, topicPartition, kind)
   try {
     await files.rename(path, target)
     return target

@@ -3,11 +3,12 @@
 // its indexes are rebuilt, and the log ends before the first bad batch that no replica can repair. Batches below the
 // recovery point are trusted, but checked when they are used.
 
-import { atMost } from '@odradek/base'
+import { atMost, crc32c } from '@odradek/base'
 import type { FileStat } from '@odradek/world'
 import { findDamageAtStart } from '../damage/detect/at-start.ts'
 import type { LogOrigin } from '../damage/detect/holes.ts'
 import { findLostStart, type StartOffsetEvidence } from '../damage/detect/lost-start.ts'
+import { readSegmentNotes } from '../damage/segment-notes.ts'
 import { parseEpochCheckpoint, parsePartitionMetadata } from '../directory/checkpoints.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import {
@@ -23,7 +24,7 @@ import {
   TXN_INDEX_SUFFIX
 } from '../directory/layout.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
-import { SKIPPED_SUFFIX } from '../directory/own-files.ts'
+import { SEGMENT_NOTES, SKIPPED_SUFFIX } from '../directory/own-files.ts'
 import type { StorageNode } from '../directory/storage-node.ts'
 import { EpochCache } from '../log/epoch-cache.ts'
 import { type LogConfig, localRetention } from '../log/log-config.ts'
@@ -141,6 +142,7 @@ class Loader {
     this.epochs.truncateFromEnd(logEndOffset)
     this.epochs.truncateFromStart(this.logStartOffset)
     const log = await this.#build(logEndOffset, recovered.isClean, now)
+    await this.#loadRemovals(log, names)
 
     // The next flush syncs the epochs even after a kill, because startup never rebuilds them below the recovery point.
     const hasOtherEpochs = this.epochs.version !== version || recovered.epochsChanged
@@ -162,6 +164,26 @@ class Loader {
       safeOffset: Math.max(safeOffset, firstFileOffset)
     })
     return log
+  }
+
+  /**
+   * Apache Kafka and earlier releases do not record removals. A compacted log that they have left is assumed to lack
+   * tombstones anywhere among its committed records.
+   */
+  async #loadRemovals(log: PartitionLog, names: readonly string[]): Promise<void> {
+    const { config, holes, directory } = this.options
+    const cleanerOffset = holes?.cleanerOffset ?? 0
+    const hasNotes = names.includes(SEGMENT_NOTES)
+    const notes = hasNotes ? await readSegmentNotes(this.node.world.disk, this.path, cleanerOffset) : undefined
+
+    if (notes?.removals !== undefined) {
+      log.state.setRemovals(notes.removals)
+    } else if ((config.isCompact || cleanerOffset > 0) && log.logEndOffset > 0) {
+      const endOffset = this.highWatermark > 0 ? Math.max(log.highWatermark, cleanerOffset) : log.logEndOffset
+      // A new id at each startup would restart the copies of followers.
+      const id = 1 + crc32c(Buffer.from(`${directory.directoryId} ${cleanerOffset}`))
+      log.state.setRemovals({ endOffset, id })
+    }
   }
 
   /** Returns the log end offset, and leaves at least one segment. `foundOffset` follows the last valid batch. */

@@ -209,6 +209,8 @@ export class LogMove {
     this.#catchUp()
     await future.writer.whenWritten(future.logEndOffset)
     await future.flush()
+    const { removals } = this.log.state
+    if (removals.id !== 0) await future.saveRemovals(() => removals)
     await future.whenIdle()
   }
 

@@ -1,16 +1,16 @@
 // The running moves of logs between directories of a node, at most one for each log.
 
-import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
+import { OdradekError, SerialQueue } from '@odradek/base'
 import { parsePartitionMetadata } from '../directory/checkpoints.ts'
-import { forgetDeparted, writeCleanerOffsets, writeLogStartOffsets } from '../directory/directory-files.ts'
+import { forgetDeparted } from '../directory/directory-files.ts'
 import type { TopicPartition } from '../directory/layout.ts'
-import { hasRoomForFutureName, PARTITION_METADATA, partitionName, renamedDirectory } from '../directory/layout.ts'
+import { hasRoomForFutureName, PARTITION_METADATA, partitionName } from '../directory/layout.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
 import { MOVED_FILE } from '../directory/own-files.ts'
 import type { StorageNode } from '../directory/storage-node.ts'
 import { savePartitionMetadata } from '../log/log-flush.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { removeInPlace, renameAway } from './log-folders.ts'
+import { copyFolderPath, removeInPlace, renameAway, takeOverFolder } from './log-folders.ts'
 import { openLog } from './log-loader.ts'
 import { LogMove } from './log-move.ts'
 import type { LogScheduler } from './log-scheduler.ts'
@@ -66,7 +66,7 @@ export class LogMoves {
         `no directory accepts the copy of ${log.name}: its name would be too long`
       )
     await forgetDeparted(directory, log.name)
-    const path = `${directory.path}/${this.#futureName(log.topicPartition)}`
+    const path = copyFolderPath(directory, log.topicPartition, 'future')
     await this.#node.world.disk.mkdir(path)
     await this.#grow(log, directory, path)
   }
@@ -130,29 +130,9 @@ export class LogMoves {
 
   /** Completes a move: deletes the old folder and gives its name to the new one. */
   async #finish(log: PartitionLog, left: { directory: LogDirectory; path: string }): Promise<void> {
-    const { disk, logger } = this.#node.world
-    // The copy becomes the log once the old directory is gone, so checkpoint its start and cleaner offsets first.
-    await Promise.all([writeLogStartOffsets(log.directory), writeCleanerOffsets(log.directory)]).catch(
-      (error: unknown) => log.directory.failUnlessFull(error, 'writing the checkpoints')
-    )
-
-    const old = { ...left, topicPartition: log.topicPartition }
-    try {
-      const target = await renameAway(old, 'delete')
-      if (target === undefined) {
-        await disk.writeFileAtomic(`${log.path}/${MOVED_FILE}`, Buffer.from(`${log.topicId} ${log.state.syncedOffset}`))
-        await removeInPlace(old)
-      }
-      // Makes the removal durable before the new folder gets the name, because the name must never exist twice.
-      await disk.syncDir(left.directory.path)
-      if (target !== undefined) this.#scheduler.removeLater(left.directory, target, log.config.fileDeleteDelayMs)
-    } catch (error) {
-      left.directory.fail(error, `renaming ${left.path}`)
-    }
-
-    await log.directory.folders.moveIn(log.name, (path) => log.moveFolder(path))
-    await disk.syncDir(log.directory.path)
-    logger.log(
+    const retired = await takeOverFolder(log, left)
+    if (retired !== undefined) this.#scheduler.removeLater(left.directory, retired, log.config.fileDeleteDelayMs)
+    this.#node.world.logger.log(
       'INFO',
       'kafka.server.ReplicaAlterLogDirsThread',
       `${log.name} moved from ${left.directory.path} to ${log.directory.path}`
@@ -195,15 +175,6 @@ export class LogMoves {
     await this.#changes.whenIdle()
     for (const move of this.#moves.values()) move.cancel()
     await Promise.all([...this.#moves.values()].map(({ done }) => done))
-  }
-
-  #futureName({ topic, partition }: TopicPartition): string {
-    return renamedDirectory(
-      topic,
-      partition,
-      randomUuid((size) => this.#node.world.random.bytes(size)),
-      'future'
-    )
   }
 }
 

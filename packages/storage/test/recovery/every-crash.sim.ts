@@ -3,18 +3,22 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { encodeBatch } from '@odradek/protocol'
 import { simulate } from '@odradek/testkit'
 import type { World } from '@odradek/world'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
+import { writeCleanerOffsets } from '../../src/directory/directory-files.ts'
 import type { LogConfig } from '../../src/log/log-config.ts'
 import type { PartitionLog } from '../../src/log/partition-log.ts'
 import { deleteOldSegments } from '../../src/log/retention.ts'
 import type { LogManager } from '../../src/manager/log-manager.ts'
+import { SecondCopy } from '../../src/manager/second-copy.ts'
 import { append, appendMarker, batchOf, createLog, logConfig, NOW, openManager, readAll, settle } from '../support.ts'
 
 const DIRS = ['/a', '/b']
 const TP = { topic: 'topic', partition: 0 }
 const OPERATIONS_MAX = 200
+const COPIED_OFFSETS = [2, 9, 16, 20]
 
 interface Change {
   title: string
@@ -138,6 +142,29 @@ const changes: readonly Change[] = [
       await moving
     },
     check: (_, found, before) => assert.deepEqual([...found].slice(0, before.size), [...before])
+  },
+  {
+    title: 'a replacement by a second copy',
+    config: { isCompact: true, isDelete: false, segmentBytes: 200 },
+    act: async (log) => {
+      log.state.cleaned(10)
+      await log.runTask(() => writeCleanerOffsets(log.directory))
+      const copy = await SecondCopy.open(log, 0)
+      await copy.log.saveRemovals(() => ({ endOffset: 19, id: 1 }))
+      for (const baseOffset of COPIED_OFFSETS) {
+        const batch = encodeBatch({ baseOffset, timestamp: NOW, records: [{ key: `k${baseOffset}`, value: 'copied' }] })
+        copy.log.append(batch, { origin: 'replication', leaderEpoch: 0, now: NOW })
+      }
+      await copy.complete((swap) => swap())
+      assert.deepEqual([...(await valuesByOffset(log)).keys()], COPIED_OFFSETS)
+      assert.deepEqual(log.activeProducers(), [])
+    },
+    check: (log, found, before) => {
+      if (log?.logEndOffset === 15) return keepsAll(log, found, before)
+      assert.deepEqual([...found.keys()], COPIED_OFFSETS)
+      assert.deepEqual([log?.state.removals, log?.damage.ranges], [{ endOffset: 19, id: 1 }, []])
+      assert.ok(Number(log?.state.cleanedOffset) <= 1, 'the copy is cleaned from its start')
+    }
   },
   {
     title: 'a truncation',

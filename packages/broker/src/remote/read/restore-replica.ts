@@ -3,6 +3,7 @@
 // the remote size. It skips records that are still on the leader's disk only after reading them back from the store,
 // because a reassignment may remove that disk next. Earlier records were read back when the leader deleted or skipped
 // them.
+import { EVIDENCE_AGE_MS_MAX, type SeenCopy } from '@odradek/base'
 import { isRemoteLoss, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import { type LogHistory, parseProducerSnapshot } from '@odradek/storage'
 import type { TieredLeader } from '../../replica/replica-fetcher.ts'
@@ -27,7 +28,13 @@ export async function restoreReplica(
   if (log.config.tier === undefined) throw new Error('this broker does not know yet that the topic is tiered')
 
   // The store may have lost records that only this replica still has.
-  if (log.logEndOffset > Math.max(logStartOffset, log.localLogStartOffset)) await secureLocal()
+  const secure = async (): Promise<SeenCopy[]> => {
+    const span = { startOffset: Math.max(logStartOffset, log.localLogStartOffset), endOffset: log.logEndOffset }
+    if (span.endOffset <= span.startOffset) return []
+    await secureLocal()
+    return [{ ...span, seenMs: world.clock.monotonicMs() }]
+  }
+  let copies = await secure()
 
   const leaderLocalOffset = await leader.listOffset(EARLIEST_LOCAL)
   let offset = leaderLocalOffset
@@ -51,8 +58,11 @@ export async function restoreReplica(
   if (found === undefined) return
   const { segment, epochs, producerSnapshot } = found
 
+  if (copies.some(({ seenMs }) => world.clock.monotonicMs() - seenMs > EVIDENCE_AGE_MS_MAX)) copies = await secure()
   if (partition.leaderEpoch !== leaderEpoch || partition.isLeader || log.isClosed) return
-  await partition.truncateFullyAndStartAt(segment.endOffset + 1, { logStartOffset, epochs, producerSnapshot })
+  const unwanted = [{ startOffset: 0, endOffset: logStartOffset }]
+  const grounds = { unwanted, copies, nowMs: world.clock.monotonicMs() }
+  await partition.truncateFullyAndStartAt(segment.endOffset + 1, grounds, { logStartOffset, epochs, producerSnapshot })
   const message = `${log.name} continues at offset ${segment.endOffset + 1}: the records from ${logStartOffset} on are in the remote store`
   world.logger.log('INFO', 'kafka.server.ReplicaFetcherThread', message)
 }

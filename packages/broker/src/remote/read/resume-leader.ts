@@ -40,7 +40,7 @@ export async function resumeLeader(
     signal.throwIfAborted()
     const logEndOffset = newest.endOffset + 1
     const logStartOffset = firstStoredOffset(segments, { ...history, logEndOffset }, log.logStartOffset)
-    await partition.truncateFullyAndStartAt(logEndOffset, history && { ...history, logStartOffset })
+    await partition.truncateFullyAndStartAt(logEndOffset, {}, history && { ...history, logStartOffset })
     world.logger.log('WARN', LOGGER, describeResumption(partition, logEndOffset))
   }
   if (isRecreated) await world.disk.unlink(marker)

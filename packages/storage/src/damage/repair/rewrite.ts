@@ -71,7 +71,10 @@ export async function rewriteSegments(
 /** Restarts cleaning from the start of the log. The checkpoint keeps an entry, so that recovery expects gaps. */
 async function cleanFromStart(log: PartitionLog): Promise<void> {
   // Save the notes first: startup ignores notes that are behind the checkpoint, and would mistake holes for gaps.
-  await log.runTask(() => log.damage.saveNotes({ cleanedOffset: COMPACTED_MARK }))
+  await log.runTask(() => {
+    log.state.setRemovals({ ...log.state.removals, source: undefined })
+    return log.damage.saveNotes({ cleanedOffset: COMPACTED_MARK })
+  })
   log.state.cleaned(COMPACTED_MARK)
   await writeCleanerOffsets(log.directory)
 }
@@ -124,6 +127,8 @@ async function write(
       if (wantsWrite) await output.write()
     }
     await output.write()
+    // The other replica may have removed any tombstone.
+    if (rewrite.replaces === 'all') for (const each of outputs) each.removedEndOffset = span.endOffset
   } catch (error) {
     if (!(error instanceof NoCopy) && !output.lacksRoom) log.damage.suspect(old)
     throw error

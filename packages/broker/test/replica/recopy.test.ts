@@ -1,0 +1,167 @@
+// A follower that has missed removals keeps its log until a second copy is complete.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ErrorCode } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
+import { reportRemovals } from '../../src/replica/missed-removals.ts'
+import { type Fetched, openFollower } from '../support/follower.ts'
+import { batchAt, type Placement } from '../support/virtual-node.ts'
+
+const OUT_OF_SYNC = { leader: 2, isr: [2, 3] }
+const COMPACTED = { 'log.cleanup.policy': 'compact', 'replica.lag.time.max.ms': '999999999' }
+
+/** A response of a leader whose log ends at 10, and who has removed tombstones below offset 6. */
+function compacted(
+  offsets: number[],
+  { id = 1, endOffset = 6, ...fields }: Fetched & { id?: number; endOffset?: number } = {}
+): Fetched {
+  const state = { removals: { endOffset, id }, cleanedOffset: 0 }
+  const unknownTaggedFields = reportRemovals(partial({ state, config: { isCompact: true } }))
+  const records = Buffer.concat(offsets.map((offset) => batchAt(offset)))
+  return { records, highWatermark: 10, unknownTaggedFields, ...fields }
+}
+
+/** The follower has offsets 0 to 2, and has just learned that it must copy the partition again. */
+async function openRecopy({
+  roomBytes = Infinity,
+  placement = OUT_OF_SYNC
+}: {
+  roomBytes?: number
+  placement?: Placement
+} = {}) {
+  const follower = await openFollower(placement, COMPACTED)
+  const { log, world, waiting } = follower
+  log.directory.setRoom(roomBytes)
+  await follower.respond(compacted([7]))
+  const position = () => waiting[0].body.topics[0].partitions[0].fetchOffset
+  const copies = async () => (await world.disk.readdir('/data')).filter((name) => name.startsWith('events-0.'))
+  return { ...follower, position, copies }
+}
+
+test('a follower keeps its records until the second copy has reached the high watermark', async () => {
+  const { respond, range, position, copies, log, world } = await openRecopy()
+  assert.deepEqual([range(), position()], [[0, 3], 0])
+  await respond(compacted([1, 7]))
+  assert.deepEqual([range(), position(), (await copies()).length], [[0, 3], 8, 1])
+
+  await respond(compacted([9]))
+  assert.deepEqual([range(), position(), await copies()], [[0, 10], 10, []])
+  const files = await world.disk.readFile('/data/events-0/00000000000000000000.log')
+  assert.deepEqual(files, Buffer.concat([1, 7, 9].map((offset) => batchAt(offset))))
+  assert.deepEqual([log.highWatermark, log.state.removals.endOffset, log.directory.secondCopyBytes], [10, 6, 0])
+
+  await respond(compacted([10], { highWatermark: 11 }))
+  assert.deepEqual(range(), [0, 11])
+})
+
+test('a follower that has everything that its leader has removed continues, after any time', async () => {
+  const { respond, range, world } = await openFollower(OUT_OF_SYNC, COMPACTED)
+  await world.advance(40 * 86_400_000)
+  await respond(compacted([7], { endOffset: 3 }))
+  assert.deepEqual(range(), [0, 8])
+})
+
+test('a new leader is asked about the log first, and the copy then continues where it was', async () => {
+  const { node, respond, range, position } = await openRecopy()
+  await respond(compacted([1, 7]))
+  node.place({ ...OUT_OF_SYNC, leaderEpoch: 4 })
+  await respond()
+  assert.equal(position(), 3)
+  await respond(compacted([7]))
+  assert.deepEqual([range(), position()], [[0, 3], 8])
+})
+
+test('the copy is discarded, and the log kept, when the copy no longer fits or is not needed', async () => {
+  type Copying = Awaited<ReturnType<typeof openRecopy>>
+  const rows: [string, (follower: Copying) => unknown, endOffset: number][] = [
+    ['a further removal', ({ respond }) => respond(compacted([5], { id: 2 })), 3],
+    ['retention', ({ respond }) => respond({ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE }), 3],
+    ['a divergence', ({ respond }) => respond({ divergingEpoch: { epoch: 3, endOffset: 1 } }), 3],
+    ['an unclean election', ({ node }) => node.place({ leader: 1, isr: [1], leaderEpoch: 4 }), 3],
+    ['the deletion of the topic', ({ node, partition }) => node.replicas.remove(partition), 3],
+    [
+      'a leader that has removed nothing',
+      async ({ node, respond }) => {
+        node.place({ ...OUT_OF_SYNC, leaderEpoch: 4 })
+        await respond()
+        await respond(compacted([3, 9], { endOffset: 0, id: 0 }))
+      },
+      10
+    ]
+  ]
+  for (const [label, step, endOffset] of rows) {
+    const follower = await openRecopy()
+    await follower.respond(compacted([1]))
+    await step(follower)
+    await follower.world.settle()
+    assert.deepEqual([follower.range(), await follower.copies()], [[0, endOffset], []], label)
+    assert.equal(follower.log.directory.secondCopyBytes, 0, label)
+  }
+})
+
+test('a copy also replaces a log whose records the leader has all deleted', async () => {
+  const { respond, range } = await openRecopy()
+  await respond(compacted([1, 4], { logStartOffset: 3 }))
+  assert.deepEqual(range(), [3, 5])
+  await respond(compacted([7], { logStartOffset: 3 }))
+  assert.deepEqual(range(), [3, 8])
+})
+
+test('without room for both, a follower outside the ISR deletes its log first, at the start or during the copy', async () => {
+  const small = await openRecopy({ roomBytes: 10 })
+  assert.deepEqual([small.range(), small.position(), await small.copies()], [[0, 0], 0, []])
+
+  const filling = await openRecopy()
+  filling.log.directory.setRoom(10)
+  await filling.respond(compacted([1]))
+  assert.deepEqual([filling.range(), filling.position(), await filling.copies()], [[0, 0], 0, []])
+})
+
+test('without room for both, a follower in the ISR keeps its log until it has left', async () => {
+  const { node, world, respond, range, waiting } = await openRecopy({ roomBytes: 10, placement: { leader: 2 } })
+  assert.deepEqual([range(), waiting.length], [[0, 3], 0])
+  node.place(OUT_OF_SYNC)
+  await world.settle()
+  await respond(compacted([7]))
+  assert.deepEqual(range(), [0, 0])
+})
+
+test('a follower waits for the room that another copy will free', async () => {
+  const { world, log, respond, range, waiting } = await openFollower(OUT_OF_SYNC, COMPACTED)
+  log.directory.setRoom(1000)
+  log.directory.secondCopyBytes = 900
+  await respond(compacted([7]))
+  assert.deepEqual([range(), waiting.length], [[0, 3], 0])
+
+  log.directory.secondCopyBytes = 0
+  await world.advance(5000)
+  await respond(compacted([7]))
+  assert.deepEqual([range(), waiting[0].body.topics[0].partitions[0].fetchOffset], [[0, 3], 0])
+})
+
+test('no truncation drops committed records without grounds', async () => {
+  const { partition, range } = await openFollower()
+  const stale = { copies: [{ startOffset: 0, endOffset: 3, seenMs: 0 }], nowMs: 3_600_000 }
+  const partly = { unwanted: [{ startOffset: 0, endOffset: 2 }] }
+  for (const grounds of [{}, stale, partly]) {
+    await assert.rejects(partition.truncateTo(1, grounds), /unwanted/)
+    await assert.rejects(partition.truncateFullyAndStartAt(9, grounds), /unwanted/)
+    await assert.rejects(partition.replaceLog(assert.fail, grounds), /unwanted/)
+  }
+  assert.deepEqual(range(), [0, 3])
+})
+
+test('a leader removes no tombstone while a copy of its sealed segments advances, and for a day after that', async () => {
+  const { world, log, partition } = await openFollower({ leader: 1, isr: [1, 2] }, COMPACTED)
+  const fetch = (replicaId: number, fetchOffset: number) =>
+    partition.onFollowerFetch({ replicaId, brokerEpoch: 200, fetchOffset, logStartOffset: 0 })
+  log.roll(1)
+  fetch(2, 1)
+  assert.equal(log.removalHoldMs(), 86_400_000)
+  fetch(3, 1)
+  await world.advance(86_399_000)
+  fetch(3, 1)
+  assert.equal(log.removalHoldMs(), Infinity)
+  await world.advance(1000)
+  assert.equal(log.removalHoldMs(), 86_400_000)
+})

@@ -1,0 +1,33 @@
+// The record of what compaction has removed from a log. Only removed tombstones and transaction markers count: a replica
+// that lacks one keeps a deleted key or an open transaction forever. The record is stored in the log's segment notes
+// before the removal, and a leader sends it to its followers (docs/internals/broker.md).
+import type { World } from '@odradek/world'
+
+export interface Removals {
+  /** Every removed tombstone or marker was below this offset. This includes those that a leader had already removed. */
+  readonly endOffset: number
+  /** A number that differs between replicas and changes with every removal; 0 before the first. */
+  readonly id: number
+  /** Set if the log was copied from its start after its leader had removed something. */
+  readonly source?: CopySource | undefined
+}
+
+/** What is known about the leaders' logs that a log was copied from. */
+export interface CopySource {
+  /** The log's records are consistent with a log whose removals have this id; 0 if no such id is known. */
+  readonly id: number
+  /** The log's end when `id` was set. The id does not apply to a shorter log. */
+  readonly sinceOffset: number
+  /** The log has no value that a tombstone below this offset deletes, because all those leaders had cleaned that far. */
+  readonly cleanedOffset: number
+}
+
+export const NO_REMOVALS: Removals = { endOffset: 0, id: 0 }
+
+const ID_BYTES = 6
+
+/** The record after further removals below `endOffset`. */
+export function addRemovals(before: Removals, endOffset: number, { random }: Pick<World, 'random'>): Removals {
+  const id = 1 + random.bytes(ID_BYTES).readUIntBE(0, ID_BYTES)
+  return { ...before, endOffset: Math.max(before.endOffset, endOffset), id }
+}
