@@ -6,6 +6,7 @@ import { icebergMutants } from './iceberg.ts'
 import { loadMutants } from './load.ts'
 import type { Mutant } from './mutant.ts'
 import { quorumMutants } from './quorum.ts'
+import { removalMutants } from './removals.ts'
 import { replicationMutants } from './replication.ts'
 import { ruleMutants } from './rules.ts'
 import { storageMutants } from './storage.ts'
@@ -28,5 +29,6 @@ const simulationMutants = [
 export const allMutants: readonly (Mutant & { readonly simulation?: string })[] = [
   ...simulationMutants,
   ...ruleMutants,
+  ...removalMutants,
   ...loadMutants
 ]

@@ -265,7 +265,8 @@ export class Partition implements RestingSource {
   }
 
   #takeRole(): void {
-    const { leader, leaderEpoch, replicas } = this.#state
+    const { leader, leaderEpoch, replicas, isr } = this.#state
+    if (isr.length >= replicas.length) this.#copyAdvancedMs = Number.NEGATIVE_INFINITY
 
     // An epoch begins at the log end, so it cannot begin during a truncation, which a full disk may have interrupted.
     const isSameEpoch = this.#leader?.leaderEpoch === leaderEpoch

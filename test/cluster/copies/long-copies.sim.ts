@@ -1,0 +1,116 @@
+// Copies of a compacted log that take days, and replicas that return after a night or a week.
+import assert from 'node:assert/strict'
+import { CONFIG_RESOURCE_BROKER } from '@odradek/metadata'
+import { decodeRecords, encodeBatch, iterateBatches } from '@odradek/protocol'
+import { type Incident, incident } from '../incident.ts'
+
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+const KEYS = 40
+const CLUSTER = {
+  brokers: 3,
+  replicationFactor: 1,
+  settings: { 'log.cleaner.backoff.ms': '200', 'log.initial.task.delay.ms': '0', 'replica.fetch.max.bytes': '1' }
+}
+const TOPIC = { 'cleanup.policy': 'compact', 'segment.ms': '200', 'min.cleanable.dirty.ratio': '0' }
+const COPIED_AGAIN = /is copied again/
+
+async function put(steps: Incident, key: string, value: string | null): Promise<void> {
+  const leader = await steps.leader()
+  const now = leader.log.node.world.clock.now()
+  const { lastOffset } = leader.append(encodeBatch({ timestamp: now, records: [{ key, value }] }), {
+    origin: 'client',
+    now
+  })
+  await steps.until(() => leader.highWatermark > lastOffset)
+}
+
+/** Moves the wall clocks, and lets the cleaners pass over everything that was written. */
+async function cleanAfter(steps: Incident, ms: number): Promise<void> {
+  for (const { node } of steps.cluster.servers) node.clockOffsetMs += ms
+  for (let round = 0; round < 3; round++) {
+    await put(steps, 'filler', 'value')
+    await steps.cluster.sim.advance(400)
+  }
+}
+
+async function fill(steps: Incident, replicas: number[]): Promise<void> {
+  await steps.create([replicas], { ...TOPIC, 'follower.replication.throttled.replicas': '0:3' })
+  // About five batches a second.
+  await steps.configure('follower.replication.throttled.rate', '400', {
+    resourceType: CONFIG_RESOURCE_BROKER,
+    resourceName: '3'
+  })
+  for (let key = 0; key < KEYS; key++) await put(steps, `key ${key}`, 'value')
+}
+
+function liveKeys(steps: Incident, id: number): string[] {
+  const keys = new Set<string>()
+  for (const { key, value } of iterateBatches(steps.logBytes(id)).flatMap((batch) => decodeRecords(batch))) {
+    if (value === null) keys.delete(String(key))
+    else keys.add(String(key))
+  }
+  return [...keys].filter((key) => key !== 'filler')
+}
+
+incident(
+  'a copy that takes days continues after a restart and a leader change, and misses no tombstone',
+  CLUSTER,
+  async (steps) => {
+    await fill(steps, [1, 2])
+    await put(steps, 'key 20', null)
+    for (const ms of [0, 2 * DAY_MS]) await cleanAfter(steps, ms)
+    assert.ok(Number(steps.replica(2)?.log.state.removals.endOffset) > KEYS)
+
+    await steps.reassign([1, 2, 3])
+    const copied = (): number => steps.replica(3)?.log.logEndOffset ?? 0
+    await steps.until(() => copied() >= 5)
+    await steps.stop(3)
+    await steps.start(3)
+    await steps.until(() => copied() >= 15)
+    await steps.stop(3, 1)
+    await steps.start(1)
+    await steps.start(3)
+
+    await steps.until(() => copied() >= 30)
+    const { node } = steps.cluster.brokers[2]
+    node.suspend()
+    assert.deepEqual([steps.state().leader, copied() < KEYS], [2, true])
+    await put(steps, 'key 1', null)
+    for (const ms of [0, 3 * DAY_MS]) await cleanAfter(steps, ms)
+    node.resume()
+
+    await steps.until(() => steps.state().isr.includes(3))
+    await steps.cluster.sim.advance(1000)
+    assert.deepEqual([liveKeys(steps, 3).length, steps.logged(COPIED_AGAIN)], [KEYS - 2, []])
+  }
+)
+
+incident(
+  'a replica copies again after a week only if it has missed a tombstone, and has all its keys meanwhile',
+  CLUSTER,
+  async (steps) => {
+    await fill(steps, [1, 2, 3])
+    await steps.stop(3)
+    for (const value of ['newer', 'newest']) await put(steps, 'key 0', value)
+    for (const ms of [0, 7 * DAY_MS]) await cleanAfter(steps, ms)
+    await steps.start(3)
+    await steps.until(() => steps.state().isr.includes(3))
+    assert.deepEqual(steps.logged(COPIED_AGAIN), [])
+
+    await steps.stop(3)
+    await put(steps, 'key 1', null)
+    for (const ms of [0, 7 * DAY_MS]) await cleanAfter(steps, ms)
+    await steps.start(3)
+    await steps.until(() => Number(steps.replica(3)?.recopy?.target?.log.logEndOffset) > 10)
+    await steps.kill(3)
+    await steps.start(3)
+    await steps.until(() => {
+      if (steps.replica(3)?.recopy?.target !== undefined) assert.equal(liveKeys(steps, 3).length, KEYS)
+      return steps.state().isr.includes(3)
+    })
+    await steps.cluster.sim.advance(1000)
+    assert.deepEqual(liveKeys(steps, 3).toSorted(), liveKeys(steps, 1).toSorted())
+    assert.deepEqual([liveKeys(steps, 3).length, steps.logged(COPIED_AGAIN).length], [KEYS - 1, 2])
+  }
+)
