@@ -4,9 +4,14 @@ import type { Mutant, MutantsBySimulation } from './mutant.ts'
 const RULES = 'test/cluster/shapes/rules.sim.ts'
 const CONTROLLER = 'packages/metadata/src/quorum-controller.ts'
 const BROKEN_LINKS = 'packages/metadata/src/controller/failover/broken-links.ts'
+const LINK_TESTS = 'packages/metadata/test/controller/broken-links.test.ts'
 
 function mutant(name: string, file: string, edit: Mutant['edits'][number], title: string): Mutant {
   return { name: `failover: ${name}`, breaks: 'X4', file, edits: [edit], killedBy: { file: RULES, title } }
+}
+
+function linkMutant(name: string, edit: Mutant['edits'][number], title: string, file = BROKEN_LINKS): Mutant {
+  return { ...mutant(name, file, edit, title), killedBy: { file: LINK_TESTS, title } }
 }
 
 export const failoverMutants: MutantsBySimulation = {
@@ -41,7 +46,7 @@ export const failoverMutants: MutantsBySimulation = {
       ['|| !facts.hasOtherBrokers) return false', '|| true) return false'],
       'a client waits for a replaced leader'
     ),
-    mutant('no broker leaves a broken link', BROKEN_LINKS, ['activeCount < 3', 'true'], 'a leader reaches no follower'),
+    mutant('no broker leaves a broken link', BROKEN_LINKS, ['peerCount < 2', 'true'], 'a leader reaches no follower'),
     mutant(
       'an unreachable follower stays in the ISR',
       'packages/broker/src/lifecycle/link-watch.ts',
@@ -57,14 +62,37 @@ export const failoverMutants: MutantsBySimulation = {
     mutant(
       'a broker leaves although its peer has other broken links',
       BROKEN_LINKS,
-      ['unreachable.every((id) => id === brokerId)', 'true'],
+      ['peer === brokerId)', 'true)'],
       'healthy brokers stay when a broker with an unreplicated topic loses its links'
     ),
     mutant(
       'a broker leaves without a report of its peer',
       BROKEN_LINKS,
-      ['return isConfirmed &&', 'return'],
+      ['!isConfirmed ||', ''],
       'healthy brokers stay when a broker with plain rules loses its links'
+    ),
+    mutant(
+      'a broker stays fenced although its reason has ended',
+      BROKEN_LINKS,
+      ['  // Only a third broker', '  if (!activeIds.has(brokerId)) return true\n  // Only a third broker'],
+      'loses its links in turn'
+    ),
+    linkMutant(
+      'a second broken link does not end a fencing',
+      ['!isEndOfEveryLink && !isCutOff(brokerId, facts)', '!isEndOfEveryLink && activeIds.has(brokerId)'],
+      'settles on a justified decision'
+    ),
+    linkMutant(
+      'a broker that reaches nobody returns for another link',
+      [' && !isCutOff(brokerId, facts)', ''],
+      'fenced and reaching nobody'
+    ),
+    linkMutant('fencing leaves a single copy', ['Math.max(minIsr, 2)', 'minIsr'], 'would keep one copy'),
+    linkMutant(
+      'a broker of 0.8 is fenced for a link',
+      ['brokenMs: 0', 'brokenMs: Infinity'],
+      'a broker of 0.8',
+      'packages/metadata/src/controller/failover/link-reports.ts'
     ),
     mutant(
       'the controller hands over while other brokers are overdue',

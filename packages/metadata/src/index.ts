@@ -9,7 +9,7 @@ export type { ApiError } from './controller/api-error.ts'
 export { listableConfigResourceTypes, listConfigResources } from './controller/configs.ts'
 export type { ControllerApi, ControllerRequest, ControllerResponse } from './controller/controller-api.ts'
 export { isExpired, type Requester, type Signed, tokenOwner, tokenSecret } from './controller/delegation-tokens.ts'
-export { encodeLinkReport, type LinkReport } from './controller/failover/broken-links.ts'
+export { encodeLinkReport, type LinkReport } from './controller/failover/link-reports.ts'
 export {
   DISK_DECISIONS_MAX,
   encodeDiskDecisions,

@@ -47,12 +47,19 @@ export const ExtensionTag = {
    */
   DISK_DECISIONS: 20_303,
   /**
-   * BrokerHeartbeat request: whether the broker offers to be fenced (int8), and the brokers that it cannot connect to
-   * (int32 each).
-   * Writer: a broker. Reader: the controller.
-   * Without it: no broker is fenced because of a broken link.
+   * BrokerHeartbeat request: a flag that is ignored (int8), and the brokers that the sender cannot connect to (int32
+   * each).
+   * Writer: a broker of 0.8. Reader: the controller.
+   * Without it: that broker confirms no broken link.
    */
   BROKEN_LINKS: 20_304,
+  /**
+   * BrokerHeartbeat request: how long a link has been broken (int32, ms), whether the sender has acknowledged records
+   * that are not committed (int8), and the brokers that it cannot connect to (int32 each).
+   * Writer: a broker. Reader: the controller.
+   * Without it: that broker is not fenced because of a broken link, and confirms none.
+   */
+  LINK_REPORT: 20_305,
   /**
    * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](queues.md); empty, or the time at which it
    * began (int64, ms). A ShareFetch response repeats it. On a batch of renewals: their delivery is stored, so that it
@@ -299,6 +306,12 @@ export const ClusterMetric = {
    * Without it: a lost majority shows only as timeouts.
    */
   QUORUM: 'quorum',
+  /**
+   * The active brokers that this one cannot connect to.
+   * Writer: each broker. Reader: the doctor.
+   * Without it: the doctor refers to the logs for the reason why a running broker is fenced.
+   */
+  LINKS: 'links',
   /**
    * Why a joined node has paused retention and compaction.
    * Writer: each broker. Reader: the doctor.

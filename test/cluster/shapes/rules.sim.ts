@@ -83,7 +83,17 @@ for (const [title, row] of Object.entries(WINS)) {
   })
 }
 
+/** Either end of the first link may be fenced, so each end loses the second link once. */
+const linksInTurn = (faulty: number, first: number): Row => ({
+  voters: COMBINED,
+  fault: { kind: 'replication', victims: [faulty], others: [first] },
+  later: [{ atMs: 13_000, kind: 'replication', victims: [faulty], others: [3] }],
+  boundMs: 24_000
+})
+
 const BOUNDS: Record<string, Row> = {
+  'the healthy brokers take over when broker 1 loses its links in turn': linksInTurn(1, 2),
+  'the healthy brokers take over when broker 2 loses its links in turn': linksInTurn(2, 1),
   'healthy brokers stay when a broker with an unreplicated topic loses its links': {
     topics: [topic(ROTATED), topic([[3]])],
     fault: { kind: 'replication', victims: [3], others: [1, 2] },

@@ -1,5 +1,8 @@
-// A cluster of some shape, its clients, and one fault. `drawScenario` favours combinations that are rare in production.
+// A cluster of some shape, its clients, and its faults. `drawScenario` draws one fault, and favours combinations that
+// are rare in production.
 import { createPrng, type Prng } from '@odradek/base'
+import type { BrokerServer } from '@odradek/broker'
+import type { loadBrokerConfig } from '@odradek/config'
 
 /** In a fault, this id stands for the node that is the active controller when the fault begins. */
 export const ACTIVE = 0
@@ -32,6 +35,10 @@ export type FaultKind =
   | 'broker port'
   /** The victims cannot connect to the others' controller port. */
   | 'controller port'
+  /** A controlled shutdown, after which the node stays down for the duration. */
+  | 'restart'
+  /** Every replica moves to the broker with the next id. */
+  | 'reassignment'
 
 export interface Fault {
   readonly kind: FaultKind
@@ -42,6 +49,19 @@ export interface Fault {
   readonly lastAfterMs?: number
   /** Undefined for a fault that lasts. */
   readonly durationMs?: number
+  /** For its duration, the fault comes and goes. */
+  readonly flap?: { readonly downMs: number; readonly upMs: number }
+}
+
+export interface Step extends Fault {
+  /** The time from the first fault. */
+  readonly atMs: number
+}
+
+/** The code of another release. */
+export interface Release {
+  readonly BrokerServer: typeof BrokerServer
+  readonly loadBrokerConfig: typeof loadBrokerConfig
 }
 
 export interface Scenario {
@@ -56,6 +76,9 @@ export interface Scenario {
   /** An application that needs a coordinator, beside one producer for each partition. */
   readonly application?: 'group' | 'transactions'
   readonly fault: Fault
+  /** Further faults, in the order of their beginning. */
+  readonly later?: readonly Step[]
+  readonly released?: { readonly code: Release; readonly nodes: readonly number[] }
 }
 
 export const range = (count: number, first = 1): number[] => Array.from({ length: count }, (_, at) => first + at)
@@ -64,7 +87,7 @@ export const listNodes = ({ brokers, voters }: Pick<Scenario, 'brokers' | 'voter
 ]
 export const rackOf = (id: number, racks: number): number => id % racks
 
-function sample(prng: Prng, ids: readonly number[], count: number): number[] {
+export function sample(prng: Prng, ids: readonly number[], count: number): number[] {
   const rest = [...ids]
   return range(Math.min(count, ids.length)).map(() => rest.splice(prng.below(rest.length), 1)[0])
 }

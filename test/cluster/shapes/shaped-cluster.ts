@@ -1,15 +1,16 @@
-// Starts the cluster of a scenario with default timeouts, checks its logs after every event, and applies the fault.
+// Starts the cluster of a scenario with default timeouts, and checks its logs after every event.
 import assert from 'node:assert/strict'
 import { Kafka } from '@odradek/client'
 import { MetadataImage } from '@odradek/metadata'
+import type { World } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
 import { LogOracle, type WatchedReplica } from '../log-oracle.ts'
 import { hostOf, PORT, SimServer } from '../sim-cluster.ts'
-import { ACTIVE, type Fault, listNodes, rackOf, range, type Scenario } from './scenario.ts'
+import { listNodes, type Release, rackOf, range, type Scenario } from './scenario.ts'
 
 export const RULES_SETTING = 'odradek.failover.rules.enable'
 export const CLIENT_HOST = 'clients'
-const CONTROLLER_PORT = 9093
+export const CONTROLLER_PORT = 9093
 const HEARTBEAT_MS = 2000
 
 interface WatchedPartition {
@@ -19,6 +20,29 @@ interface WatchedPartition {
   readonly servers: readonly SimServer[]
   /** Changes with every offset and role that the oracle looks at. */
   signature: number
+}
+
+class ReleasedServer extends SimServer {
+  readonly #release: Release
+
+  constructor(release: Release, ...rest: ConstructorParameters<typeof SimServer>) {
+    super(...rest)
+    this.#release = release
+  }
+
+  /** A restart upgrades the node. */
+  override boot(world?: World): void {
+    if (world !== undefined) {
+      super.boot(world)
+      return
+    }
+    const { BrokerServer, loadBrokerConfig } = this.#release
+    const { config } = loadBrokerConfig({ properties: this.properties })
+    BrokerServer.start({ world: this.node.world, config }).then(
+      (server) => void Object.assign(this, { server }),
+      (error) => this.onHalt('it does not start', error)
+    )
+  }
 }
 
 export class ShapedCluster {
@@ -32,7 +56,12 @@ export class ShapedCluster {
   constructor(sim: Simulation, scenario: Scenario) {
     this.sim = sim
     this.scenario = scenario
-    this.servers = listNodes(scenario).map((id) => new SimServer(sim, id, nodeSettings(scenario, id)))
+    const { released } = scenario
+    this.servers = listNodes(scenario).map((id) =>
+      released?.nodes.includes(id)
+        ? new ReleasedServer(released.code, sim, id, nodeSettings(scenario, id))
+        : new SimServer(sim, id, nodeSettings(scenario, id))
+    )
     this.brokers = range(scenario.brokers).map((id) => `${hostOf(id)}:${PORT}`)
   }
 
@@ -51,10 +80,11 @@ export class ShapedCluster {
       replicasAssignments: replicas.map((ids) => [...ids]),
       configs: { 'min.insync.replicas': String(minIsr) }
     }))
-    await this.#administer((admin) => admin.createTopics(topics))
+    await sim.complete(this.#administer((admin) => admin.createTopics(topics)))
+    const isReassigned = [scenario.fault, ...(scenario.later ?? [])].some(({ kind }) => kind === 'reassignment')
     for (const [index, { minIsr, replicas }] of scenario.topics.entries()) {
       for (const [partition, ids] of replicas.entries()) {
-        const servers = ids.map((id) => this.server(id))
+        const servers = (isReassigned ? range(scenario.brokers) : ids).map((id) => this.server(id))
         this.#watched.push({ topic: `t${index}`, partition, oracle: new LogOracle(minIsr), servers, signature: 0 })
       }
     }
@@ -65,12 +95,34 @@ export class ShapedCluster {
   async selectRules(rules: 'odradek' | 'plain'): Promise<void> {
     const name = rules === 'plain' ? RULES_SETTING : 'odradek.acks.one.without.quorum.enable'
     const change = { type: 'BROKER' as const, name: '', ops: [{ name, value: 'false' }] }
-    await this.#administer((admin) => admin.incrementalAlterConfigs([change]))
+    await this.sim.complete(this.#administer((admin) => admin.incrementalAlterConfigs([change])))
+  }
+
+  /** Bypasses the controller, which a fault may have stopped. A node that is starting needs another call. */
+  switchRulesOff(): void {
+    for (const { properties, server } of this.servers) {
+      properties[RULES_SETTING] = 'false'
+      if (!server?.config.get(RULES_SETTING)) continue
+      server.config.reconfigure({ ...server.config.dynamic, perBroker: new Map([[RULES_SETTING, 'false']]) })
+    }
+  }
+
+  reassign(): Promise<void> {
+    const { topics, brokers } = this.scenario
+    const moves = topics.flatMap(({ replicas }, index) =>
+      replicas.map((ids, partition) => ({
+        topic: `t${index}`,
+        partition,
+        targetReplicas: ids.map((id) => (id % brokers) + 1)
+      }))
+    )
+    return this.#administer((admin) => admin.alterPartitionReassignments(moves))
   }
 
   async #administer(work: (admin: ReturnType<Kafka['admin']>) => PromiseLike<unknown>): Promise<void> {
     const kafka = new Kafka({ brokers: this.brokers, world: this.sim.node(CLIENT_HOST).world })
-    await this.sim.complete(Promise.resolve(work(kafka.admin())).then(() => kafka.close()))
+    await work(kafka.admin())
+    await kafka.close()
   }
 
   server(id: number): SimServer {
@@ -109,58 +161,6 @@ export class ShapedCluster {
       watched.signature = signature
     }
   }
-
-  /** Returns the fault with the id of the active controller filled in. */
-  beginFault(): Required<Pick<Fault, 'victims' | 'others'>> {
-    const { kind, durationMs, lastAfterMs, ...ends } = this.scenario.fault
-    const active = this.servers.find(({ server }) => server?.metadata.isLeader) ?? assert.fail('no controller')
-    const resolve = (ids: readonly number[] = []) => [...new Set(ids.map((id) => (id === ACTIVE ? active.id : id)))]
-    const victims = resolve(ends.victims)
-    const others = resolve(ends.others).filter((id) => !victims.includes(id))
-    const { network } = this.sim
-    const [left, right] = [victims.map(hostOf), others.map(hostOf)]
-
-    if (kind === 'link') network.partition(left, right)
-    if (kind === 'one-way link') network.cut(left, right)
-    if (kind === 'replication' || kind === 'data network') network.cutPort(left, [...left, ...right], PORT)
-    if (kind === 'replication' || kind === 'broker port') network.cutPort(right, left, PORT)
-    if (kind === 'data network') network.cutPort([...right, CLIENT_HOST], left, PORT)
-    if (kind === 'controller port') network.cutPort(left, right, CONTROLLER_PORT)
-    const servers = victims.map((id) => this.server(id))
-    const last = lastAfterMs === undefined ? undefined : servers.pop()
-    if (last !== undefined) this.sim.at(lastAfterMs ?? 0, 'fail the last host', () => void this.#breakNode(last))
-    const undo = servers.map((server) => this.#breakNode(server))
-
-    const message = `Fault: ${kind} of ${victims} with ${others}; the active controller is ${active.id}`
-    this.sim.node(CLIENT_HOST).world.logger.log('INFO', 'shapes', message)
-    if (durationMs !== undefined) {
-      this.sim.at(durationMs, 'end the fault', () => {
-        network.heal()
-        for (const each of undo) each?.()
-      })
-    }
-    return { victims, others }
-  }
-
-  /** Returns the function that ends the fault, if healing the network does not. */
-  #breakNode(server: SimServer): (() => void) | undefined {
-    const { kind, durationMs = 0 } = this.scenario.fault
-    const { node } = server
-    const { conditions } = node.storage
-    if (kind === 'vanish') this.sim.network.isolate(node.name)
-    if (kind === 'stalled disk') node.storage.stall(durationMs)
-    if (kind === 'slow disk') {
-      conditions.slowChance = 1
-      return () => void Object.assign(conditions, { slowChance: 0 })
-    }
-    if (kind === 'pause') {
-      node.suspend()
-      return () => node.resume()
-    }
-    if (kind !== 'exit') return undefined
-    node.kill()
-    return () => server.boot(node.restart())
-  }
 }
 
 function nodeSettings({ brokers, voters, racks, plainNodes }: Scenario, id: number): Record<string, string> {
@@ -180,6 +180,8 @@ function nodeSettings({ brokers, voters, racks, plainNodes }: Scenario, id: numb
     'transaction.state.log.replication.factor': internalReplicas,
     'transaction.state.log.min.isr': String(Math.min(2, brokers)),
     'group.initial.rebalance.delay.ms': '0',
+    // A broker that restarts behind a lasting fault would exit.
+    'initial.broker.registration.timeout.ms': '600000',
     // No rule depends on these records, and they would take a third of the time.
     'metadata.max.idle.interval.ms': '0'
   }

@@ -2,16 +2,22 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { testSeeds } from '@odradek/testkit'
-import { findRegressions } from './compare.ts'
+import { compareRules } from './compare.ts'
 import { drawScenario } from './scenario.ts'
+import { drawSequence } from './sequences.ts'
 
-async function assertNeverWorse(seed: number): Promise<void> {
-  const scenario = drawScenario(seed)
-  assert.deepEqual(await findRegressions(scenario), [], `SEEDS=${seed} ${JSON.stringify(scenario)}`)
+async function assertNeverWorse(seed: number, draw = drawScenario): Promise<void> {
+  const scenario = draw(seed)
+  const { regressions } = await compareRules(scenario)
+  assert.deepEqual(regressions, [], `SEEDS=${seed} ${JSON.stringify(scenario)}`)
 }
 
 test('our failover rules are never worse than the plain rules', async () => {
   for (const seed of testSeeds(10)) await assertNeverWorse(seed)
+})
+
+test('our failover rules are no worse for a fault that follows another', async () => {
+  for (const seed of testSeeds(2)) await assertNeverWorse(seed, drawSequence)
 })
 
 test('a leader that was fenced early releases its clients within three seconds', () => assertNeverWorse(1287))

@@ -31,6 +31,7 @@ interface HistorySources {
   readonly history?: History
   readonly settingsObstacle?: string | undefined
   readonly scrubber?: Scrubber | undefined
+  readonly isolation?: { readonly links: { readonly unreachable: readonly number[] } } | undefined
   readonly remote?: { status(): TieredStatus[]; storeStatus(): StoreStatus } | undefined
 }
 
@@ -108,6 +109,8 @@ function readClusterMetric(node: HistorySources, entryName: string, gate: Gate |
       return tieredPartitions(node, argument, gate)
     case ClusterMetric.QUORUM:
       return node.metadata?.quorumContact
+    case ClusterMetric.LINKS:
+      return { unreachable: node.isolation?.links.unreachable ?? [] }
     case ClusterMetric.STORE:
       return node.remote?.storeStatus() ?? {}
     case ClusterMetric.INHERITED:

@@ -61,8 +61,6 @@ export class BrokerLifecycle {
   #epoch = -1
   #state: 'STARTING' | 'RECOVERY' | 'UNFENCING' | 'RUNNING' | 'PENDING_CONTROLLED_SHUTDOWN' | 'NOT_RUNNING' = 'STARTING'
   #isFenced = true
-  /** A controller has accepted this broker's offer to leave a broken link. Its successors must keep the broker fenced. */
-  #hasLeftLink = false
   /** True once the local metadata shows this broker as unfenced, and therefore also contains its new leaderships. */
   #isUnfencedInImage = false
   /** The newest periodic heartbeat. */
@@ -74,7 +72,7 @@ export class BrokerLifecycle {
   #timer: TimerHandle | undefined
   /** True between two periodic heartbeats. */
   #isIdle = false
-  /** The cordon or the wish to be fenced has changed since the newest periodic heartbeat was built. */
+  /** The cordon or the link report has changed since the newest periodic heartbeat was built. */
   #hasNews = false
   /** Interrupts the backoff between two attempts. */
   #wake: (() => void) | undefined
@@ -303,12 +301,9 @@ export class BrokerLifecycle {
     try {
       const disks = this.#options.reportDisks?.()
       const links = this.#options.reportLinks?.()
-      const isUnfit = this.#state === 'RECOVERY' || disks?.wantFence === true
-      this.#hasLeftLink &&= links?.offersToLeave === true
-      const wantFence = isUnfit || this.#hasLeftLink
+      const wantFence = this.#state === 'RECOVERY' || disks?.wantFence === true
       this.#lastHeartbeat = this.#sendHeartbeat({ ...disks, wantFence, wantShutDown: false, links })
-      const { errorCode, isFenced } = await this.#lastHeartbeat
-      if (errorCode === ErrorCode.NONE && !wantFence) this.#hasLeftLink = isFenced && links?.offersToLeave === true
+      const { errorCode } = await this.#lastHeartbeat
       if (this.#state === 'RUNNING' && isUnknown(errorCode)) {
         this.#log('WARN', `Broker ${this.#nodeId} is no longer registered; it registers again.`)
         await this.register()
@@ -323,11 +318,9 @@ export class BrokerLifecycle {
           'WARN',
           `Broker ${this.#nodeId} sent a heartbeat request but received error ${errorByCode(errorCode).name}.`
         )
-      else if (this.#isFenced !== wasFenced)
-        this.#log(
-          this.#isFenced ? 'WARN' : 'INFO',
-          `The controller has ${this.#isFenced ? `fenced this broker: ${wantFence || this.#hasLeftLink ? 'the broker requested it' : 'its heartbeats were missing for too long'}` : 'unfenced this broker again'}.`
-        )
+      else if (this.#isFenced && !wasFenced)
+        this.#log('WARN', `The controller has fenced this broker: ${describeFencing(wantFence, links)}.`)
+      else if (wasFenced && !this.#isFenced) this.#log('INFO', 'The controller has unfenced this broker again.')
       if (errorCode === ErrorCode.NONE && this.#state === 'RUNNING') await this.#completeRegistration()
     } catch (error) {
       world.logger.log('ERROR', LOGGER, 'A heartbeat failed', error)
@@ -397,6 +390,12 @@ export class BrokerLifecycle {
   #log(level: 'INFO' | 'WARN', message: string): void {
     this.#options.world.logger.log(level, LOGGER, `[BrokerLifecycleManager id=${this.#nodeId}] ${message}`)
   }
+}
+
+function describeFencing(wantFence: boolean, links: LinkReport | undefined): string {
+  if (wantFence) return 'the broker requested it'
+  if (links === undefined) return 'its heartbeats were missing for too long'
+  return `it cannot connect to broker ${links.unreachable.join(' or ')}. It returns by itself when the network is repaired`
 }
 
 /** True when this broker was unregistered while it runs. */

@@ -76,25 +76,3 @@ export function findDroppedFollowers(
   const dropped = behind.filter((id) => unreachable.includes(id))
   return isCutOff || isr.length - dropped.length < minIsr ? [] : dropped
 }
-
-export interface PartitionFacts {
-  readonly leader: number
-  readonly isr: readonly number[]
-  readonly elr: readonly number[]
-  readonly minIsr: number
-  /** The other replicas that are online, on active brokers. */
-  readonly others: readonly number[]
-}
-
-/** Whether the partition has a leader and enough in-sync replicas after this broker has been fenced. */
-export function staysWritableWithout(
-  nodeId: number,
-  { leader, isr, elr, minIsr, others }: PartitionFacts,
-  unreachable: readonly number[]
-): boolean {
-  const hasSuccessor = others.some((id) => isr.includes(id) || elr.includes(id))
-  // A replica that is out of sync may need hours, unless only its link to this leader keeps it out.
-  const isReady = (id: number): boolean => isr.includes(id) || (leader === nodeId && unreachable.includes(id))
-  const remaining = isr.includes(nodeId) ? others.filter(isReady) : others
-  return hasSuccessor && remaining.length >= minIsr
-}

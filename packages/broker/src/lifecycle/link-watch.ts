@@ -1,15 +1,13 @@
 // Finds the brokers that this one cannot reach although the controller can. It probes only while replication with a peer
 // is overdue, and by opening a TCP connection, which succeeds even if the peer is paused or waits for its disk.
 //
-// The controller gets the result with each heartbeat, and may fence one end of a broken link. If nobody leaves, this
-// broker removes the peer from its ISRs. isolation-rules.ts has the decisions.
+// The controller gets the result with each heartbeat, and alone decides who is fenced. A fenced broker keeps probing,
+// so its report stays current. If nobody is fenced, this broker removes the peer from its ISRs (isolation-rules.ts).
 import { type LinkReport, probePort } from '@odradek/metadata'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { offlineReplicas } from '../cluster/endpoints.ts'
-import type { Partition } from '../replica/partition.ts'
 import type { ReplicaFetchers } from '../replica/replica-fetchers.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
-import { CHECK_MS, findDroppedFollowers, GRACE_MS, staysWritableWithout } from './isolation-rules.ts'
+import { CHECK_MS, findDroppedFollowers, GRACE_MS } from './isolation-rules.ts'
 
 interface LinkWatchOptions {
   readonly cluster: ClusterView
@@ -34,22 +32,33 @@ export class LinkWatch {
   #peers: ReadonlySet<number> = new Set()
   /** For how long each peer that failed its last probe has been unreachable, counted in checks. */
   #brokenMs = new Map<number, number>()
+  /** For how long some probe has been failing. Unlike `#brokenMs`, it keeps counting if the link works one way. */
+  #failingMs = 0
   /** Only the result for all peers is reported, because the controller takes an unlisted link to be working. */
   #hasProbedAll = false
   #untilProbeMs = 0
   #isOverdue = false
+  /** The unreachable brokers at the last check. */
+  #announced = ''
 
   constructor(options: LinkWatchOptions) {
     this.#options = options
   }
 
+  get unreachable(): readonly number[] {
+    return this.#hasProbedAll ? [...this.#brokenMs.keys()] : []
+  }
+
   /** Called for each heartbeat. */
   report(): LinkReport | undefined {
-    if (!this.#hasProbedAll || this.#brokenMs.size === 0) return undefined
-    const unreachable = [...this.#brokenMs.keys()]
-    const partitions = this.#options.replicas.partitions()
-    const offersToLeave = this.#isOverdue && [...partitions].every((each) => this.#canLeave(each, unreachable))
-    return { unreachable, offersToLeave }
+    const { unreachable } = this
+    if (unreachable.length === 0) return undefined
+    const hasUnreplicatedAcks = [...this.#options.replicas.partitions()].some((each) => each.hasUnreplicatedAcks)
+    return { unreachable, brokenMs: this.#longestMs, hasUnreplicatedAcks }
+  }
+
+  get #longestMs(): number {
+    return Math.max(0, ...this.#brokenMs.values())
   }
 
   check(peers: ReadonlySet<number>): void {
@@ -62,16 +71,16 @@ export class LinkWatch {
       else this.#brokenMs.delete(id)
     }
 
-    const longestMs = Math.max(0, ...this.#brokenMs.values())
+    this.#failingMs = this.#brokenMs.size === 0 ? 0 : Math.max(this.#failingMs + CHECK_MS, this.#longestMs)
     this.#untilProbeMs -= CHECK_MS
-    if (this.#untilProbeMs <= 0) void this.#probe({ probesAll: longestMs >= sessionTimeoutMs / 2 })
+    if (this.#untilProbeMs <= 0) void this.#probe({ probesAll: this.#failingMs >= sessionTimeoutMs / 2 })
 
-    const isOverdue = this.#hasProbedAll && longestMs >= sessionTimeoutMs
-    if (isOverdue !== this.#isOverdue) {
-      this.#isOverdue = isOverdue
-      if (isOverdue) this.#warn()
-      onReportChanged()
-    }
+    const isOverdue = this.#hasProbedAll && this.#longestMs >= sessionTimeoutMs
+    const announced = this.unreachable.join()
+    if (isOverdue && !this.#isOverdue) this.#warn()
+    if (isOverdue !== this.#isOverdue || announced !== this.#announced) onReportChanged()
+    this.#isOverdue = isOverdue
+    this.#announced = announced
 
     const overdue = [...this.#brokenMs].flatMap(([id, ms]) => (ms >= sessionTimeoutMs + FENCING_MS ? id : []))
     if (isOverdue && overdue.length > 0) this.#shrinkIsrs(overdue)
@@ -127,19 +136,5 @@ export class LinkWatch {
       const dropped = findDroppedFollowers({ isr, minIsr, behind }, reach)
       if (dropped.length > 0) partition.shrinkIsr(dropped, `broker ${dropped.join(' and ')} cannot be reached`)
     }
-  }
-
-  #canLeave(partition: Partition, unreachable: readonly number[]): boolean {
-    const { cluster } = this.#options
-    const state = cluster.image.partition(partition.topic, partition.partition)
-    if (state === undefined || partition.hasUnreplicatedAcks) return false
-    const offline = offlineReplicas(cluster, state)
-    const others = state.replicas.filter((id) => this.#peers.has(id) && !offline.includes(id))
-    const { leader, isr, elr } = state
-    return staysWritableWithout(
-      cluster.nodeId,
-      { leader, isr, elr, others, minIsr: partition.effectiveMinIsr },
-      unreachable
-    )
   }
 }

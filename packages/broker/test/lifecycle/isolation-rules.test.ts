@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { findDroppedFollowers, shouldRedirect, staysWritableWithout } from '../../src/lifecycle/isolation-rules.ts'
+import { findDroppedFollowers, shouldRedirect } from '../../src/lifecycle/isolation-rules.ts'
 
 test('a leader drops the unreachable followers that block writes, if enough replicas remain', () => {
   const rows: [string, { minIsr?: number; behind?: number[]; unreachable?: number[]; peerCount?: number }, number[]][] =
@@ -20,25 +20,6 @@ test('a leader drops the unreachable followers that block writes, if enough repl
       expected,
       title
     )
-  }
-})
-
-test('broker 1 leaves its link to broker 3 only if the partition stays writable', () => {
-  const rows: [string, object, boolean][] = [
-    ['all replicas in sync', {}, true],
-    ['the only replica', { isr: [1], others: [], minIsr: 1 }, false],
-    ['a minimum that needs all replicas', { minIsr: 3 }, false],
-    ['another replica is offline', { others: [3] }, false],
-    ['only the broken link keeps a follower out of the ISR', { isr: [1, 2] }, true],
-    ['a reachable follower is still catching up', { isr: [1, 3] }, false],
-    ['another leader has dropped broker 3', { leader: 2, isr: [1, 2] }, false],
-    ['no successor', { isr: [1], others: [3], minIsr: 1 }, false],
-    ['an eligible successor', { isr: [1], elr: [3], others: [3], minIsr: 1 }, true],
-    ['it has left, and a follower is joining', { leader: 2, isr: [2] }, true]
-  ]
-  for (const [title, fields, expected] of rows) {
-    const partition = { leader: 1, isr: [1, 2, 3], elr: [], minIsr: 2, others: [2, 3], ...fields }
-    assert.equal(staysWritableWithout(1, partition, [3]), expected, title)
   }
 })
 

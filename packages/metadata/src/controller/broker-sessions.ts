@@ -2,7 +2,7 @@
 // leader gives every unfenced broker a new session. A broker that has shut down has none, so another incarnation of it
 // may register at once; one that is fenced while it recovers its logs has one. Times are monotonic ms.
 // In Apache Kafka: BrokerHeartbeatManager.
-import type { LinkReport } from './failover/broken-links.ts'
+import type { LinkReport } from './failover/link-reports.ts'
 
 interface BrokerSession {
   readonly brokerId: number
@@ -12,8 +12,8 @@ interface BrokerSession {
   isFenced: boolean
   /** During a controlled shutdown: the offset that all other live brokers must reach before the broker may stop. */
   controlledShutdownOffset: number | undefined
-  /** From the last heartbeat. */
-  readonly links?: LinkReport
+  /** From the last heartbeat, unless the broker would be fenced or shutting down even with working links. */
+  links?: LinkReport
 }
 
 type Contact = Pick<BrokerSession, 'metadataOffset' | 'isFenced' | 'links'>
@@ -52,18 +52,20 @@ export class BrokerSessions {
     if (session !== undefined) session.lastContactMs = Math.max(contactMs, session.lastContactMs - this.#timeoutMs / 2)
   }
 
-  /** The broken links that unfenced brokers have reported, by sender. */
+  /** By sender. */
   linkReports(): Map<number, LinkReport> {
     const reports = new Map<number, LinkReport>()
-    for (const { brokerId, isFenced, links } of this.#sessions.values()) {
-      if (!isFenced && links !== undefined) reports.set(brokerId, links)
+    for (const { brokerId, links } of this.#sessions.values()) {
+      if (links !== undefined) reports.set(brokerId, links)
     }
     return reports
   }
 
   markFenced(brokerId: number): void {
     const session = this.#sessions.get(brokerId)
-    if (session !== undefined) session.isFenced = true
+    if (session === undefined) return
+    session.isFenced = true
+    session.links = undefined
   }
 
   remove(brokerId: number): void {

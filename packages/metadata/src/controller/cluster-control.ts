@@ -15,7 +15,7 @@ import {
 } from '@odradek/protocol'
 import { info, warning } from '../events/cluster-event.ts'
 import { noteRecord } from '../events/notes.ts'
-import { type BrokerRegistration, hasOnlineDirectory, isActive } from '../image/cluster.ts'
+import { type BrokerRegistration, hasOnlineDirectory } from '../image/cluster.ts'
 import { CONFIG_RESOURCE_BROKER, MetadataImage } from '../image/metadata-image.ts'
 import { DIRECTORY_LOST, isReservedDirectory, NO_LEADER, replicaDirectory } from '../image/partition-registration.ts'
 import type { BrokerProcess } from '../process-watch.ts'
@@ -23,7 +23,8 @@ import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { type ApiError, apiError } from './api-error.ts'
 import { CORDONED_LOG_DIRS, configRecord } from './configs.ts'
 import type { ControllerOutcome, ControllerState } from './controller-state.ts'
-import { decodeLinkReport, describeBrokenLinks, type LinkReport, shouldFenceForLinks } from './failover/broken-links.ts'
+import { collectLinkFacts, describeBrokenLinks, isFencedForLinks } from './failover/broken-links.ts'
+import { decodeLinkReport } from './failover/link-reports.ts'
 import { decodeDiskDecisions } from './healing/load-reports.ts'
 import {
   hostedPartitions,
@@ -272,9 +273,10 @@ export function brokerHeartbeat(
 
   const isCaughtUp = request.currentMetadataOffset >= sessions.registrationOffset(broker.id, broker.epoch)
   const current = controlState(broker)
-  const links = state.usesFailoverRules ? decodeLinkReport(request) : undefined
-  const leaves = links !== undefined && current === 'unfenced' && shouldLeave(state, broker.id, links)
-  const next = nextControlState(state, leaves ? { ...request, wantFence: true } : request, current, isCaughtUp)
+  const wished = nextControlState(state, request, current, isCaughtUp)
+  const links = state.usesFailoverRules && wished === 'unfenced' ? decodeLinkReport(request) : undefined
+  const hasBrokenLinks = links !== undefined && isFencedForLinks(broker.id, collectLinkFacts(state, broker.id, links))
+  const next = hasBrokenLinks ? 'fenced' : wished
   const failed = failedDirectories(state, broker, request)
   const records = current === next ? [] : controlStateRecords(withoutDirectories(state, broker, failed), broker, next)
 
@@ -287,7 +289,7 @@ export function brokerHeartbeat(
 
   const heartbeat = { brokerEpoch: broker.epoch, metadataOffset: request.currentMetadataOffset }
   const notes = decodeDiskDecisions(request).map((text) => noteRecord(info('balancing', `Broker ${broker.id} ${text}`)))
-  if (leaves) notes.push(noteRecord(describeBrokenLinks(broker.id, links)))
+  if (hasBrokenLinks && !broker.fenced) notes.push(noteRecord(describeBrokenLinks(broker.id, links)))
   state.recovery.onHeartbeat(broker.id, heartbeat, decodeLogEnds(request))
 
   return {
@@ -300,11 +302,6 @@ export function brokerHeartbeat(
       shouldShutDown: next === 'shutdownNow'
     }
   }
-}
-
-function shouldLeave({ image, sessions }: ControllerState, brokerId: number, report: LinkReport): boolean {
-  const activeCount = image.brokers.values().filter(isActive).toArray().length
-  return shouldFenceForLinks({ brokerId, report, activeCount, reports: sessions.linkReports() })
 }
 
 /** The error for a broker that is not registered, or whose epoch differs from its registration. */

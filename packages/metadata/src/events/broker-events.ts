@@ -1,5 +1,6 @@
 // Describes changes to broker registrations as human-readable events.
 import type { BrokerRegistration } from '../image/cluster.ts'
+import type { MetadataDelta } from '../image/metadata-delta.ts'
 import { DIRECTORY_LOST } from '../image/partition-registration.ts'
 import { type ClusterEvent, info, warning, without } from './cluster-event.ts'
 
@@ -7,7 +8,7 @@ export function brokerEvents(
   id: number,
   before: BrokerRegistration | undefined,
   after: BrokerRegistration | undefined,
-  hasMovedPartitions: boolean
+  { isTopicsChanged, notes }: Pick<MetadataDelta, 'isTopicsChanged' | 'notes'>
 ): ClusterEvent[] {
   if (after === undefined) return [info('broker-unregistered', `Broker ${id} was removed from the cluster`)]
   if (before?.epoch !== after.epoch) return registrationEvents(before, after)
@@ -17,14 +18,13 @@ export function brokerEvents(
   if (before.fenced && !after.fenced)
     events.push(info('broker-unfenced', `Broker ${id} is unfenced and serves clients`))
   // A broker without partitions is fenced at once when it shuts down.
-  const hasFailed = hasMovedPartitions && !before.inControlledShutdown && !after.inControlledShutdown
+  const hasFailed = isTopicsChanged && !before.inControlledShutdown && !after.inControlledShutdown
+  const hasReason = notes.some(({ type }) => type === 'broker-unreachable')
+  const usualReason = hasReason ? '' : ': it has stopped, or its heartbeats do not reach the controller'
   if (!before.fenced && after.fenced)
     events.push(
       hasFailed
-        ? warning(
-            'broker-fenced',
-            `Broker ${id} is fenced: it has stopped, or its heartbeats do not reach the controller`
-          )
+        ? warning('broker-fenced', `Broker ${id} is fenced${usualReason}`)
         : info(
             'broker-fenced',
             `Broker ${id} is fenced${after.inControlledShutdown ? ' at the end of its controlled shutdown' : ''}`

@@ -12,7 +12,7 @@ export function deltaEvents(delta: MetadataDelta, image: MetadataImage): Cluster
   return [
     ...delta.notes,
     ...[...delta.changedBrokers].flatMap((id) =>
-      brokerEvents(id, delta.base.brokers.get(id), image.brokers.get(id), delta.isTopicsChanged)
+      brokerEvents(id, delta.base.brokers.get(id), image.brokers.get(id), delta)
     ),
     ...topicEvents(delta, image),
     ...partitionEvents(delta, image),

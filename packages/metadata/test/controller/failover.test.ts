@@ -1,25 +1,56 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BrokerHeartbeatRequest } from '@odradek/protocol'
-import { encodeLinkReport } from '../../src/controller/failover/broken-links.ts'
+import { encodeLinkReport } from '../../src/controller/failover/link-reports.ts'
 import { shouldHandOver } from '../../src/controller/failover/unreachable-hosts.ts'
+import { brokerEvents } from '../../src/events/broker-events.ts'
 import { TestController } from './support.ts'
 
-test('when both ends of a broken link offer to leave, one is fenced and the other stays', () => {
-  const controller = new TestController({ brokers: [1, 2, 3] })
-  function offerToLeave(brokerId: number, peerId: number): boolean {
-    const request = BrokerHeartbeatRequest.create({
-      brokerId,
-      brokerEpoch: controller.image.brokers.get(brokerId)?.epoch,
-      currentMetadataOffset: controller.nextOffset - 1
-    })
-    const unknownTaggedFields = encodeLinkReport({ unreachable: [peerId], offersToLeave: true })
-    return controller.call('brokerHeartbeat', { ...request, unknownTaggedFields }).isFenced
-  }
+/** Sends a heartbeat, and returns whether its sender is fenced. */
+function report(controller: TestController, brokerId: number, unreachable: number[], wantFence = false): boolean {
+  const request = BrokerHeartbeatRequest.create({
+    brokerId,
+    brokerEpoch: controller.image.brokers.get(brokerId)?.epoch,
+    currentMetadataOffset: controller.nextOffset - 1,
+    wantFence
+  })
+  const unknownTaggedFields = encodeLinkReport({ unreachable, brokenMs: 60_000, hasUnreplicatedAcks: false })
+  return controller.call('brokerHeartbeat', { ...request, unknownTaggedFields }).isFenced
+}
 
-  assert.equal(offerToLeave(1, 2), false, 'the other end has not confirmed the link')
-  assert.equal(offerToLeave(2, 1), true)
-  assert.equal(offerToLeave(1, 2), false, 'the report of a fenced broker confirms nothing')
+test('one end of a broken link is fenced, and returns when the other end loses a second link', () => {
+  const controller = new TestController({ brokers: [1, 2, 3] })
+  assert.equal(report(controller, 1, [2]), false, 'the other end has not confirmed the link')
+  assert.equal(report(controller, 2, [1]), true)
+  assert.equal(report(controller, 1, [2]), false, 'one end is enough')
+  assert.equal(report(controller, 2, [1]), true, 'the reason lasts')
+
+  assert.equal(report(controller, 1, [3]), false)
+  assert.equal(report(controller, 2, [1]), false, 'broker 1 is at fault')
+  assert.equal(report(controller, 1, [2, 3]), true)
+})
+
+test('the report of a broker that is fenced for another reason does not count', () => {
+  const controller = new TestController({ brokers: [1, 2, 3, 4] })
+  report(controller, 4, [3], true)
+  report(controller, 1, [2])
+  assert.equal(report(controller, 2, [1]), true)
+})
+
+test('a broker that is fenced for a link returns when a partition needs it', () => {
+  const controller = new TestController({ brokers: [1, 2, 3, 4] })
+  controller.createTopic('orders', { assignments: [[3, 2, 4]], configs: { 'min.insync.replicas': '2' } })
+  report(controller, 1, [2])
+  assert.equal(report(controller, 2, [1]), true)
+  controller.beat(4, { fence: true })
+  assert.equal(report(controller, 2, [1]), false)
+})
+
+test('the event of a fencing guesses no reason if the controller has recorded one', () => {
+  const before = new TestController({ brokers: [1] }).image.brokers.get(1) ?? assert.fail()
+  const notes = [{ type: 'broker-unreachable', level: 'WARN' as const, message: '' }]
+  const [event] = brokerEvents(1, before, { ...before, fenced: true }, { isTopicsChanged: true, notes })
+  assert.deepEqual(event, { type: 'broker-fenced', level: 'WARN', message: 'Broker 1 is fenced' })
 })
 
 // Brokers 2 and 3 are fenced, and broker 1 is not.

@@ -1,57 +1,106 @@
-// Decides which broker is fenced when brokers that the controller hears cannot reach each other. Each end of a broken
-// link reports what it has probed, so only the controller can tell one broken link from a broker that has lost several.
-// docs/internals/metadata.md lists the invariants.
-import { type BrokerHeartbeatRequest, ExtensionTag, type UnknownTaggedField } from '@odradek/protocol'
+// Decides which broker is fenced when brokers that the controller hears cannot reach each other. Each heartbeat asks
+// the same function whether its sender is fenced, from the current reports and metadata. Nothing remembers a decision,
+// so it ends with its reason, and the next controller reaches it again. docs/internals/metadata.md lists the invariants.
 import { abbreviateNames, type ClusterEvent, warning } from '../../events/cluster-event.ts'
+import { isActive } from '../../image/cluster.ts'
+import { NO_LEADER } from '../../image/partition-registration.ts'
+import type { ControllerState } from '../controller-state.ts'
+import { hostedPartitions, partitionChange } from '../leadership.ts'
+import type { LinkReport } from './link-reports.ts'
 
-export interface LinkReport {
-  /** All active brokers whose inter-broker port the sender cannot connect to. */
-  readonly unreachable: readonly number[]
-  /** A link has been broken for a session, and every partition of the sender stays writable without it. */
-  readonly offersToLeave: boolean
-}
-
-const FLAG_BYTES = 1
-const BROKERS_MAX = 10_000
-
-export function encodeLinkReport(report: LinkReport | undefined): UnknownTaggedField[] {
-  if (report === undefined) return []
-  const data = Buffer.alloc(FLAG_BYTES + 4 * report.unreachable.length)
-  data[0] = Number(report.offersToLeave)
-  for (const [index, id] of report.unreachable.entries()) data.writeInt32BE(id, FLAG_BYTES + 4 * index)
-  return [{ tag: ExtensionTag.BROKEN_LINKS, data }]
-}
-
-export function decodeLinkReport({ unknownTaggedFields }: BrokerHeartbeatRequest): LinkReport | undefined {
-  const data = unknownTaggedFields?.find(({ tag }) => tag === ExtensionTag.BROKEN_LINKS)?.data
-  if (data === undefined || data.length < FLAG_BYTES + 4) return undefined
-  const length = Math.min(BROKERS_MAX, (data.length - FLAG_BYTES) >> 2)
-  const unreachable = Array.from({ length }, (_, index) => data.readInt32BE(FLAG_BYTES + 4 * index))
-  return { unreachable, offersToLeave: data[0] === 1 }
+export interface PartitionFacts {
+  readonly leader: number
+  readonly isr: readonly number[]
+  readonly elr: readonly number[]
+  /** At most the number of replicas. */
+  readonly minIsr: number
+  /** The replicas that are online, on active brokers. */
+  readonly online: readonly number[]
 }
 
 export interface LinkFacts {
-  readonly brokerId: number
-  readonly report: LinkReport
-  readonly activeCount: number
-  /** The reports of all unfenced brokers that have one, by sender. */
+  readonly activeIds: ReadonlySet<number>
+  /** The last report of each broker that is active or ready to be unfenced, by sender. */
   readonly reports: ReadonlyMap<number, LinkReport>
+  readonly sessionTimeoutMs: number
+  /** The partitions with a replica on the broker. */
+  partitions(brokerId: number): Iterable<PartitionFacts>
 }
 
-/**
- * Whether to fence the broker: it offers to leave, the other end of a link confirms that the link is broken, and no
- * broken link remains without it. Once one end has left, its report no longer counts, so the other end stays.
- */
-export function shouldFenceForLinks({ brokerId, report, activeCount, reports }: LinkFacts): boolean {
-  // Only a third broker shows that the other end has a working network.
-  if (!report.offersToLeave || activeCount < 3) return false
+/** Whether the broker is fenced, or stays fenced, because of its broken links. */
+export function isFencedForLinks(brokerId: number, facts: LinkFacts): boolean {
+  const { activeIds, reports } = facts
+  const report = reports.get(brokerId)
+  if (report === undefined || report.brokenMs < facts.sessionTimeoutMs) return false
 
-  const others = [...reports].filter(([id]) => id !== brokerId)
-  const isConfirmed = others.some(([id]) => report.unreachable.includes(id))
-  return isConfirmed && others.every(([, { unreachable }]) => unreachable.every((id) => id === brokerId))
+  // Only a third broker shows that the other end has a working network.
+  const peerCount = activeIds.size - Number(activeIds.has(brokerId))
+  const unreachable = listUnreachable(brokerId, facts)
+  if (peerCount < 2 || unreachable.length === 0) return false
+
+  // Only an active broker is probed by its peers, and has leaderships to lose.
+  if (activeIds.has(brokerId)) {
+    const isConfirmed = unreachable.some((id) => listUnreachable(id, facts).includes(brokerId))
+    if (!isConfirmed || report.hasUnreplicatedAcks) return false
+  }
+
+  const isEndOfEveryLink = reports
+    .keys()
+    .filter((id) => id !== brokerId && !isCutOff(id, facts))
+    .every((id) => listUnreachable(id, facts).every((peer) => peer === brokerId))
+  if (!isEndOfEveryLink && !isCutOff(brokerId, facts)) return false
+
+  return Iterator.from(facts.partitions(brokerId)).every((partition) => canSpare(partition, brokerId, unreachable))
+}
+
+/** A report may still list a broker that has been fenced since. */
+function listUnreachable(brokerId: number, { activeIds, reports }: LinkFacts): number[] {
+  return [...new Set(reports.get(brokerId)?.unreachable)].filter((id) => id !== brokerId && activeIds.has(id))
+}
+
+/** A fenced broker that reaches no active broker cannot help any of them, and its report says nothing about them. */
+function isCutOff(brokerId: number, facts: LinkFacts): boolean {
+  return !facts.activeIds.has(brokerId) && listUnreachable(brokerId, facts).length === facts.activeIds.size
+}
+
+/** Whether the partition is at least as available without the broker. */
+function canSpare(partition: PartitionFacts, brokerId: number, unreachable: readonly number[]): boolean {
+  const { leader, isr, elr, minIsr } = partition
+  const others = partition.online.filter((id) => id !== brokerId)
+  if (leader === NO_LEADER) return false
+  // The broker cannot copy this partition anyway.
+  if (unreachable.includes(leader)) return others.length >= minIsr
+
+  // A replica that is out of sync may need hours, unless only its link to this leader keeps it out.
+  const ready = others.filter((id) => isr.includes(id) || (leader === brokerId && unreachable.includes(id)))
+  const hasSuccessor = others.some((id) => isr.includes(id) || elr.includes(id))
+  // A single copy does not survive the next restart. A leader that has lost several links, and with them all its
+  // followers, has no second copy to lose.
+  const isAlone = leader === brokerId && unreachable.length > 1 && others.every((id) => unreachable.includes(id))
+  return hasSuccessor && ready.length >= (isAlone ? minIsr : Math.max(minIsr, 2))
+}
+
+/** `report` is from the heartbeat that is being handled, and replaces the one in the broker's session. */
+export function collectLinkFacts(state: ControllerState, brokerId: number, report: LinkReport): LinkFacts {
+  const active = state.image.brokers.values().filter(isActive)
+  return {
+    activeIds: new Set(active.map(({ id }) => id)),
+    reports: state.sessions.linkReports().set(brokerId, report),
+    sessionTimeoutMs: state.options.brokerSessionTimeoutMs,
+    partitions: (id) =>
+      hostedPartitions(state.image, id).map((at) => {
+        const { leader, isr, elr, replicas } = at.partition
+        const { minIsr, isAcceptableLeader } = partitionChange(state, at)
+        const online = replicas.filter(isAcceptableLeader)
+        return { leader, isr, elr, online, minIsr: Math.min(minIsr, replicas.length) }
+      })
+  }
 }
 
 export function describeBrokenLinks(brokerId: number, { unreachable }: LinkReport): ClusterEvent {
   const peers = abbreviateNames(unreachable.map(String))
-  return warning('broker-unreachable', `Broker ${brokerId} is fenced until it can connect to broker ${peers} again`)
+  return warning(
+    'broker-unreachable',
+    `Broker ${brokerId} is running, but is fenced because it cannot connect to broker ${peers}. Check the network between them`
+  )
 }
