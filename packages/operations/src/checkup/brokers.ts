@@ -5,6 +5,7 @@ import type { ClusterDescription, LogDirDescription, Node } from '@odradek/clien
 import { coreNumber, machineId } from '@odradek/placement'
 import type { TimerHandle } from '@odradek/world'
 import type { Clients, Partition } from '../cluster/clients.ts'
+import { findRunningBrokers, runningBrokerFindings } from './fenced-brokers.ts'
 import { counted, createFinding, EXAMPLES_MAX, type Finding } from './finding.ts'
 import type { OnUnchecked } from './unchecked.ts'
 
@@ -63,11 +64,15 @@ export interface RespondingPart {
 }
 
 export async function brokerFindings(
-  { admin }: Clients,
+  clients: Clients,
   nodes: ClusterDescription['nodes'],
   unreachable: readonly number[]
 ): Promise<Finding[]> {
-  const away = nodes.filter(({ isFenced }) => isFenced).map(({ id }) => String(id))
+  const { admin } = clients
+  const fenced = nodes.filter(({ isFenced }) => isFenced)
+  const running = await findRunningBrokers(clients, fenced)
+  const down = fenced.map(({ id }) => id).filter((id) => !running.some((broker) => broker.id === id))
+  const away = down.map(String)
   const present = nodes.filter(({ id, isFenced }) => !isFenced && !unreachable.includes(id)).map(({ id }) => id)
   // Requests only the directories, without their replicas.
   const { values, errors } = await admin.describeLogDirs(present, { topicPartitions: [] }).outcomes()
@@ -91,8 +96,9 @@ export async function brokerFindings(
   return [
     ...createFinding('brokers-away', 'warning', away, () => ({
       what: `${counted(away.length, 'broker is', 'brokers are')} registered but down`,
-      advice: fencedBrokerAdvice(nodes)
+      advice: downBrokerAdvice(nodes, down)
     })),
+    ...runningBrokerFindings(running),
     ...unreachableBrokerFindings([...errors.keys()], nodes),
     ...createFinding('log-directories-offline', 'error', offline, () => ({
       what: `${counted(offline.length, 'log directory is', 'log directories are')} offline: its replicas are not served`,
@@ -129,12 +135,11 @@ async function describeLargestTopics(admin: Clients['admin'], brokerIds: readonl
 }
 
 /** Does not advise removing a node if only some of its per-core brokers are down. */
-function fencedBrokerAdvice(brokers: ClusterDescription['nodes']): string {
+function downBrokerAdvice(brokers: readonly Node[], down: readonly number[]): string {
+  const isDown = ({ id }: Node): boolean => down.includes(id)
   const nodes = [...Map.groupBy(brokers, ({ id }) => machineId(id))]
-  const dead = nodes.find(([, cores]) => cores.every(({ isFenced }) => isFenced))
-  const reduced = nodes.find(
-    ([, cores]) => cores.some(({ isFenced }) => isFenced) && cores.some(({ isFenced }) => !isFenced)
-  )
+  const dead = nodes.find(([, cores]) => cores.every(isDown))
+  const reduced = nodes.find(([, cores]) => cores.some(isDown) && !cores.every(isDown))
 
   const advice: string[] = []
   if (dead !== undefined) {

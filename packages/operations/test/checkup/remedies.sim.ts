@@ -1,6 +1,7 @@
 // Each scenario causes a finding of the doctor, does what its advice says, and sees the finding go.
 import assert from 'node:assert/strict'
 import { abortHanging, abortTransaction, examineGroup, readCluster } from '@odradek/operations'
+import { examineCluster } from '@odradek/operations/checkup'
 import { planBalancing, planRemoval, planReplicationFactor } from '@odradek/operations/tasks'
 import { coreBrokerId } from '@odradek/placement'
 import { encodeBatch } from '@odradek/protocol'
@@ -78,6 +79,26 @@ scenario('the remedies for missing brokers and replicas', { brokers: 3, replicat
   )
   await assertHealthy(site)
 })
+
+for (const isReachable of [true, false]) {
+  const title = `the remedy for a broker that is fenced for its links, and ${isReachable ? 'responds' : 'does not respond'}`
+  scenario(title, THREE, async (site) => {
+    const { network } = site.cluster.sim
+    network.cutPort('broker1', ['broker2', 'broker3'], 9092)
+    network.cutPort(['broker2', 'broker3', ...(isReachable ? [] : ['operator'])], 'broker1', 9092)
+    await site.pass(15_000)
+
+    const { findings } = await examineCluster(site.clients)
+    const reason = isReachable ? ': broker 1 cannot connect to broker 2, 3' : ''
+    assert.deepEqual(
+      findings.filter(({ check }) => check.startsWith('brokers-')).map(({ what }) => what),
+      [`1 broker is running but fenced${reason}`]
+    )
+    for (const { advice } of findings) assert.doesNotMatch(advice, /replace|node remove/)
+    const advice = isReachable ? /Repair the network/ : /cannot connect to other brokers/
+    await follow(site, 'brokers-fenced', advice, () => network.heal())
+  })
+}
 
 scenario('the remedies for a broker out of reach', { brokers: 2 }, async (site) => {
   const { network } = site.cluster.sim
