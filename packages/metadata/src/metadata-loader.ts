@@ -2,7 +2,6 @@
 // up to the end of the log, still uncommitted, and the voters in the log.
 
 import { DecodeError, OdradekError, type Uuid } from '@odradek/base'
-import { runAtOnce, runInSlices, type Steps } from '@odradek/placement'
 import { decodeRecords, iterateBatches, type RecordBatch } from '@odradek/protocol'
 import {
   BOOTSTRAP_SNAPSHOT_ID,
@@ -15,7 +14,7 @@ import {
   type SnapshotId,
   type SnapshotStore
 } from '@odradek/raft'
-import type { Logger, Pause } from '@odradek/world'
+import { type Logger, type Pause, runAtOnce, runInSlices, type Steps } from '@odradek/world'
 import { ImageChain, type MetadataBatch } from './image/image-chain.ts'
 import { MetadataDelta } from './image/metadata-delta.ts'
 import { MetadataImage } from './image/metadata-image.ts'

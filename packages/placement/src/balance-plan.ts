@@ -3,16 +3,10 @@
 //
 // It first replaces leaving replicas, and then spreads replicas over machines and racks. When balancing, it also
 // relieves nearly full disks and evens out the load. A plan never changes a partition's replica count.
+
 import { assert, OdradekError } from '@odradek/base'
-import {
-  type BalancedBroker,
-  type BalancedPartition,
-  type Holder,
-  Layout,
-  type Move,
-  type Placed,
-  type Steps
-} from './layout.ts'
+import { runAtOnce, type Steps } from '@odradek/world'
+import { type BalancedBroker, type BalancedPartition, type Holder, Layout, type Move, type Placed } from './layout.ts'
 import { Levelling } from './levelling.ts'
 import { countBeside, machineId } from './machines.ts'
 import { type Disk, isNegligible, USED, usedShare } from './space.ts'
@@ -61,24 +55,6 @@ export function* planSteps(
     yield* new Levelling(layout).run()
   }
   return { moves: yield* layout.moves(), blocked }
-}
-
-/** `pause` returns a promise when the event loop needs a turn. */
-export async function runInSlices<Result>(
-  steps: Steps<Result>,
-  pause: () => Promise<void> | undefined
-): Promise<Result> {
-  for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done) return step.value
-    const turn = pause()
-    if (turn !== undefined) await turn
-  }
-}
-
-export function runAtOnce<Result>(steps: Steps<Result>): Result {
-  for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done) return step.value
-  }
 }
 
 /** `staying` are the remaining brokers. Replicas on other brokers move to them, or the plan is refused. */

@@ -6,11 +6,9 @@ export {
   planBalance,
   planDisks,
   planDrain,
-  planSteps,
-  runAtOnce,
-  runInSlices
+  planSteps
 } from './balance-plan.ts'
-export type { BalancedBroker, BalancedPartition, Move, MoveReason, Steps } from './layout.ts'
+export type { BalancedBroker, BalancedPartition, Move, MoveReason } from './layout.ts'
 export { CORES_MAX, CORES_NODE_ID_MAX, coreBrokerId, coreNumber, countMachines, machineId } from './machines.ts'
 export { type PlacementRequest, placeReplicas, type UsableBroker } from './new-replicas.ts'
 export { planReplicaCount } from './replica-count.ts'

@@ -1,4 +1,5 @@
 // The replicas of a cluster while a plan is made, with the loads that they put on brokers and disks.
+import type { Steps } from '@odradek/world'
 import type { Disk } from './space.ts'
 import { type FailureDomain, Spread } from './spread.ts'
 
@@ -50,9 +51,6 @@ export interface Move {
   /** The disk with room on each broker that gets a replica, where disks are known. */
   readonly disks: ReadonlyMap<number, string>
 }
-
-/** Long work, which yields wherever its caller may pause. */
-export type Steps<Result = void> = Generator<undefined, Result>
 
 export interface Placed {
   readonly source: BalancedPartition

@@ -2,7 +2,8 @@
 // is the weighted sum of the squared distances from the bands. Every step lowers that sum, so steps never form a cycle,
 // however often a plan is interrupted and recomputed. The step that lowers it most goes first, which keeps the moves
 // few.
-import { type Holder, type Layout, leaderTraffic, MEASURES, type Placed, type Steps } from './layout.ts'
+import type { Steps } from '@odradek/world'
+import { type Holder, type Layout, leaderTraffic, MEASURES, type Placed } from './layout.ts'
 import { isNegligible, USED, usedShare } from './space.ts'
 
 const [BYTES, TRAFFIC, REPLICAS, LEADERS] = MEASURES.keys()

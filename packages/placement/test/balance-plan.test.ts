@@ -1,15 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
-import {
-  type BalancedBroker,
-  type BalancedPartition,
-  planBalance,
-  planDisks,
-  planSteps,
-  runAtOnce,
-  runInSlices
-} from '../src/index.ts'
+import { runAtOnce, runInSlices } from '@odradek/world'
+import { type BalancedBroker, type BalancedPartition, planBalance, planDisks, planSteps } from '../src/index.ts'
 
 const brokers = (...ids: number[]): BalancedBroker[] => ids.map((id) => ({ id }))
 const countsOf = (

@@ -1,9 +1,9 @@
 // Metadata: brokers, and topics with their leaders; creates missing topics where the broker and the client allow it.
 import { ZERO_UUID } from '@odradek/base'
 import { type TopicImage, topicNameProblem } from '@odradek/metadata'
-import type { Steps } from '@odradek/placement'
 import { ErrorCode, type Input, MetadataRequest, MetadataResponse } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
+import type { Steps } from '@odradek/world'
 import { type AccessContext, CLUSTER, CREATE, DESCRIBE, forEachItem, TOPIC, type Verdict } from '../access/access.ts'
 import { authorizedClusterOperations, authorizedOperations, createGate, OPERATIONS_NOT_ASKED } from '../access/gate.ts'
 import { aliveBrokers } from '../cluster/endpoints.ts'

@@ -1,7 +1,7 @@
 import { countAclCandidates, findAcls } from '@odradek/metadata'
-import type { Steps } from '@odradek/placement'
 import { AclOperation, DescribeAclsRequest, DescribeAclsResponse, ErrorCode, type Input } from '@odradek/protocol'
 import type { AclEntry } from '@odradek/security'
+import type { Steps } from '@odradek/world'
 import { DESCRIBE, needsCluster } from '../access/access.ts'
 import type { NodeContext } from '../node/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'

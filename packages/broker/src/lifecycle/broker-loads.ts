@@ -10,10 +10,10 @@ import {
   REST_MS,
   SHEDDING_MS
 } from '@odradek/metadata'
-import { type Disk, isOverfilled, planDisks, runInSlices } from '@odradek/placement'
+import { type Disk, isOverfilled, planDisks } from '@odradek/placement'
 import type { UnknownTaggedField } from '@odradek/protocol'
 import type { LogManager } from '@odradek/storage'
-import type { World } from '@odradek/world'
+import { runInSlices, type World } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { isCordoned } from './cordoned.ts'

@@ -2,7 +2,6 @@
 // name independent resources are handled in slices; every response is encoded in slices of its longest list,
 // and so is a huge item of that list.
 
-import { runAtOnce, type Steps } from '@odradek/placement'
 import {
   ApiKey,
   ConfigResourceType,
@@ -11,7 +10,7 @@ import {
   type MessageCodec,
   type OffsetFetchRequest
 } from '@odradek/protocol'
-import type { Pause, World } from '@odradek/world'
+import { type Pause, runAtOnce, type Steps, type World } from '@odradek/world'
 import type { RequestContext } from './request-context.ts'
 import { limitRepeats, SLICED_LISTS } from './request-limits.ts'
 

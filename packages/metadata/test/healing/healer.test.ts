@@ -2,11 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { runAtOnce } from '@odradek/placement'
 import { BrokerHeartbeatRequest } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
-import type { World } from '@odradek/world'
+import { runAtOnce, type World } from '@odradek/world'
 import { HealingLoop } from '../../src/controller/healing/healing-loop.ts'
 import { LeftoverThrottles } from '../../src/controller/healing/leftover-throttles.ts'
 import { decodeLoadReport, encodeLoadReport } from '../../src/controller/healing/load-reports.ts'

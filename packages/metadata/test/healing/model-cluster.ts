@@ -2,8 +2,8 @@
 // join the ISR when they have caught up. A tick is ten seconds. The rules that hold for every decision are checked
 // here.
 import assert from 'node:assert/strict'
-import { runAtOnce } from '@odradek/placement'
 import { AlterPartitionRequest, BrokerHeartbeatRequest, CreateTopicsRequest } from '@odradek/protocol'
+import { runAtOnce } from '@odradek/world'
 import { fenceRecords } from '../../src/controller/cluster-control.ts'
 import { handleControllerRequest } from '../../src/controller/controller-api.ts'
 import { Healer } from '../../src/controller/healing/healer.ts'

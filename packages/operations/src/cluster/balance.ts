@@ -2,16 +2,8 @@
 // do not report traffic per partition, so traffic is estimated from log growth between two measurements.
 import { OdradekError, topicPartitionKey } from '@odradek/base'
 import type { Admin, LogDirDescription } from '@odradek/client'
-import {
-  type BalancedBroker,
-  balanceSteps,
-  type DiskMove,
-  type Move,
-  machineId,
-  planDisks,
-  runInSlices
-} from '@odradek/placement'
-import { sleep, type World } from '@odradek/world'
+import { type BalancedBroker, balanceSteps, type DiskMove, type Move, machineId, planDisks } from '@odradek/placement'
+import { runInSlices, sleep, type World } from '@odradek/world'
 import { Refusal } from '../refusal.ts'
 import { BRIEFLY } from './clients.ts'
 import { firstCause } from './groups.ts'

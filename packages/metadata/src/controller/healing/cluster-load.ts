@@ -2,14 +2,8 @@
 // replicas that the metadata assigns to it, with running moves counted as finished, so a stale report cannot cause the
 // same move twice.
 import { partitionKey, topicPartitionKey } from '@odradek/base'
-import {
-  type BalancedBroker,
-  type BalancedPartition,
-  countMachines,
-  type Disk,
-  isOverfilled,
-  type Steps
-} from '@odradek/placement'
+import { type BalancedBroker, type BalancedPartition, countMachines, type Disk, isOverfilled } from '@odradek/placement'
+import type { Steps } from '@odradek/world'
 import { without } from '../../events/cluster-event.ts'
 import { hasOnlineDirectory, hasUncordonedDirectory, isActive } from '../../image/cluster.ts'
 import type { MetadataImage } from '../../image/metadata-image.ts'

@@ -4,8 +4,9 @@
 //
 // Planning may take many event loop turns. `decide` then drops each move whose partition has changed in the meantime.
 import { partitionKey, topicPartitionKey } from '@odradek/base'
-import { type Move, type MoveReason, type Plan, planSteps, Spread, type Steps } from '@odradek/placement'
+import { type Move, type MoveReason, type Plan, planSteps, Spread } from '@odradek/placement'
 import type { BrokerHeartbeatRequest } from '@odradek/protocol'
+import type { Steps } from '@odradek/world'
 import {
   abbreviateNames,
   abbreviatePartitions,

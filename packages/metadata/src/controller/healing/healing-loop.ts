@@ -1,6 +1,5 @@
 // Runs the healer's rounds for one term of a controller: at intervals, and as soon as a copy may have ended.
-import { runInSlices } from '@odradek/placement'
-import type { TimerHandle, World } from '@odradek/world'
+import { runInSlices, type TimerHandle, type World } from '@odradek/world'
 import type { ControllerOutcome, ControllerState } from '../controller-state.ts'
 import { Healer } from './healer.ts'
 
