@@ -4,8 +4,9 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { measureBesideLoad } from './large-cluster/beside-load.ts'
 import { BUILD_ROWS } from './large-cluster/build-rows.ts'
-import { Cluster } from './large-cluster/cluster.ts'
+import { Cluster, scaleReference } from './large-cluster/cluster.ts'
 import { EVENT_ROWS } from './large-cluster/event-rows.ts'
 import { JOIN_ROWS, LEAVE_ROWS } from './large-cluster/group-rows.ts'
 import { REQUEST_ROWS } from './large-cluster/request-rows.ts'
@@ -22,7 +23,9 @@ Measures the sources, or the package in ODRADEK_PACKAGE. It needs Linux, 8 GB of
   --size SIZE       only the small or the large cluster, without ratios
   --apache          measures Apache Kafka instead, in the rows with another client's wait; needs Java 17 and Maven
   --profile FOLDER  writes a CPU profile of the node for each row
-  --list            prints the names of the rows`
+  --list            prints the names of the rows
+  --beside-load     measures instead how long hundreds of callers wait for large requests on a saturated node
+  --against FOLDER  with --beside-load, also measures the checkout in this folder, after its npm ci`
 
 const { values: options } = parseArgs({
   options: {
@@ -31,6 +34,8 @@ const { values: options } = parseArgs({
     size: { type: 'string' },
     apache: { type: 'boolean', default: false },
     profile: { type: 'string' },
+    'beside-load': { type: 'boolean', default: false },
+    against: { type: 'string' },
     list: { type: 'boolean', default: false }
   }
 })
@@ -39,9 +44,16 @@ const selected = [...JOIN_ROWS, ...REQUEST_ROWS, ...TOOL_ROWS, ...LEAVE_ROWS, ..
   ({ name, isCompared }) => only.test(name) && (isCompared || !options.apache)
 )
 const rows = [...BUILD_ROWS, ...selected]
-if (options.help || options.list || ![undefined, 'small', 'large'].includes(options.size)) {
+const isValid =
+  [undefined, 'small', 'large'].includes(options.size) && (options.against === undefined || options['beside-load'])
+if (options.help || options.list || !isValid) {
   console.log(options.list ? rows.map(({ name }) => name).join('\n') : USAGE)
   process.exit(options.help || options.list ? 0 : 2)
+}
+
+if (options['beside-load']) {
+  await measureBesideLoad(only, options.against)
+  process.exit()
 }
 
 const kind = options.apache ? 'apache' : 'odradek'
@@ -68,7 +80,7 @@ function fail(error: Error): Error {
 
 /** The results are saved after each row, so that an interrupted run keeps them. */
 async function sweep(size: string, outcomes: Map<Row, Outcome>): Promise<void> {
-  await using cluster = await Cluster.start(kind, size === 'small' ? 0.1 : 1)
+  await using cluster = await Cluster.start(kind, scaleReference(size === 'small' ? 0.1 : 1))
   for (const row of rows) {
     // A restart would lose the profile.
     const folder = kind === 'odradek' && !row.isStartup ? options.profile : undefined

@@ -1,8 +1,8 @@
 // The reference cluster, or a fraction of it: one real node, which is the controller and every coordinator, and stand-ins
 // for the other brokers. Sessions last an hour, so members and stand-ins stay without heartbeats.
-import { mkdtempDisposableSync } from 'node:fs'
+import { mkdirSync, mkdtempDisposableSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { Uuid } from '@odradek/base'
 import { freePort } from '@odradek/testkit/ports'
@@ -30,6 +30,11 @@ const REFERENCE = {
   members: 500,
   subscribedTopics: 1000
 }
+
+type Size = typeof REFERENCE
+
+export const scaleReference = (fraction: number): Size =>
+  Object.fromEntries(Object.entries(REFERENCE).map(([name, count]) => [name, Math.round(count * fraction)])) as Size
 
 const SETTINGS = {
   'controller.quorum.voters': '',
@@ -75,7 +80,7 @@ const withMeter = (port: number) => ({
 
 export class Cluster implements AsyncDisposable {
   readonly kind: BrokerKind
-  readonly size: typeof REFERENCE
+  readonly size: Size
   readonly ports: Ports
   readonly topics: readonly string[]
   readonly topicIds = new Map<string, Uuid>()
@@ -89,13 +94,13 @@ export class Cluster implements AsyncDisposable {
   broker!: Connection
   controller!: Connection
   #settings: Record<string, string> = {}
+  #builtPackage: string | undefined
   readonly #folder = this.resources.use(mkdtempDisposableSync(join(tmpdir(), 'odradek-large-')))
 
-  private constructor(kind: BrokerKind, fraction: number, ports: Ports) {
+  private constructor(kind: BrokerKind, size: Size, ports: Ports) {
     this.kind = kind
     this.ports = ports
-    const sizes = Object.entries(REFERENCE).map(([name, count]) => [name, Math.round(count * fraction)])
-    this.size = Object.fromEntries(sizes) as typeof REFERENCE
+    this.size = size
     const prefix = (index: number) => {
       if (index < this.size.subscribedTopics) return 'events'
       return index < this.size.topics / 2 ? 'audit' : 'logs'
@@ -103,12 +108,21 @@ export class Cluster implements AsyncDisposable {
     this.topics = range(this.size.topics).map((index) => `${prefix(index)}.tenant-${String(index).padStart(5, '0')}`)
   }
 
-  static async start(kind: BrokerKind, fraction: number): Promise<Cluster> {
+  /** With `checkout`, the node runs the sources in that folder. */
+  static async start(kind: BrokerKind, size: Size, checkout?: string): Promise<Cluster> {
     const [broker, controller, sasl, metrics, meter] = await Promise.all(range(5).map(() => freePort()))
-    const cluster = new Cluster(kind, fraction, { broker, controller, sasl, metrics, meter })
+    const cluster = new Cluster(kind, size, { broker, controller, sasl, metrics, meter })
+    if (checkout !== undefined) cluster.#linkCommands(checkout)
     // Apache Kafka is never restarted, because a killed broker may have to wait for the end of its session.
     await cluster.#startNode(kind === 'apache' ? OFFSET_CHECKS : {})
     return cluster
+  }
+
+  /** Makes a folder that has the commands of a checkout where a built package has them. */
+  #linkCommands(checkout: string): void {
+    this.#builtPackage = join(this.#folder.path, 'package')
+    mkdirSync(join(this.#builtPackage, 'lib'), { recursive: true })
+    symlinkSync(resolve(checkout, 'packages/cli/bin'), join(this.#builtPackage, 'lib/bin'))
   }
 
   /** Kills the node, and resolves when it serves all groups again. */
@@ -144,6 +158,7 @@ export class Cluster implements AsyncDisposable {
       port: ports.broker,
       dataDir: join(this.#folder.path, 'data'),
       format: ['--standalone'],
+      builtPackage: this.#builtPackage,
       startTimeoutMs: 300_000,
       env: withMeter(ports.meter),
       ...(kind === 'apache' && {

@@ -4,7 +4,7 @@ import * as protocol from '@odradek/protocol'
 import { RawClient } from '../../test/interop/support/raw-client.ts'
 
 type Codecs = typeof protocol
-type Api = { [Name in keyof Codecs]: Name extends `${infer Prefix}Request` ? Prefix : never }[keyof Codecs]
+export type Api = { [Name in keyof Codecs]: Name extends `${infer Prefix}Request` ? Prefix : never }[keyof Codecs]
 type Message<Name> = Name extends keyof Codecs
   ? Codecs[Name] extends protocol.MessageCodec<infer T>
     ? T
@@ -29,6 +29,12 @@ export const CREDENTIAL = {
 
 const codecs = new Map<string, unknown>(Object.entries(protocol))
 const codec = (name: string) => codecs.get(name) as protocol.MessageCodec<object>
+
+/** The frame of a request, with its size. */
+export function encodeRequest<Name extends Api>(api: Name, apiVersion: number, body: Request<Name>): Buffer {
+  const header = { apiVersion, correlationId: 1, clientId: 'raw' }
+  return Buffer.concat(protocol.encodeRequestFrame(codec(`${api}Request`), header, body as object))
+}
 
 function findError(value: unknown, expected: readonly number[]): string | undefined {
   if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return undefined

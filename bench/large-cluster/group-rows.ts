@@ -185,6 +185,11 @@ const PROTOCOLS: readonly Protocol[] = [
   }
 ]
 
+export function joinGroups(cluster: Cluster, groupIds: readonly string[]): Promise<unknown> {
+  const protocols = PROTOCOLS.filter(({ groupId }) => groupIds.includes(groupId))
+  return Promise.all(protocols.map((protocol) => joined(cluster, protocol)))
+}
+
 function settledRow(
   protocol: Protocol,
   name: string,

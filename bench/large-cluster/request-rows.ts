@@ -27,7 +27,7 @@ function one(name: string, work: (cluster: Cluster, index: number) => Promise<un
 
 const all = (name: string, work: (cluster: Cluster) => Promise<unknown>): Row => row(name, 10, work)
 
-const ANY_ACL = {
+export const ANY_ACL = {
   resourceTypeFilter: 1,
   resourceNameFilter: null,
   patternTypeFilter: 1,
