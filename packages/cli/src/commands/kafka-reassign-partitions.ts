@@ -14,6 +14,7 @@ import {
   planJson,
   repeatedIn
 } from '../reassign/plan.ts'
+import { omitRemovedBrokers } from '../reassign/removed-brokers.ts'
 import {
   clearBrokerThrottles,
   clearTopicThrottles,
@@ -165,10 +166,11 @@ async function verify(context: Context): Promise<void> {
       topics.get(one.topic)?.partitions.find(({ partition }) => partition === one.partition)?.replicas ?? []
     io.out(`${stateText(one, ongoing.has(keyOf(one)) ? undefined : replicas.map(({ id }) => id))}\n`)
   }
-  const moves = await logDirMoves(admin, plan.directories)
+  const { brokers, directories } = await omitRemovedBrokers(admin, plan, { io })
+  const moves = await logDirMoves(admin, directories)
   io.out(`${moves.map(moveText).join('\n')}\n`)
   if (ongoing.size === 0 && !moves.some(isOngoing) && !options.has('preserve-throttles'))
-    await clearThrottles(context, plan.partitions)
+    await clearThrottles(context, brokers, plan.partitions)
 }
 
 /** `current` is undefined during a move. */
@@ -182,8 +184,12 @@ function stateText(planned: PlannedPartition, current: readonly number[] | undef
 const plural = (count: number): string => (count === 1 ? '' : 's')
 
 /** Removes the throttles of all brokers, because the former brokers of the replicas are unknown. */
-async function clearThrottles({ admin, io }: Context, partitions: readonly PlannedPartition[]): Promise<void> {
-  const brokers = hashedIds([...(await nodeIds(admin)), ...partitions.flatMap(({ replicas }) => replicas)])
+async function clearThrottles(
+  { admin, io }: Context,
+  planned: readonly number[],
+  partitions: readonly PlannedPartition[]
+): Promise<void> {
+  const brokers = hashedIds([...(await nodeIds(admin)), ...planned])
   io.out(`Clearing broker-level throttles on broker${plural(brokers.length)} ${brokers}\n`)
   await clearBrokerThrottles(admin, brokers)
   const topics = stringOrder([...new Set(partitions.map(({ topic }) => topic))])
@@ -208,13 +214,15 @@ async function cancel(context: Context): Promise<void> {
       throw partitionFailures(`Error cancelling partition reassignment${plural(errors.size)} for:`, active, errors)
     io.out(`Successfully cancelled partition reassignment${plural(active.length)} for: ${active.map(keyOf)}\n`)
   } else io.out('None of the specified partition reassignments are active.\n')
-  const moves = (await logDirMoves(admin, plan.directories)).flatMap(({ target, current, future }) =>
+  const usesControllers = options.has('bootstrap-controller')
+  const { brokers, directories } = await omitRemovedBrokers(admin, plan, { io, usesControllers })
+  const moves = (await logDirMoves(admin, directories)).flatMap(({ target, current, future }) =>
     current === undefined || future === undefined ? [] : [{ ...target, logDir: current }]
   )
   if (moves.length > 0) await executeMoves(admin, moves, options.integer('timeout') as number, io)
   // Without a line break at the end, as in Kafka's tool.
   else io.out('None of the specified partition moves are active.')
-  if (!options.has('preserve-throttles')) await clearThrottles(context, plan.partitions)
+  if (!options.has('preserve-throttles')) await clearThrottles(context, brokers, plan.partitions)
 }
 
 function partitionFailures(

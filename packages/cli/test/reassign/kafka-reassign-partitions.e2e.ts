@@ -23,3 +23,30 @@ test('a move to an unknown log directory fails with the reason', async (t) => {
     /\nCaused by: org\.apache\.kafka\.common\.errors\.LogDirNotFoundException: .*log directory is not found/
   )
 })
+
+test('--verify and --cancel clear the throttles of a plan that names a removed broker', async (t) => {
+  const node = await startNode(t)
+  const cwd = mkdtempSync(join(tmpdir(), 'odradek-reassign-'))
+  t.after(() => rmSync(cwd, { recursive: true }))
+  await using kafka = new Kafka({ brokers: node.bootstrap })
+  await kafka.admin().createTopics(['pay'])
+  const partitions = [{ topic: 'pay', partition: 0, replicas: [1, 7], log_dirs: ['any', '/data'] }]
+  writeFileSync(join(cwd, 'plan.json'), JSON.stringify({ version: 1, partitions }))
+  const run = (...args: string[]) =>
+    runCommand(
+      { tool: 'kafka-reassign-partitions', args: [...args, '--reassignment-json-file', 'plan.json'] },
+      { ...node, cwd }
+    )
+
+  for (const action of ['--verify', '--cancel']) {
+    const { exitCode, stdout, stderr } = await run('--bootstrap-server', node.bootstrap, action)
+    assert.equal(exitCode, 0)
+    assert.match(stdout, /throttles on broker 1\nClearing topic-level throttles on topic pay\n$/)
+    assert.match(stderr, /^Skipping broker 7,/)
+  }
+
+  // A controller does not list the brokers, so it is no evidence of a removed one.
+  writeFileSync(join(cwd, 'plan.json'), JSON.stringify({ partitions: [{ topic: 'pay', partition: 0, replicas: [7] }] }))
+  const { exitCode, stderr } = await run('--bootstrap-controller', node.controller, '--cancel', '--preserve-throttles')
+  assert.deepEqual([exitCode, stderr], [0, ''])
+})
