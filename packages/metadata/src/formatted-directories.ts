@@ -13,13 +13,26 @@ export function isSingleNode(config: BrokerConfig, hostname?: string): boolean {
   if (!config.isController || !config.isBroker || config.get('controller.quorum.auto.join.enable')) return false
   if (config.quorumVoters.length > 0) return config.quorumVoters.every(({ id }) => id === config.nodeId)
   const listeners = [...config.controllerListeners, ...config.advertisedControllerListeners]
+  const servers = config.quorumBootstrapServers
+  // Nodes on one machine can share a port if each listens on its own loopback address. If `localhost` is the
+  // only server, it means this node, whichever address that listens on.
+  const isOwnLoopback = (host: string): boolean =>
+    isLoopback(host) &&
+    ((servers.length === 1 && isLocalhost(host)) ||
+      config.controllerListeners.some((own) => !isOtherLoopback(own.host, host)))
   // No other node can name a listener on port 0.
   const isThisNode = ({ host, port }: HostPort): boolean =>
     listeners.some(
-      (own) => [port, 0].includes(own.port) && (own.host === host || host === hostname || isLoopback(host))
+      (own) => [port, 0].includes(own.port) && (own.host === host || host === hostname || isOwnLoopback(host))
     )
-  return config.quorumBootstrapServers.every(isThisNode)
+  return servers.every(isThisNode)
 }
+
+const isLocalhost = (host: string): boolean => isLoopback(host) && (host === '127.0.0.1' || !host.startsWith('127.'))
+
+/** True if `host` is a loopback address, but a different one than `loopback`. */
+const isOtherLoopback = (host: string, loopback: string): boolean =>
+  isLoopback(host) && host !== loopback && !(isLocalhost(host) && isLocalhost(loopback))
 
 /** Returns the cluster id of the node's directories, and rejects when one of them is not formatted. Writes nothing. */
 export async function readClusterId(disk: Disk, config: BrokerConfig): Promise<string> {

@@ -91,3 +91,25 @@ test('a single node with logs and without metadata starts only after a migration
 test('a node that names itself and another controller is not single', () => {
   assert.deepEqual([isSingleNode(dynamic), isSingleNode(asking('localhost:9093,localhost:9094'))], [true, false])
 })
+
+test('nodes that share a port on different loopback addresses are not single', () => {
+  const rows = [
+    ['127.0.2.1', ['127.0.2.1', '127.0.2.2', '127.0.2.3'], false],
+    ['127.0.2.2', ['127.0.2.1'], false],
+    ['127.0.0.2', ['127.0.0.1', '127.0.0.2'], false],
+    ['localhost', ['127.0.0.1', '127.0.0.2'], false],
+    ['127.0.2.1', ['127.0.2.1'], true],
+    ['127.0.2.1', ['localhost'], true],
+    ['localhost', ['127.0.0.1', '[::1]'], true],
+    ['', ['127.0.2.1'], true],
+    ['kafka', ['localhost'], true]
+  ] as const
+  for (const [own, servers, isSingle] of rows) {
+    const config = testConfig({
+      listeners: `PLAINTEXT://localhost:9092,CONTROLLER://${own}:9093`,
+      'controller.quorum.voters': '',
+      'controller.quorum.bootstrap.servers': servers.map((host) => `${host}:9093`).join()
+    })
+    assert.equal(isSingleNode(config), isSingle, `${own} with ${servers}`)
+  }
+})
