@@ -16,5 +16,120 @@ export const loadMutants: readonly Mutant[] = [
       file: 'packages/world/test/waiting.test.ts',
       title: 'a signal that is built on an EventEmitter calls back its own waits'
     }
+  },
+  {
+    name: 'load: reads share the permits of changes',
+    breaks: "a read never waits for another request's controller",
+    file: 'packages/broker/src/request/large-requests.ts',
+    edits: [['const shared = new Permits()', 'const shared = this.#otherPermits']],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'no read waits for the permits of requests that wait'
+    }
+  },
+  {
+    name: 'load: reads that wait share the permits of the others',
+    breaks: "a read never waits for another request's controller",
+    file: 'packages/broker/src/request/large-requests.ts',
+    edits: [['set(apiKey, new Permits())', 'set(apiKey, shared)']],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'no read waits for the permits of requests that wait'
+    }
+  },
+  {
+    name: 'load: Metadata keeps its permit while a topic is created',
+    breaks: "a read never waits for another request's controller",
+    file: 'packages/broker/src/handlers/03-metadata.ts',
+    edits: [['context.withoutPermit(created)', 'created']],
+    killedBy: {
+      file: 'packages/broker/test/handlers/large-cluster.slow.test.ts',
+      title: 'large reads that wait for the creation of a topic'
+    }
+  },
+  {
+    name: 'load: FindCoordinator keeps its permit while its topic is created',
+    breaks: "a read never waits for another request's controller",
+    file: 'packages/broker/src/handlers/10-find-coordinator.ts',
+    edits: [['await context.withoutPermit(errors)', '']],
+    killedBy: {
+      file: 'packages/broker/test/handlers/large-cluster.slow.test.ts',
+      title: 'large reads that wait for the creation of a topic'
+    }
+  },
+  {
+    name: 'load: a read continues without a permit',
+    breaks: 'a bounded heap',
+    file: 'packages/broker/src/request/large-requests.ts',
+    edits: [['await wait\n      release = await this.#admit(request)', 'await wait']],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'a read that has waited without its permit needs one again'
+    }
+  },
+  {
+    name: 'load: queued reads ignore the memory for responses',
+    breaks: 'bounded memory for responses',
+    file: 'packages/broker/src/request/large-requests.ts',
+    edits: [['memory()?.isNearlyFull !== true', 'true']],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'queued reads wait while their responses are not read'
+    }
+  },
+  {
+    name: 'load: a request that ends wastes the rest of its slice',
+    breaks: 'no large request starves',
+    file: 'packages/broker/src/request/slice-lane.ts',
+    edits: [['if (hasTimeLeft)', 'if (false)']],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'short large requests share a turn'
+    }
+  },
+  {
+    name: 'load: the slice of large responses does not grow with the load',
+    breaks: 'no large request starves',
+    file: 'packages/broker/src/request/slice-lane.ts',
+    edits: [['Math.max(earnedMs, LOOP.turnMs)', 'LOOP.turnMs']],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'beside full load, hundreds of large responses'
+    }
+  },
+  {
+    name: 'load: the slice of large responses has no limit',
+    breaks: 'a bounded turn',
+    file: 'packages/broker/src/request/large-requests.ts',
+    edits: [['sliceMsMax: LOOP.responseMsMax', 'sliceMsMax: Infinity']],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'beside full load, hundreds of large responses'
+    }
+  },
+  {
+    name: 'load: a huge response never goes to the back',
+    breaks: 'no large request starves',
+    file: 'packages/broker/src/request/slice-lane.ts',
+    edits: [[' && !this.#hasWholeSlice', '']],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'a huge response does not hold up the next request'
+    }
+  },
+  {
+    name: 'load: the work of others makes large requests rest',
+    breaks: 'no large request starves',
+    file: 'packages/world/src/scheduler.ts',
+    edits: [
+      [
+        'const { rests, servedMs } = lane',
+        'const { rests } = lane\n    const servedMs = this.#clock.monotonicMs() - lane.beganMs'
+      ]
+    ],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'short large requests share a turn'
+    }
   }
 ]

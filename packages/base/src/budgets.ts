@@ -9,14 +9,18 @@ export const LOOP = {
   turnMs: 8,
   /** The time slice of one connection or task while others wait in its lane. */
   waiterMs: 1,
-  /** After an iteration this long, large requests pause for half of its duration. */
+  /** Large responses get this many times the time that other work has taken since their previous slice. */
+  responseWeight: 3,
+  /** The longest time slice of large responses. */
+  responseMsMax: 32,
+  /** After running this long in one iteration, large requests pause for half of that time. */
   longTurnMs: 16,
   restMsMax: 50,
   /** Extra iterations after a pause, because on a busy machine the whole pause can pass within one iteration. */
   restTurns: 8
 } as const
 
-/** The large requests in progress. A decoded request needs far more memory than its bytes. */
+/** The large requests of one kind in progress. A decoded request needs far more memory than its bytes. */
 export const LARGE_REQUESTS = { runningMax: 32, runningPerOwnerMax: 4 } as const
 
 /** The memory for requests that have not been responded to. */

@@ -38,8 +38,8 @@ export interface Scheduler {
   /** For long-running work, which calls the returned function between its steps. The first time slice starts now. */
   slices(lane: string): Pause
   /**
-   * Waits for an event loop iteration in which no other work of the lane follows. With `rests`, the lane pauses after a
-   * long iteration, so that small requests can complete all their steps.
+   * Waits for an event loop iteration in which no other work of the lane follows. With `rests`, the lane pauses after
+   * long work of its own, so that small requests can complete all their steps.
    */
   turn(lane: string, options?: { readonly rests?: boolean }): Promise<void>
 }

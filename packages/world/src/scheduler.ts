@@ -18,6 +18,9 @@ interface Lane {
   /** The end of the lane's share of the current turn. */
   endMs: number
   rests: boolean
+  /** When the lane was last served, and how long that took. Only a lane that rests measures the duration. */
+  beganMs: number
+  servedMs: number
 }
 
 /** Returns a pause that names the work again whenever it resumes. */
@@ -101,7 +104,8 @@ export class LaneScheduler implements Scheduler {
     let lane = this.#lanes.get(name)
     if (lane !== undefined) return lane
     if (this.#lanes.size - this.#busy.size >= IDLE_LANES_MAX) this.#lanes = new Map(this.#busy)
-    lane = { name, waiting: new Set(), leftMs: this.#turnMs / (this.#busy.size + 1), endMs: 0, rests: false }
+    const leftMs = this.#turnMs / (this.#busy.size + 1)
+    lane = { name, waiting: new Set(), leftMs, endMs: 0, rests: false, beganMs: 0, servedMs: 0 }
     this.#lanes.set(name, lane)
     return lane
   }
@@ -119,13 +123,22 @@ export class LaneScheduler implements Scheduler {
 
   #serveAfter(turns: number, lane: Lane): void {
     if (turns === 0) void this.#serve(lane)
-    else this.#timers.defer(() => this.#serveAfter(turns - 1, lane))
+    else this.#defer(lane, () => this.#serveAfter(turns - 1, lane))
+  }
+
+  #defer(lane: Lane, serve: () => void): void {
+    this.#timers.defer(serve)
+    if (!lane.rests) return
+    // This callback follows the promises of `serve`, and precedes all other work of the turn.
+    this.#timers.defer(() => {
+      lane.servedMs = this.#clock.monotonicMs() - lane.beganMs
+    })
   }
 
   async #serve(lane: Lane): Promise<void> {
-    const beganMs = this.#clock.monotonicMs()
+    lane.beganMs = this.#clock.monotonicMs()
     lane.leftMs = this.#turnMs / this.#busy.size
-    lane.endMs = beganMs + lane.leftMs
+    lane.endMs = lane.beganMs + lane.leftMs
     for (const wake of lane.waiting) {
       lane.waiting.delete(wake)
       if (lane.waiting.size > 0) lane.leftMs = Math.min(lane.leftMs, LOOP.waiterMs)
@@ -134,14 +147,15 @@ export class LaneScheduler implements Scheduler {
       await undefined
       lane.leftMs = lane.endMs - this.#clock.monotonicMs()
       if (lane.leftMs > 0) continue
-      this.#timers.defer(() => this.#serveAgain(lane, this.#clock.monotonicMs() - beganMs))
+      this.#defer(lane, () => this.#serveAgain(lane))
       return
     }
     this.#busy.delete(lane.name)
   }
 
-  #serveAgain(lane: Lane, turnMs: number): void {
-    if (!lane.rests || turnMs < LOOP.longTurnMs) void this.#serve(lane)
-    else this.#timers.schedule(Math.min(turnMs / 2, LOOP.restMsMax), () => this.#serveAfter(LOOP.restTurns, lane))
+  #serveAgain(lane: Lane): void {
+    const { rests, servedMs } = lane
+    if (!rests || servedMs < LOOP.longTurnMs) void this.#serve(lane)
+    else this.#timers.schedule(Math.min(servedMs / 2, LOOP.restMsMax), () => this.#serveAfter(LOOP.restTurns, lane))
   }
 }

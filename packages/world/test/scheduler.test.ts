@@ -148,7 +148,7 @@ test('a step with a turn of its own is alone in its lane, which rests after a lo
   }
   for (const expected of ['ab', 'ab', 'b', '']) assert.equal(await loop.turn(), expected)
   assert.equal(loop.timers.length, 1)
-  assert.equal(loop.timers[0].delayMs, 40)
+  assert.equal(loop.timers[0].delayMs, 20, 'half of its own step, without that of the other lane')
   loop.timers[0].fire()
   for (let turn = 1; turn < LOOP.restTurns; turn++) assert.equal(await loop.turn(), '')
   assert.equal(await loop.turn(), 'a')

@@ -96,7 +96,9 @@ function handleMetadata(
   broker.topicCreation.begin(names, context)
   const created = broker.topicCreation.awaitedBy(context.connectionId, names)
   if (created === undefined) return respond(broker, request, context, found)
-  return created.then(() => respond(broker, request, context, requested(broker, topics, context)))
+  return context
+    .withoutPermit(created)
+    .then(() => respond(broker, request, context, requested(broker, topics, context)))
 }
 
 function mayAutoCreate(broker: BrokerContext, request: MetadataRequest, { apiVersion }: RequestContext): boolean {

@@ -100,8 +100,9 @@ async function findLeader(
   coordinator: { partitionFor(key: string): number }
 ): Promise<Coordinator> {
   if (broker.image.topic(topic) === undefined) {
-    const errors = await broker.topicCreation.create([topic])
-    if (errors.size > 0) return failed(key, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    const errors = broker.topicCreation.create([topic])
+    await context.withoutPermit(errors)
+    if ((await errors).size > 0) return failed(key, ErrorCode.COORDINATOR_NOT_AVAILABLE)
   }
   const partition = broker.image.partition(topic, coordinator.partitionFor(key))
   const leader = partition === undefined ? undefined : broker.image.brokers.get(partition.leader)

@@ -5,6 +5,7 @@ import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 type Component = DescribeClientQuotasRequest['components'][number]
+type Entry = NonNullable<DescribeClientQuotasResponse['entries']>[number]
 
 const EXACT = 0
 const DEFAULT = 1
@@ -58,11 +59,12 @@ function matches({ entityType, matchType, match }: Component, entity: ClientQuot
   return matchType === SPECIFIED || entity.get(entityType) === (matchType === DEFAULT ? null : match)
 }
 
-function describe({ entity, quotas }: ClientQuotaImage) {
-  return {
-    entity: Array.from(entity, ([entityType, entityName]) => ({ entityType, entityName })),
-    values: Array.from(quotas, ([key, value]) => ({ key, value }))
-  }
+/** Loops take a quarter of the time of `Array.from`, and a response can have thousands of entries. */
+function describe({ entity, quotas }: ClientQuotaImage): Entry {
+  const entry: Entry = { entity: [], values: [] }
+  for (const [entityType, entityName] of entity) entry.entity.push({ entityType, entityName })
+  for (const [key, value] of quotas) entry.values.push({ key, value })
+  return entry
 }
 
 function validateComponents(components: readonly Component[]): Input<DescribeClientQuotasResponse> | undefined {

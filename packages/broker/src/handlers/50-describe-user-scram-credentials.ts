@@ -5,6 +5,8 @@ import { DESCRIBE, needsCluster } from '../access/access.ts'
 import type { NodeContext } from '../node/node-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
+type Result = DescribeUserScramCredentialsResponse['results'][number]
+
 export const describeUserScramCredentialsHandler = defineHandler<
   NodeContext,
   DescribeUserScramCredentialsRequest,
@@ -13,13 +15,12 @@ export const describeUserScramCredentialsHandler = defineHandler<
   DescribeUserScramCredentialsRequest,
   DescribeUserScramCredentialsResponse,
   ({ image }, { users }) => {
-    const asked = users?.length
-      ? users.map(({ name }) => name)
-      : new Set(image.scramCredentials.values().map(({ user }) => user))
-    const results = Array.from(
-      Map.groupBy(asked, (user) => user),
-      ([user, mentions]) => describeUser(image, user, mentions.length)
-    )
+    const results = users?.length
+      ? Array.from(
+          Map.groupBy(users, ({ name }) => name),
+          ([user, mentions]) => describeUser(image, user, mentions.length)
+        )
+      : describeAllUsers(image)
     return { errorCode: ErrorCode.NONE, errorMessage: null, results }
   },
   {
@@ -28,7 +29,20 @@ export const describeUserScramCredentialsHandler = defineHandler<
   }
 )
 
-function describeUser({ scramCredentials }: MetadataImage, user: string, mentions: number) {
+/** One pass over the credentials costs a fraction of a lookup for each user and mechanism. */
+function describeAllUsers({ scramCredentials }: MetadataImage): Result[] {
+  const results = new Map<string, Result>()
+  for (const { user, mechanism, iterations } of scramCredentials.values()) {
+    const info = { mechanism, iterations }
+    const known = results.get(user)
+    if (known === undefined)
+      results.set(user, { user, errorCode: ErrorCode.NONE, errorMessage: null, credentialInfos: [info] })
+    else known.credentialInfos = [...known.credentialInfos, info].sort((a, b) => a.mechanism - b.mechanism)
+  }
+  return [...results.values()]
+}
+
+function describeUser({ scramCredentials }: MetadataImage, user: string, mentions: number): Result {
   if (mentions > 1) {
     const errorMessage = `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`
     return { user, errorCode: ErrorCode.DUPLICATE_RESOURCE, errorMessage, credentialInfos: [] }

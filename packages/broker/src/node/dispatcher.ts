@@ -27,7 +27,7 @@ import type { ApiMetrics, RequestMetrics } from '../metrics/request-metrics.ts'
 import { countProduced, type Served, throttleMs } from '../quotas/throttle.ts'
 import { CLOSE_CONNECTION, type Handler, type HandlerTable, NO_RESPONSE } from '../request/handler.ts'
 import type { RequestInterceptor } from '../request/interceptor.ts'
-import { LARGE_RESPONSE_ELEMENTS, LargeRequests } from '../request/large-requests.ts'
+import { LARGE_RESPONSE_ELEMENTS, LargeRequests, type Slicing } from '../request/large-requests.ts'
 import { PARKED, Parking } from '../request/parking.ts'
 import { isSaslRequest, RequestContext } from '../request/request-context.ts'
 import { decodeLargeRequest, decodeWithin, isFromFollower, smallRequestLimits } from '../request/request-limits.ts'
@@ -69,7 +69,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
 
   constructor(options: DispatcherOptions<B>) {
     this.#world = options.world
-    this.#largeRequests = new LargeRequests(options.world)
+    this.#largeRequests = new LargeRequests(options.world, options.broker)
     this.#broker = options.broker
     this.#handlers = options.handlers
     this.#metrics = options.metrics
@@ -146,20 +146,22 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
       throw new DecodeError(`${handler.api.name} is too large for a client that has not authenticated`)
     const decode = () => request ?? decodeLargeRequest(this.#broker, identity, handler, encoded)
     if (isFromFollower(this.#broker, identity, header)) return this.#serve(incoming, decode())
-    return this.#largeRequests.run(identity.owner, apiKey, (pause) => {
+    const large = { owner: identity.owner, apiKey, isDecoded: request !== undefined }
+    return this.#largeRequests.run(large, (slicing) => {
       this.#world.stalls?.begin(handler.request.name)
-      return connection.isClosed ? 'close' : this.#serve(incoming, decode(), pause)
+      return connection.isClosed ? 'close' : this.#serve(incoming, decode(), slicing)
     })
   }
 
-  #serve(incoming: Incoming<B>, request: unknown, pause?: Pause): FrameResult | Promise<FrameResult> {
+  #serve(incoming: Incoming<B>, request: unknown, slicing?: Slicing): FrameResult | Promise<FrameResult> {
     const { handler, header, frame, connection } = incoming
     const parking = handler.mayPark ? this.#parkingFor(connection) : undefined
     parking?.keep(header, frame)
     const context = this.#context(incoming, parking, false)
     if (this.#isolation?.refuses(context, request)) return this.#encode(handler, context, CLOSE_CONNECTION)
 
-    if (pause !== undefined) context.sliceWith(namedPause(this.#world.stalls, handler.request.name, pause))
+    if (slicing !== undefined)
+      context.sliceWith({ ...slicing, pause: namedPause(this.#world.stalls, handler.request.name, slicing.pause) })
     if (header.apiKey === ApiKey.API_VERSIONS) connection.software ??= clientSoftware(request as ApiVersionsRequest)
     const result =
       this.#interceptor === undefined

@@ -2,6 +2,7 @@
 // role has its own context. No state is module-level, so that several nodes can run in one process.
 import type { BrokerConfig } from '@odradek/config'
 import type { MetadataImage, MetadataNode, SupportedRange } from '@odradek/metadata'
+import type { MemoryBudget } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import type { AuditLog } from '../access/audit-log.ts'
 import type { Authorizer } from '../access/authorizer.ts'
@@ -32,6 +33,8 @@ export interface NodeContext extends ForwardingNode {
   readonly quotas: ClientQuotas
   /** Undefined on a controller listener. */
   readonly history?: History
+  /** Undefined on a controller listener. */
+  readonly responseMemory?: MemoryBudget
   /** Undefined on a controller listener, and without a remote store. */
   readonly remote?: { status(): TieredStatus[]; storeStatus(): StoreStatus } | undefined
   /** Undefined when the levels of the logger cannot be changed. */

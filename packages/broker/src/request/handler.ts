@@ -39,7 +39,7 @@ export interface HandlerOptions<B, Q, R> {
   readonly mayPark?: boolean
   /**
    * A cheap estimate of the list elements in the response, for an API where a small request can get a large response.
-   * Above LARGE_RESPONSE_ELEMENTS, the request is treated as a large one: it waits for its turn, and runs in slices.
+   * Above LARGE_RESPONSE_ELEMENTS, the request is treated as a large one: it waits for a permit, and runs in slices.
    */
   readonly responseElements?: (broker: B, request: Q, apiVersion: number) => number
   /** False for requests that are served but not advertised by ApiVersions. */

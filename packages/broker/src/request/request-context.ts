@@ -6,6 +6,7 @@ import { anonymous, type Identity } from '@odradek/security'
 import type { ReleaseFrame, ServerConnection } from '@odradek/transport'
 import type { Pause, Socket } from '@odradek/world'
 import type { SaslSession } from '../authentication/sasl-session.ts'
+import type { Slicing } from './large-requests.ts'
 import type { Parking } from './parking.ts'
 
 export interface RequestFacts {
@@ -94,7 +95,7 @@ export class RequestContext implements RequestFacts {
   #laterWorkMs: number | undefined
   #pausedMs = 0
   #refusals = 0
-  #betweenSlices: Pause | undefined
+  #slicing: Slicing | undefined
 
   constructor(header: RequestHeader, connection: Connection, arrival: Arrival) {
     const { remoteAddress } = connection.socket
@@ -195,13 +196,18 @@ export class RequestContext implements RequestFacts {
     this.#onAbandoned?.()
   }
 
-  sliceWith(pause: Pause): void {
-    this.#betweenSlices = pause
+  sliceWith(slicing: Slicing): void {
+    this.#slicing = slicing
   }
 
   /** Exists for a large request, which may take several turns of the event loop. */
   get betweenSlices(): Pause | undefined {
-    return this.#betweenSlices
+    return this.#slicing?.pause
+  }
+
+  /** A read waits for the controller with this, so that the large reads of other clients do not wait too. */
+  withoutPermit(wait: Promise<unknown>): Promise<unknown> {
+    return this.#slicing?.withoutPermit(wait) ?? wait
   }
 
   // ---- quotas and metrics

@@ -10,7 +10,7 @@ import {
   type MessageCodec,
   type OffsetFetchRequest
 } from '@odradek/protocol'
-import { type Pause, runAtOnce, type Steps, type World } from '@odradek/world'
+import { type Pause, runAtOnce, runInSlices, type Steps, type World } from '@odradek/world'
 import type { RequestContext } from './request-context.ts'
 import { limitRepeats, SLICED_LISTS } from './request-limits.ts'
 
@@ -32,16 +32,18 @@ export function buildResponse<R>(
 ): R | Promise<R> {
   const pause = context.betweenSlices
   if (pause === undefined) return runAtOnce(steps)
-  const run = async (): Promise<R> => {
+
+  function* timed(): Steps<R> {
     for (;;) {
-      await pause()
       const startMs = clock.monotonicMs()
       const step = steps.next()
       context.addLaterWork(clock.monotonicMs() - startMs)
       if (step.done) return step.value
+      yield
     }
   }
-  return run()
+  // The dispatcher times what runs before the handler returns, so the first step runs afterwards.
+  return Promise.resolve(pause()).then(() => runInSlices(timed(), pause))
 }
 
 /** `handle` gets the request or its slices, and the lists of its responses are joined. */

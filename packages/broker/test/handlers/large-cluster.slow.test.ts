@@ -1,6 +1,7 @@
 // Runs alone: it counts function calls. Requests cost what they return, and a large response takes many short turns.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { MetadataDelta, MetadataImage, type MetadataRecord, metadataRecord } from '@odradek/metadata'
 import {
   AclOperation,
@@ -17,6 +18,7 @@ import type { ServerConnection } from '@odradek/transport'
 import { createNodeWorld } from '@odradek/world/node'
 import { authorizerFrom } from '../../src/access/authorizer.ts'
 import { metadataHandler } from '../../src/handlers/03-metadata.ts'
+import { findCoordinatorHandler } from '../../src/handlers/10-find-coordinator.ts'
 import { describeAclsHandler } from '../../src/handlers/29-describe-acls.ts'
 import { describeClientQuotasHandler } from '../../src/handlers/48-describe-client-quotas.ts'
 import { describeUserScramCredentialsHandler } from '../../src/handlers/50-describe-user-scram-credentials.ts'
@@ -174,27 +176,65 @@ test('quotas of an address follow their records, and the lowest of several spell
   assert.deepEqual([quotas.connectionRate('::1'), quotas.isActive], [undefined, false])
 })
 
-/** Sends a request through the dispatcher. `onTurn` runs whenever the request waits for a turn of the event loop. */
-async function dispatch<R>(
-  broker: Broker,
-  handler: Handler<BrokerContext>,
-  body: object,
-  onTurn: () => void
-): Promise<R> {
-  const scheduler = partial<Broker['world']['scheduler']>({ turn: async () => onTurn() })
-  const world = { ...broker.world, scheduler }
-  const dispatcher = new Dispatcher({ world, broker: broker as never, handlers: handlerTable([handler]) })
-  const connection = partial<ServerConnection>({
-    identity: anonymous('127.0.0.1'),
-    socket: {},
-    listenerName: 'PLAINTEXT'
-  })
-  const header = { apiKey: handler.api.key, apiVersion: handler.maxVersion, correlationId: 1, clientId: 'c' }
-  const request = Buffer.concat(encodeRequestFrame(handler.request, header, body)).subarray(4)
-  const response = Buffer.concat((await dispatcher.onFrame(request, connection, () => {})) as Buffer[]).subarray(4)
-  const { bodyOffset } = decodeResponseHeader(response, header)
-  return handler.response.decodeAt(response, bodyOffset, header.apiVersion).value as R
+/** `onTurn` runs whenever a request waits for a turn of the event loop. */
+function createDispatcher(broker: Broker, handlers: Handler<BrokerContext>[], onTurn: () => void) {
+  const turn = () => setImmediate().then(onTurn)
+  const world = { ...broker.world, scheduler: partial<Broker['world']['scheduler']>({ turn }) }
+  const dispatcher = new Dispatcher({ world, broker: broker as never, handlers: handlerTable(handlers) })
+
+  return async <R>(handler: Handler<BrokerContext>, body: object): Promise<R> => {
+    const connection = partial<ServerConnection>({
+      identity: anonymous('127.0.0.1'),
+      socket: {},
+      listenerName: 'PLAINTEXT'
+    })
+    const header = { apiKey: handler.api.key, apiVersion: handler.maxVersion, correlationId: 1, clientId: 'c' }
+    const request = Buffer.concat(encodeRequestFrame(handler.request, header, body)).subarray(4)
+    const response = Buffer.concat((await dispatcher.onFrame(request, connection, () => {})) as Buffer[]).subarray(4)
+    const { bodyOffset } = decodeResponseHeader(response, header)
+    return handler.response.decodeAt(response, bodyOffset, header.apiVersion).value as R
+  }
 }
+
+const dispatch = <R>(broker: Broker, handler: Handler<BrokerContext>, body: object, onTurn: () => void): Promise<R> =>
+  createDispatcher(broker, [handler], onTurn)<R>(handler, body)
+
+test('large reads that wait for the creation of a topic hold up no other read', async () => {
+  const creation = new Promise<never>(() => {})
+  const broker = Object.assign(createBroker(topicRecords(0, 6000)), {
+    topicCreation: {
+      begin() {},
+      create: () => creation,
+      awaitedBy: (_: string, names: string[]) => (names.length > 0 ? creation : undefined)
+    }
+  })
+  let turns = 0
+  const send = createDispatcher(broker as never, [metadataHandler, findCoordinatorHandler], () => turns++)
+  for (const _ of range(5, String)) {
+    void send(metadataHandler, { topics: [{ name: 'topic-0' }, { name: 'new' }], allowAutoTopicCreation: true })
+    void send(findCoordinatorHandler, { coordinatorKeys: range(2100, String) })
+  }
+  let topics = 0
+  void send<MetadataResponse>(metadataHandler, { topics: null }).then((response) => (topics = response.topics.length))
+  for (let turn = 0; turn < 100; turn++) await setImmediate()
+  assert.equal(topics, 1, `after ${turns} turns of the lanes`)
+})
+
+test('each mechanism of a SCRAM user is described alike, by name and among all users', async () => {
+  const credential = (name: string, mechanism: number) =>
+    metadataRecord('UserScramCredentialRecord', 0, { name, mechanism, iterations: 4096 * mechanism })
+  const names = range(20, (index) => `user-${index}`)
+  const broker = createBroker([
+    credential('single', 2),
+    ...names.flatMap((name) => [2, 1].map((type) => credential(name, type)))
+  ])
+  const describe = async (users: object[] | null) => {
+    type Response = { results: { user: string }[] }
+    const { results } = await callHandler<Response>(describeUserScramCredentialsHandler, broker, { users })
+    return new Map(results.map((result) => [result.user, result]))
+  }
+  assert.deepEqual(await describe(null), await describe(['single', ...names].map((name) => ({ name }))))
+})
 
 test('the metadata of many partitions takes turns in proportion, and shows the cluster as it was at the start', async () => {
   for (const [topics, turnsMin, turnsMax] of [

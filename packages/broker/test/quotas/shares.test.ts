@@ -57,14 +57,14 @@ test('share sessions count the bytes of their group ids, and give them back', ()
   assert.equal(count('bob'), 8)
 })
 
-test('one large request starts in a turn, owners take turns, and waiting requests never block fetches', async () => {
+test('one large request that waits starts in a turn, owners take turns, and waiting requests never block fetches', async () => {
   const deferred: (() => void)[] = []
   const timers = { defer: (callback: () => void) => void deferred.push(callback), schedule: () => assert.fail() }
-  const queue = new LargeRequests({ clock, scheduler: new LaneScheduler(clock, timers) })
+  const queue = new LargeRequests({ clock, scheduler: new LaneScheduler(clock, timers) }, {})
   const started: string[] = []
   const never = Promise.withResolvers<void>()
   const run = (owner: string, apiKey: number = ApiKey.OFFSET_COMMIT) =>
-    queue.run(owner, apiKey, () => {
+    queue.run({ owner, apiKey, isDecoded: false }, () => {
       started.push(apiKey === ApiKey.FETCH ? 'fetch' : owner)
       return never.promise
     })
@@ -75,7 +75,7 @@ test('one large request starts in a turn, owners take turns, and waiting request
     await setImmediate()
     return started.splice(0).join()
   }
-  for (const expected of ['a', 'b', 'a', 'a', 'a', 'fetch', '']) assert.equal(await turn(), expected)
+  for (const expected of ['fetch', 'b', 'a', 'a', 'a', 'a', '']) assert.equal(await turn(), expected)
   never.resolve()
   assert.equal(await turn(), 'a')
   await Promise.all(all)
