@@ -194,5 +194,35 @@ export const ruleMutants: readonly Mutant[] = [
       file: 'packages/connectors/test/iceberg/columns/evolution.test.ts',
       title: 'after two retypes, a value of the first type goes into the first column'
     }
+  },
+  {
+    name: 'rules: every loopback address is this node',
+    breaks: 'a node of a cluster is never advised to start a new one',
+    file: 'packages/metadata/src/formatted-directories.ts',
+    edits: [['|| isOwnLoopback(host)', '|| isLoopback(host)']],
+    killedBy: {
+      file: 'packages/metadata/test/format.test.ts',
+      title: 'nodes that share a port on different loopback addresses are not single'
+    }
+  },
+  {
+    name: 'rules: --verify takes a broker that is down for a removed one',
+    breaks: '--verify removes all throttles',
+    file: 'packages/cli/src/reassign/removed-brokers.ts',
+    edits: [['includeFencedBrokers: true', 'includeFencedBrokers: false']],
+    killedBy: {
+      file: 'packages/cli/test/reassign/removed-brokers.test.ts',
+      title: 'a broker that the cluster does not have is omitted'
+    }
+  },
+  {
+    name: 'rules: --verify waits for a removed broker',
+    breaks: '--verify removes all throttles',
+    file: 'packages/cli/src/reassign/removed-brokers.ts',
+    edits: [['planned.filter((id) => !removed.includes(id))', 'planned']],
+    killedBy: {
+      file: 'packages/cli/test/reassign/removed-brokers.test.ts',
+      title: 'a broker that the cluster does not have is omitted'
+    }
   }
 ]
