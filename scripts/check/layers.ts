@@ -14,7 +14,7 @@ export const layers: Readonly<Record<string, { layer: number; mayImport: readonl
   java: { layer: 1, mayImport: ['base'] },
   protocol: { layer: 1, mayImport: ['base'] },
   world: { layer: 1, mayImport: ['base'] },
-  placement: { layer: 1, mayImport: ['world'] },
+  placement: { layer: 2, mayImport: ['world'] },
   aws: { layer: 2, mayImport: ['world'] },
   config: { layer: 2, mayImport: ['java'] },
   security: { layer: 2, mayImport: ['protocol', 'java'] },

@@ -41,7 +41,7 @@ export const loadMutants: readonly Mutant[] = [
     name: 'load: Metadata keeps its permit while a topic is created',
     breaks: "a read never waits for another request's controller",
     file: 'packages/broker/src/handlers/03-metadata.ts',
-    edits: [['context.withoutPermit(created)', 'created']],
+    edits: [['.withoutPermit(created)', '.withoutPermit(Promise.resolve()).then(() => created)']],
     killedBy: {
       file: 'packages/broker/test/handlers/large-cluster.slow.test.ts',
       title: 'large reads that wait for the creation of a topic'

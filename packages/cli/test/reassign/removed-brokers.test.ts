@@ -12,7 +12,7 @@ const plan = parsePlan(JSON.stringify({ version: 1, partitions }))
 test('a broker that the cluster does not have is omitted, but not one that is down', async () => {
   const io = memoryIo()
   const admin = partial<Admin>({
-    describeCluster: async (options) =>
+    describeCluster: async (options?: { includeFencedBrokers?: boolean }) =>
       ({ nodes: (options?.includeFencedBrokers ? [1, 2] : [1]).map((id) => ({ id })) }) as never
   })
   const { brokers, directories } = await omitRemovedBrokers(admin, plan, { io })
