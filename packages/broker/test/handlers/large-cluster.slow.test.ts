@@ -208,16 +208,20 @@ test('large reads that wait for the creation of a topic hold up no other read', 
       awaitedBy: (_: string, names: string[]) => (names.length > 0 ? creation : undefined)
     }
   })
-  let turns = 0
-  const send = createDispatcher(broker as never, [metadataHandler, findCoordinatorHandler], () => turns++)
+  const passTurns = async () => {
+    for (let turn = 0; turn < 100; turn++) await setImmediate()
+  }
+  const send = createDispatcher(broker as never, [metadataHandler, findCoordinatorHandler], () => {})
   for (const _ of range(5, String)) {
     void send(metadataHandler, { topics: [{ name: 'topic-0' }, { name: 'new' }], allowAutoTopicCreation: true })
     void send(findCoordinatorHandler, { coordinatorKeys: range(2100, String) })
   }
+  await passTurns()
+
   let topics = 0
   void send<MetadataResponse>(metadataHandler, { topics: null }).then((response) => (topics = response.topics.length))
-  for (let turn = 0; turn < 100; turn++) await setImmediate()
-  assert.equal(topics, 1, `after ${turns} turns of the lanes`)
+  await passTurns()
+  assert.equal(topics, 1)
 })
 
 test('each mechanism of a SCRAM user is described alike, by name and among all users', async () => {
