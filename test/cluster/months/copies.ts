@@ -27,32 +27,45 @@ export async function catchUpSlowly(scenario: Scenario, topic: string, begin: ()
     assert.ok(pauses < COPY_PAUSES_MAX, `the copy of ${topic} does not finish`)
     if (pauses < 3) await scenario.work(2)
     if (pauses === restartAt) await scenario.restart(await scenario.leader(topic))
-    await scenario.idle()
+    await scenario.idle(pauses < 3 && random.chance(0.2) ? 'skip' : 'jumpWallClocks')
   }
   await scenario.configure(topic, { [THROTTLED_REPLICAS]: null })
+}
+
+async function reassign(scenario: Scenario, topic: string, targetReplicas: number[]): Promise<void> {
+  scenario.note(`reassign ${topic} to ${targetReplicas}`)
+  await scenario.admin.alterPartitionReassignments([{ topic, partition: 0, targetReplicas }])
+  const isKnown = () => targetReplicas.every((id) => scenario.partition(topic).replicas.includes(id))
+  await scenario.until('the reassignment has begun', isKnown)
+}
+
+function findSpareBroker(scenario: Scenario, topic: string): number | undefined {
+  return scenario.cluster.brokers.find(({ id }) => !scenario.partition(topic).replicas.includes(id))?.id
 }
 
 export async function reassignSlowly(scenario: Scenario): Promise<void> {
   const { random, cluster } = scenario
   const all = [...cluster.image.topics()].map(({ name }) => name)
   const topic = random.pick(['compacted', random.pick(all.filter((name) => name !== TOPIC))])
-  const reassign = async (targetReplicas: number[]): Promise<void> => {
-    scenario.note(`reassign ${topic} to ${targetReplicas}`)
-    await scenario.admin.alterPartitionReassignments([{ topic, partition: 0, targetReplicas }])
-    const isKnown = () => targetReplicas.every((id) => scenario.partition(topic).replicas.includes(id))
-    await scenario.until('the reassignment has begun', isKnown)
-  }
   await scenario.work(3)
 
   // Without a spare broker, one replica is removed first and then added again.
   const [removed, ...kept] = random.shuffle([...scenario.partition(topic).replicas])
-  const spare = cluster.brokers.find(({ id }) => id !== removed && !kept.includes(id))
-  if (spare === undefined) {
-    await reassign(kept)
+  const added = findSpareBroker(scenario, topic) ?? removed
+  if (added === removed) {
+    await reassign(scenario, topic, kept)
     await scenario.until('the replica is removed', () => !scenario.partition(topic).replicas.includes(removed))
-    await scenario.settle()
-    await reassign([...kept, removed])
-  } else await catchUpSlowly(scenario, topic, () => reassign([...kept, spare.id]))
+  }
+  await catchUpSlowly(scenario, topic, () => reassign(scenario, topic, [...kept, added]))
+}
+
+/** The new leader has not seen what compaction has removed, but must still tell an absent replica about it. */
+export async function leadFromNewReplica(scenario: Scenario, topic: string): Promise<void> {
+  const added = findSpareBroker(scenario, topic)
+  if (added === undefined || topic === TOPIC) return
+  await reassign(scenario, topic, [added, ...scenario.partition(topic).replicas])
+  await scenario.until('the new replica is in sync', () => scenario.partition(topic).isr.includes(added))
+  await scenario.admin.electLeaders('PREFERRED', [{ topic, partition: 0 }])
 }
 
 async function runJob<T>(scenario: Scenario, location: string, work: (job: Job) => Promise<T>): Promise<T> {

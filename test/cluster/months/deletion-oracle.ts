@@ -61,7 +61,7 @@ export class DeletionOracle {
     for (const watched of this.#watched) this.#release(watched)
   }
 
-  /** Call it before the broker loses power. */
+  /** Call it when the broker loses power. */
   forgetUnsynced(broker: SimServer): void {
     for (const replica of this.#watched.flatMap(({ replicas }) => replicas)) {
       if (replica.broker !== broker) continue

@@ -84,10 +84,9 @@ export async function startQueue(scenario: Scenario): Promise<Workload> {
 
 /** Every acknowledged record is delivered once, and none before its time. */
 export async function startDelayedRecords(scenario: Scenario): Promise<Workload> {
-  const { sim, oracle, clockErrors } = scenario
+  const { sim, oracle, producer, clockErrors } = scenario
   const configs = { 'odradek.deliver.at.enable': 'true', 'cleanup.policy': 'delete' }
   await scenario.admin.createTopics([{ name: DELAYED, configs }])
-  const producer = scenario.kafka.producer({ lingerMs: 0 })
   const dueTimes = new Map<string, number>()
 
   async function sendDelayedRecord(): Promise<void> {

@@ -1,12 +1,14 @@
 // The pauses, and the faults around them. Each begins with all replicas in sync, and ends with all nodes running.
 import type { SimServer } from '../sim-cluster.ts'
-import { catchUpSlowly } from './copies.ts'
+import { catchUpSlowly, leadFromNewReplica } from './copies.ts'
+import { writeRecords } from './records.ts'
 import type { Scenario } from './scenario.ts'
 
 /** Compaction needs several rounds to remove a tombstone: each must roll a segment, and the last must be late. */
 async function workAndIdle(scenario: Scenario, rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round++) {
-    await scenario.work(3)
+    await writeRecords(scenario)
+    await scenario.work(2)
     await scenario.idle()
   }
 }
@@ -50,15 +52,31 @@ export async function stopOneBroker(scenario: Scenario): Promise<void> {
   const broker = cluster.brokers[random.pick(scenario.partition(topic).replicas) - 1]
   await scenario.work(2)
   const bringBack = await takeAway(scenario, broker)
-  await workAndIdle(scenario, random.between(1, 4))
+  await workAndIdle(scenario, random.between(2, 4))
+  if (random.chance(0.3)) await leadFromNewReplica(scenario, topic)
 
-  if (random.chance(0.3)) return catchUpSlowly(scenario, topic, bringBack)
-  await bringBack()
-  if (random.chance(0.5)) return
-
-  // A second fault interrupts the copy.
+  const ending = random.pick(['plain', 'throttle', 'throttle', 'crash', 'crash', 'restart of the leader'] as const)
+  if (ending === 'throttle') return catchUpSlowly(scenario, topic, bringBack)
+  await Promise.all([bringBack(), ending === 'crash' && crashDuringCopy(scenario, broker)])
+  if (ending !== 'restart of the leader') return
   await scenario.sleep(random.below(100))
-  await scenario.restart(random.chance(0.5) ? broker : await scenario.leader(topic))
+  await scenario.restart(await scenario.leader(topic))
+}
+
+/** Crashes the broker at a random operation after it has begun to replace or remove a log's folder. */
+async function crashDuringCopy(scenario: Scenario, broker: SimServer): Promise<void> {
+  const { random, cluster } = scenario
+  const { node } = broker
+  const suffix = random.pick(['-delete', '-future'])
+  const hasCopy = () => node.storage.image.names('/data').some((name) => name.endsWith(suffix))
+  await scenario.until('the broker copies or is in sync', () => hasCopy() || cluster.isInSync, 2)
+
+  const kind = random.pick(['kill', 'power-loss'] as const)
+  node.crashAtEffect(random.between(1, 40), kind)
+  await scenario.until('the broker crashes', () => !node.isAlive)
+  scenario.note(`${kind} of ${node.name}`)
+  if (kind === 'power-loss') scenario.oracle.forgetUnsynced(broker)
+  await scenario.start(broker)
 }
 
 export async function stopCluster(scenario: Scenario): Promise<void> {
@@ -73,14 +91,11 @@ export async function stopCluster(scenario: Scenario): Promise<void> {
 
 /** All processes stop in the middle of their work. Timers count the sleep on macOS and Windows, but not on Linux. */
 export async function sleepLaptop(scenario: Scenario): Promise<void> {
-  const { sim, random } = scenario
+  const { random } = scenario
   await scenario.work(2)
   await scenario.sleep(random.below(500))
-
-  const [ms, control] = [scenario.drawPauseMs(), random.pick(['skip', 'jumpWallClocks'] as const)]
-  scenario.note(`${control} by ${ms} ms`)
-  sim[control](ms)
-  await scenario.sleep(500)
+  await scenario.idle(random.pick(['skip', 'skip', 'jumpWallClocks'] as const))
+  await scenario.work(2)
 }
 
 export async function correctWrongClock(scenario: Scenario): Promise<void> {
@@ -90,7 +105,8 @@ export async function correctWrongClock(scenario: Scenario): Promise<void> {
   for (const server of servers) scenario.setClock(server, errorMs)
   if (random.chance(0.3)) await scenario.restart(random.pick(servers))
 
-  await workAndIdle(scenario, random.between(1, 2))
+  await scenario.settle()
+  await random.pick([beIdle, beIdle, stopOneBroker])(scenario)
   for (const server of servers) scenario.setClock(server, 0)
   await scenario.work(2)
 }

@@ -39,6 +39,19 @@ export async function assertCommitted(scenario: Scenario, { topic, key, value }:
   assert.deepEqual([entry?.key, entry?.value], [key, value], `the acknowledged record ${topic}@${offset}`)
 }
 
+export async function writeRecords(scenario: Scenario): Promise<void> {
+  const { random, producer, topics } = scenario
+  const send = async ({ topic, ...record }: Sent): Promise<void> => {
+    const { offset } = await producer.send(topic, record)
+    await assertCommitted(scenario, { topic, ...record }, offset)
+  }
+
+  for (let round = 0; round < 2; round++) {
+    const chosen = topics.filter((topic) => random.chance(topic === TOPIC ? 0.2 : 0.8))
+    await Promise.all([...chosen, ...chosen].map((topic) => send(drawRecord(scenario, topic))))
+  }
+}
+
 /** R1, R2: a consumer gets every wanted record, and only committed ones. */
 export async function assertReadable(scenario: Scenario, topic: string): Promise<void> {
   const at = { topic, partition: 0 }
@@ -74,19 +87,6 @@ export async function startRecords(scenario: Scenario): Promise<Workload> {
     })
   )
   topics.push(TOPIC, ...names)
-  const producer = scenario.kafka.producer({ lingerMs: 0 })
-
-  async function send({ topic, ...record }: Sent): Promise<void> {
-    const { offset } = await producer.send(topic, record)
-    await assertCommitted(scenario, { topic, ...record }, offset)
-  }
-
-  async function writeRecords(): Promise<void> {
-    for (let round = 0; round < 2; round++) {
-      const chosen = topics.filter((topic) => random.chance(topic === TOPIC ? 0.2 : 0.8))
-      await Promise.all([...chosen, ...chosen].map((topic) => send(drawRecord(scenario, topic))))
-    }
-  }
 
   async function changeSettings(): Promise<void> {
     const policy = random.pick([...POLICIES, null])
@@ -107,8 +107,6 @@ export async function startRecords(scenario: Scenario): Promise<Workload> {
     const ledger = scenario.oracle.ledger(topic)
     const beforeOffset = random.between(0, ledger.endOffset)
     ledger.releaseBelow(beforeOffset)
-
-    // The call waits for every registered replica, including one that has just stopped.
     await admin.deleteRecords([{ topic, partition: 0, beforeOffset }])
   }
 
@@ -116,8 +114,10 @@ export async function startRecords(scenario: Scenario): Promise<Workload> {
     return assertReadable(scenario, random.pick(topics))
   }
 
+  const write = () => writeRecords(scenario)
+  await write()
   return {
-    steps: [...Array(6).fill(writeRecords), changeSettings, changeSettings, deleteRecords, readTopic],
+    steps: [write, write, write, changeSettings, changeSettings, deleteRecords, readTopic],
     async verify() {
       await Promise.all(topics.map((topic) => assertReadable(scenario, topic)))
     }

@@ -1,7 +1,7 @@
 // What the steps of a seed work with: the cluster that the seed has chosen, its clients, its clocks and the oracle.
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
-import { Kafka } from '@odradek/client'
+import { Kafka, type Producer } from '@odradek/client'
 import type { Admin } from '@odradek/client/admin'
 import { imageHash } from '@odradek/metadata'
 import type { SimNode, Simulation } from '@odradek/world/sim'
@@ -78,6 +78,7 @@ export class Scenario {
   /** A client that stays open through all pauses. */
   readonly kafka: Kafka
   readonly admin: Admin
+  readonly producer: Producer
   /** The topics that take ordinary records. */
   readonly topics: string[] = []
   readonly workloads: Workload[] = []
@@ -109,6 +110,7 @@ export class Scenario {
     this.random = this.sim.prng.fork('steps')
     this.kafka = this.connect().kafka
     this.admin = this.kafka.admin()
+    this.producer = this.kafka.producer({ lingerMs: 0 })
   }
 
   get addresses(): string[] {
@@ -150,10 +152,11 @@ export class Scenario {
     return Math.round(shortestMs * (PAUSE_MS_MAX / shortestMs) ** this.random.float())
   }
 
-  /** Nothing happens for a time, and then each periodic task runs. */
-  async idle(ms = this.drawPauseMs()): Promise<void> {
-    this.note(`idle for ${(ms / HOUR_MS).toFixed(2)} h`)
-    this.sim.jumpWallClocks(ms)
+  /** Nothing happens for a time, and then each periodic task runs. After a skip, all sessions have expired too. */
+  async idle(control: 'jumpWallClocks' | 'skip' = 'jumpWallClocks'): Promise<void> {
+    const ms = this.drawPauseMs()
+    this.note(`${control} by ${(ms / HOUR_MS).toFixed(2)} h`)
+    this.sim[control](ms)
     await this.sleep(TASK_INTERVAL_MS + 100)
   }
 

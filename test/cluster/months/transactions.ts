@@ -31,7 +31,7 @@ function longestAgeMs({ sim, clockErrors }: Scenario, ms: number): number {
 }
 
 /** G2: an offset stays for the retention time, and one that has expired or was replaced never comes back. */
-export function startOffsets(scenario: Scenario): Workload {
+export async function startOffsets(scenario: Scenario): Promise<Workload> {
   const { admin, random, sim } = scenario
   const committed = new Map<string, { offset: number; atMs: number }>()
 
@@ -50,28 +50,29 @@ export function startOffsets(scenario: Scenario): Workload {
     }
   }
 
+  // The first use creates the internal topic, which needs three brokers.
+  await commitOffset()
   return { steps: [commitOffset, commitOffset, readOffsets], verify: readOffsets }
 }
 
+async function write(scenario: Scenario, producer: Pick<Producer, 'send'>): Promise<Transaction> {
+  const records = ['compacted', scenario.random.pick(scenario.topics)].map((topic) => drawRecord(scenario, topic))
+  const markers = records.map(async ({ topic, ...record }) => {
+    const { offset } = await producer.send(topic, record)
+    await assertCommitted(scenario, { topic, ...record }, offset)
+    // The marker never comes if the topic is deleted first.
+    const ledger = scenario.oracle.ledger(topic)
+    return () => (scenario.oracle.findLedger(topic) === ledger ? ledger.entries.get(offset)?.marker?.kind : 'deleted')
+  })
+  return { markers: await Promise.all(markers) }
+}
+
 /** T1, T4: each transaction ends, in the same way in all topics, and as its producer was told. */
-export function startTransactions(scenario: Scenario): Workload {
+export async function startTransactions(scenario: Scenario): Promise<Workload> {
   const { random, sim } = scenario
   const transactions: Transaction[] = []
   const open: OpenTransaction[] = []
   const lasting = scenario.kafka.producer({ transactionalId: 'lasting', lingerMs: 0 })
-
-  async function write(producer: Pick<Producer, 'send'>): Promise<Transaction> {
-    const records = ['compacted', random.pick(scenario.topics)].map((topic) => drawRecord(scenario, topic))
-    const markers = records.map(async ({ topic, ...record }) => {
-      const { offset } = await producer.send(topic, record)
-      await assertCommitted(scenario, { topic, ...record }, offset)
-      // The marker never comes if the topic is deleted first.
-      const ledger = scenario.oracle.ledger(topic)
-      return () => (scenario.oracle.findLedger(topic) === ledger ? ledger.entries.get(offset)?.marker?.kind : 'deleted')
-    })
-    transactions.push({ markers: await Promise.all(markers) })
-    return transactions[transactions.length - 1]
-  }
 
   async function runTransaction(): Promise<void> {
     const outcome = random.pick(['commit', 'commit', 'abort'] as const)
@@ -79,7 +80,8 @@ export function startTransactions(scenario: Scenario): Workload {
     let transaction: Transaction | undefined
     const run = () =>
       lasting.transaction(async (tx) => {
-        transaction = await write(tx)
+        transaction = await write(scenario, tx)
+        transactions.push(transaction)
         await tx.sendOffsets([{ ...EVENTS, offset: scenario.nextNumber() }], 'transactional')
         if (outcome === 'abort') throw abort
       })
@@ -99,7 +101,9 @@ export function startTransactions(scenario: Scenario): Workload {
     await producer.initTransactions()
     const beganMs = sim.wallMs
     producer.beginTransaction()
-    open.push({ transaction: await write(producer), producer, node, beganMs })
+    const transaction = await write(scenario, producer)
+    transactions.push(transaction)
+    open.push({ transaction, producer, node, beganMs })
   }
 
   async function endTransaction(): Promise<void> {
@@ -124,5 +128,6 @@ export function startTransactions(scenario: Scenario): Workload {
     }
   }
 
+  await runTransaction()
   return { steps: [runTransaction, runTransaction, beginTransaction, beginTransaction], finish: endTransaction, verify }
 }
