@@ -1,6 +1,7 @@
 // Checks every replica of every topic after each event that changes it, because a finished copy would hide the fault
 // from a final comparison:
 // - No replica loses a committed record that is still wanted, even while it is out of sync (L4).
+// - No replica loses a key's value before it has a later one (O3).
 // - A replica that the controller may elect has every such record (L2).
 // - Such a replica shows no deleted or overwritten value, and has the marker of each transaction that it has (O4).
 import assert from 'node:assert/strict'
@@ -167,12 +168,20 @@ export class DeletionOracle {
       isReviewed = true
       if (ledger.isWanted(entry)) fail(isDeleted ? 'has deleted a wanted record (L4)' : 'lacks a record (L2)', entry)
     }
-    replica.held = held
 
-    for (const entry of isElectable ? held : []) {
+    const shown = new Map([...held].filter(isVisible).map((entry) => [entry.key, entry]))
+    for (const entry of replica.held) {
+      const isCompacted = !held.has(entry) && entry.offset >= log.logStartOffset
+      const isReplaced = (shown.get(entry.key)?.offset ?? -1) > entry.offset
+      if (isCompacted && !isReplaced && ledger.needsSuccessor(entry))
+        fail('has deleted a value without having its successor (O3)', entry)
+    }
+    replica.held = held
+    if (!isElectable) return
+
+    for (const entry of held) {
       if (entry.marker !== undefined && !held.has(entry.marker)) fail('lacks the marker of a record (O4)', entry)
     }
-    const shown = new Map((isElectable ? [...held] : []).filter(isVisible).map((entry) => [entry.key, entry]))
     for (const [key, entry] of shown) {
       if (entry.value !== null && ledger.lastByKey.get(key) !== entry) fail('shows an outdated value (O4)', entry)
     }

@@ -47,6 +47,7 @@ export class Ledger {
   readonly #isQueue: boolean
   readonly #pendingJobs: ReadonlySet<string>
   readonly #openTransactions = new Map<number, Entry[]>()
+  readonly #lastTombstones = new Map<string | null, number>()
   #shortestDeleteRetentionMs = Infinity
 
   constructor(topic: string, pendingJobs: ReadonlySet<string>) {
@@ -78,7 +79,18 @@ export class Ledger {
 
   #onDecided(entry: Entry): void {
     const isLast = entry.offset > (this.lastByKey.get(entry.key)?.offset ?? -1)
-    if (isVisible(entry) && isLast) this.lastByKey.set(entry.key, entry)
+    if (!isVisible(entry)) return
+    if (isLast) this.lastByKey.set(entry.key, entry)
+    if (entry.value === null) this.#lastTombstones.set(entry.key, Math.max(entry.offset, this.#deletedAt(entry.key)))
+  }
+
+  #deletedAt(key: string | null): number {
+    return this.#lastTombstones.get(key) ?? -1
+  }
+
+  /** True for a value whose key has not been deleted since. Only a later value of the key can replace it. */
+  needsSuccessor(entry: Entry): boolean {
+    return isVisible(entry) && entry.key !== null && this.#deletedAt(entry.key) < entry.offset
   }
 
   /** A marker is never wanted for itself, but only by a replica that has records of its transaction. */
