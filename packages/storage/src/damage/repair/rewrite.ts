@@ -128,7 +128,9 @@ async function write(
     }
     await output.write()
     // The other replica may have removed any tombstone.
-    if (rewrite.replaces === 'all') for (const each of outputs) each.removedEndOffset = span.endOffset
+    if (rewrite.replaces === 'all') {
+      for (const each of outputs) each.removedEndOffset = span.endOffset
+    }
   } catch (error) {
     if (!(error instanceof NoCopy) && !output.lacksRoom) log.damage.suspect(old)
     throw error
