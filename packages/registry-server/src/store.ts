@@ -8,6 +8,7 @@ import { assert, registryRetentionMs, SCHEMAS_TOPIC, SerialQueue } from '@odrade
 import type { Admin, Consumer, Kafka, Producer, TopicDescription } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
+import { OffsetGaps } from './offset-gaps.ts'
 import { canonicalKey, type Key, type Level, type RegistryRecord } from './records.ts'
 import { Code, errorText, Interruption, Refusal, refuse } from './refusal.ts'
 import { State } from './state.ts'
@@ -45,9 +46,10 @@ export class Store {
   readonly #admin: Admin
   /** Other serializations of a key. A deletion needs a tombstone for each, or compaction would resurrect the value. */
   readonly #spellings = new Map<string, Set<string>>()
-  readonly #state: State
   readonly #reads = new SerialQueue()
   readonly #writes = new SerialQueue()
+  #state: State
+  #gaps = new OffsetGaps(0)
   #topicId: string | undefined
   #isReplaced = false
   #consumer: Consumer | undefined
@@ -275,24 +277,65 @@ export class Store {
   }
 
   async #replayUntil(end: number): Promise<void> {
-    if (this.#consumer === undefined || this.#position >= end) return
-    this.#position = await this.#poll(this.#consumer, end, (record) => {
-      this.#lastRecordOffset = record.offset
-      if (this.#commit?.offset === record.offset) this.#commit.isReplayed = true
-      const reason = this.#replay(record)
-      if (reason === undefined) return
-      const message = `The record at offset ${record.offset} of ${this.#partition.topic} is skipped: ${reason}`
-      this.#options.world.logger.log('WARN', 'schema.registry', message)
-    })
+    if (this.#consumer === undefined) return
+    if (this.#position < end) {
+      const isFirstRead = this.#position === 0
+      this.#position = await this.#poll(this.#consumer, end, (record) =>
+        this.#onRecord(this.#state, this.#gaps, record)
+      )
+      this.#gaps.onPosition(this.#position)
+      if (isFirstRead) this.#gaps.firstOffset = undefined
+    }
+
+    const { firstOffset } = this.#gaps
+    if (firstOffset !== undefined && (await this.#wasCompacted(firstOffset))) await this.#reload()
+    this.#gaps.firstOffset = undefined
   }
 
-  #replay({ key: keyText, value, offset }: RawRecord): string | undefined {
+  /** True if records are missing between `start` and the position, and were not merely aborted. */
+  async #wasCompacted(start: number): Promise<boolean> {
+    const gaps = new OffsetGaps(start)
+    await using consumer = this.#openConsumer('read_uncommitted', start)
+    gaps.onPosition(await this.#poll(consumer, this.#position, (record) => gaps.onRecord(record)))
+    return gaps.firstOffset !== undefined
+  }
+
+  /** Reads the topic from its start, because a missing record may have been a tombstone. Keeps the state until then. */
+  async #reload(): Promise<void> {
+    const state = new State(this.#options.defaultLevel)
+    const consumer = this.#openConsumer('read_committed', 0)
+    const gaps = new OffsetGaps(0)
+    let unused: Consumer | undefined = consumer
+    try {
+      this.#position = await this.#poll(consumer, this.#position, (record) => this.#onRecord(state, gaps, record))
+      gaps.onPosition(this.#position)
+      if (this.#isClosed) return
+      unused = this.#consumer
+      this.#consumer = consumer
+      this.#state = state
+      this.#gaps = gaps
+    } finally {
+      await unused?.close()
+    }
+  }
+
+  #onRecord(state: State, gaps: OffsetGaps, record: RawRecord): void {
+    gaps.onRecord(record)
+    this.#lastRecordOffset = Math.max(this.#lastRecordOffset, record.offset)
+    if (this.#commit?.offset === record.offset) this.#commit.isReplayed = true
+    const reason = this.#replay(state, record)
+    if (reason === undefined) return
+    const message = `The record at offset ${record.offset} of ${this.#partition.topic} is skipped: ${reason}`
+    this.#options.world.logger.log('WARN', 'schema.registry', message)
+  }
+
+  #replay(state: State, { key: keyText, value, offset }: RawRecord): string | undefined {
     try {
       const key: Key = JSON.parse(keyText)
       const canonical = JSON.stringify(canonicalKey(key))
       if (canonical !== keyText && value !== null)
         this.#spellings.set(canonical, (this.#spellings.get(canonical) ?? new Set<string>()).add(keyText))
-      return this.#state.replay({ key, value: value?.length ? JSON.parse(value.toString()) : null }, offset)
+      return state.replay({ key, value: value?.length ? JSON.parse(value.toString()) : null }, offset)
     } catch (error) {
       return errorText(error)
     }
@@ -303,8 +346,8 @@ export class Store {
     const { clock } = this.#options.world
     for (let progressAtMs = clock.monotonicMs(); clock.monotonicMs() - progressAtMs < CALL.timeoutMs; ) {
       const timeoutMs = POLL_MS + Math.floor((clock.monotonicMs() - progressAtMs) / 4)
-      for (const { rawKey, rawValue, offset } of await consumer.poll({ timeoutMs })) {
-        onRecord({ key: String(rawKey), value: rawValue, offset })
+      for (const { rawKey, rawValue, offset, isTransactional } of await consumer.poll({ timeoutMs })) {
+        onRecord({ key: String(rawKey), value: rawValue, offset, isTransactional })
         progressAtMs = clock.monotonicMs()
       }
       const position = await consumer.position(this.#partition, CALL)
@@ -340,4 +383,5 @@ interface RawRecord {
   readonly key: string
   readonly value: Buffer | null
   readonly offset: number
+  readonly isTransactional: boolean | undefined
 }
