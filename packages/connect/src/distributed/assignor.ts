@@ -13,6 +13,7 @@ export interface Round {
   readonly members: ReadonlyMap<string, Work>
   /** All connectors and tasks. */
   readonly wanted: Work
+  /** On the monotonic clock. */
   readonly nowMs: number
 }
 
@@ -81,7 +82,7 @@ export class CooperativeAssignor {
       this.#reservedUntilMs = nowMs + this.#maxDelayMs
       this.#fullSize = this.#members.size
     }
-    const leftMs = Math.min(this.#reservedUntilMs - nowMs, this.#maxDelayMs)
+    const leftMs = Math.min(Math.ceil(this.#reservedUntilMs - nowMs), this.#maxDelayMs)
     if (leftMs > 0 && members.size < this.#fullSize) return leftMs
     this.#reservedUntilMs = undefined
     return 0

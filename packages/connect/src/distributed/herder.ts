@@ -267,10 +267,10 @@ export class DistributedHerder implements Herder {
     const { clock } = this.options.world
     const keyMs =
       this.#group.isLeader && this.#group.isSigned ? this.#keys.keyExpiry(this.#configs.sessionKey) : Infinity
-    const leftMs = Math.min(this.#rejoinAtMs, keyMs) - clock.now()
+    const leftMs = Math.min(this.#rejoinAtMs - clock.monotonicMs(), keyMs - clock.now())
     await sleep(this.options.world, Math.min(Math.max(leftMs, 0), MAX_SLEEP_MS), this.#sleeping.signal)
 
-    if (clock.now() < this.#rejoinAtMs) return
+    if (clock.monotonicMs() < this.#rejoinAtMs) return
     this.#rejoinAtMs = Infinity
     this.#group.requestJoin('the wait for a missing worker has timed out')
   }
@@ -333,7 +333,7 @@ export class DistributedHerder implements Herder {
     this.#assignment = assignment
     this.#rebalanceCount++
     this.#statuses.generation = this.#group.generationId
-    this.#rejoinAtMs = assignment.delayMs > 0 ? world.clock.now() + assignment.delayMs : Infinity
+    this.#rejoinAtMs = assignment.delayMs > 0 ? world.clock.monotonicMs() + assignment.delayMs : Infinity
     await this.#work.stop(assignment.revoked.values())
 
     if (!this.#group.isLeader) return this.#configs.resign()

@@ -221,7 +221,7 @@ export class WorkerGroup {
       lastGenerationId: this.generationId,
       members: running,
       wanted: configs.work(),
-      nowMs: world.clock.now()
+      nowMs: world.clock.monotonicMs()
     })
 
     const whole = [...running].map(([member, work]): [string, Work] => [

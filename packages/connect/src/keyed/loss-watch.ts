@@ -21,6 +21,11 @@ import { type MovableRecord, MovedKeys } from './moved-keys.ts'
 const INITIAL_CATCH_UP_MS = 600_000
 /** A topic's settings are read again after this time. */
 const SETTINGS_MS = 300_000
+/** Workers that take over each other's checkpoints may disagree about the time by this much. */
+const CLOCK_SKEW_MS = 3_600_000
+
+/** Such a time comes from a wrong clock, and proves nothing about the age of tombstones. */
+const isFuture = (timeMs: number, nowMs: number): boolean => timeMs > nowMs + CLOCK_SKEW_MS
 
 export interface Checkpoint {
   /** The sink has missed no record before this offset. */
@@ -189,7 +194,8 @@ export class LossWatch {
       if (position.offset !== progress.next) continue
 
       const caughtUpAtMs = nowMs - Math.ceil(consumer.caughtUpAgoMs(position))
-      progress.safeMs = Math.max(progress.safeMs, caughtUpAtMs)
+      const isCorrected = Number.isFinite(caughtUpAtMs) && isFuture(progress.safeMs, nowMs)
+      progress.safeMs = isCorrected ? caughtUpAtMs : Math.max(progress.safeMs, caughtUpAtMs)
       progress.hasReachedEnd ||= Number.isFinite(caughtUpAtMs)
     }
   }
@@ -285,8 +291,9 @@ export class LossWatch {
 
     for (const { topic } of all) {
       const readAtMs = clock.now()
-      const isFresh = readAtMs - (this.#tombstones.get(topic)?.readAtMs ?? Number.NEGATIVE_INFINITY) < SETTINGS_MS
-      if (!isFresh) this.#tombstones.set(topic, { keptMs: await readTombstoneMs(topic), readAtMs })
+      const ageMs = readAtMs - (this.#tombstones.get(topic)?.readAtMs ?? Number.NEGATIVE_INFINITY)
+      if (Math.abs(ageMs) >= SETTINGS_MS)
+        this.#tombstones.set(topic, { keptMs: await readTombstoneMs(topic), readAtMs })
     }
 
     const jumped = all.filter(({ mayHaveJumped }) => mayHaveJumped)
@@ -327,6 +334,10 @@ export class LossWatch {
       const since = new Date(safeMs).toISOString()
       const cause = `${key} was compacted ahead of the target table, which was last up to date at ${since}. The topic keeps tombstones for ${keptMs} ms (delete.retention.ms), so the table may keep rows that were deleted`
       onLoss({ kind: 'tombstones', topic, cause })
+    } else if (!isMarker && !progress.hasGaps && Number.isFinite(keptMs) && isFuture(safeMs, clock.now())) {
+      warn(
+        `${key} was compacted ahead of the target table, whose last update has a timestamp in the future. If the sink was stopped for more than ${keptMs} ms (delete.retention.ms), the table may keep rows that were deleted: read the topic into an empty table`
+      )
     }
 
     progress.hasGaps ||= !isMarker

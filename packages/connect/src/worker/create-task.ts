@@ -5,6 +5,7 @@ import type { Connector } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
 import { CONVERTERS } from './converters.ts'
 import { type ExactlyOnce, ExactlyOnceTask } from './exactly-once-task.ts'
+import { RenewedTask } from './renewed-task.ts'
 import { SinkTask } from './sink-task.ts'
 import { SourceTask } from './source-task.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
@@ -33,7 +34,7 @@ export function createTask(host: TaskHost & { readonly launch?: TaskLauncher }, 
   if (connector.type === 'sink') return new SinkTask(host, id, connector, settings)
   return exactlyOnce === undefined
     ? new SourceTask(host, id, connector, settings)
-    : new ExactlyOnceTask(host, id, connector, settings, exactlyOnce)
+    : new RenewedTask(host.world, id, () => new ExactlyOnceTask(host, id, connector, settings, exactlyOnce))
 }
 
 /** The names of the connector, converters, transforms and predicates whose code the task runs. */

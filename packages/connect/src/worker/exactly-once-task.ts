@@ -17,6 +17,7 @@ import { explainOversized, mayBeOversized } from './oversized-record.ts'
 import { PluginCalls } from './plugin-calls.ts'
 import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
+import { isExpiry } from './renewed-task.ts'
 import { committedObjects, type Outgoing, recordOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
@@ -25,6 +26,7 @@ import { createTopicLookups } from './topic-lookups.ts'
 import { sleep } from './waiting.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.ExactlyOnceWorkerSourceTask'
+const RENEWAL_MS = 60_000
 
 export const BOUNDARIES = ['poll', 'interval', 'connector'] as const
 
@@ -143,6 +145,9 @@ export class ExactlyOnceTask implements RunningTask {
       failure = this.#oversized ?? this.#failure ?? (isStopped ? undefined : (error as Error))
       this.#abort.abort()
       await this.#rollBack().catch(() => undefined)
+      // A restart would fence another task that has registered the expired id. In that case this request fails.
+      if (isExpiry(failure))
+        await this.#producer.initTransactions({ timeoutMs: RENEWAL_MS }).catch((refusal) => (failure = refusal))
     }
 
     this.#abort.abort()
