@@ -127,6 +127,13 @@ export function decideResume(cursor: Cursor, topic: TopicFacts, policy: ResumePo
 export const isSameTopic = (cursor: Cursor, topic: { readonly topicId: string }): boolean =>
   cursor.topicId === undefined || cursor.topicId === topic.topicId
 
+/** Instances that exchange cursors may disagree about the time by this much. */
+const CLOCK_SKEW_MS = 3_600_000
+
+/** A time in the future comes from a wrong clock, and proves nothing about the age of tombstones. */
+export const unlessFuture = (timeMs: number | undefined, nowMs: number): number | undefined =>
+  timeMs !== undefined && timeMs <= nowMs + CLOCK_SKEW_MS ? timeMs : undefined
+
 /** False if every tombstone that the client needs was written after the horizon. */
 export const predatesHorizon = ({ syncedAtMs }: Cursor, horizonMs: number | undefined): boolean =>
   horizonMs !== undefined && (syncedAtMs === undefined || syncedAtMs < horizonMs)

@@ -16,7 +16,8 @@ import {
   LOG_START,
   listPartitions,
   type Resumption,
-  type TopicFacts
+  type TopicFacts,
+  unlessFuture
 } from './resume.ts'
 import type { Listener, SharedReader } from './shared-reader.ts'
 import type { Source, TopicState } from './source.ts'
@@ -215,7 +216,7 @@ export class Subscription implements Listener, Disposable {
 
     const syncedAtMs = source.brokerTimeMs
     const cursor: Cursor = isResumed
-      ? from
+      ? { ...from, syncedAtMs: unlessFuture(from.syncedAtMs, syncedAtMs) }
       : { topicId: state.topicId, positions: await findStart(source, state, from, policy), syncedAtMs }
     const isExempt = isContinued && isResumed && policy.replayOffsetsMax !== undefined
     const limited = isExempt ? { ...policy, replayOffsetsMax: Infinity } : policy
@@ -288,7 +289,11 @@ export class Subscription implements Listener, Disposable {
 
     if (this.#positions.size === 0) {
       this.#isMerging = false
-      this.#syncedAtMs = Math.max(this.#syncedAtMs ?? 0, this.#reader.syncedAtMs)
+      const nowMs = this.#source.brokerTimeMs
+      this.#syncedAtMs = Math.max(
+        unlessFuture(this.#syncedAtMs, nowMs) ?? 0,
+        unlessFuture(this.#reader.syncedAtMs, nowMs) ?? 0
+      )
     }
     return undefined
   }

@@ -47,8 +47,10 @@ export class History {
     for (const { manifest, number } of inputs.catalog.backups.toReversed()) {
       if (number > limit || number < oldestNeeded) continue
 
-      if (manifest.timeMs > asOfMs) this.#addLater(manifest)
-      else this.#addEarlier(manifest)
+      // A backup that is dated after its successor had a wrong clock, and may end before the requested time.
+      const isMisdated = manifest.timeMs > (this.previous ?? this.next ?? manifest).timeMs
+      if (manifest.timeMs <= asOfMs) this.#addEarlier(manifest)
+      else if (!isMisdated) this.#addLater(manifest)
       if (!this.#seeksAll && this.#sought.size === 0) oldestNeeded = number
     }
 
