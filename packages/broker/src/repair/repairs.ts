@@ -173,6 +173,7 @@ export class Repairs {
     }
     if (damage.segments.length === 0) return
 
+    const { removals } = log.state
     const spans = damagedSpans(log)
     const givenUp = this.#givenUp(log)
     const copies = this.#openCopies(partition)
@@ -191,9 +192,22 @@ export class Repairs {
       if (damage.health !== 'torn' || !isCatchingUp) throw error
     }
 
+    // Only a copy of the whole compacted log changes its removals.
+    if (log.state.removals.id !== removals.id) this.#reportOutdated(log, copies, removals.endOffset)
+
     if (damage.health === 'torn') await this.#truncateUnlessWaiting(partition, copies.silent)
     else if (damage.segments.length === 0) this.#onRepaired(repairText(log, { spans, givenUp }))
     else if (damage.ranges.length > 0) this.#onUnrepaired(partition, copies.silent, { hasRefusedCopy })
+  }
+
+  /** A replica that ends before removed tombstones still has the values that they deleted. */
+  #reportOutdated({ name }: PartitionLog, { sources }: ReplicaCopies, removedEndOffset: number): void {
+    for (const [brokerId, endOffset] of sources) {
+      if (endOffset >= removedEndOffset) continue
+      const what = `The repair of ${name} used records of broker ${brokerId}, which has missed tombstones from offset ${endOffset} on`
+      const advice = 'Keys that were deleted since then may exist again: delete them again'
+      this.#cluster.world.logger.log('ERROR', SCRUB_LOGGER, `${what}. ${advice}`)
+    }
   }
 
   /** Truncates a torn log at its torn batch, unless a replica that has not responded may still have that batch. */

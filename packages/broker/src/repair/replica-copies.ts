@@ -44,6 +44,8 @@ export function connectPeers(cluster: ClusterView): Peers {
 export class ReplicaCopies {
   /** The replicas without a conclusive response, with the reason. */
   readonly silent = new Map<number, string>()
+  /** The high watermarks of the replicas that have returned batches. */
+  readonly sources = new Map<number, number>()
   readonly #partition: Partition
   readonly #nodeId: number
   readonly #peers: Peers
@@ -109,6 +111,7 @@ export class ReplicaCopies {
     try {
       const response = await this.#peers.fetch(brokerId, request)
       const found = response?.responses[0]?.partitions[0]
+      if (found?.records?.length) this.sources.set(brokerId, found.highWatermark)
       if (found !== undefined && VERDICTS.includes(found.errorCode)) return found.records ?? undefined
       this.silent.set(brokerId, found === undefined ? 'is not running' : refusalText(found.errorCode, topic))
     } catch {
