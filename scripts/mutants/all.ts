@@ -5,6 +5,7 @@ import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
 import { loadMutants } from './load.ts'
 import type { Mutant } from './mutant.ts'
+import { pauseMutants } from './pauses.ts'
 import { quorumMutants } from './quorum.ts'
 import { removalMutants } from './removals.ts'
 import { replicationMutants } from './replication.ts'
@@ -30,5 +31,6 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...simulationMutants,
   ...ruleMutants,
   ...removalMutants,
+  ...pauseMutants,
   ...loadMutants
 ]
