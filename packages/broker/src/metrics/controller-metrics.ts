@@ -27,40 +27,21 @@ const ACTIVE = 30
 export const imageLagMs = ({ provenance }: MetadataImage, nowMs: number): number =>
   Math.max(0, nowMs - provenance.timestampMs)
 
-interface PartitionCounts {
-  readonly topics: number
-  readonly partitions: number
-  readonly offline: number
-  readonly imbalanced: number
+/** Adds up an index of the image, which has a count only for the topics with such partitions. */
+function sumCounts(index: MetadataImage['leaderlessTopics']): number {
+  let sum = 0
+  for (const count of index.values()) sum += count
+  return sum
 }
 
-/** Counts the partitions of one image, in slices. */
-export async function countPartitions({ image, world }: Sources): Promise<PartitionCounts> {
-  const pause = world.scheduler.slices('metrics')
-  let [partitions, offline, imbalanced] = [0, 0, 0]
-  for (const topic of image.topicsById.values()) {
-    partitions += topic.partitions.size
-    for (const [, { leader, replicas }] of topic.partitions.entries()) {
-      if (leader < 0) offline++
-      if (leader !== replicas[0]) imbalanced++
-    }
-    await pause()
-  }
-  return { topics: image.topicsById.size, partitions, offline, imbalanced }
-}
-
-export function* controllerFamilies(
-  { image, world, metadata }: Sources,
-  elections: Elections,
-  { topics, partitions, offline, imbalanced }: PartitionCounts
-): Generator<Family> {
+export function* controllerFamilies({ image, world, metadata }: Sources, elections: Elections): Generator<Family> {
   const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length
   const prefix = 'kafka_controller_kafkacontroller'
   yield gauge(`${prefix}_activecontrollercount`, metadata.isLeader ? 1 : 0)
-  yield gauge(`${prefix}_globaltopiccount`, topics)
-  yield gauge(`${prefix}_globalpartitioncount`, partitions)
-  yield gauge(`${prefix}_offlinepartitionscount`, offline)
-  yield gauge(`${prefix}_preferredreplicaimbalancecount`, imbalanced)
+  yield gauge(`${prefix}_globaltopiccount`, image.topicsById.size)
+  yield gauge(`${prefix}_globalpartitioncount`, image.partitionCount)
+  yield gauge(`${prefix}_offlinepartitionscount`, sumCounts(image.leaderlessTopics))
+  yield gauge(`${prefix}_preferredreplicaimbalancecount`, sumCounts(image.imbalancedTopics))
   yield gauge(`${prefix}_activebrokercount`, image.brokers.size - fenced)
   yield gauge(`${prefix}_fencedbrokercount`, fenced)
   const states = Array.from(image.brokers.values(), ({ id, fenced, inControlledShutdown }) => ({

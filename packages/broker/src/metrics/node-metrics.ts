@@ -22,7 +22,7 @@ import type { Replication } from '../replica/replication.ts'
 import type { Sharing } from '../share/sharing.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import type { Transactions } from '../transactions/transactions.ts'
-import { controllerFamilies, countPartitions, imageLagMs, MetadataMetrics } from './controller-metrics.ts'
+import { controllerFamilies, imageLagMs, MetadataMetrics } from './controller-metrics.ts'
 import { Elections } from './elections.ts'
 import { groupFamilies } from './group-metrics.ts'
 import { Histogram } from './histogram.ts'
@@ -114,12 +114,11 @@ export class NodeMetrics {
     this.#peers = peers
     const text = async (): Promise<Iterable<string>> => {
       const detail = broker.config.get('odradek.metrics.group.detail')
-      const [ends, shareLags, failedJobs, snapshot, counts] = await Promise.all([
+      const [ends, shareLags, failedJobs, snapshot] = await Promise.all([
         remoteEnds(broker, peers),
         shareLagSamples(broker, detail),
         failedJobSamples(broker),
-        metadata.statSnapshot(),
-        config.isController ? countPartitions(broker) : undefined
+        metadata.statSnapshot()
       ])
       const asked = { ends, detail, shareLags, failedJobs, transactionStates: await listTransactionStates(broker) }
       const ofNode = this.#ofNode(sources)
@@ -128,7 +127,7 @@ export class NodeMetrics {
       function* families(): Generator<Family> {
         yield* ofNode
         yield* metadataMetrics.families(broker, snapshot)
-        if (counts !== undefined) yield* controllerFamilies(broker, elections, counts)
+        if (config.isController) yield* controllerFamilies(broker, elections)
         if (config.isBroker) yield* ofBroker
       }
       return formatFamilies(families())
