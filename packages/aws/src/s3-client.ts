@@ -51,8 +51,19 @@ const SKEW_MS_MIN = 240_000
 /** One correction each for the clock skew, the region and the credentials. */
 const CURES_MAX = 3
 
+/** The domains of AWS's partitions other than the standard one, by the prefix of their regions. */
+const PARTITION_DOMAINS = [
+  ['cn-', 'amazonaws.com.cn'],
+  ['eusc-', 'amazonaws.eu'],
+  ['us-iso-', 'c2s.ic.gov'],
+  ['us-isob-', 'sc2s.sgov.gov'],
+  ['us-isof-', 'csp.hci.ic.gov'],
+  ['eu-isoe-', 'cloud.adc-e.uk']
+]
+
 function s3BucketUrl({ name, region, endpoint, usesPathStyle }: S3Bucket): string {
-  const url = new URL(endpoint ?? `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`)
+  const domain = PARTITION_DOMAINS.find(([prefix]) => region.startsWith(prefix))?.[1] ?? 'amazonaws.com'
+  const url = new URL(endpoint ?? `https://s3.${region}.${domain}`)
   const path = url.pathname.replace(/\/+$/, '')
   // An IP address has no subdomains, so AWS's own clients use a path there too.
   const isAddress = /^(\[|[\d.]+$)/.test(url.hostname)

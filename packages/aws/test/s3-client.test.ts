@@ -22,6 +22,23 @@ async function sign(bucket: S3Bucket, request: Omit<S3Request, 'timeoutMs'>): Pr
   return sent[0]
 }
 
+test("the default endpoint is in the domain of the region's partition", async () => {
+  const domains = {
+    'us-gov-west-1': 'amazonaws.com',
+    'eu-south-2': 'amazonaws.com',
+    'cn-northwest-1': 'amazonaws.com.cn',
+    'eusc-de-east-1': 'amazonaws.eu',
+    'us-iso-east-1': 'c2s.ic.gov',
+    'us-isob-east-1': 'sc2s.sgov.gov',
+    'us-isof-south-1': 'csp.hci.ic.gov',
+    'eu-isoe-west-1': 'cloud.adc-e.uk'
+  }
+  for (const [region, domain] of Object.entries(domains)) {
+    const { url } = await sign({ name: 'b', region, usesPathStyle: false }, { method: 'GET', key: 'k' })
+    assert.equal(url, `https://b.s3.${region}.${domain}/k`)
+  }
+})
+
 test('requests have the URLs of S3, and the signatures of another signer', async () => {
   const local = { name: 'b', region, endpoint: 'http://127.0.0.1:9000/s3/', usesPathStyle: true }
   const cases: [S3Bucket, Omit<S3Request, 'timeoutMs'>, string][] = [
