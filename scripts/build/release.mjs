@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { findNode, installMissing, root } from '../setup.mjs'
+import { packageChart } from './chart.mjs'
 
 const STEP_TIMEOUT_MS = 10 * 60_000
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -72,7 +73,7 @@ function releaseWheel(out, work) {
 
 /** The chart has a folder of its own, because its archive is named like that of the package. */
 function releaseChart(out) {
-  run('helm', ['package', 'deploy/helm/odradek', '--destination', join(out, 'chart')])
+  packageChart(join(out, 'chart'))
 
   const chart = join(out, 'chart', `odradek-${version}.tgz`)
   run('helm', ['lint', '--strict', chart])

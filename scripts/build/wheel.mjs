@@ -14,17 +14,30 @@ const toPosix = (path) => path.replaceAll(sep, '/')
 const { version, license, exports, dependencies } = readManifest(root)
 const info = `odradek-${version}.dist-info`
 
-const METADATA = `Metadata-Version: 2.4
+/** The expression covers every file of the wheel (PEP 639), so it includes the licences of the dependencies. */
+function licenseExpression() {
+  const licenses = findDependencies().map((folder) => {
+    const declared = readManifest(folder).license
+    if (typeof declared !== 'string') throw new Error(`${folder} declares no SPDX licence`)
+    return declared.includes(' ') ? `(${declared})` : declared
+  })
+  return [...new Set([license, ...licenses.sort()])].join(' AND ')
+}
+
+// pytest is an extra, because `Host` works without it.
+const describePackage = () => `Metadata-Version: 2.4
 Name: odradek
 Version: ${version}
 Summary: A Kafka broker for each pytest test
-License-Expression: ${license}
+License-Expression: ${licenseExpression()}
 License-File: LICENSE
 License-File: NOTICE
 Classifier: Framework :: Pytest
 Classifier: Typing :: Typed
 Requires-Python: >=3.10
 Requires-External: node (>=${oldestNode})
+Provides-Extra: pytest
+Requires-Dist: pytest>=7; extra == "pytest"
 `
 
 /** The files below `folder`, as pairs of a path below `to` and its bytes. */
@@ -63,7 +76,7 @@ function collectFiles(built) {
       readFolder(folder, `odradek/js/${toPosix(relative(root, folder))}`, isNeededToRun)
     ),
     ...['LICENSE', 'NOTICE'].map((file) => [`${info}/licenses/${file}`, readFileSync(join(root, file))]),
-    [`${info}/METADATA`, METADATA],
+    [`${info}/METADATA`, describePackage()],
     [`${info}/WHEEL`, 'Wheel-Version: 1.0\nGenerator: odradek\nRoot-Is-Purelib: true\nTag: py3-none-any\n'],
     [`${info}/entry_points.txt`, '[pytest11]\nodradek = odradek.plugin\n']
   ]

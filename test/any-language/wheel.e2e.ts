@@ -36,6 +36,18 @@ function followGuide(word: string, env: NodeJS.ProcessEnv, prefix = ''): void {
 const findPython = (): string => pythonWithClients('pytest.txt')
 let withWheel: NodeJS.ProcessEnv | undefined
 
+test('the wheel declares the licences of its bundled code, and the oldest pytest', (t) => {
+  const python = toolchain(t, 'Python', findPython)
+  if (python === undefined) return
+  withWheel ??= installPlugin(python, builtWheel())
+  const query =
+    'from importlib.metadata import metadata; m = metadata("odradek"); print(m["License-Expression"], m["Requires-Dist"], sep="\\n")'
+  assert.deepEqual(shell(`'${python}' -c '${query}'`, withWheel).trim().split('\n'), [
+    'Apache-2.0 AND BSD-3-Clause AND ISC AND MIT',
+    'pytest>=7; extra == "pytest"'
+  ])
+})
+
 test("the guide's Python example passes with confluent-kafka and aiokafka", (t) => {
   const python = toolchain(t, 'Python', findPython)
   if (python === undefined) return

@@ -1,7 +1,8 @@
 // What the chart renders, warns about and rejects. kubernetes.e2e.ts runs the result.
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { mkdtempDisposableSync, readdirSync, readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
@@ -20,6 +21,20 @@ const renderBrokerPod = (values: string) =>
   renderObjects(values).find(({ kind }) => kind === 'StatefulSet').spec.template
 
 describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no helm' }, () => {
+  test('is released as an archive with the licence and the notice', async () => {
+    const root = join(CHART, '../../..')
+    const { packageChart } = await import(join(root, 'scripts/build/chart.mjs'))
+    using out = mkdtempDisposableSync(join(tmpdir(), 'odradek-archive-'))
+    packageChart(out.path)
+
+    const archive = join(out.path, readdirSync(out.path)[0])
+    for (const file of ['LICENSE', 'NOTICE']) {
+      const packed = execFileSync('tar', ['-xzOf', archive, `odradek/${file}`], { encoding: 'utf8' })
+      assert.equal(packed, readFileSync(join(root, file), 'utf8'))
+    }
+    execFileSync('helm', ['lint', '--strict', archive], { stdio: 'pipe' })
+  })
+
   test('knows all of its default values, and checks their types', () => {
     const read = (file: string) => parse(readFileSync(join(CHART, file), 'utf8'))
     assert.deepEqual(Object.keys(read('values.schema.json').properties), Object.keys(read('values.yaml')))
