@@ -11,6 +11,7 @@ import { removalMutants } from './removals.ts'
 import { replicationMutants } from './replication.ts'
 import { ruleMutants } from './rules.ts'
 import { storageMutants } from './storage.ts'
+import { streamsMutants } from './streams.ts'
 import { tieredMutants } from './tiered.ts'
 
 const simulationMutants = [
@@ -22,6 +23,7 @@ const simulationMutants = [
   clientMutants,
   applyMutants,
   icebergMutants,
+  streamsMutants,
   httpMutants
 ]
   .flatMap((table) => Object.entries(table))

@@ -8,7 +8,7 @@ import { connectedStores, qualifiedTopicName } from '../processor/task.ts'
 import { storeChangelogTopic } from '../processor/task-stores.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import type { NodeGroup, TopologyBuilder } from '../topology/topology-builder.ts'
-import { changelogConfigs, repartitionConfigs } from './topics-plan.ts'
+import { originalChangelogConfigs, repartitionConfigs } from './topics-plan.ts'
 
 type Subtopology = StreamsGroupTopology['subtopologies'][number]
 type TopicInfo = Subtopology['stateChangelogTopics'][number]
@@ -84,7 +84,7 @@ function describeGroup(
         topicInfo(
           storeChangelogTopic(topology, applicationId, store.name),
           0,
-          changelogConfigs(store, { additionalRetentionMs, topicConfigs })
+          originalChangelogConfigs(store, { additionalRetentionMs, topicConfigs })
         )
       )
       .sort((a, b) => compareText(a.name, b.name)),

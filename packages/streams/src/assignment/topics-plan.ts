@@ -5,6 +5,7 @@ import { topologyInvalid } from '../errors.ts'
 import { connectedStores, qualifiedTopicName } from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import { storeChangelogTopic } from '../processor/task-stores.ts'
+import { followsStreamTime } from '../retention/changelog-policy.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import { matches, type NodeGroup, type TopologyBuilder } from '../topology/topology-builder.ts'
 import { formatTaskId } from './subscription-info.ts'
@@ -12,6 +13,8 @@ import { formatTaskId } from './subscription-info.ts'
 export interface InternalTopicPlan {
   readonly partitions: number
   readonly configs: Readonly<Record<string, string>>
+  /** A changelog that the application expires by stream time (retention/changelog-policy.ts). */
+  readonly followsStreamTime?: boolean
 }
 
 export interface TopicsPlan {
@@ -99,10 +102,7 @@ export function planTopics(topology: TopologyBuilder, options: PlanOptions): Top
     }
     for (const store of stores) {
       if (store.changelog !== undefined) {
-        internal.set(storeChangelogTopic(topology, applicationId, store.name), {
-          partitions: taskCount,
-          configs: changelogConfigs(store, options)
-        })
+        internal.set(storeChangelogTopic(topology, applicationId, store.name), planChangelog(store, taskCount, options))
       }
     }
   }
@@ -229,8 +229,17 @@ function copartition(
   for (const topic of topics) counts.set(topic, wanted)
 }
 
-/** A store's changelog configuration overrides the application's, which overrides the defaults of Kafka Streams. */
-export function changelogConfigs(
+function planChangelog(store: StoreBuilder, partitions: number, options: PlanOptions): InternalTopicPlan {
+  const configs = originalChangelogConfigs(store, options)
+  if (!followsStreamTime(store, options.topicConfigs)) return { partitions, configs }
+  return { partitions, configs: { ...configs, 'cleanup.policy': 'compact' }, followsStreamTime: true }
+}
+
+/**
+ * The configuration that Kafka Streams gives a changelog. A store's configuration overrides the application's, which
+ * overrides the defaults.
+ */
+export function originalChangelogConfigs(
   { changelog, retentionMs, historyMs }: StoreBuilder,
   { additionalRetentionMs, topicConfigs }: Pick<PlanOptions, 'additionalRetentionMs' | 'topicConfigs'>
 ): Record<string, string> {

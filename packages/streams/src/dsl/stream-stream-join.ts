@@ -10,7 +10,7 @@ import { OuterJoinStore } from '../state/outer-join-store.ts'
 import { StoreBuilder } from '../state/state-store.ts'
 import { customStore } from '../state/stores.ts'
 import type { WindowStore } from '../state/window-store.ts'
-import { setStoreTraits } from '../topology/store-traits.ts'
+import { asJoinStore, setStoreTraits } from '../topology/store-traits.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { GraphNode, type LogicalGraph } from './graph.ts'
 import type { StreamJoinedOptions } from './options.ts'
@@ -61,8 +61,8 @@ export function joinStreams<K, V, VOther, VOut>(
       keepsDuplicates: true
     }).ofDsl()
   const stores = {
-    left: newStore(storesByName.left, serdes.left as SerdeSource<unknown>, options.thisStore),
-    right: newStore(storesByName.right, serdes.right as SerdeSource<unknown>, options.otherStore)
+    left: asJoinStore(newStore(storesByName.left, serdes.left as SerdeSource<unknown>, options.thisStore)),
+    right: asJoinStore(newStore(storesByName.right, serdes.right as SerdeSource<unknown>, options.otherStore))
   }
   const unmatched =
     outer.left && !windows.isEager

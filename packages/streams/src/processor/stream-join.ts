@@ -6,6 +6,7 @@ import { requireSynchronous } from '../errors.ts'
 import type { JoinSide, OuterJoinStore } from '../state/outer-join-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { WindowStore } from '../state/window-store.ts'
+import { ObservedTime } from './observed-time.ts'
 import { noHeaders, StreamRecord } from './record.ts'
 import { taskContext } from './table.ts'
 import type { Processor, ProcessorContext, TaskContext, TimedProcessor } from './types.ts'
@@ -132,6 +133,8 @@ class JoinProcessor implements TimedProcessor {
   readonly #afterMs: number
   #context!: TaskContext
   #time!: SharedTime
+  /** This side's share of the stream time, which only matters for unmatched records. */
+  #observed: ObservedTime | undefined
   #others!: WindowStore<unknown, unknown>
   #unmatched: OuterJoinStore<unknown, unknown, unknown> | undefined
 
@@ -157,6 +160,8 @@ class JoinProcessor implements TimedProcessor {
     this.#time = this.#sharedTime(context.taskId)
     this.#others = context.getStateStore(stores[this.#otherSide].name)
     this.#unmatched = unmatched === undefined ? undefined : context.getStateStore(unmatched.name)
+    this.#observed = unmatched && new ObservedTime(this.#context, unmatched.name, { optional: true })
+    this.#time.streamTime = Math.max(this.#time.streamTime, this.#observed?.value ?? -1)
   }
 
   process(record: StreamRecord) {
@@ -164,6 +169,7 @@ class JoinProcessor implements TimedProcessor {
     const time = this.#time
     const isOuter = this.#options.outer[this.#side]
     time.streamTime = Math.max(time.streamTime, timestamp)
+    this.#observed?.advance(timestamp)
     if (isOuter && key === null && value !== null)
       return this.#context.forward(record.withValue(this.#join(value, null, key)))
     if (key === null || value === null) return this.#context.dropped('it has no key or no value')
@@ -287,7 +293,7 @@ export function selfJoin({ windows, joiner, stores }: StreamJoinOptions): {
     get() {
       let context: TaskContext
       let store: WindowStore<unknown, unknown>
-      let streamTime = -1
+      let streamTime: ObservedTime
       const { beforeMs, afterMs, sizeMs, graceMs } = windows
 
       function* joinMatches(record: StreamRecord): Generator<void> {
@@ -296,7 +302,7 @@ export function selfJoin({ windows, joiner, stores }: StreamJoinOptions): {
           context.forward(record.withValue(requireSynchronous(joined)).withTimestamp(at))
         const partners = (earlierMs: number, laterMs: number) =>
           store.fetch(key, Math.max(0, timestamp - earlierMs), Math.max(0, timestamp + laterMs))
-        let isOwnDue = timestamp > streamTime - (sizeMs + graceMs) + 1
+        let isOwnDue = timestamp > streamTime.value - (sizeMs + graceMs) + 1
         const emitOwn = (): void => {
           if (isOwnDue) emit(joiner(value, value, key), timestamp)
           isOwnDue = false
@@ -315,11 +321,12 @@ export function selfJoin({ windows, joiner, stores }: StreamJoinOptions): {
         init(given) {
           context = taskContext(given)
           store = given.getStateStore(stores.left.name)
+          streamTime = new ObservedTime(context, stores.left.name, { optional: true })
         },
         process(record) {
           const { key, value, timestamp } = record
           if (key === null || value === null) return context.dropped('it has no key or no value')
-          streamTime = Math.max(streamTime, timestamp)
+          streamTime.advance(timestamp)
           context.runLoop(joinMatches(record), key)
         }
       }

@@ -3,6 +3,7 @@ import type { Windowed } from '../dsl/windows.ts'
 import { processingFailed } from '../errors.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { SuppressBuffer } from '../state/suppress-buffer.ts'
+import { ObservedTime } from './observed-time.ts'
 import { type Change, type RecordBytes, type RecordContext, StreamRecord } from './record.ts'
 import { type TableOperator, type TableView, taskContext } from './table.ts'
 import type { TaskContext, TimedProcessor } from './types.ts'
@@ -67,14 +68,14 @@ export class TableSuppress<K, V> implements TableOperator<K, V> {
     const { waitMs, isFinal, maxRecords, maxBytes, failsWhenFull } = this.#options
     let context: TaskContext
     let buffer: SuppressBuffer<K, V>
-    let streamTime = -1
+    let streamTime: ObservedTime
 
     const isFull = (): boolean => buffer.size > maxRecords || buffer.bytes > maxBytes
     const forward = (key: K, change: Change<V>, from: RecordContext, bytes: RecordBytes): void => {
       if (isFinal && change.newValue === null) return
       context.asRecord(from, bytes, () => context.forward(new StreamRecord(key, change, from.timestamp, from.headers)))
     }
-    const isDue = (time: number): boolean => time <= streamTime - waitMs
+    const isDue = (time: number): boolean => time <= streamTime.value - waitMs
     const { name } = this.#store
 
     function* release(): Generator<void> {
@@ -91,16 +92,17 @@ export class TableSuppress<K, V> implements TableOperator<K, V> {
       init: (given) => {
         context = taskContext(given)
         buffer = given.getStateStore(name)
+        streamTime = new ObservedTime(context, name, { optional: true })
       },
       process: (record) => {
         const { key, value, timestamp } = record as StreamRecord<K, Change<V>>
-        streamTime = Math.max(streamTime, timestamp)
+        streamTime.advance(timestamp)
         const time = isFinal ? (key as Windowed).window.end : context.record.timestamp
         buffer.put(time, key, value, context.record)
         context.runLoop(release())
       },
       advanceTime(time) {
-        streamTime = Math.max(streamTime, time)
+        streamTime.advance(time)
         context.runLoop(release())
       }
     }

@@ -11,7 +11,9 @@ import {
 } from '@odradek/client'
 import { untilAborted, type World } from '@odradek/world'
 import { requireSynchronous } from '../errors.ts'
+import { mayLackEntries } from '../retention/expired-state.ts'
 import type { ReadOptions } from '../runtime/options.ts'
+import { toLatin1 } from '../state/bytes.ts'
 import { StoreBase } from '../state/store-base.ts'
 import { isLossAccepted } from '../state/unlogged-data.ts'
 import { readPositions, type TaskChangelog } from './task-changelog.ts'
@@ -79,6 +81,7 @@ export async function seekToStores(
       details,
       isTransactional,
       isRenamed: changelog.isRenamed,
+      mayLackEntries: await mayLackEntries(host, { changelog, startOffset }, { signal }),
       localEntries: changelog.findLocalEntries(),
       isLossAccepted: isLossAccepted(store.name, host.options.acceptStateLoss),
       topicId: { stored: details.topicId, current: topicIds.get(topic) },
@@ -86,6 +89,7 @@ export async function seekToStores(
       clear: () => changelog.clear()
     }
     await verifyState(host, local, signal)
+    if (local.mayLackEntries) changelog.onIncomplete(startOffset)
     details.onEndOffsets([endOffset], nowMs)
     changelog.advance(Math.max(changelog.position, startOffset))
     consumer.seek(changelog, changelog.position)
@@ -128,9 +132,11 @@ export async function applyRecords(
   signal.throwIfAborted()
   const counts = new Map<TaskChangelog, number>()
   for (const [at, changelog] of changelogs.entries()) {
+    const gap = changelog.task.gaps.get(changelog.store.name)
     let count = 0
     for (const { rawKey: key, rawValue: value, timestamp, headers, offset } of taken[at]) {
       if (offset >= changelog.upTo || key === null) continue
+      if (gap !== undefined && value !== null) gap.nextKey ??= toLatin1(key)
       requireSynchronous(changelog.store.restore({ key, value, timestamp, headers }), 'the methods of a store')
       count++
     }

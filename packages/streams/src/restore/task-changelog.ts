@@ -6,6 +6,15 @@ import { StoreBase } from '../state/store-base.ts'
 import type { TaskStorage } from '../state/task-storage.ts'
 import type { RestoreWriter } from './restore-writer.ts'
 
+/** Offsets that the brokers deleted before a store had read them, and that may have held unexpired entries. */
+interface ChangelogGap {
+  readonly from: number
+  /** Exclusive. */
+  readonly to: number
+  /** The key of the first entry after the gap, once it has been read. */
+  nextKey?: string
+}
+
 /** The state that all changelogs of a task share. */
 export interface RestoredTask {
   readonly storage: TaskStorage
@@ -14,6 +23,10 @@ export interface RestoredTask {
   readonly positions: Map<string, number>
   /** The offset that has been read for each store whose latest records are staged. */
   readonly stagedPositions: Map<string, number>
+  /** By store. */
+  readonly gaps: Map<string, ChangelogGap>
+  /** The stores whose local state may have entries that their changelogs have lost, with the log start offsets. */
+  readonly onlyCopies: Map<string, number>
 }
 
 interface ChangelogOptions extends TopicPartition {
@@ -21,6 +34,7 @@ interface ChangelogOptions extends TopicPartition {
   readonly isSource: boolean
   readonly isTransactional: boolean
   readonly isRenamed: boolean
+  readonly expires: boolean
   readonly upTo: number
   readonly onRecords: (count: number) => void
 }
@@ -43,6 +57,8 @@ export class TaskChangelog implements TopicPartition {
   readonly isTransactional: boolean
   /** The changelog has the store's previous name. */
   readonly isRenamed: boolean
+  /** The store has a retention. */
+  readonly expires: boolean
   readonly details: CheckpointDetails
   /** The offset to stop at. */
   upTo: number
@@ -56,6 +72,7 @@ export class TaskChangelog implements TopicPartition {
     this.isSource = options.isSource
     this.isTransactional = options.isTransactional
     this.isRenamed = options.isRenamed
+    this.expires = options.expires
     this.details = task.storage.details(options.store.name)
     this.upTo = options.upTo
     this.#onRecords = options.onRecords
@@ -73,6 +90,14 @@ export class TaskChangelog implements TopicPartition {
     const mustBeEmpty = details.isUnlogged || (this.position === 0 && store instanceof StoreBase)
     if (details.isFollowed || !mustBeEmpty || !task.storage.hasDurableEntries?.(store.name)) return undefined
     return details.isUnlogged ? 'unlogged' : 'at-offset-zero'
+  }
+
+  /** The changelog may have lost unexpired entries below `startOffset`. Call it before the store moves there. */
+  onIncomplete(startOffset: number): void {
+    const { position, store, task } = this
+    if (position > 0) task.onlyCopies.set(store.name, startOffset)
+    const markerCount = this.isTransactional && position > 0 ? 1 : 0
+    if (position + markerCount < startOffset) task.gaps.set(store.name, { from: position, to: startOffset })
   }
 
   clear(): void {

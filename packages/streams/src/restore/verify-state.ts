@@ -11,7 +11,10 @@ interface VerifyHost {
 }
 
 interface LocalStore
-  extends Pick<ReuseEvidence, 'topicId' | 'partitions' | 'isTransactional' | 'isRenamed' | 'localEntries'> {
+  extends Pick<
+    ReuseEvidence,
+    'topicId' | 'partitions' | 'isTransactional' | 'isRenamed' | 'localEntries' | 'mayLackEntries'
+  > {
   readonly name: string
   readonly topic: string
   readonly details: CheckpointDetails
@@ -43,10 +46,14 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   const ageMs = details.isFollowed || details.upToDateMs === undefined ? undefined : nowMs - details.upToDateMs
   const evidence = { hasChangelog: true, topicId, partitions, isTransactional, isRenamed, localEntries, ageMs }
 
-  // The retention is requested only if the decision depends on it.
+  // The topic's configuration is requested only if the decision depends on it.
   let decision = decideReuse({ ...evidence, tombstoneRetentionMs: 0 })
-  if (decision === 'too-old')
-    decision = decideReuse({ ...evidence, tombstoneRetentionMs: await readTombstoneRetention(host, topic, signal) })
+  if (decision === 'too-old') {
+    const { tombstoneRetentionMs, isOnlyCompacted } = await readCleanup(host, topic, signal)
+    // A changelog that is only compacted keeps the start offset at which its retention was turned off.
+    const mayLackEntries = store.mayLackEntries && !isOnlyCompacted
+    decision = decideReuse({ ...evidence, tombstoneRetentionMs, mayLackEntries })
+  } else if (store.mayLackEntries) decision = decideReuse({ ...evidence, mayLackEntries: true })
   signal.throwIfAborted()
 
   if (decision === 'unlogged' && !store.isLossAccepted) throw loggingEnabled([name])
@@ -82,14 +89,20 @@ export async function readTopicIds(
   }
 }
 
-async function readTombstoneRetention({ admin }: VerifyHost, name: string, signal: AbortSignal): Promise<number> {
+async function readCleanup(
+  { admin }: VerifyHost,
+  name: string,
+  signal: AbortSignal
+): Promise<{ tombstoneRetentionMs: number; isOnlyCompacted?: boolean }> {
   try {
     const names = ['cleanup.policy', 'delete.retention.ms']
     const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name }], { names, signal })).values()
-    if (entries.get('cleanup.policy')?.value?.includes('compact') === false) return Number.POSITIVE_INFINITY
-    return Number(entries.get('delete.retention.ms')?.value ?? DELETE_RETENTION_MS)
+    const policy = entries.get('cleanup.policy')?.value
+    if (policy?.includes('compact') === false) return { tombstoneRetentionMs: Number.POSITIVE_INFINITY }
+    const tombstoneRetentionMs = Number(entries.get('delete.retention.ms')?.value ?? DELETE_RETENTION_MS)
+    return { tombstoneRetentionMs, isOnlyCompacted: policy === 'compact' }
   } catch (error) {
-    if (error instanceof KafkaError && !error.retriable) return DELETE_RETENTION_MS
+    if (error instanceof KafkaError && !error.retriable) return { tombstoneRetentionMs: DELETE_RETENTION_MS }
     throw error
   }
 }

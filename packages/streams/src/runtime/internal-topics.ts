@@ -1,6 +1,6 @@
-// Creates the internal topics of an application, with the settings that Kafka Streams gives them.
+// Creates the internal topics of an application.
 import type { Admin } from '@odradek/client'
-import { planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
+import { type InternalTopicPlan, planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { toProblem, topologyIncompatible } from '../upgrade/problems.ts'
 import type { ReadOptions } from './options.ts'
@@ -35,9 +35,13 @@ export class InternalTopics {
     const { settings } = this.#options
     const plan = this.plan(counts)
 
-    // The coordinator of a streams group creates the internal topics.
-    if (settings['group.protocol'] === 'streams') return plan
-    const wanted = [...plan.internal].filter(([name, { partitions }]) => this.#existing.get(name) !== partitions)
+    // The coordinator of a streams group creates the missing topics from the members' topology. That must equal the
+    // topology of Java and of earlier releases, so topics with another configuration are created here first.
+    const isCreatedHere = (name: string, { followsStreamTime }: InternalTopicPlan): boolean =>
+      settings['group.protocol'] !== 'streams' || (followsStreamTime === true && !counts.has(name))
+    const wanted = [...plan.internal].filter(
+      ([name, topic]) => isCreatedHere(name, topic) && this.#existing.get(name) !== topic.partitions
+    )
     if (wanted.length === 0) return plan
 
     const replicationFactor = settings['replication.factor'] > 0 ? settings['replication.factor'] : undefined

@@ -31,6 +31,7 @@ import type { StateQueryResult, StoreQueryRequest } from '../queries/queries.ts'
 import { type KeyMetadata, StreamsMetadata } from '../queries/streams-metadata.ts'
 import { GlobalStores } from '../restore/global-stores.ts'
 import { listEndOffsets } from '../restore/restorer.ts'
+import type { ChangelogDuties } from '../retention/changelog-policy.ts'
 import { StateFolder } from '../state/disk/state-folder.ts'
 import type { AggregationWithHeaders, ValueTimestampHeaders } from '../state/headers-store.ts'
 import type { ReadOnlyKeyValueStore, ValueAndTimestamp } from '../state/key-value-store.ts'
@@ -113,6 +114,7 @@ export class KafkaStreams implements AsyncDisposable {
   readonly #started = new WeakSet<Processor>()
   /** Committed offsets of repartition topics since the last purge. */
   readonly #purgeable = new Map<string, OffsetToCommit>()
+  #changelogDuties: ReadonlyMap<string, ChangelogDuties> | undefined
   #processId: string
   #failedThreadCount = 0
   #opening: Promise<unknown> | undefined
@@ -521,6 +523,7 @@ export class KafkaStreams implements AsyncDisposable {
     })
     const checked = await upgrade.run(counts)
     this.#fills.push(...checked.fills)
+    this.#changelogDuties = checked.duties
     await this.#prepare(checked.counts)
 
     if (this.#closing !== undefined) return
@@ -561,6 +564,7 @@ export class KafkaStreams implements AsyncDisposable {
       processId: this.#processId,
       global: this.#global.task,
       fills: this.#fills,
+      changelogDuties: this.#changelogDuties,
       started: this.#started,
       sources: new TaskSources(this.#topology.builder, this.#options.settings['application.id']),
       plannedTasks: () => this.#metadata.plan?.tasks ?? new Map(),

@@ -58,7 +58,9 @@ export interface StreamsSettings {
   'statestore.cache.max.bytes': number
   /** Default 100. */
   'poll.ms': number
-  /** Default 86 400 000. */
+  /**
+   * How much longer than its store a changelog keeps a window, in stream time. Default 86 400 000.
+   */
   'windowstore.changelog.additional.retention.ms': number
   /** Default 30 000. */
   'repartition.purge.interval.ms': number

@@ -40,7 +40,18 @@ export abstract class CachedStore<K, Raw, KOut, V> extends StoreBase<K, Raw> {
 
   protected abstract entryKey(key: Buffer): KOut
   protected abstract decode(stored: Buffer): V
-  protected abstract logChange(key: Buffer, stored: Buffer | null, headers?: readonly RecordHeader[]): void
+  /** `timestamp` replaces the current record's, for an entry that has no timestamp of its own. */
+  protected abstract logChange(
+    key: Buffer,
+    stored: Buffer | null,
+    headers?: readonly RecordHeader[],
+    timestamp?: number
+  ): void
+
+  /** Logs an entry that has not changed. A cached change is logged when it is forwarded, and not before. */
+  protected logAgain(key: string, stored: Buffer, timestamp: number): void {
+    if (this.context.cache?.has(key) !== true) this.logChange(fromLatin1(key), stored, undefined, timestamp)
+  }
 
   /** Logs a change, or adds it to the cache if the store has one. */
   protected changed(change: HeldChange): void {

@@ -30,6 +30,8 @@ export interface ReuseEvidence {
   readonly partitions?: readonly PartitionEvidence[]
   /** The changelog is written in transactions, so its last offset is a transaction marker. */
   readonly isTransactional?: boolean
+  /** The brokers may have deleted entries that the store still needs, so the local state may be their only copy. */
+  readonly mayLackEntries?: boolean
   /** The time since the store was last known to be up to date. */
   readonly ageMs?: number
   /** The changelog's `delete.retention.ms`; Infinity if it is not compacted. */
@@ -60,10 +62,11 @@ export function decideReuse(evidence: ReuseEvidence): 'reuse' | RebuildReason {
   // A store that has read nothing cannot have missed a deletion.
   if (partitions.every(({ offset }) => offset === 0)) return 'reuse'
   if (evidence.isRenamed && evidence.topicId?.stored !== evidence.topicId?.current) return 'topic-changed'
-  if (partitions.some(({ offset, startOffset, endOffset }) => offset < startOffset || offset > endOffset))
-    return 'out-of-range'
+  if (partitions.some(({ offset, endOffset }) => offset > endOffset)) return 'out-of-range'
+  if (evidence.mayLackEntries) return 'reuse'
 
   const markerCount = evidence.isTransactional ? 1 : 0
+  if (partitions.some(({ offset, startOffset }) => offset + markerCount < startOffset)) return 'out-of-range'
   const isBehind = partitions.some(({ offset, endOffset }) => offset + markerCount < endOffset)
   return isBehind && ageMs !== undefined && ageMs >= tombstoneRetentionMs ? 'too-old' : 'reuse'
 }
@@ -78,6 +81,8 @@ export class CheckpointDetails {
   /** The store needs no tombstone that the changelog could have compacted before this wall-clock time. */
   upToDateMs: number | undefined
   segments: SegmentLayout | undefined
+  /** The time by which a window or session store expires its entries. */
+  storeTime: number | undefined
   /** The store last ran without a changelog. */
   isUnlogged = false
   /** This process has accepted the state and has followed the changelog since. Not saved. */
@@ -90,20 +95,21 @@ export class CheckpointDetails {
     const saved = parseObject(text)
     if (saved.position !== position) return details
 
-    const { topicId, upToDateMs, segmentMs, hasIndex } = saved
+    const { topicId, upToDateMs, storeTime, segmentMs, hasIndex } = saved
     details.isUnlogged = saved.isUnlogged === true
     if (typeof topicId === 'string') details.topicId = topicId
     if (typeof upToDateMs === 'number') details.upToDateMs = upToDateMs
+    if (typeof storeTime === 'number') details.storeTime = storeTime
     if (typeof segmentMs === 'number' && segmentMs > 0) details.segments = { segmentMs, hasIndex: hasIndex === true }
     return details
   }
 
   /** Returns undefined if there is nothing to save. */
   encode(position: string): string | undefined {
-    const { topicId, upToDateMs, segments } = this
+    const { topicId, upToDateMs, storeTime, segments } = this
     const isUnlogged = this.isUnlogged || undefined
     if ((topicId ?? upToDateMs ?? segments ?? isUnlogged) === undefined) return undefined
-    return JSON.stringify({ position, topicId, upToDateMs, isUnlogged, ...segments })
+    return JSON.stringify({ position, topicId, upToDateMs, isUnlogged, storeTime, ...segments })
   }
 
   /** Keeps an earlier observation until it is reached, so that a store that always lags a little still advances. */
@@ -120,6 +126,7 @@ export class CheckpointDetails {
   onCleared(): void {
     this.topicId = undefined
     this.upToDateMs = undefined
+    this.storeTime = undefined
     this.#observed = undefined
   }
 }

@@ -85,9 +85,9 @@ export class SessionStoreWithHeaders<K, V> extends SessionBase<K, V, Aggregation
     return { aggregation: this.valueFrom(value), headers }
   }
 
-  protected logChange(key: Buffer, stored: Buffer | null): void {
+  protected logChange(key: Buffer, stored: Buffer | null, _?: unknown, timestamp?: number): void {
     const found = stored === null ? undefined : readStored(stored)
-    this.log(key, found?.value ?? null, undefined, found?.headers ?? this.context.record().headers)
+    this.log(key, found?.value ?? null, timestamp, found?.headers ?? this.context.record().headers)
   }
 
   protected fromLog(value: Buffer, headers: readonly RecordHeader[]): Buffer {

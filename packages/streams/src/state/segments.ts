@@ -95,11 +95,31 @@ export interface SegmentsOptions {
   readonly hidesExpired?: boolean
 }
 
+/** What the maintenance of a changelog needs from a window or session store. Keys are those of the changelog. */
+export interface SegmentedState {
+  readonly retentionMs: number
+  /** The store's stream time; -1 while it is unknown. */
+  time(): number
+  /** Entries before this time can no longer be read or written. */
+  removedBefore(): number
+  keyTime(key: string): number
+  /** Logs the entries again, and yields after each. Entries without a timestamp of their own get `timestamp`. */
+  rewrite(timestamp: number): Iterator<void>
+}
+
+export const SEGMENTED_STATE = Symbol('segmentedState')
+
+/** Undefined for any store but the built-in window and session stores. */
+export function segmentedState(store: object): SegmentedState | undefined {
+  return (store as { [SEGMENTED_STATE]?: () => SegmentedState })[SEGMENTED_STATE]?.()
+}
+
 export class Segments implements OuterChanges {
   readonly #map: SortedBytes
   readonly #byTime: SortedBytes | undefined
   readonly #retentionMs: number
   readonly #segmentMs: number
+  readonly #schema: KeySchema
   /** Numbers of the segments that have entries, in order. */
   readonly #live: number[]
   /**
@@ -122,6 +142,7 @@ export class Segments implements OuterChanges {
   constructor(map: SortedBytes, { time, retentionMs, schema, byTime, hidesExpired }: SegmentsOptions) {
     this.#byTime = byTime
     this.#map = map
+    this.#schema = schema
     this.#retentionMs = retentionMs
     this.#segmentMs = openLayout(map, { retentionMs, byTime, schema })
     this.#live = listSegments(map)
@@ -129,7 +150,9 @@ export class Segments implements OuterChanges {
     for (const segment of this.#live) time.onRestored((segment + 1) * this.#segmentMs - 1)
     if (hidesExpired && byTime === undefined && retentionMs < SEGMENT_MS_MIN)
       this.#arrivals = { times: [], keys: [], next: 0 }
-    if (map instanceof DiskBytes) map.outer = this
+    if (!(map instanceof DiskBytes)) return
+    map.outer = this
+    if (map.owner?.hasChangelog) time.saveIn(map.owner.details)
   }
 
   /** Returns false when the entry is older than the retention. */
@@ -211,6 +234,25 @@ export class Segments implements OuterChanges {
       this.#byTime !== undefined && removeBelow(this.#byTime, longText(this.#firstSegment * this.#segmentMs))
     this.#hasExpiredSegments = hasEntries || hasTimes
     return hasArrivals || this.#hasExpiredSegments
+  }
+
+  asState(log: (key: string, stored: Buffer, timestamp: number) => void): SegmentedState {
+    return {
+      retentionMs: this.#retentionMs,
+      time: () => this.time.value,
+      removedBefore: () => this.#segmentNumber(this.time.value - this.#retentionMs) * this.#segmentMs,
+      keyTime: this.#schema.time,
+      rewrite: (timestamp) => this.#visit((key, stored) => log(key, stored, timestamp))
+    }
+  }
+
+  /** The store may change between two steps, so each value is read when it is visited. */
+  *#visit(visit: (key: string, value: Buffer) => void): Generator<void> {
+    for (const [key] of this.entries({ fromTime: 0, toTime: Number.POSITIVE_INFINITY })) {
+      const value = this.get(this.#schema.time(key), key)
+      if (value !== undefined) visit(key, value)
+      yield
+    }
   }
 
   // ---- OuterChanges, for the map on disk

@@ -6,7 +6,7 @@ import { Windowed } from '../dsl/windows.ts'
 import { fromLatin1, longIn, longText, toLatin1 } from './bytes.ts'
 import { CachedStore } from './cached-store.ts'
 import type { KeySchema } from './segment-layout.ts'
-import { BY_TIME, Segments } from './segments.ts'
+import { BY_TIME, SEGMENTED_STATE, type SegmentedState, Segments } from './segments.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
 import type { StoreSerdes } from './store-base.ts'
@@ -84,6 +84,11 @@ export abstract class SessionBase<K, Raw, V>
 
   onCleared(): void {
     this.#segments.onCleared()
+  }
+
+  /** Internal: for the maintenance of the changelog. */
+  [SEGMENTED_STATE](): SegmentedState {
+    return this.#segments.asState((...entry) => this.logAgain(...entry))
   }
 
   removeExpired(): boolean {
@@ -203,8 +208,8 @@ export class SessionStore<K, V> extends SessionBase<K, V, V> {
     return this.valueFrom(stored)
   }
 
-  protected logChange(key: Buffer, stored: Buffer | null): void {
-    this.log(key, stored)
+  protected logChange(key: Buffer, stored: Buffer | null, _?: unknown, timestamp?: number): void {
+    this.log(key, stored, timestamp)
   }
 
   protected fromLog(value: Buffer): Buffer {

@@ -2,16 +2,24 @@
 // at_least_once, a changelog is ahead of the committed offsets, and the records in between are processed again.
 // Restored timestamps therefore count only up to the time that the input has reached. In Java they count immediately,
 // so the join matches of the reprocessed records have already expired.
+import type { CheckpointDetails } from './checkpoint.ts'
 import type { StoreContext } from './state-store.ts'
 
 export class StoreTime {
   readonly #context: StoreContext
   #restored = -1
+  #details: CheckpointDetails | undefined
   /** -1 before the first write. */
   value = -1
 
   constructor(context: StoreContext) {
     this.#context = context
+  }
+
+  /** A store on disk continues at the time of its checkpoint, as if it had been restored from its changelog. */
+  saveIn(details: CheckpointDetails): void {
+    this.#details = details
+    this.value = details.storeTime ?? -1
   }
 
   /** An earlier run has written an entry with this time. */
@@ -23,5 +31,6 @@ export class StoreTime {
     if (time <= this.value) return
     const limit = time <= this.#restored ? this.#context.inputTime?.() : undefined
     this.value = Math.max(this.value, Math.min(time, limit ?? time))
+    if (this.#details !== undefined) this.#details.storeTime = this.value
   }
 }

@@ -8,7 +8,7 @@ import { fromLatin1, intText, longIn, longText, readLong, toLatin1 } from './byt
 import { CachedStore } from './cached-store.ts'
 import { timestamped, type ValueAndTimestamp } from './key-value-store.ts'
 import type { KeySchema } from './segment-layout.ts'
-import { BY_TIME, Segments } from './segments.ts'
+import { BY_TIME, SEGMENTED_STATE, type SegmentedState, Segments } from './segments.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
 import type { KeyRange, StoreSerdes } from './store-base.ts'
@@ -129,6 +129,11 @@ export abstract class WindowBase<K, Raw, V>
 
   onCleared(): void {
     this.#segments.onCleared()
+  }
+
+  /** Internal: for the maintenance of the changelog. */
+  [SEGMENTED_STATE](): SegmentedState {
+    return this.#segments.asState((...entry) => this.logAgain(...entry))
   }
 
   removeExpired(): boolean {
@@ -261,8 +266,8 @@ export class WindowStore<K, V> extends WindowBase<K, V, V> {
     return this.valueFrom(bytes)
   }
 
-  protected logChange(key: Buffer, stored: Buffer | null, headers?: readonly RecordHeader[]): void {
-    this.log(key, stored, undefined, headers)
+  protected logChange(key: Buffer, stored: Buffer | null, headers?: readonly RecordHeader[], timestamp?: number): void {
+    this.log(key, stored, timestamp, headers)
   }
 
   protected fromLog(value: Buffer): Buffer {

@@ -1,11 +1,14 @@
 // The metadata of a committed offset: the partition's stream time, and values that processors need after a restart. It
 // is base64-encoded, in the format of the Java library.
 import { type OffsetAndMetadata, partitionKey, type TopicPartition } from '@odradek/client'
+import { isOptional } from '../processor/observed-time.ts'
 import { longBytes, readLong } from '../state/bytes.ts'
 import { intBytes, sized } from '../state/record-context.ts'
 
 const FORMAT = 2
 const ONLY_TIME = 1
+/** The default of offset.metadata.max.bytes. */
+const METADATA_LENGTH_MAX = 4096
 
 export interface OffsetMetadata {
   /** -1: not known. */
@@ -13,7 +16,14 @@ export interface OffsetMetadata {
   readonly processors: ReadonlyMap<string, number>
 }
 
+/** Omits the optional entries if the brokers could reject the result as too long. */
 export function encodeOffsetMetadata({ partitionTime, processors }: OffsetMetadata): string {
+  const text = encode({ partitionTime, processors })
+  if (text.length <= METADATA_LENGTH_MAX) return text
+  return encode({ partitionTime, processors: new Map([...processors].filter(([name]) => !isOptional(name))) })
+}
+
+function encode({ partitionTime, processors }: OffsetMetadata): string {
   const entries = [...processors].flatMap(([name, value]) => [...sized(Buffer.from(name)), longBytes(value)])
   const numbers = processors.size === 0 ? [] : [intBytes(processors.size), ...entries]
   return Buffer.concat([Buffer.from([FORMAT]), longBytes(partitionTime), ...numbers]).toString('base64')

@@ -294,7 +294,9 @@ export class StreamThread {
   async #runOnce(): Promise<void> {
     const { world, options, folder } = this.#host
 
-    await this.#poll(this.#executor.hasWork ? 0 : this.#waitMs(options.settings['poll.ms']))
+    await this.#poll(
+      this.#executor.hasWork || this.#tasks.cleaner.hasWork ? 0 : this.#waitMs(options.settings['poll.ms'])
+    )
     if (canCommit(this.#state) && this.#lockedTasks.some((id) => !folder.isInUse(id))) await this.#open()
     if (this.#sinks.isStale) await this.#sinks.refresh(this.#abandoning.signal)
     if (!canCommit(this.#state)) return
@@ -303,6 +305,7 @@ export class StreamThread {
     await this.#executor.process({ takesRecords: true })
     await this.#executor.punctuate()
     this.#executor.removeExpired()
+    await this.#tasks.cleaner.step()
     await this.#collector.drain()
     this.#resume()
 
@@ -534,7 +537,9 @@ export class StreamThread {
     } else {
       const blockMs = Math.round(this.longestBlockMs)
       const hint = blockMs < 1000 ? '' : `. Synchronous calls have blocked the event loop for up to ${blockMs} ms`
-      this.#log(`Uncommitted records are processed again${hint}`, error)
+      // Brokers forget the transactional id of an application that has been idle for transactional.id.expiration.ms.
+      const wasIdle = (error as KafkaError).code === 'INVALID_PRODUCER_ID_MAPPING' && this.#failingSinceMs === now
+      this.#log(`Uncommitted records are processed again${hint}`, error, wasIdle ? 'INFO' : 'WARN')
       this.#transition('workLost', error)
     }
   }
@@ -685,7 +690,7 @@ export class StreamThread {
     this.#host.onChange()
   }
 
-  #log(message: string, error: unknown): void {
-    this.#host.world.logger.log('WARN', 'odradek.streams', `${this.name}: ${message}`, error)
+  #log(message: string, error: unknown, level: 'INFO' | 'WARN' = 'WARN'): void {
+    this.#host.world.logger.log(level, 'odradek.streams', `${this.name}: ${message}`, error)
   }
 }

@@ -18,6 +18,9 @@ import { type ChangelogHost, renewCheckpoints, restoreStores } from '../restore/
 import { type StandbyEvents, StandbyReader } from '../restore/standby-reader.ts'
 import { type RestoredTask, readPositions, TaskChangelog } from '../restore/task-changelog.ts'
 import { RENEW_MS } from '../restore/verify-state.ts'
+import { ChangelogCleaner } from '../retention/changelog-cleaner.ts'
+import type { ChangelogDuties } from '../retention/changelog-policy.ts'
+import { warnOfExpiredOffsets } from '../retention/expired-state.ts'
 import type { CacheBudget } from '../state/change-cache.ts'
 import { CustomStorage } from '../state/custom-storage.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
@@ -47,6 +50,8 @@ export interface TasksHost extends ChangelogHost {
   readonly global: GlobalTask
   readonly started: WeakSet<Processor>
   readonly fills?: readonly StoreFill[]
+  /** By store. */
+  readonly changelogDuties?: ReadonlyMap<string, ChangelogDuties>
 }
 
 export interface TasksEvents extends StandbyEvents {
@@ -70,6 +75,7 @@ const WRITE_MS = 10_000
 const RETAIN_MS = 30_000
 
 export class ThreadTasks {
+  readonly cleaner: ChangelogCleaner
   readonly #host: TasksHost
   readonly #events: TasksEvents
   readonly #metrics: ThreadMetrics
@@ -102,6 +108,7 @@ export class ThreadTasks {
     }
     this.#groups = host.topology.groups().filter(({ isGlobal }) => !isGlobal)
     this.#standbys = new StandbyReader(host, events)
+    this.cleaner = new ChangelogCleaner(host)
   }
 
   [Symbol.iterator](): IterableIterator<TaskSlot> {
@@ -240,6 +247,8 @@ export class ThreadTasks {
       restoring,
       positions,
       stagedPositions: new Map(),
+      gaps: new Map(),
+      onlyCopies: new Map(),
       writer: new RestoreWriter(storage),
       state: 'restoring',
       idleSinceMs: undefined
@@ -267,6 +276,7 @@ export class ThreadTasks {
       if (this.#slots.get(slot.task.id) !== slot || slot.task.isCancelled) return
       assert(!slot.writer.isBusy && slot.stagedPositions.size === 0, 'a task starts after its bulk loads')
       slot.storage.commit(slot.positions)
+      this.cleaner.add(slot.task, restorations, this.#host.changelogDuties)
       slot.task.start()
       this.#planFills(slot, committed)
       slot.state = 'running'
@@ -283,6 +293,12 @@ export class ThreadTasks {
       try {
         if (signal.aborted) return
         await restoreStores(this.#host, restorations, signal)
+        const hasOffsets = slot.partitions.some(({ topic, partition }) => committed.get(partitionKey(topic, partition)))
+        // The check only warns, so its failure must not stop the task.
+        if (!hasOffsets)
+          await warnOfExpiredOffsets(this.#host, { id: slot.task.id, changelogs: restorations }, { signal }).catch(
+            () => {}
+          )
         begin()
       } catch (error) {
         if (!signal.aborted) this.#events.onFailure(error)
@@ -362,6 +378,7 @@ export class ThreadTasks {
     if (isDue) this.#nextWriteMs = world.clock.monotonicMs() + WRITE_MS
     for (const { task, storage, positions } of slots) {
       task.fills.hasUncommittedWork = false
+      this.cleaner.onCommitted(task)
       const offsets = new Map([...task.progress()].map(({ topic, offset }) => [topic, offset]))
       for (const [name, before] of positions) {
         const topic = storeChangelogTopic(topology, options.settings['application.id'], name)
@@ -406,6 +423,7 @@ export class ThreadTasks {
     for (const { topic, partition } of slot.partitions) delete this.#byPartition.get(topic)?.[partition]
     slot.restoring.abort()
     slot.task.cancel()
+    this.cleaner.remove(slot.task)
     // A custom StateStore may keep data outside its maps, which only a complete restoration rebuilds.
     const reusable = [...slot.task.stores()]
       .filter(([name, store]) => store instanceof StoreBase && hasChangelog(this.#host.topology, name))
@@ -447,6 +465,7 @@ export class ThreadTasks {
     for (const id of [...this.#slots.keys()]) await this.close(id)
     for (const id of this.#retained.keys()) this.#takeRetained(id)
     await this.#standbys.close()
+    await this.cleaner.close()
     await this.#closing
   }
 
@@ -468,6 +487,7 @@ export class ThreadTasks {
           isSource,
           isTransactional: !isSource && !this.#canReplay,
           isRenamed: topology.previousStoreNames.has(name),
+          expires: !isSource && topology.stores.get(name)?.retentionMs !== undefined,
           upTo: isSource ? (committed.get(partitionKey(topic, partition))?.offset ?? 0) : Number.POSITIVE_INFINITY,
           onRecords: (count) => metrics[slot.state === 'standby' ? 'update' : 'restore'].record(0, count)
         })

@@ -9,6 +9,8 @@ interface StoreTraits {
 
 const operatorTraits = new WeakMap<StoreBuilder, StoreTraits>()
 
+const joinStores = new WeakSet<StoreBuilder>()
+
 const KIND_BY_FORMAT = new Map([
   ['keyValue', 'key-value'],
   ['timestampedKeyValue', 'key-value'],
@@ -24,6 +26,16 @@ const KIND_BY_FORMAT = new Map([
 
 export function setStoreTraits(store: StoreBuilder | undefined, traits: StoreTraits): void {
   if (store !== undefined) operatorTraits.set(store, traits)
+}
+
+/** Flags the window store of one side of a stream-stream join. */
+export function asJoinStore<B extends StoreBuilder>(store: B): B {
+  joinStores.add(store)
+  return store
+}
+
+export function isJoinStore(store: StoreBuilder): boolean {
+  return joinStores.has(store)
 }
 
 /** Undefined for a custom store. */

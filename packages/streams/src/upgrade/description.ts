@@ -63,6 +63,9 @@ export interface StateDescription {
   readonly joins?: readonly JoinDescription[]
 }
 
+/** What an application knows about changelogs whose configuration it may not read, by changelog. */
+export type ChangelogNotes = Readonly<Record<string, 'created-compacted' | 'warned'>>
+
 /** The description of the topology that started last, with what is remembered of earlier ones. */
 export interface StoredDescription extends StateDescription {
   /** Stores that a rollback left unused. */
@@ -73,6 +76,7 @@ export interface StoredDescription extends StateDescription {
   readonly history?: readonly string[]
   /** The partition count of every internal topic that the application owns, by name. The reset tool reads this. */
   readonly topics?: Readonly<Record<string, number>>
+  readonly changelogNotes?: ChangelogNotes
 }
 
 export function fingerprint(value: unknown): string {

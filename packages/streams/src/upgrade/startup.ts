@@ -9,6 +9,8 @@ import { KafkaError } from '@odradek/client'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import type { StoreFill } from '../processor/store-fills.ts'
 import { sourceFor } from '../processor/task.ts'
+import type { ChangelogDuties } from '../retention/changelog-policy.ts'
+import { migrateChangelogs } from '../retention/migrate-changelogs.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { type ClusterHost, ClusterState, DESCRIPTION_TOPIC } from './cluster-state.ts'
 import { type Activity, type Adjustment, type Comparison, compare } from './compare.ts'
@@ -34,6 +36,13 @@ interface Assessment extends Comparison, Previous {
   readonly topicIds: ReadonlyMap<string, Uuid>
 }
 
+interface CheckedUpgrade {
+  readonly counts: ReadonlyMap<string, number>
+  readonly fills: StoreFill[]
+  /** By store. */
+  readonly duties?: ReadonlyMap<string, ChangelogDuties>
+}
+
 const ALREADY_DELETED = ['UNKNOWN_TOPIC_ID', 'UNKNOWN_TOPIC_OR_PARTITION']
 
 function listFills({ previous, description }: Assessment): StoreFill[] {
@@ -55,7 +64,7 @@ export class UpgradeCheck {
   }
 
   /** Takes and returns the partition counts of all topics. Rejects with the reason TOPOLOGY_INCOMPATIBLE. */
-  async run(counts: ReadonlyMap<string, number>): Promise<{ counts: ReadonlyMap<string, number>; fills: StoreFill[] }> {
+  async run(counts: ReadonlyMap<string, number>): Promise<CheckedUpgrade> {
     const cluster = this.#cluster
     const isStateless = this.#next.stores.length + this.#next.repartitions.length === 0
     if (isStateless && !counts.has(cluster.fullName(DESCRIPTION_TOPIC))) return { counts, fills: [] }
@@ -75,10 +84,11 @@ export class UpgradeCheck {
       if (adjustment.kind === 'delete-topic') await this.#deleteTopic(adjustment.topic, result)
       else await this.#raiseConfig(adjustment)
     }
-    await this.#store(result)
+    const { duties, notes } = await migrateChangelogs(this.#host, result.counts, result.previous?.changelogNotes)
+    await this.#store({ ...result, description: { ...result.description, changelogNotes: notes } })
     this.#warnOfUnused(result)
     for (const warning of result.warnings) this.#host.warn(warning)
-    return { counts: result.counts, fills: listFills(result) }
+    return { counts: result.counts, fills: listFills(result), duties }
   }
 
   #inputs(counts: ReadonlyMap<string, number>): string[] {

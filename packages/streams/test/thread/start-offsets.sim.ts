@@ -50,7 +50,9 @@ scenario(
           storage: new MemoryStorage(),
           writer: partial({ writing: Promise.resolve() }),
           positions: new Map([['s', position]]),
-          stagedPositions: new Map()
+          stagedPositions: new Map(),
+          gaps: new Map(),
+          onlyCopies: new Map()
         },
         {
           ...IN_0,
@@ -63,6 +65,7 @@ scenario(
           isSource: false,
           isTransactional: false,
           isRenamed: false,
+          expires: false,
           upTo,
           onRecords() {}
         }

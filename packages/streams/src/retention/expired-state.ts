@@ -1,0 +1,66 @@
+// Finds out whether the brokers have deleted something that a task still needs: entries of a changelog with wall-clock
+// retention, which also deletes expired entries all the time, or the committed offsets. The answer only prevents a
+// rebuild or causes a warning. It never justifies a deletion.
+import type { CallOptions, TopicPartition } from '@odradek/client'
+import type { TaskId } from '../processor/task-id.ts'
+import type { ChangelogHost } from '../restore/restorer.ts'
+import type { TaskChangelog } from '../restore/task-changelog.ts'
+import type { SegmentedState } from '../state/segments.ts'
+
+const DAY_MS = 86_400_000
+
+/**
+ * Retention deletes a record after the store's retention plus a margin. If stream time is within that margin of the
+ * wall clock, the store has expired every deleted record too.
+ */
+export async function mayLackEntries(
+  host: ChangelogHost,
+  { changelog, startOffset }: { readonly changelog: TaskChangelog; readonly startOffset: number },
+  options: CallOptions
+): Promise<boolean> {
+  if (!changelog.expires || startOffset === 0) return false
+  const marginMs = host.options.settings['windowstore.changelog.additional.retention.ms']
+  return !(await hasRecentRecord(host, [changelog], marginMs, options))
+}
+
+/** Call it for a restored task that has no committed offsets. */
+export async function warnOfExpiredOffsets(
+  host: ChangelogHost,
+  { id, changelogs }: { readonly id: TaskId; readonly changelogs: readonly TaskChangelog[] },
+  options: CallOptions
+): Promise<void> {
+  const written = changelogs.filter(({ isSource, position }) => !isSource && position > 0)
+  // A task that crashed before its first commit has state without offsets too, but that state is recent.
+  if (written.length === 0 || (await hasRecentRecord(host, written, DAY_MS, options))) return
+  const stores = written.map(({ store }) => store.name).join(', ')
+  const message = `Task ${id} has state in ${stores}, but no committed offsets. Brokers delete the offsets of a stopped application after offsets.retention.minutes. Retained input may be processed a second time, and final results may be repeated. To rebuild the state from the retained input, run kafka-streams-application-reset`
+  host.world.logger.log('WARN', 'odradek.streams', message)
+}
+
+async function hasRecentRecord(
+  { admin, world }: ChangelogHost,
+  changelogs: readonly TopicPartition[],
+  ageMsMax: number,
+  options: CallOptions
+): Promise<boolean> {
+  const spec = { timestamp: Math.max(0, Math.floor(world.clock.now() - ageMsMax)) }
+  const wanted = changelogs.map(({ topic, partition }) => ({ topic, partition, spec }))
+  return [...(await admin.listOffsets(wanted, options)).values()].some(({ offset }) => offset >= 0)
+}
+
+/** Returns the warning for a restored store that has missed records, unless those had expired. */
+export function describeLoss(
+  { store, topic, partition, task }: TaskChangelog,
+  { state, cleanedOffset }: { readonly state: SegmentedState | undefined; readonly cleanedOffset: number }
+): string | undefined {
+  const gap = task.gaps.get(store.name)
+  if (gap === undefined) return undefined
+
+  // The records of a changelog are roughly in time order, so those before an expired entry have expired too.
+  if (cleanedOffset > gap.to) return undefined
+  const { nextKey } = gap
+  if (nextKey !== undefined && (state === undefined || state.keyTime(nextKey) < state.time() - state.retentionMs))
+    return undefined
+
+  return `The store ${store.name} may have lost open windows in partition ${partition}: the brokers deleted offsets ${gap.from} to ${gap.to - 1} of ${topic} before they were restored. Results for those windows can be missing or incomplete. To recompute them from the retained input, run kafka-streams-application-reset. To prevent this, give the topic cleanup.policy=compact`
+}
