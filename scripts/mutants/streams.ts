@@ -126,6 +126,13 @@ export const streamsMutants: MutantsBySimulation = {
       killedBy: { file, title: 'an exactly-once application continues quietly after an idle month' }
     },
     {
+      name: 'a new retention empties the only copy of a store',
+      breaks: 'Streams state survives a pause',
+      file: 'packages/streams/src/state/checkpoint.ts',
+      edits: [[' && !evidence.mayLackEntries)', ')']],
+      killedBy: { file, title: 'a new retention rebuilds a store on disk only from a complete changelog' }
+    },
+    {
       name: 'expired offsets are not reported',
       breaks: 'Streams state survives a pause',
       file: 'packages/streams/src/thread/thread-tasks.ts',

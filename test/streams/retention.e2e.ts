@@ -101,17 +101,22 @@ describe('window changelogs on Apache Kafka with ACLs', { timeout: 240_000 }, ()
       await setTimeout(4 * CHECK_MS)
     }
 
-    async function read(topic: string): Promise<string> {
+    async function read(topic: string, format: (value: Buffer) => unknown): Promise<string> {
       await using consumer = kafka.consumer({ autoOffsetReset: 'earliest', isolationLevel: 'read_committed' })
       const partition = { topic, partition: 0 }
       consumer.assign([partition])
       const [end] = (await consumer.endOffsets([partition])).values()
       const values = []
       while ((await consumer.position(partition)) < end)
-        for (const { rawValue } of await consumer.poll(100)) values.push(String(rawValue))
+        for (const { rawValue } of await consumer.poll(100)) values.push(rawValue === null ? 'null' : format(rawValue))
       return values.join(' ')
     }
-    return { run, warnings, results: () => read(output), changelog: () => read(changelog) }
+    return {
+      run,
+      warnings,
+      results: () => read(output, String),
+      changelog: () => read(changelog, (value) => value.readBigInt64BE())
+    }
   }
 
   const setups: Record<string, StreamsOptions> = {

@@ -3,6 +3,7 @@ import { ZERO_UUID } from '@odradek/base'
 import { type Admin, KafkaError } from '@odradek/client'
 import type { World } from '@odradek/world'
 import { type CheckpointDetails, decideReuse, type RebuildReason, type ReuseEvidence } from '../state/checkpoint.ts'
+import { formatLayout } from '../state/segment-layout.ts'
 import { loggingEnabled } from '../state/unlogged-data.ts'
 
 interface VerifyHost {
@@ -44,7 +45,17 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   const { name, topic, details, topicId, partitions = [], isTransactional, isRenamed, localEntries } = store
   const nowMs = host.world.clock.now()
   const ageMs = details.isFollowed || details.upToDateMs === undefined ? undefined : nowMs - details.upToDateMs
-  const evidence = { hasChangelog: true, topicId, partitions, isTransactional, isRenamed, localEntries, ageMs }
+  const [stored, current] = [details.segments, details.nextSegments].map((each) => each && formatLayout(each))
+  const evidence = {
+    hasChangelog: true,
+    layout: { stored, current },
+    topicId,
+    partitions,
+    isTransactional,
+    isRenamed,
+    localEntries,
+    ageMs
+  }
 
   // The topic's configuration is requested only if the decision depends on it.
   let decision = decideReuse({ ...evidence, tombstoneRetentionMs: 0 })
@@ -62,6 +73,7 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
     host.world.logger.log('INFO', 'odradek.streams', message)
     store.clear()
   }
+  details.nextSegments = undefined
   details.topicId = topicId?.current
   details.upToDateMs ??= nowMs
   details.isUnlogged = false

@@ -56,7 +56,7 @@ export function decideReuse(evidence: ReuseEvidence): 'reuse' | RebuildReason {
   if (evidence.localEntries === 'at-offset-zero')
     return partitions.every(({ endOffset }) => endOffset === 0) ? 'unlogged' : 'no-checkpoint'
   if (evidence.isUnreadable) return 'unreadable'
-  if (differs(evidence.layout)) return 'layout-changed'
+  if (differs(evidence.layout) && !evidence.mayLackEntries) return 'layout-changed'
   if (differs(evidence.topicId)) return 'topic-changed'
 
   // A store that has read nothing cannot have missed a deletion.
@@ -81,6 +81,8 @@ export class CheckpointDetails {
   /** The store needs no tombstone that the changelog could have compacted before this wall-clock time. */
   upToDateMs: number | undefined
   segments: SegmentLayout | undefined
+  /** The layout that replaces `segments` when the store is rebuilt. Not saved. */
+  nextSegments: SegmentLayout | undefined
   /** The time by which a window or session store expires its entries. */
   storeTime: number | undefined
   /** The store last ran without a changelog. */
@@ -127,6 +129,8 @@ export class CheckpointDetails {
     this.topicId = undefined
     this.upToDateMs = undefined
     this.storeTime = undefined
+    this.segments = this.nextSegments ?? this.segments
+    this.nextSegments = undefined
     this.#observed = undefined
   }
 }

@@ -24,10 +24,17 @@ const SEGMENTS_END = '\x80'
 const SAMPLE_ENTRIES = 256
 const noBytes = Buffer.alloc(0)
 
-/** Returns the segment length to use. Empties a store that has another layout and can be restored. */
+export function segmentLength(retentionMs: number): number {
+  return Math.max(Math.trunc(retentionMs / 2), SEGMENT_MS_MIN)
+}
+
+/**
+ * Returns the segment length to use. A store that can be restored is emptied if its layout is unknown or its index has
+ * changed. If only its retention has changed, `verifyState` decides once the changelog has been inspected.
+ */
 export function openLayout(map: SortedBytes, options: LayoutOptions): number {
   const { retentionMs, byTime, schema } = options
-  const segmentMs = Math.max(Math.trunc(retentionMs / 2), SEGMENT_MS_MIN)
+  const segmentMs = segmentLength(retentionMs)
   const owner = map instanceof DiskBytes ? map.owner : undefined
   if (owner === undefined) return segmentMs
 
@@ -42,8 +49,11 @@ export function openLayout(map: SortedBytes, options: LayoutOptions): number {
   const isConfirmed = sampled.min <= recorded.segmentMs && recorded.segmentMs <= sampled.max
   const layout = { stored: isConfirmed ? formatLayout(recorded) : 'other', current: formatLayout(current) }
   if (decideReuse({ hasChangelog, layout }) !== 'reuse') {
-    owner.clear()
-    return segmentMs
+    if (!isConfirmed || recorded.hasIndex !== current.hasIndex) {
+      owner.clear()
+      return segmentMs
+    }
+    details.nextSegments = current
   }
 
   if (byTime !== undefined && !recorded.hasIndex) {
@@ -62,7 +72,7 @@ export function listSegments(map: SortedBytes): number[] {
   }
 }
 
-function formatLayout({ segmentMs, hasIndex }: SegmentLayout): string {
+export function formatLayout({ segmentMs, hasIndex }: SegmentLayout): string {
   return `${segmentMs} ${hasIndex}`
 }
 

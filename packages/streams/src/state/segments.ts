@@ -4,7 +4,7 @@
 import { longText } from './bytes.ts'
 import { type ChangeOrder, DiskBytes, type OuterChanges } from './disk/disk-bytes.ts'
 import { KeyGroups } from './key-groups.ts'
-import { type KeySchema, listSegments, openLayout, SEGMENT_MS_MIN } from './segment-layout.ts'
+import { type KeySchema, listSegments, openLayout, SEGMENT_MS_MIN, segmentLength } from './segment-layout.ts'
 import { type Entry, MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
 import type { StoreTime } from './store-time.ts'
 
@@ -118,7 +118,7 @@ export class Segments implements OuterChanges {
   readonly #map: SortedBytes
   readonly #byTime: SortedBytes | undefined
   readonly #retentionMs: number
-  readonly #segmentMs: number
+  #segmentMs: number
   readonly #schema: KeySchema
   /** Numbers of the segments that have entries, in order. */
   readonly #live: number[]
@@ -272,6 +272,7 @@ export class Segments implements OuterChanges {
   onCleared(): void {
     this.#cachedSegments.clear()
     this.#live.length = 0
+    this.#segmentMs = segmentLength(this.#retentionMs)
     this.#firstSegment = 0
     this.#removedTime = -1
     this.time.value = -1

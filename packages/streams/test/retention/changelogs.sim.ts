@@ -18,14 +18,14 @@ function scenario(title: string, run: (months: Months) => Promise<void>): void {
 }
 
 const hourly =
-  (logging?: Record<string, string>): Program =>
+  (logging?: Record<string, string>, retentionMs = HOUR): Program =>
   (builder) =>
     builder
       .stream('in', text)
       .groupByKey()
       .windowedBy(new TimeWindows(HOUR))
       .emitStrategy('onWindowClose')
-      .count({ store: 'hourly', logging })
+      .count({ store: 'hourly', logging, retentionMs })
       .toStream()
       .map(({ key }, count) => [key, `${key} ${count}`])
       .to('out', text)
@@ -35,7 +35,10 @@ const pairs =
   (builder) => {
     const input = builder.stream('in', text)
     const [left, right] = ['left', 'right'].map((side) => input.filter((_, value) => value.startsWith(side)))
-    left[join](right, (a, b) => `${a}+${b}`, new JoinWindows(HOUR), { store: 'pairs' }).to('out', text)
+    const pair = (a: string | null, b: string | null): string => `${a}+${b}`
+    const args = [right, pair, new JoinWindows(HOUR), { store: 'pairs' }] as const
+    const joined = join === 'join' ? left.join(...args) : left.outerJoin(...args)
+    joined.to('out', text)
   }
 
 async function policy({ cluster }: Months, name = CHANGELOG): Promise<string | null | undefined> {
@@ -159,6 +162,28 @@ scenario('a store on disk that has missed deleted records keeps what it has, and
   await months.send('till', 'sale')
   assert.deepEqual(await months.cluster.values('out'), ['here 1'])
   assert.match(months.warnings.join(), /^The store hourly may have lost open windows .* offsets 1 to 1 of/)
+})
+
+scenario('a new retention rebuilds a store on disk only from a complete changelog', async (months) => {
+  const restoredCounts: number[] = []
+  for (const [hours, pauseMs] of [
+    [1, 0],
+    [2, 0],
+    [2, WEEKEND],
+    [3, 0]
+  ]) {
+    let restored = 0
+    const stateRestoreListener = { onRestoreEnd: (_: unknown, __: string, count: number) => (restored += count) }
+    const program = hourly({ 'retention.ms': String(DAY) }, hours * HOUR)
+    const streams = await months.start(program, { ...months.onDisk, stateRestoreListener })
+    restoredCounts.push(restored)
+    await months.send('till', 'sale')
+    await streams.close()
+    await months.pause(pauseMs)
+  }
+  assert.deepEqual(restoredCounts, [0, 1, 0, 0])
+  assert.deepEqual(await months.cluster.values('out'), ['till 3'])
+  assert.deepEqual(months.warnings, [])
 })
 
 scenario('every expired window gets one tombstone, even if another version wrote it', async (months) => {

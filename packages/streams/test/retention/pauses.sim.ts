@@ -25,25 +25,22 @@ function everyStore(output: string): Program {
     const grouped = input.groupByKey()
     const hours = new TimeWindows(HOUR, { graceMs })
     const side = (name: string) => input.filter((_, value) => value.startsWith(name))
-    const results: Record<string, KStream<unknown, unknown>> = {
-      final: grouped.windowedBy(hours).emitStrategy('onWindowClose').count({ store: 'final' }).toStream(),
-      hopping: grouped
-        .windowedBy(hours.advanceBy(HOUR / 2))
-        .count({ store: 'hopping' })
-        .suppress(Suppressed.untilWindowCloses(Suppressed.BufferConfig.unbounded()))
-        .toStream(),
-      sliding: grouped.windowedBy(new SlidingWindows(HOUR, { graceMs })).count({ store: 'sliding' }).toStream(),
-      sessions: grouped.windowedBy(new SessionWindows(HOUR, { graceMs })).count({ store: 'sessions' }).toStream(),
-      limited: input
-        .toTable({ ...text, store: 'latest' })
-        .suppress(Suppressed.untilTimeLimit(20 * MINUTE, Suppressed.BufferConfig.unbounded()))
-        .toStream(),
-      pairs: side('left').outerJoin(side('right'), (a, b) => `${a}+${b}`, new JoinWindows(HOUR, { graceMs }), {
-        store: 'pairs'
-      })
-    }
-    for (const [name, stream] of Object.entries(results))
+    const emit = <K, V>(name: string, stream: KStream<K, V>): void =>
       stream.map((key, value) => [name, `${name} ${JSON.stringify(key)} ${value}`]).to(output, text)
+    const buffer = Suppressed.BufferConfig.unbounded()
+
+    emit('final', grouped.windowedBy(hours).emitStrategy('onWindowClose').count({ store: 'final' }).toStream())
+    const hopping = grouped.windowedBy(hours.advanceBy(HOUR / 2)).count({ store: 'hopping' })
+    emit('hopping', hopping.suppress(Suppressed.untilWindowCloses(buffer)).toStream())
+    emit('sliding', grouped.windowedBy(new SlidingWindows(HOUR, { graceMs })).count({ store: 'sliding' }).toStream())
+    emit('sessions', grouped.windowedBy(new SessionWindows(HOUR, { graceMs })).count({ store: 'sessions' }).toStream())
+    const latest = input.toTable({ ...text, store: 'latest' })
+    emit('limited', latest.suppress(Suppressed.untilTimeLimit(20 * MINUTE, buffer)).toStream())
+    const near = new JoinWindows(HOUR, { graceMs })
+    emit(
+      'pairs',
+      side('left').outerJoin(side('right'), (a, b) => `${a}+${b}`, near, { store: 'pairs' })
+    )
   }
 }
 

@@ -131,9 +131,12 @@ for (const logging of [true, false]) {
             change?.isByTime ? sessions.endingWithin(TIME, TIME) : sessions.findSessions('k', TIME, TIME)
           ].map((entries) => [...entries].length)
           found.push(storage.storeOffset('w'), storage.storeOffset('s'))
+          const isRebuildDeferred = storage.details('w').nextSegments !== undefined
           storage.commit(new Map())
           await storage.close()
-          assert.deepEqual(found, Array(5).fill(logging && change ? 0 : 1), JSON.stringify(change))
+          const isDeferred = logging && isRecorded && change?.retentionMs !== undefined
+          assert.equal(isRebuildDeferred, isDeferred)
+          assert.deepEqual(found, Array(5).fill(logging && change && !isDeferred ? 0 : 1), JSON.stringify(change))
         }
       }
     })
