@@ -1,11 +1,18 @@
 // Finds out whether the brokers have deleted something that a task still needs: entries of a changelog with wall-clock
 // retention, which also deletes expired entries all the time, or the committed offsets. The answer only prevents a
 // rebuild or causes a warning. It never justifies a deletion.
-import type { CallOptions, TopicPartition } from '@odradek/client'
+import type { Admin, CallOptions, TopicPartition } from '@odradek/client'
+import type { World } from '@odradek/world'
 import type { TaskId } from '../processor/task-id.ts'
-import type { ChangelogHost } from '../restore/restorer.ts'
 import type { TaskChangelog } from '../restore/task-changelog.ts'
+import type { ReadOptions } from '../runtime/options.ts'
 import type { SegmentedState } from '../state/segments.ts'
+
+interface ExpiryHost {
+  readonly admin: Admin
+  readonly world: World
+  readonly options: ReadOptions
+}
 
 const DAY_MS = 86_400_000
 
@@ -14,7 +21,7 @@ const DAY_MS = 86_400_000
  * wall clock, the store has expired every deleted record too.
  */
 export async function mayLackEntries(
-  host: ChangelogHost,
+  host: ExpiryHost,
   { changelog, startOffset }: { readonly changelog: TaskChangelog; readonly startOffset: number },
   options: CallOptions
 ): Promise<boolean> {
@@ -25,7 +32,7 @@ export async function mayLackEntries(
 
 /** Call it for a restored task that has no committed offsets. */
 export async function warnOfExpiredOffsets(
-  host: ChangelogHost,
+  host: ExpiryHost,
   { id, changelogs }: { readonly id: TaskId; readonly changelogs: readonly TaskChangelog[] },
   options: CallOptions
 ): Promise<void> {
@@ -38,7 +45,7 @@ export async function warnOfExpiredOffsets(
 }
 
 async function hasRecentRecord(
-  { admin, world }: ChangelogHost,
+  { admin, world }: ExpiryHost,
   changelogs: readonly TopicPartition[],
   ageMsMax: number,
   options: CallOptions
