@@ -29,6 +29,37 @@ export const replicationMutants: MutantsBySimulation = {
       }
     },
     {
+      name: 'a full follower ignores the high watermark of its leader',
+      breaks: 'X2',
+      file: 'packages/broker/src/replica/partition.ts',
+      edits: [['if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR) this.#takeLeaderOffsets(fetched)', '']],
+      killedBy: {
+        file: 'packages/broker/test/replica/leading.test.ts',
+        title: 'a follower whose disk refuses the records'
+      }
+    },
+    {
+      name: 'the high watermark waits for a replica whose quota is exceeded',
+      breaks: 'X3',
+      file: 'packages/broker/src/replica/leader-state.ts',
+      edits: [['if (quota?.isExceeded) return false', '']],
+      killedBy: { file: 'packages/broker/test/replica/leading.test.ts', title: 'waits briefly for a throttled replica' }
+    },
+    {
+      name: 'the high watermark waits for a throttled replica as long as for any other',
+      breaks: 'X3',
+      file: 'packages/broker/src/replica/leader-state.ts',
+      edits: [['THROTTLED_WAIT_SHARE = 0.1', 'THROTTLED_WAIT_SHARE = 1']],
+      killedBy: { file: 'packages/broker/test/replica/leading.test.ts', title: 'waits briefly for a throttled replica' }
+    },
+    {
+      name: 'a finished move between disks is not reported',
+      breaks: 'L7',
+      file: 'packages/storage/src/manager/log-moves.ts',
+      edits: [['this.#onMoved?.(log)', 'void log']],
+      killedBy: { file: 'test/cluster/moved-logs.sim.ts', title: 'a move that resumes after a restart is reported' }
+    },
+    {
       name: 'a replica that is about to join the in-sync replicas does not count',
       breaks: 'L3',
       file: 'packages/broker/src/replica/leader-state.ts',

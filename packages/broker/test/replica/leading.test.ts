@@ -190,6 +190,40 @@ test('the high watermark waits for a replica that is about to join, unless it is
   }
 })
 
+test('the high watermark waits briefly for a throttled replica outside the ISR, and not while its quota is exceeded', async () => {
+  const rows: [isThrottled: boolean, isExceeded: boolean, clockMs: number, highWatermark: number][] = [
+    [true, false, 3000, 2],
+    [true, false, 3001, 3],
+    [true, true, 0, 3],
+    [false, true, 3001, 2]
+  ]
+  for (const [isThrottled, isExceeded, clockMs, highWatermark] of rows) {
+    const { host, partition, fetch, append } = await openLeader({ isr: [1] })
+    fetch(2)
+    partition.onIsrRefused(host.changes[0])
+    partition.throttles.asLeader = isThrottled
+    host.leaderQuota.isExceeded = isExceeded
+    host.clockMs = clockMs
+    await append()
+    assert.equal(partition.highWatermark, highWatermark)
+  }
+})
+
+test("a follower whose disk refuses the records still takes the leader's high watermark and log start", async () => {
+  const { world, partition, log } = await openLeader({ leader: 2 })
+  const times = { requestedMs: 0, nowMs: 0 }
+  const copy = (offset: number, highWatermark: number, logStartOffset = 0) =>
+    partition.appendFetched({ records: batchAt(offset), highWatermark, logStartOffset }, times)
+  copy(2, 2)
+  await written(partition, 3)
+  world.disk.isFullFor = (path) => path.endsWith('.log')
+  copy(3, 2)
+  await world.settle()
+
+  assert.notEqual(copy(3, 9, 1), undefined)
+  assert.deepEqual([log.logStartOffset, log.highWatermark, log.logEndOffset], [1, 3, 3])
+})
+
 test('the high watermark does not wait for a replica that left the ISR until it has caught up again', async () => {
   const { node, host, partition, fetch, append } = await openLeader()
   fetch(2)
