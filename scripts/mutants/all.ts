@@ -6,6 +6,7 @@ import { icebergMutants } from './iceberg.ts'
 import { loadMutants } from './load.ts'
 import type { Mutant } from './mutant.ts'
 import { pauseMutants } from './pauses.ts'
+import { producerMutants } from './producers.ts'
 import { quorumMutants } from './quorum.ts'
 import { removalMutants } from './removals.ts'
 import { replicationMutants } from './replication.ts'
@@ -34,5 +35,6 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...ruleMutants,
   ...removalMutants,
   ...pauseMutants,
+  ...producerMutants,
   ...loadMutants
 ]

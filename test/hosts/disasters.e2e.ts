@@ -32,9 +32,6 @@ function startLoad(laptop: TestHost, topic: string, broker: string): LibrdkafkaL
     'sasl.username': 'admin',
     'sasl.password': /password="(.*)"/.exec(admin)?.[1] ?? assert.fail(),
     'message.timeout.ms': '0',
-    // With more, librdkafka can start a new epoch when writes resume, and then writes its pending batches twice:
-    // https://github.com/confluentinc/librdkafka/issues/4953
-    'max.in.flight': '1',
     'request.timeout.ms': '4000',
     'topic.metadata.refresh.interval.ms': '2000',
     'metadata.max.age.ms': '900000',

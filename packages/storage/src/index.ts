@@ -72,7 +72,12 @@ export { copyToStray } from './manager/stray-copy.ts'
 export { findStoredBatch } from './producers/batch-search.ts'
 export type { ProducerStateEntry } from './producers/producer-snapshot.ts'
 export { parseProducerSnapshot } from './producers/producer-snapshot.ts'
-export type { ForgottenBatch, VerificationState } from './producers/producer-state.ts'
+export {
+  type ForgottenBatch,
+  RETRY_DISTANCE_MAX,
+  type SequencedBatch,
+  type VerificationState
+} from './producers/producer-state.ts'
 export type { DamagedRange, Segment } from './segment/segment.ts'
 export { locate } from './segment/segment-files.ts'
 export type { RequiredRecords } from './segment/segment-recovery.ts'

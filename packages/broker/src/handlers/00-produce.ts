@@ -27,6 +27,7 @@ import { findOriginal } from '../produce/late-retries.ts'
 import { ProduceAcks } from '../produce/produce-acks.ts'
 import { isCheap, type ValidatedBatches, validateBatchesAhead } from '../produce/produce-ahead.ts'
 import { checkProduceRecords, isTransactional, type RecordsRefusal } from '../produce/produce-records.ts'
+import { readSentBatch, type SentBatch } from '../produce/refused-batches.ts'
 import { appendRestored, isBeingRestored } from '../produce/restored-batches.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { LocalTopic } from '../replica/replica-manager.ts'
@@ -65,6 +66,7 @@ const PRODUCER_STATE_ERRORS: ReadonlySet<number> = new Set([
 const LOCAL_WRITE_MS = 1_000
 /** Only Kafka's own admin client may write to internal topics. */
 const ADMIN_CLIENT_ID = '__admin_client'
+const BEHIND_REFUSED_BATCH = 'An earlier batch of this producer was refused with this error, and must be retried first'
 
 export const produceHandler = defineHandler<BrokerContext, ProduceRequest, ProduceResponse>(
   ProduceRequest,
@@ -335,18 +337,41 @@ interface PartitionAppend {
 }
 
 function appendPartition(broker: BrokerContext, appends: Appends, append: PartitionAppend): PartitionResponse {
-  const { request, context, verified } = appends
-  const { topicData, topic, data, now } = append
+  const { request, context } = appends
+  const { topicData, topic, data } = append
   const { index } = data
+  const { refusedBatches } = broker
   const partition = topic?.partitions[index]
   if (request.acks === ExtensionValue.RESTORE_ACKS) return restorePartition(broker, appends, append)
 
+  const sent = readSentBatch(topicData.name || topicData.topicId, index, data.records)
   const refusal = refuse(appends, append, partition)
+  let response: PartitionResponse
   if (refusal !== undefined) {
-    return { ...failed(index, refusal.errorCode, refusal.message), logStartOffset: refusal.logStartOffset ?? -1 }
+    response = { ...failed(index, refusal.errorCode, refusal.message), logStartOffset: refusal.logStartOffset ?? -1 }
+  } else if (partition === undefined) {
+    response = failed(index, missingCode(broker, topicData, index, context))
+  } else if (request.acks < -1 || request.acks > 1) {
+    response = failed(index, ErrorCode.INVALID_REQUIRED_ACKS)
+  } else {
+    const earlierError = refusedBatches.check(context, sent, partition.log)
+    if (earlierError !== ErrorCode.NONE) return failed(index, earlierError, BEHIND_REFUSED_BATCH)
+    response = appendBatch(broker, appends, append, partition, sent)
   }
-  if (partition === undefined) return failed(index, missingCode(broker, topicData, index, context))
-  if (request.acks < -1 || request.acks > 1) return failed(index, ErrorCode.INVALID_REQUIRED_ACKS)
+
+  if (response.errorCode !== ErrorCode.NONE) refusedBatches.add(context, sent, response.errorCode)
+  return response
+}
+
+function appendBatch(
+  broker: BrokerContext,
+  appends: Appends,
+  { topic, data, now }: PartitionAppend,
+  partition: Partition,
+  sent: SentBatch | undefined
+): PartitionResponse {
+  const { request, context, verified } = appends
+  const { index } = data
 
   // An earlier validation counts only for the same partition: the topic may have been created again since.
   const records = data.records as Buffer
@@ -396,7 +421,11 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
     isForAll: request.acks === -1 || isUnconfirmed,
     isUnconfirmed,
     bytes: records.length,
-    onResult: (errorCode) => setAckResult(response, errorCode)
+    onResult: (errorCode) => {
+      setAckResult(response, errorCode)
+      // A full disk or another leader can still remove the batch from the log.
+      if (errorCode !== ErrorCode.NONE) broker.refusedBatches.add(context, sent, errorCode)
+    }
   })
   return response
 }

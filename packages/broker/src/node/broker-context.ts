@@ -8,6 +8,7 @@ import type { StreamsTopics } from '../groups/streams-topics.ts'
 import type { History } from '../history/history.ts'
 import type { Isolation } from '../lifecycle/isolation.ts'
 import type { ProducerIds } from '../produce/producer-ids.ts'
+import type { RefusedBatches } from '../produce/refused-batches.ts'
 import type { SchemaValidation } from '../produce/schema-validation.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Sharing } from '../share/sharing.ts'
@@ -29,6 +30,7 @@ export interface BrokerContext extends NodeContext {
   readonly sharing: Sharing
   readonly fetchSessions: FetchSessionCache
   readonly producerIds: ProducerIds
+  readonly refusedBatches: RefusedBatches
   readonly schemaValidation: SchemaValidation
   readonly topicCreation: TopicCreation
   /** Receives the metrics of clients for /metrics; undefined when /metrics is off. */

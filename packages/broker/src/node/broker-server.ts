@@ -41,6 +41,7 @@ import { reportOverriddenMinIsr } from '../lifecycle/dynamic-settings.ts'
 import type { Isolation } from '../lifecycle/isolation.ts'
 import { decideReadiness, type Readiness, type ReadinessFacts } from '../lifecycle/readiness.ts'
 import { ProducerIds } from '../produce/producer-ids.ts'
+import { RefusedBatches } from '../produce/refused-batches.ts'
 import { type BatchChecker, SchemaValidation } from '../produce/schema-validation.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import { heapLimit } from '../quotas/heap-limit.ts'
@@ -96,6 +97,7 @@ export class BrokerServer implements BrokerContext {
   readonly replicas: ReplicaManager
   readonly fetchSessions: FetchSessionCache
   readonly producerIds: ProducerIds
+  readonly refusedBatches = new RefusedBatches()
   readonly schemaValidation: SchemaValidation
   readonly topicCreation: TopicCreation
   readonly streamsTopics: StreamsTopics
@@ -374,7 +376,10 @@ export class BrokerServer implements BrokerContext {
         metrics: metrics?.requests,
         interceptor,
         isolation: this.isolation,
-        onDisconnected: (connectionId) => this.sharing.onDisconnected(connectionId)
+        onDisconnected: (connectionId) => {
+          this.sharing.onDisconnected(connectionId)
+          this.refusedBatches.forget(connectionId)
+        }
       })
     )
 

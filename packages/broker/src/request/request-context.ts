@@ -45,7 +45,11 @@ interface RequestHeader {
   readonly clientId: string | null
 }
 
-interface Connection extends Pick<ServerConnection, 'id' | 'listenerName' | 'identity' | 'software' | 'muteFor'> {
+interface Connection
+  extends Pick<
+    ServerConnection,
+    'id' | 'listenerName' | 'identity' | 'software' | 'muteFor' | 'requests' | 'isClosed'
+  > {
   readonly socket: Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort' | 'sendsFiles'>
 }
 
@@ -137,6 +141,16 @@ export class RequestContext implements RequestFacts {
 
   get sendsFiles(): boolean {
     return this.#connection.socket.sendsFiles === true
+  }
+
+  /** The number of requests that the connection has started so far. */
+  get connectionRequests(): number {
+    return this.#connection.requests
+  }
+
+  /** Unlike `isAbandoned`, this also holds for a request that may overlap with others. */
+  get isDisconnected(): boolean {
+    return this.#connection.isClosed
   }
 
   /** The context of the request inside of this envelope. */

@@ -23,7 +23,16 @@ export function createRequestContext(request: TestRequest): RequestContext {
   }
   return new RequestContext(
     { apiKey, apiVersion, correlationId: 1, clientId: 'test' },
-    { id: 'test', listenerName, identity, software: undefined, socket, muteFor: () => undefined },
+    {
+      id: 'test',
+      listenerName,
+      identity,
+      software: undefined,
+      socket,
+      requests: 1,
+      isClosed: false,
+      muteFor: () => undefined
+    },
     { frameBytes: 0, now: Date.now(), hasQuotas: false, isResumed, release: () => undefined, parking }
   )
 }

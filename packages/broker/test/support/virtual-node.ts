@@ -16,6 +16,7 @@ import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import type { World } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
 import { topicConfigFrom } from '../../src/lifecycle/partition-logs.ts'
+import { RefusedBatches } from '../../src/produce/refused-batches.ts'
 import { Partition, type PartitionHost } from '../../src/replica/partition.ts'
 import { ReplicaManager } from '../../src/replica/replica-manager.ts'
 import { TestHost, written } from './partitions.ts'
@@ -124,6 +125,7 @@ export class VirtualNode {
       this.pinnedBytes -= bytes
     }
   })
+  readonly refusedBatches = new RefusedBatches()
   image = MetadataImage.EMPTY
   logs!: LogManager
 

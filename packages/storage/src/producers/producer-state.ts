@@ -38,6 +38,8 @@ export interface VerificationState {
   lowestSequence: number
 }
 
+export type SequencedBatch = Pick<RecordBatch, 'producerId' | 'producerEpoch' | 'baseSequence'>
+
 /** A batch whose sequence numbers precede its producer's latest batches. Only the log can show whether it is stored. */
 export interface ForgottenBatch
   extends Pick<RecordBatch, 'producerId' | 'producerEpoch' | 'baseSequence' | 'lastSequence'> {
@@ -106,7 +108,7 @@ export class ProducerState {
   }
 
   /** True if the producer has already used the batch's first sequence number, so that no earlier batch is missing. */
-  hasPassed({ producerId, producerEpoch, baseSequence }: RecordBatch): boolean {
+  hasPassed({ producerId, producerEpoch, baseSequence }: SequencedBatch): boolean {
     const entry = this.#producers.get(producerId)
     const last = entry?.producerEpoch === producerEpoch ? entry.batches.at(-1) : undefined
     return last !== undefined && decrementSequence(last.lastSequence, baseSequence) < RETRY_DISTANCE_MAX
