@@ -57,7 +57,10 @@ export const replicationMutants: MutantsBySimulation = {
       breaks: 'L7',
       file: 'packages/storage/src/manager/log-moves.ts',
       edits: [['this.#onMoved?.(log)', 'void log']],
-      killedBy: { file: 'test/cluster/moved-logs.sim.ts', title: 'a move that resumes after a restart is reported' }
+      killedBy: {
+        file: 'test/cluster/failures/moved-logs.sim.ts',
+        title: 'a move that resumes after a restart is reported'
+      }
     },
     {
       name: 'a replica that is about to join the in-sync replicas does not count',

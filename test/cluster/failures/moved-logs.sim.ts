@@ -2,7 +2,7 @@
 // missing disk from an empty log.
 import assert from 'node:assert/strict'
 import { replicaDirectory } from '@odradek/metadata'
-import { incident, ORDERS } from './incident.ts'
+import { incident, ORDERS } from '../incident.ts'
 
 const DIRECTORIES = ['/a', '/b', '/c']
 const settings = { 'log.dirs': DIRECTORIES.join(), 'replica.alter.log.dirs.io.max.bytes.per.second': '200000' }
