@@ -30,6 +30,7 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/operations/failed-output.e2e.ts',
   'packages/odradek/test/commands/testing.e2e.ts',
   'packages/odradek/test/declared/start.e2e.ts',
+  'packages/odradek/test/playground-build.e2e.ts',
   'packages/odradek/test/schema/schema.e2e.ts',
   'packages/odradek/test/tiered-storage.e2e.ts',
   'packages/server/test/console-process.e2e.ts',
