@@ -186,6 +186,26 @@ export const ruleMutants: readonly Mutant[] = [
     killedBy: { file: 'test/apply/users.sim.ts', title: 'apply removes an ALLOW before the DENY that limits it' }
   },
   {
+    name: 'rules: a confirmation also acknowledges later acks=1 writes',
+    breaks: 'acks=1 on a leader that may have been replaced',
+    file: 'packages/broker/src/replica/replica-manager.ts',
+    edits: [['[...this.#unconfirmed]', 'this.#unconfirmed']],
+    killedBy: {
+      file: 'packages/broker/test/replica/leading.test.ts',
+      title: 'a confirmation does not acknowledge an acks=1 write that arrived after it was requested'
+    }
+  },
+  {
+    name: 'rules: the deletion of a large group continues after it has gained a member',
+    breaks: 'the committed offsets of an active group',
+    file: 'packages/coordinator/src/offsets/delete.ts',
+    edits: [['state.group(groupId)?.checkDeletion() ?? ErrorCode.NONE', 'ErrorCode.NONE']],
+    killedBy: {
+      file: 'packages/coordinator/test/offsets/bulk-deletions.test.ts',
+      title: 'a group that gains a member between two slices of its deletion keeps its remaining offsets'
+    }
+  },
+  {
     name: 'rules: a second retype forgets the first column',
     breaks: '--retype',
     file: 'packages/connectors/src/iceberg/columns/evolution.ts',

@@ -615,3 +615,24 @@ test('a committed transaction counts with all its bytes towards the minimum of a
   }
   assert.deepEqual([await commit(0, 100_000), await commit(1, 100)], [true, false])
 })
+
+test('a confirmation does not acknowledge an acks=1 write that arrived after it was requested', async () => {
+  const { partition, replicas, world } = await openLeader()
+  const results: [value: string, errorCode: number][] = []
+  const write = (value: string) => {
+    const offset = appendTo(partition, value)
+    const onResult = (errorCode: number) => results.push([value, errorCode])
+    replicas.awaitAcks([{ partition, offset, isForAll: true, isUnconfirmed: true, bytes: 1, onResult }], 5000, () => {})
+  }
+
+  write('before')
+  const confirm = replicas.collectUnconfirmedWrites()
+  write('after')
+  confirm()
+  await world.settle()
+  assert.deepEqual(results, [['before', NONE]])
+
+  replicas.collectUnconfirmedWrites()()
+  await world.settle()
+  assert.deepEqual(results.slice(1), [['after', NONE]])
+})
