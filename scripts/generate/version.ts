@@ -10,7 +10,7 @@ const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
 /** For each pattern of files, the text that stands before a copy of the version. */
 const prefixes: Readonly<Record<string, string>> = {
-  'packages/*/package.json': '^  "version": "',
+  '{package.json,packages/*/package.json}': '^  "version": "',
   'package-lock.json': '(?:"name": "(?:odradek|@odradek/[a-z-]+)",|"packages/odradek": \\{)\\s+"version": "',
   'packages/base/src/version.ts': "VERSION = '",
   'deploy/helm/odradek/Chart.yaml': '^(?:version: |appVersion: ")',
@@ -18,12 +18,24 @@ const prefixes: Readonly<Record<string, string>> = {
   'docs/**/*.md': '\\bodradek(?:-[a-z-]+)?[-:](?=0\\.)'
 }
 
-for (const [pattern, prefix] of Object.entries(prefixes)) {
-  const copies = new RegExp(`(?<=${prefix})\\d+\\.\\d+\\.\\d+`, 'gm')
+const matchCopies = (prefix: string): RegExp => new RegExp(`(?<=${prefix})\\d+\\.\\d+\\.\\d+`, 'gm')
 
+/** Returns the text of each file of a checkout that has copies of the version, without them. */
+export function readWithoutVersion(checkout: string): Map<string, string> {
+  return new Map(
+    Object.entries(prefixes).flatMap(([pattern, prefix]) =>
+      globSync(pattern, { cwd: checkout }).map((file): [string, string] => [
+        file.replaceAll('\\', '/'),
+        readFileSync(join(checkout, file), 'utf8').replace(matchCopies(prefix), '')
+      ])
+    )
+  )
+}
+
+for (const [pattern, prefix] of import.meta.main ? Object.entries(prefixes) : []) {
   for (const file of globSync(pattern, { cwd: root })) {
     const text = readFileSync(join(root, file), 'utf8')
-    const wanted = text.replace(copies, version)
+    const wanted = text.replace(matchCopies(prefix), version)
     if (wanted === text) continue
 
     if (process.argv.includes('--check')) {

@@ -22,10 +22,8 @@ const wholeSuite = (): string[] => [...STATIC_CHECKS, ...findTestFiles()]
 
 /** Call it when a run ends or is interrupted. Returns a line for the summary. */
 export function concludeRun(results: SavedResults): string {
-  if (results.haveSourcesChanged()) {
-    results.discard()
-    return 'The sources changed during this run, so its results do not count towards the full suite.'
-  }
+  const outdated = results.withdrawOutdated().length
+  if (outdated > 0) return `The inputs of ${outdated} files changed during this run, so their results do not count.`
 
   const remaining = results.remaining(wholeSuite()).length
   if (remaining === 0) {
@@ -36,7 +34,9 @@ export function concludeRun(results: SavedResults): string {
   return `The full suite has ${remaining} more files to pass: \`npm test -- --all\` runs them.${lastPass}`
 }
 
-function findReleaseObstacle(results: SavedResults | undefined, allowsSkipped: boolean): string | undefined {
+/** Returns why these sources cannot be released, if there is a reason. */
+export function findReleaseObstacle({ allowsSkipped }: { allowsSkipped: boolean }): string | undefined {
+  const results = openResults()
   if (results === undefined || results.remaining(wholeSuite(), ['passed', 'skipped']).length > 0)
     return 'The full test suite has not passed with these sources. Run `npm test -- --all` first, in a Git checkout and without variables such as SEEDS.'
 
@@ -46,7 +46,7 @@ function findReleaseObstacle(results: SavedResults | undefined, allowsSkipped: b
 }
 
 if (import.meta.main) {
-  const obstacle = findReleaseObstacle(openResults(), process.argv.includes('--allow-skipped'))
+  const obstacle = findReleaseObstacle({ allowsSkipped: process.argv.includes('--allow-skipped') })
   if (obstacle !== undefined) {
     console.error(obstacle)
     process.exitCode = 1

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { SavedResults } from '../../../scripts/test/saved-results.ts'
 import { root } from '../../../scripts/test/test-files.ts'
@@ -12,8 +12,10 @@ function createCheckout(t: TestContext) {
   t.after(() => rmSync(cacheDir, { recursive: true }))
   const checkout = join(cacheDir, 'checkout')
   execFileSync('git', ['init', '-q', checkout])
-  const write = (file: string, text: string) => writeFileSync(join(checkout, file), text)
-  mkdirSync(join(checkout, 'test'))
+  const write = (file: string, text: string) => {
+    mkdirSync(dirname(join(checkout, file)), { recursive: true })
+    writeFileSync(join(checkout, file), text)
+  }
   write('.gitignore', '*.log\n')
   write('source.ts', '1')
   return { cacheDir, write, open: () => SavedResults.open({ checkout, cacheDir }) ?? assert.fail() }
@@ -38,9 +40,12 @@ test('an edit invalidates the results, unless Git ignores the file', (t) => {
   results.record(['a'], 'passed')
 
   write('server.log', 'started')
-  assert.deepEqual([results.haveSourcesChanged(), open().remaining(['a'])], [false, []])
+  assert.deepEqual([results.withdrawOutdated(), open().remaining(['a'])], [[], []])
   write('source.ts', '2')
-  assert.deepEqual([results.haveSourcesChanged(), open().remaining(['a'])], [true, ['a']])
+  assert.deepEqual([results.withdrawOutdated(), open().remaining(['a'])], [['a'], ['a']])
+  // The test may have seen the edit.
+  write('source.ts', '1')
+  assert.deepEqual(open().remaining(['a']), ['a'])
 })
 
 test('an edit of a test invalidates that test and the gate, and an edit of its support code everything', (t) => {
@@ -52,8 +57,9 @@ test('an edit of a test invalidates that test and the gate, and an edit of its s
     const results = open()
     results.record(names, 'passed')
     write(file, '2')
-    assert.equal(results.haveSourcesChanged(), true)
-    return open().remaining(names)
+    const remaining = open().remaining(names)
+    assert.deepEqual(results.withdrawOutdated(), remaining)
+    return remaining
   }
 
   assert.deepEqual(remainingAfterEdit('test/a.e2e.ts'), ['test/a.e2e.ts', 'test/gate.test.ts', 'lint'])
@@ -61,12 +67,45 @@ test('an edit of a test invalidates that test and the gate, and an edit of its s
   assert.deepEqual(remainingAfterEdit('test/support.ts'), names)
 })
 
-test('the release command stops if the full suite has not passed', (t) => {
+test('an edit of a document, the version or a release repeats only the tests that read it', (t) => {
+  const { open, write } = createCheckout(t)
+  const tests = {
+    'test/plain.e2e.ts': "// See docs/guide.md.\nimport '../packages/base/src/version.ts'",
+    'test/guide.e2e.ts': "import './support/follow.ts'",
+    'test/spawning.e2e.ts': "spawn(join(root, 'scripts/copy.mjs'))",
+    'test/version.e2e.ts': 'assert.equal(printed, VERSION)',
+    'test/fixture.e2e.ts': "read('release/fixtures/a/log')",
+    'test/gate.test.ts': ''
+  }
+  for (const [file, text] of Object.entries(tests)) write(file, text)
+  write('test/support/follow.ts', "read('README.md')")
+  write('scripts/copy.mjs', "copy(join(root, 'docs'))")
+  const manifest = (version: string, dependency: string) =>
+    JSON.stringify({ version, dependencies: { ws: dependency } }, undefined, 2)
+  write('package.json', manifest('0.1.0', '0.1.0'))
+  write('packages/base/src/version.ts', "export const VERSION = '0.1.0'")
+
+  const always = ['test/house/any.e2e.ts', 'lint']
+  const names = [...Object.keys(tests), ...always]
+  for (const [file, text, expected] of [
+    ['CHANGELOG.md', 'A sentence.', ['test/guide.e2e.ts', 'test/spawning.e2e.ts']],
+    ['test/release/fixtures/a/log', '1', ['test/fixture.e2e.ts']],
+    ['package.json', manifest('0.10.0', '0.1.0'), ['test/version.e2e.ts', 'test/gate.test.ts']],
+    ['packages/base/src/version.ts', "export const VERSION = '0.10.0'", ['test/version.e2e.ts', 'test/gate.test.ts']],
+    ['package.json', manifest('0.10.0', '0.10.0'), Object.keys(tests)],
+    ['packages/base/src/version.ts', "export const VERSION = '0.10.0' + 1", Object.keys(tests)]
+  ] as const) {
+    open().record(names, 'passed')
+    write(file, text)
+    assert.deepEqual(open().remaining(names), [...expected, ...always], `${file}: ${text}`)
+  }
+})
+
+test('a release is neither built nor recorded if the full suite has not passed', (t) => {
   const env = { ...process.env, ODRADEK_TEST_CACHE: createCheckout(t).cacheDir }
-  const { status, stderr } = spawnSync(process.execPath, [join(root, 'scripts/build/release.mjs')], {
-    env,
-    encoding: 'utf8'
-  })
-  assert.equal(status, 1)
-  assert.match(stderr, /npm test -- --all/)
+  for (const args of [['scripts/build/release.mjs'], ['test/release/record.ts', '0000000']]) {
+    const { status, stderr } = spawnSync(process.execPath, args, { cwd: root, env, encoding: 'utf8' })
+    assert.equal(status, 1)
+    assert.match(stderr, /npm test -- --all/)
+  }
 })
