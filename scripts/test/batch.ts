@@ -28,10 +28,15 @@ async function isQuiet(): Promise<boolean> {
 }
 
 const files = process.argv.splice(2).filter((arg) => arg !== '--background')
+const recorder = process.env.TEST_RECORDINGS === undefined ? undefined : await import('./measured/recorder.ts')
 for (const file of files) {
-  describe(file, () => withTracking(() => import(pathToFileURL(file).href)))
+  describe(file, async () => {
+    await withTracking(() => import(pathToFileURL(file).href))
+    await recorder?.startRecording()
+  })
   // A suite cannot be awaited, but the test behind it can.
   await test(import.meta.filename)
+  await recorder?.saveRecording(file)
   recordCpuTime(file)
   if (!(await isQuiet())) break
 }

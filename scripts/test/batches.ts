@@ -6,11 +6,11 @@ import { readFileSync } from 'node:fs'
 const USES_PROCESS =
   /process\.(env\.\w+ \S*(?<![=!])= |chdir|on\(|once\(|argv|exitCode|memoryUsage|getActiveResourcesInfo)|globalThis|maxRSS|\/node-test|node:v8|\/proc\/self|(?<!\.)\bmock\.|^\/\/ Runs alone/m
 
+export const needsOwnProcess = (file: string): boolean => USES_PROCESS.test(readFileSync(file, 'utf8'))
+
 /** `files` are sorted, so that neighbours load the same sources. Too large batches leave a core idle at the end. */
 export function toBatches(files: readonly string[], filesMax: number): string[][] {
-  const { alone = [], shared = [] } = Object.groupBy(files, (file) =>
-    USES_PROCESS.test(readFileSync(file, 'utf8')) ? 'alone' : 'shared'
-  )
+  const { alone = [], shared = [] } = Object.groupBy(files, (file) => (needsOwnProcess(file) ? 'alone' : 'shared'))
   const batches: string[][] = []
   while (shared.length > 0) batches.push(shared.splice(0, filesMax))
   return [...batches, ...alone.map((file) => [file])]

@@ -1,6 +1,8 @@
 // Records the CPU time of each test file, for the runner's report in .cache/test-times.tsv.
 import { appendFileSync, readFileSync } from 'node:fs'
 
+/** A test may replace the original with a mock. */
+const readFile = readFileSync
 const CLOCK_TICKS_PER_SECOND = 100
 const program = process.argv[1]
 const log = process.env.TEST_CPU_LOG
@@ -14,17 +16,21 @@ if (!program.endsWith('batch.ts')) process.on('exit', () => recordCpuTime(progra
 export function recordCpuTime(file: string): void {
   if (log === undefined) return
 
-  const { user, system } = process.cpuUsage()
-  const seconds = (user + system) / 1e6 + childSeconds()
+  const seconds = cpuSeconds()
   appendFileSync(log, `${seconds - recordedSeconds}\t${file}\n`)
   recordedSeconds = seconds
+}
+
+export function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1e6 + childSeconds()
 }
 
 /** The CPU time of child processes that have exited. Only Linux reports it. */
 function childSeconds(): number {
   if (process.platform !== 'linux') return 0
 
-  const stat = readFileSync('/proc/self/stat', 'utf8')
+  const stat = readFile('/proc/self/stat', 'utf8')
   const [user, system] = stat
     .slice(stat.lastIndexOf(')') + 2)
     .split(' ')

@@ -2,6 +2,7 @@
 import { join, relative } from 'node:path'
 import { run } from 'node:test'
 import { pathToFileURL } from 'node:url'
+import type { Part } from './budget.ts'
 import { root } from './test-files.ts'
 
 interface TestEvent {
@@ -24,26 +25,40 @@ export interface BatchResult extends Counts {
   readonly seconds: Map<string, number>
 }
 
-export async function runBatch(files: readonly string[], argv: readonly string[]): Promise<BatchResult> {
+export interface BatchOptions {
+  readonly argv?: readonly string[]
+  /** The files that run only in part. */
+  readonly parts?: ReadonlyMap<string, Part>
+  /** Ends the process. Tests that it interrupts do not count as failed. */
+  readonly signal?: AbortSignal
+}
+
+export async function runBatch(files: readonly string[], options: BatchOptions = {}): Promise<BatchResult> {
+  const { argv = [], parts = new Map<string, Part>(), signal } = options
   const startMs = performance.now()
   const result: BatchResult = { passed: 0, failed: 0, skips: [], seconds: new Map() }
   const paths = files.map((file) => join(root, file))
   const execArgv = ['--import', pathToFileURL(join(import.meta.dirname, 'test-process.mjs')).href]
+  // Only the batch program can tell the loading of a file from its tests, which a measurement needs.
+  const isBatch = files.length > 1 || process.env.TEST_RECORDINGS !== undefined
   const batchProgram = { files: [join(import.meta.dirname, 'batch.ts')], argv: [...paths, ...argv] }
-  const stream = run({ ...(files.length === 1 ? { files: paths, argv } : batchProgram), cwd: root, execArgv })
+  const program = isBatch ? batchProgram : { files: paths, argv }
+  const stream = run({ ...program, ...limitToParts(files, parts, isBatch), cwd: root, execArgv, signal })
+  // The tests that remain in a part may have been deleted since they were measured.
+  const checkIsNotEmpty = (file: string, count: number) => count === 0 && !parts.has(file) && onEmptyFile(file, result)
 
   let output = ''
   for (const name of ['test:stdout', 'test:stderr'] as const) stream.on(name, ({ message }) => (output += message))
   // An error that is thrown after the end of its test arrives as a diagnostic.
   stream.on('test:diagnostic', ({ message }) => (output += message.startsWith('Error') ? `${message}\n` : ''))
   stream.on('test:pass', (event) => onPass(event, result))
-  stream.on('test:fail', (event) => onFail(event, result))
+  stream.on('test:fail', (event) => signal?.aborted || onFail(event, result))
   // A batch reports each file as a suite, after the tests in it.
   let earlierCount = 0
   for (const type of ['test:pass', 'test:fail'] as const) {
     stream.on(type, ({ name }) => {
-      if (files.length === 1 || !paths.includes(name)) return
-      if (countTests(result) === earlierCount) onEmptyFile(files[paths.indexOf(name)], result)
+      if (!isBatch || !paths.includes(name) || signal?.aborted) return
+      checkIsNotEmpty(files[paths.indexOf(name)], countTests(result) - earlierCount)
       earlierCount = countTests(result)
     })
   }
@@ -53,9 +68,28 @@ export async function runBatch(files: readonly string[], argv: readonly string[]
   for await (const _ of stream);
 
   if (files.length === 1) result.seconds.set(files[0], (performance.now() - startMs) / 1000)
-  if (files.length === 1 && countTests(result) === 0) onEmptyFile(files[0], result)
-  if (result.failed > 0) console.log(`Repeat it with: npm test -- ${files.join(' ')}\n${output}`)
+  if (!isBatch && !signal?.aborted) checkIsNotEmpty(files[0], countTests(result))
+  const words = files.some((file) => parts.has(file)) ? ['--gate', ...files] : files
+  if (result.failed > 0) console.log(`Repeat it with: npm test -- ${words.join(' ')}\n${output}`)
   return result
+}
+
+/** Node omits tests by their names, and `sweepSeeds` reads the variable. In a batch, the file is the outermost suite. */
+function limitToParts(files: readonly string[], parts: ReadonlyMap<string, Part>, isBatch: boolean) {
+  const testSkipPatterns: RegExp[] = []
+  const seedLimits: Record<string, number> = {}
+  for (const file of files) {
+    const part = parts.get(file)
+    const prefix = isBatch ? `${join(root, file)} > ` : ''
+    for (const [title, limit] of Object.entries(part?.seedLimits ?? {})) seedLimits[prefix + title] = limit
+    for (const title of part?.omittedTitles ?? []) {
+      // For a pattern, Node joins the names with spaces.
+      const names = (prefix + title).split(' > ').map((name) => RegExp.escape(name))
+      testSkipPatterns.push(new RegExp(`^${names.join(' (> )?')}$`))
+    }
+  }
+  const env = { ...process.env, ODRADEK_SEED_LIMITS: JSON.stringify(seedLimits) }
+  return testSkipPatterns.length > 0 ? { env, testSkipPatterns } : { env }
 }
 
 const countTests = ({ passed, failed, skips }: Counts): number => passed + failed + skips.length

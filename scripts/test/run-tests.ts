@@ -1,32 +1,44 @@
 // Runs `npm test`; selection.ts describes its arguments. A passing run prints only a summary, whose last line is
 // `N passed, N failed, N skipped`.
 import { mkdtempSync, rmSync } from 'node:fs'
-import { constants, tmpdir } from 'node:os'
+import { availableParallelism, constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { type Part, planGate } from './budget.ts'
 import { concludeRun, openResults } from './full-suite.ts'
 import { runInLanes } from './lanes.ts'
+import { estimateSeconds, readCosts } from './measured/costs.ts'
+import { updateMeasurements } from './measured/update.ts'
 import { needsPosix } from './needs-posix.ts'
-import { type Counts, runBatch } from './run-batch.ts'
-import { planSchedule } from './schedule.ts'
+import { type BatchOptions, type Counts, runBatch } from './run-batch.ts'
+import { planCheapestFirst, planSchedule } from './schedule.ts'
 import { type Selection, selectTests, USAGE } from './selection.ts'
 import { differsFromUpstream, runStaticCheck, STATIC_CHECKS } from './static-checks.ts'
 import { findTestFiles, root, testKind } from './test-files.ts'
-import { writeTimes } from './times.ts'
+import { reportExpensiveFiles, writeTimes } from './times.ts'
 import { prepareToolchains } from './toolchains.ts'
 
 const allFiles = findTestFiles()
 const selection = readCommandLine()
 const { tier } = selection
 const isStrict = tier === 'gate' || tier === 'full'
-const results = isStrict ? openResults() : undefined
+const isMeasuring = selection.action === 'measure'
+const results = isStrict && !isMeasuring ? openResults() : undefined
+const costs = readCosts()
+const parts = tier === 'gate' && !isMeasuring ? planGate(selection.files, costs) : new Map<string, Part>()
+const estimate = (file: string): number => parts.get(file)?.seconds ?? estimateSeconds(file, costs)
 const totals: Counts = { passed: 0, failed: 0, skips: [] }
 const elapsedSeconds = new Map<string, number>()
 const notes: string[] = []
 let hasStaticFailure = false
 
 if (selection.action === 'help') console.log(USAGE)
-else if (selection.action === 'list') console.log([...new Set([...selection.nearest, ...selection.files])].join('\n'))
+else if (selection.action === 'list') printSelection()
 else await runSelection()
+
+function printSelection(): void {
+  const nearest = selection.nearest.toSorted((a, b) => estimate(a) - estimate(b))
+  console.log([...new Set([...nearest, ...selection.files])].join('\n'))
+}
 
 function readCommandLine(): Selection {
   try {
@@ -38,22 +50,29 @@ function readCommandLine(): Selection {
 }
 
 async function runSelection(): Promise<void> {
-  const { cpuLog } = setUpEnvironment()
+  const { cpuLog, recordings } = setUpEnvironment()
   if (selection.action === 'restart') results?.discard()
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => onInterrupt(signal))
 
   const { checks, files } = findWork()
-  const nearest = files.filter((file) => selection.nearest.includes(file))
-  if (nearest.length > 0) {
-    await runScheduled([], nearest)
-    console.log(`The ${nearest.length} nearest files: ${totals.passed} passed, ${totals.failed} failed.`)
+  // End-to-end and fuzz tests need their own lanes, and are expensive anyway.
+  const nearest = isMeasuring
+    ? []
+    : files.filter((file) => selection.nearest.includes(file) && !/\.(e2e|fuzz)\.ts$/.test(file))
+  const others = files.filter((file) => !nearest.includes(file))
+  await runUntilFailure(nearest)
+  if (totals.failed > 0) notes.push('The run stopped at its first failure.')
+  else {
+    if (nearest.length > 0 && others.length > 0)
+      console.log(`The ${nearest.length} nearest files have passed. ${others.length} more follow.`)
+    await runScheduled(checks, others)
   }
-  await runScheduled(
-    checks,
-    files.filter((file) => !nearest.includes(file))
-  )
 
-  writeTimes(elapsedSeconds, cpuLog)
+  const times = writeTimes(elapsedSeconds, cpuLog)
+  if (isMeasuring) notes.push(updateMeasurements(recordings, allFiles))
+  else if (tier === 'gate')
+    notes.push(...reportExpensiveFiles(times, (file) => (costs.has(file) ? estimate(file) : undefined)))
+  if (parts.size > 0) notes.push(`${parts.size} expensive files ran in part. \`npm test -- FILE\` runs all of one.`)
   if (hasStaticFailure) notes.push('The run stopped early, because a static check failed.')
   if (results !== undefined) notes.push(concludeRun(results))
   for (const [reason, { length }] of Map.groupBy(totals.skips, String)) console.log(`skipped ${length}: ${reason}`)
@@ -62,12 +81,24 @@ async function runSelection(): Promise<void> {
   process.exit(totals.failed > 0 ? 1 : 0)
 }
 
+async function runUntilFailure(files: readonly string[]): Promise<void> {
+  const batches = planCheapestFirst(files, estimate).values()
+  const stop = new AbortController()
+  const lane = async (): Promise<void> => {
+    for (const batch of batches) {
+      await runFiles(batch, { signal: stop.signal })
+      if (totals.failed > 0) return stop.abort()
+    }
+  }
+  await Promise.all(Array.from({ length: availableParallelism() }, lane))
+}
+
 async function runScheduled(checks: readonly string[], files: readonly string[]): Promise<void> {
-  const { unit, simulations, endToEnd, exclusive } = planSchedule(files)
+  const { unit, simulations, endToEnd, exclusive } = planSchedule(files, estimate)
   await runInLanes({
     computing: [...checks.map((name) => () => runCheck(name)), ...unit.map((batch) => () => runFiles(batch))],
     waiting: endToEnd.map((batch) => () => runFiles(batch)),
-    background: simulations.map((batch) => () => runFiles(batch, isStrict ? ['--background'] : [])),
+    background: simulations.map((batch) => () => runFiles(batch, { argv: isStrict ? ['--background'] : [] })),
     prepared: endToEnd.length + exclusive.length > 0 ? prepareToolchains(tier) : Promise.resolve()
   })
   for (const batch of exclusive) await runFiles(batch)
@@ -78,7 +109,7 @@ function onInterrupt(signal: 'SIGINT' | 'SIGTERM'): void {
   process.exit(128 + constants.signals[signal])
 }
 
-function setUpEnvironment(): { cpuLog: string } {
+function setUpEnvironment(): { cpuLog: string; recordings: string } {
   process.chdir(root)
   // A test then fails instead of being skipped when its toolchain is missing.
   if (isStrict) process.env.CI = 'true'
@@ -90,7 +121,9 @@ function setUpEnvironment(): { cpuLog: string } {
   process.on('exit', () => rmSync(runDir, { recursive: true, force: true }))
   process.env.TEST_RUN_DIR = runDir
   process.env.TEST_CPU_LOG = join(runDir, 'cpu.tsv')
-  return { cpuLog: process.env.TEST_CPU_LOG }
+  const recordings = join(runDir, 'recordings.jsonl')
+  if (isMeasuring) process.env.TEST_RECORDINGS = recordings
+  return { cpuLog: process.env.TEST_CPU_LOG, recordings }
 }
 
 /** Removes from the selection what this run does not need to do, and notes it for the summary. */
@@ -133,19 +166,22 @@ async function runCheck(name: string): Promise<void> {
   if (outcome === 'failed') hasStaticFailure = true
 }
 
-async function runFiles(batch: readonly string[], argv: readonly string[] = []): Promise<void> {
-  if (hasStaticFailure) return
+async function runFiles(batch: readonly string[], options: BatchOptions = {}): Promise<void> {
+  if (hasStaticFailure || options.signal?.aborted) return
 
-  const { passed, failed, skips, seconds } = await runBatch(batch, argv)
+  const { passed, failed, skips, seconds } = await runBatch(batch, { ...options, parts })
   totals.passed += passed
   totals.failed += failed
   totals.skips.push(...skips)
   for (const [file, elapsed] of seconds) elapsedSeconds.set(file, elapsed)
   const outcome = skips.length > 0 ? 'skipped' : 'passed'
-  results?.record([...seconds.keys()], failed > 0 ? 'failed' : outcome)
+  // A part that has passed says nothing about the rest of its file.
+  const finished = [...seconds.keys()].filter((file) => failed > 0 || !parts.has(file))
+  if (!options.signal?.aborted) results?.record(finished, failed > 0 ? 'failed' : outcome)
+  if (failed > 0 && options.signal !== undefined) return
 
   const rest = batch.filter((file) => !seconds.has(file))
   // A process that exited in its first file would do so again, so that file runs alone.
-  if (rest.length === batch.length) await runFiles(rest.splice(0, 1), argv)
-  if (rest.length > 0) await runFiles(rest, argv)
+  if (rest.length === batch.length) await runFiles(rest.splice(0, 1), options)
+  if (rest.length > 0) await runFiles(rest, options)
 }

@@ -1,5 +1,5 @@
-// Turns a list of test files into batches, in the order in which lanes.ts starts them.
-import { toBatches } from './batches.ts'
+// Turns a list of test files into batches, in the order in which they start.
+import { needsOwnProcess, toBatches } from './batches.ts'
 import { isSlowUnitTest, testKind } from './test-files.ts'
 import { GATE_END_TO_END } from './tiers.ts'
 
@@ -7,22 +7,47 @@ import { GATE_END_TO_END } from './tiers.ts'
 const LONG = /(^packages\/.*\/(command|tasks|transcripts|doubled-controller)|conformance\/sample)\.e2e\.ts$/
 /** These depend on time or measure memory, so nothing runs beside them. */
 const EXCLUSIVE = /(event-loop|memory|code-cache)\.e2e\.ts$/
+/** Short batches keep the order of `planCheapestFirst` on several cores. */
+const SHORT_BATCH_SECONDS = 5
 
 export type Schedule = Record<'unit' | 'simulations' | 'endToEnd' | 'exclusive', string[][]>
 
-/** Slow files come first, because a long file at the end would leave a core idle. */
-export function planSchedule(files: readonly string[]): Schedule {
+/** Returns the expected CPU seconds of a file. */
+type Estimate = (file: string) => number
+
+const sumSeconds = (batch: readonly string[], estimate: Estimate): number =>
+  batch.reduce((sum, file) => sum + estimate(file), 0)
+
+/** Long batches come first, because one at the end would leave a core idle. */
+export function planSchedule(files: readonly string[], estimate: Estimate): Schedule {
   const { sim = [], fuzz = [], e2e = [] } = Object.groupBy(files, testKind)
   const slow = files.filter(isSlowUnitTest)
   const quick = files.filter((file) => file.endsWith('.test.ts') && !isSlowUnitTest(file))
   const first = [...GATE_END_TO_END.filter((file) => e2e.includes(file)), ...e2e.filter((file) => LONG.test(file))]
   const endToEnd = [...new Set([...first, ...e2e.toReversed()])].map((file) => [file])
   const isLongRun = process.env.ODRADEK_TEST_SECONDS !== undefined
+  const longestFirst = (batches: string[][]) =>
+    batches.sort((a, b) => sumSeconds(b, estimate) - sumSeconds(a, estimate))
 
   return {
-    unit: [...toBatches(fuzz, 1), ...toBatches(slow, 6), ...toBatches(quick, 40)],
-    simulations: toBatches(sim.toReversed(), isLongRun ? 1 : 8),
+    unit: longestFirst([...toBatches(fuzz, 1), ...toBatches(slow, 6), ...toBatches(quick, 40)]),
+    simulations: longestFirst(toBatches(sim.toReversed(), isLongRun ? 1 : 8)),
     endToEnd: endToEnd.filter(([file]) => !EXCLUSIVE.test(file)),
     exclusive: endToEnd.filter(([file]) => EXCLUSIVE.test(file))
   }
+}
+
+/** For a run that stops at its first failure. It takes only unit tests, golden tests and simulations. */
+export function planCheapestFirst(files: readonly string[], estimate: Estimate): string[][] {
+  const batches: string[][] = []
+  let shared: string[] | undefined
+  for (const file of files.toSorted((a, b) => estimate(a) - estimate(b))) {
+    if (needsOwnProcess(file)) batches.push([file])
+    else if (shared !== undefined && sumSeconds([...shared, file], estimate) <= SHORT_BATCH_SECONDS) shared.push(file)
+    else {
+      shared = [file]
+      batches.push(shared)
+    }
+  }
+  return batches
 }

@@ -1,5 +1,5 @@
 // The fixed tiers. The quick tier is part of the gate, and the gate is part of the full suite.
-// Use .cache/test-times.tsv to keep the quick tier at two minutes and the gate at twenty, on two cores.
+// On two cores, the quick tier may take two minutes and the gate twelve. budget.ts shortens the gate's expensive files.
 import { isSlowUnitTest, testKind } from './test-files.ts'
 
 /** These need nothing but Node. */
@@ -116,4 +116,9 @@ export function isInQuickTier(file: string): boolean {
 export function isInGate(file: string): boolean {
   const kind = testKind(file)
   return kind === 'e2e' ? GATE_END_TO_END.includes(file) : kind !== 'fuzz' && !FULL_SUITE_ONLY.includes(file)
+}
+
+/** Whether the gate may run only a part of the file. The rules of the house and of compatibility always apply. */
+export function isDivisible(file: string): boolean {
+  return (testKind(file) === 'sim' || isSlowUnitTest(file)) && !/^test\/(house|release)\//.test(file)
 }

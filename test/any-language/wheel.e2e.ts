@@ -1,5 +1,4 @@
 // The examples of the guide as a reader runs them, and the pytest plugin as pip installs it.
-// Subjects: python/ scripts/build/wheel.mjs docs/guides/testing-any-language.md
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,4 @@
 // What replication costs per record, and the order in which it serves small records and bulk traffic.
-// Subjects: packages/broker/src/fetch/
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import { Kafka } from '@odradek/client'

@@ -1,5 +1,4 @@
 // A real Prometheus with the shipped files watches real processes, in which each alert's condition is caused.
-// Subjects: deploy/helm/odradek/prometheus/
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'

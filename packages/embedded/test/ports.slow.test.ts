@@ -1,5 +1,4 @@
 // How clusters get free ports, and keep them.
-// Subjects: packages/embedded/src/reserve-ports.ts
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:net'

@@ -1,5 +1,4 @@
 // The limits of the control channel's input: its longest line, and its end.
-// Subjects: packages/embedded/src/test-host/
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'

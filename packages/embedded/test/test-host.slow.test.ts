@@ -1,5 +1,4 @@
 // The control channel against a model. The brokers are observed through their ports, with a hand-written request.
-// Subjects: packages/embedded/src/test-host/
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'
 import { PassThrough } from 'node:stream'

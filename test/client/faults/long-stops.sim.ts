@@ -1,5 +1,4 @@
 // The table "Long stops" of docs/production.md, row by row. Only the intervals of cleanup tasks differ from the defaults.
-// Subjects: packages/coordinator/src/offsets/expiration.ts
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { string, topic } from '@odradek/client'

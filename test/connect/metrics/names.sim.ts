@@ -1,5 +1,4 @@
 // Compares the metrics of our workers with those of Apache Kafka's, which record.ts has written to apache.ndjson.
-// Subjects: packages/connect/src/metrics/, packages/mirror/src/metrics/
 import assert from 'node:assert/strict'
 import type { Metric } from '@odradek/connect'
 import { Goldens } from '@odradek/testkit'

@@ -1,21 +1,39 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { test } from 'node:test'
+import type { Part } from '../../../scripts/test/budget.ts'
+import type { Recording } from '../../../scripts/test/measured/recorder.ts'
 import { root } from '../../../scripts/test/test-files.ts'
+
+const url = (path: string): string => JSON.stringify(import.meta.resolve(`../../../${path}`))
+
+const SCENARIOS = `import { sweepSeeds } from ${url('packages/testkit/src/simulation/sweep.ts')}
+  sweepSeeds('sweep', { seeds: 3 }, async (_, seed) => { if (seed === 3) throw new Error('planted') })
+  describe('suite', () => test('a > b (1)', () => { throw new Error('planted') }))`
 
 const SOURCES = {
   passing: "test('passes', () => {})",
   empty: '',
   skipped: "describe('is skipped', { skip: true }, () => {})",
   failing: "test('fails', () => { throw new Error('planted') })",
-  'empty-suite': "describe('has no tests', () => {})"
+  'empty-suite': "describe('has no tests', () => {})",
+  scenarios: SCENARIOS,
+  'same-titles': SCENARIOS,
+  calling: `import { parseSeeds } from ${url('packages/testkit/src/simulation/sweep.ts')}
+    test('calls', (t) => t.test('subtest', () => parseSeeds('')))`,
+  'calling-again': `import { parseSeeds } from ${url('packages/testkit/src/simulation/sweep.ts')}
+    test('calls again', () => parseSeeds(''))`,
+  loading: `import { parseSeeds } from ${url('packages/testkit/src/simulation/sweep.ts')}
+    parseSeeds('')
+    test('only loads', () => {})`
 }
+type Name = keyof typeof SOURCES
 
 /** Calls runBatch in another process, because node:test refuses to run files from within a test. */
-function runFiles(...names: (keyof typeof SOURCES)[]) {
+function runFiles(names: Name[], { firstPart, recordings }: { firstPart?: Part; recordings?: string } = {}) {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-runner-'))
   const files = names.map((name) => {
     const path = join(folder.path, `${name}.test.mjs`)
@@ -25,23 +43,48 @@ function runFiles(...names: (keyof typeof SOURCES)[]) {
   const program = join(folder.path, 'main.mjs')
   writeFileSync(
     program,
-    `import { runBatch } from ${JSON.stringify(import.meta.resolve('../../../scripts/test/run-batch.ts'))}
-    const { passed, failed, skips } = await runBatch(${JSON.stringify(files)}, [])
+    `import { runBatch } from ${url('scripts/test/run-batch.ts')}
+    const parts = new Map(${JSON.stringify(firstPart === undefined ? [] : [[files[0], firstPart]])})
+    const { passed, failed, skips } = await runBatch(${JSON.stringify(files)}, { parts })
     console.log(JSON.stringify({ passed, failed, skipped: skips.length }))`
   )
 
-  const env = { ...process.env, NODE_TEST_CONTEXT: undefined, TEST_CPU_LOG: undefined, ODRADEK_PLAIN_SWEEPS: undefined }
+  const unset = ['NODE_TEST_CONTEXT', 'TEST_CPU_LOG', 'ODRADEK_PLAIN_SWEEPS', 'SEEDS'].map((name) => [name, undefined])
+  const env = { ...process.env, ...Object.fromEntries(unset), TEST_RECORDINGS: recordings }
   const output = execFileSync(process.execPath, [program], { env, encoding: 'utf8' })
   const empty = Array.from(output.matchAll(/([\w-]+)\.test\.mjs has no tests/g), ([, name]) => name)
   return { ...JSON.parse(output.trim().split('\n').at(-1)!), empty }
 }
 
 test('a file without tests fails in a batch, whatever the outcome of the file before it', () => {
-  const result = runFiles('passing', 'empty', 'skipped', 'failing', 'empty-suite')
+  const result = runFiles(['passing', 'empty', 'skipped', 'failing', 'empty-suite'])
   assert.deepEqual(result, { passed: 1, failed: 3, skipped: 1, empty: ['empty', 'empty-suite'] })
 })
 
 test('a file without tests fails alone too, but a file whose tests are skipped does not', () => {
-  assert.deepEqual(runFiles('empty'), { passed: 0, failed: 1, skipped: 0, empty: ['empty'] })
-  assert.deepEqual(runFiles('skipped'), { passed: 0, failed: 0, skipped: 1, empty: [] })
+  assert.deepEqual(runFiles(['empty']), { passed: 0, failed: 1, skipped: 0, empty: ['empty'] })
+  assert.deepEqual(runFiles(['skipped']), { passed: 0, failed: 0, skipped: 1, empty: [] })
+})
+
+test('a part omits tests and seeds of its own file, and of no other', () => {
+  const firstPart = { omittedTitles: ['suite > a > b (1)'], seedLimits: { 'sweep (3 seeds)': 2 }, seconds: 0 }
+  const counts = { passed: 1, skipped: 0, empty: [] }
+  assert.deepEqual(runFiles(['scenarios'], { firstPart }), { ...counts, failed: 0 })
+  assert.deepEqual(runFiles(['scenarios', 'same-titles'], { firstPart }), { ...counts, failed: 2 })
+})
+
+test('a recording has the tests of one file, and the functions that they have called', () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-recordings-'))
+  const recordings = join(folder.path, 'log')
+  runFiles(['calling', 'loading', 'calling-again'], { recordings })
+
+  const lines = readFileSync(recordings, 'utf8').trim().split('\n')
+  assert.deepEqual(
+    lines.map((line): Recording => JSON.parse(line)).map(({ tests, functions }) => [tests, functions].map(Object.keys)),
+    [
+      [['calls'], ['packages/testkit/src/simulation/sweep.ts']],
+      [['only loads'], []],
+      [['calls again'], ['packages/testkit/src/simulation/sweep.ts']]
+    ]
+  )
 })

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
-import { existsSync, globSync } from 'node:fs'
+import { globSync } from 'node:fs'
 import { test } from 'node:test'
 import { AREAS, findArea, isInArea } from '../../../scripts/test/areas.ts'
-import { planSchedule } from '../../../scripts/test/schedule.ts'
-import { listSubjects, selectTests } from '../../../scripts/test/selection.ts'
+import { planCheapestFirst, planSchedule } from '../../../scripts/test/schedule.ts'
+import { selectTests } from '../../../scripts/test/selection.ts'
 import { findTestFiles, root } from '../../../scripts/test/test-files.ts'
 import { FULL_SUITE_ONLY, GATE_END_TO_END } from '../../../scripts/test/tiers.ts'
 
 const allFiles = findTestFiles()
-const select = (...args: string[]) => selectTests(args, { allFiles, isCi: false })
+const testMap = new Map([['packages/coordinator/src/offsets/bulk-deletions.ts', ['test/cluster/replication.sim.ts']]])
+const select = (...args: string[]) => selectTests(args, { allFiles, isCi: false, testMap })
 const missingFrom = (files: readonly string[], expected: readonly string[]) =>
   expected.filter((file) => !files.includes(file))
 
@@ -44,33 +45,47 @@ for (const [source, area, distantTest] of [
   ['packages/operations/src/live/subscription.ts', 'http', 'test/rest/service.e2e.ts'],
   ['deploy/helm/odradek/values.yaml', 'deploy', 'test/deploy/shipped.e2e.ts']
 ]) {
-  test(`a source file of the area ${area} selects the whole area`, () => {
+  test(`a source file of the area ${area} that is not in the map selects the whole area`, () => {
     assert.deepEqual(missingFrom(select(source).files, select(area).files), [])
     assert.ok(select(source).files.includes(distantTest))
   })
 }
 
-test('a source file also selects the tests of other areas that import it directly', () => {
-  const outsideArea = (source: string) => missingFrom(select(String(findArea(source))).files, select(source).files)
-  assert.deepEqual(outsideArea('packages/world/src/node/tls/tls-server.ts'), [
-    'packages/world/test/node/tls-server.test.ts'
-  ])
-  // The tests of the previous release import this file only through their runner.
-  assert.deepEqual(outsideArea('scripts/test/batches.ts'), [])
+test('a source file in the map selects its tests, those that import it, and new tests in its folder', () => {
+  const source = 'packages/broker/src/lifecycle/isolation-rules.ts'
+  const measured = 'packages/broker/test/lifecycle/listeners.test.ts'
+  const { files, nearest } = selectTests([source], {
+    allFiles,
+    isCi: false,
+    testMap: new Map([
+      [source, ['test/cluster/replication.sim.ts']],
+      ['other.ts', [measured]]
+    ])
+  })
+  assert.deepEqual(files, nearest)
+  const expected = [
+    'packages/broker/test/lifecycle/isolation-rules.test.ts',
+    'packages/broker/test/lifecycle/start-steps.sim.ts',
+    'test/cluster/replication.sim.ts'
+  ]
+  assert.deepEqual(missingFrom(files, expected), [])
+  assert.deepEqual(missingFrom(files, [measured, 'packages/broker/test/replica/leading.test.ts']).length, 2)
+  assert.deepEqual(select('storage').nearest, [])
 })
 
-test('the tests that import a source file or name it as their subject come first', () => {
-  assert.deepEqual(select('packages/storage/src/producers/batch-search.ts').nearest, [
-    'packages/broker/test/produce/late-retries.test.ts'
-  ])
-  assert.ok(select('packages/broker/src/fetch/subscription.ts').nearest.includes('test/cluster/fetch-work.sim.ts'))
-  assert.deepEqual(select('storage').nearest, [])
-
-  const subjects = allFiles.flatMap(listSubjects).filter((path) => /^packages\/[\w-]+\/src\//.test(path))
-  assert.deepEqual(
-    [...new Set(subjects)].filter((path) => !existsSync(`${root}/${path}`)),
-    []
+test('a source file that is not in the map starts with the tests that import it, and those of its importers', () => {
+  assert.ok(
+    select('packages/world/src/node/tls/tls-server.ts').nearest.includes('packages/world/test/node/tls-server.test.ts')
   )
+  assert.ok(select('scripts/test/areas.ts').nearest.includes('test/house/runner/selection.test.ts'))
+  assert.ok(select('packages/coordinator/src/offsets/delete.ts').nearest.includes('test/cluster/replication.sim.ts'))
+})
+
+test('long batches start first, but the nearest tests start with the cheapest', () => {
+  const files = ['test/house/layers.test.ts', 'test/house/errors.test.ts', 'test/house/unused.slow.test.ts']
+  const estimate = (file: string) => [9, 1, 6][files.indexOf(file)]
+  assert.deepEqual(planSchedule(files, estimate).unit, [[files[0], files[1]], [files[2]]])
+  assert.deepEqual(planCheapestFirst(files, estimate), [[files[1]], [files[2]], [files[0]]])
 })
 
 test('a test file selects only itself, and any other word matches paths', () => {
@@ -80,7 +95,7 @@ test('a test file selects only itself, and any other word matches paths', () => 
 
 test('the shards schedule every file once, and the static checks once', () => {
   const shards = [1, 2, 3].map((number) => select('--all', '--shard', `${number}/3`))
-  const scheduled = shards.flatMap(({ files }) => Object.values(planSchedule(files)).flat(2))
+  const scheduled = shards.flatMap(({ files }) => Object.values(planSchedule(files, () => 1)).flat(2))
   assert.deepEqual(scheduled.sort(), allFiles)
   assert.deepEqual(
     shards.map(({ hasStaticChecks }) => hasStaticChecks),

@@ -1,7 +1,6 @@
 // Random steps on real partitions, read through the Fetch handler by two consumers and two followers. Their sessions
 // skip resting partitions, and must still see what a fetch without a session sees. The clock of the sessions stands
 // still, so that their periodic review cannot hide a change that woke no session.
-// Subjects: packages/broker/src/fetch/
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeBatch, encodeEndTransactionMarker, FetchRequest } from '@odradek/protocol'

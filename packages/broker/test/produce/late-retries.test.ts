@@ -1,4 +1,3 @@
-// Subjects: packages/broker/src/produce/late-retries.ts, packages/storage/src/producers/batch-search.ts
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {

@@ -1,5 +1,4 @@
 // What `odradek exec` and `odradek test-host` do when a command, a broker or a parent fails.
-// Subjects: packages/odradek/src/commands/testing/
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,4 @@
 // One run of `odradek exec` and one of `odradek test-host`. testing-failures.e2e.ts has the other cases.
-// Subjects: packages/odradek/src/commands/testing/
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isListening, odradek, spawnCommand } from '../support/spawn-command.ts'

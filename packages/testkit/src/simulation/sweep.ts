@@ -1,4 +1,4 @@
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { inspect } from 'node:util'
 import type { Simulation, SimulationOptions } from '@odradek/world/sim'
 import type { PlannedFault } from './fault-plan.ts'
@@ -30,7 +30,8 @@ type Scenario = (sim: Simulation, seed: number, faults: readonly PlannedFault[])
  * selects others: `SEEDS=17`, `SEEDS=1-5000`, `SEEDS=3,17,200-300`. Without it, ODRADEK_TEST_SECONDS continues the
  * sweep with further seeds for that time. FAULTS, as printed for a failed seed, replaces the faults of the seed.
  * ODRADEK_PLAIN_SWEEPS runs without the test runner: all sweeps (`1`), or those whose title contains the text.
- * SIM_KEEP_GOING prints a line for each failed seed and continues.
+ * SIM_KEEP_GOING prints a line for each failed seed and continues. The gate runs only the first seeds of an expensive
+ * sweep, and passes their number in ODRADEK_SEED_LIMITS.
  */
 export function sweepSeeds(title: string, options: SweepOptions, scenario: Scenario): void {
   const chosen = parseSeeds(process.env.SEEDS)
@@ -41,10 +42,11 @@ export function sweepSeeds(title: string, options: SweepOptions, scenario: Scena
     chosen === undefined ? `${options.seeds + (options.seedsOnAnySystem ?? 0)} seeds` : `SEEDS=${process.env.SEEDS}`
   const run = isPlain ? runPlainly : test
   const checksDeterminism = !isPlain && (chosen !== undefined || repeatsFirstSeed(options))
-  void run(`${title} (${what})`, async () => {
+  void run(`${title} (${what})`, async (context?: TestContext) => {
+    const limit = JSON.parse(process.env.ODRADEK_SEED_LIMITS ?? '{}')[context?.fullName ?? ''] ?? Infinity
     let isFirst = true
     const failed: number[] = []
-    for (const seed of chosen ?? countSeeds(options)) {
+    for (const seed of chosen ?? countSeeds(options).take(limit)) {
       const run = isFirst && checksDeterminism ? assertDeterministic : simulate
       isFirst = false
       const attempt = async (faults: readonly PlannedFault[]): Promise<unknown> => {

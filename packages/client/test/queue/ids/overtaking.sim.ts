@@ -1,4 +1,3 @@
-// Subjects: packages/broker/src/share/share-partition.ts
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simulateKafka } from 'odradek'
