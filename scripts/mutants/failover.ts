@@ -94,6 +94,16 @@ export const failoverMutants: MutantsBySimulation = {
       'a broker of 0.8',
       'packages/metadata/src/controller/failover/link-reports.ts'
     ),
+    {
+      name: 'failover: a leader that loses its links in turn drops its first successor',
+      breaks: 'X4',
+      file: 'packages/broker/src/lifecycle/isolation-rules.ts',
+      edits: [['unreachable.length === peerCount', 'overdue.length === peerCount']],
+      killedBy: {
+        file: 'packages/broker/test/lifecycle/isolation-rules.test.ts',
+        title: 'a leader drops the unreachable followers'
+      }
+    },
     mutant(
       'the controller hands over while other brokers are overdue',
       CONTROLLER,

@@ -6,7 +6,7 @@
 import { resolve } from 'node:path'
 import { createPrng } from '@odradek/base'
 import { testSeeds } from '@odradek/testkit'
-import { compareRules, runScenario } from './compare.ts'
+import { compareRules } from './compare.ts'
 import { listNodes, type Release, type Scenario } from './scenario.ts'
 import { drawSequence } from './sequences.ts'
 
@@ -29,22 +29,21 @@ function usesReleasedFencing({ released, brokers, voters }: Scenario): boolean {
 }
 
 const release = process.argv[2] === undefined ? undefined : await loadRelease(process.argv[2])
-const counts = { seeds: 0, failed: 0, comparedByStep: 0, onlyInvariants: 0 }
+const counts = { seeds: 0, failed: 0, comparedByStep: 0, withReleasedFencing: 0 }
 
 for (const seed of testSeeds(100)) {
   const scenario = release === undefined ? drawSequence(seed) : mixReleases(drawSequence(seed), release)
   const problems: string[] = []
   try {
-    if (usesReleasedFencing(scenario)) {
-      await runScenario(scenario, { rules: 'odradek' })
-      counts.onlyInvariants++
-    } else {
-      const { regressions, inTotal } = await compareRules(scenario)
+    const { regressions, inTotal } = await compareRules(scenario)
+    if (regressions.length > 0 && usesReleasedFencing(scenario)) {
+      console.log(`SEEDS=${seed} may have the fencing of 0.8, and ${regressions.join('; ')}`)
+      counts.withReleasedFencing++
+    } else if (regressions.length > 0) {
       problems.push(...regressions)
-      if (inTotal.length > 0 && regressions.length === 0) {
-        console.log(`SEEDS=${seed} passes step by step, but in total ${inTotal.join('; ')}`)
-        counts.comparedByStep++
-      }
+    } else if (inTotal.length > 0) {
+      console.log(`SEEDS=${seed} passes step by step, but in total ${inTotal.join('; ')}`)
+      counts.comparedByStep++
     }
   } catch (error) {
     problems.push(String(error))

@@ -64,15 +64,23 @@ export interface IsrFacts {
   readonly behind: readonly number[]
 }
 
+interface Reach {
+  /** The peers that neither accept a connection nor fetch. */
+  readonly unreachable: readonly number[]
+  /** Those of them for which the controller has had time to fence an end of the link. */
+  readonly overdue: readonly number[]
+  readonly peerCount: number
+}
+
 /**
  * The followers to remove from the ISR before `replica.lag.time.max.ms`: those whose removal lets writes continue.
  * A broker that reaches none of several peers is probably the one that is cut off, so it keeps its successors.
  */
 export function findDroppedFollowers(
   { isr, minIsr, behind }: IsrFacts,
-  { unreachable, peerCount }: { readonly unreachable: readonly number[]; readonly peerCount: number }
+  { unreachable, overdue, peerCount }: Reach
 ): readonly number[] {
   const isCutOff = peerCount > 1 && unreachable.length === peerCount
-  const dropped = behind.filter((id) => unreachable.includes(id))
+  const dropped = behind.filter((id) => overdue.includes(id))
   return isCutOff || isr.length - dropped.length < minIsr ? [] : dropped
 }

@@ -82,7 +82,7 @@ export class LinkWatch {
     this.#isOverdue = isOverdue
     this.#announced = announced
 
-    const overdue = [...this.#brokenMs].flatMap(([id, ms]) => (ms >= sessionTimeoutMs + FENCING_MS ? id : []))
+    const overdue = this.#listBroken(sessionTimeoutMs + FENCING_MS)
     if (isOverdue && overdue.length > 0) this.#shrinkIsrs(overdue)
   }
 
@@ -127,10 +127,14 @@ export class LinkWatch {
     world.logger.log('WARN', LOGGER, message)
   }
 
-  #shrinkIsrs(unreachable: readonly number[]): void {
-    const reach = { unreachable, peerCount: this.#peers.size }
+  #listBroken(minMs: number): number[] {
+    return [...this.#brokenMs].flatMap(([id, ms]) => (ms >= minMs ? id : []))
+  }
+
+  #shrinkIsrs(overdue: readonly number[]): void {
+    const reach = { unreachable: this.#listBroken(CHECK_MS), overdue, peerCount: this.#peers.size }
     for (const partition of this.#options.replicas.partitions()) {
-      if (!partition.isLeader || !partition.isr.some((id) => unreachable.includes(id))) continue
+      if (!partition.isLeader || !partition.isr.some((id) => overdue.includes(id))) continue
       const { isr, effectiveMinIsr: minIsr, log } = partition
       const behind = isr.filter((id) => (partition.replicaProgress(id)?.endOffset ?? Infinity) < log.ackOffset)
       const dropped = findDroppedFollowers({ isr, minIsr, behind }, reach)

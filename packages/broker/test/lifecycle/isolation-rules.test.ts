@@ -3,20 +3,25 @@ import { test } from 'node:test'
 import { findDroppedFollowers, shouldRedirect } from '../../src/lifecycle/isolation-rules.ts'
 
 test('a leader drops the unreachable followers that block writes, if enough replicas remain', () => {
-  const rows: [string, { minIsr?: number; behind?: number[]; unreachable?: number[]; peerCount?: number }, number[]][] =
-    [
-      ['one broken link', {}, [3]],
-      ['an idle partition', { behind: [] }, []],
-      ['a follower that is only slow', { behind: [2] }, []],
-      ['a follower that the minimum needs', { minIsr: 3 }, []],
-      ['two of several peers', { minIsr: 1, unreachable: [2, 3], peerCount: 3 }, [2, 3]],
-      ['two peers, of which the minimum needs one', { unreachable: [2, 3], peerCount: 3 }, []],
-      ['a leader that reaches nobody', { minIsr: 1, unreachable: [2, 3] }, []],
-      ['the only other broker', { peerCount: 1 }, [3]]
-    ]
-  for (const [title, { minIsr = 2, behind = [2, 3], unreachable = [3], peerCount = 2 }, expected] of rows) {
+  type Row = { minIsr?: number; behind?: number[]; unreachable?: number[]; overdue?: number[]; peerCount?: number }
+  const rows: [string, Row, number[]][] = [
+    ['one broken link', {}, [3]],
+    ['an idle partition', { behind: [] }, []],
+    ['a follower that is only slow', { behind: [2] }, []],
+    ['a follower that the minimum needs', { minIsr: 3 }, []],
+    ['two of several peers', { minIsr: 1, unreachable: [2, 3], peerCount: 3 }, [2, 3]],
+    ['two peers, of which the minimum needs one', { unreachable: [2, 3], peerCount: 3 }, []],
+    ['a leader that reaches nobody', { minIsr: 1, unreachable: [2, 3] }, []],
+    ['the same, with one link that broke only recently', { minIsr: 1, unreachable: [2, 3], overdue: [3] }, []],
+    ['a link that broke only recently', { overdue: [] }, []],
+    ['the only other broker', { peerCount: 1 }, [3]]
+  ]
+  for (const [title, { minIsr = 2, behind = [2, 3], unreachable = [3], overdue, peerCount = 2 }, expected] of rows) {
     assert.deepEqual(
-      findDroppedFollowers({ isr: [1, 2, 3], minIsr, behind }, { unreachable, peerCount }),
+      findDroppedFollowers(
+        { isr: [1, 2, 3], minIsr, behind },
+        { unreachable, overdue: overdue ?? unreachable, peerCount }
+      ),
       expected,
       title
     )
