@@ -77,6 +77,12 @@ export const failoverMutants: MutantsBySimulation = {
       ['  // Only a third broker', '  if (!activeIds.has(brokerId)) return true\n  // Only a third broker'],
       'loses its links in turn'
     ),
+    mutant(
+      'brokers probe only the links that they use',
+      BROKEN_LINKS,
+      ['brokenMs > 0 &&', 'false &&'],
+      'leadership does not move onto a broken link'
+    ),
     linkMutant(
       'a second broken link does not end a fencing',
       ['!isEndOfEveryLink && !isCutOff(brokerId, facts)', '!isEndOfEveryLink && activeIds.has(brokerId)'],

@@ -61,6 +61,12 @@ export const ExtensionTag = {
    */
   LINK_REPORT: 20_305,
   /**
+   * BrokerHeartbeat response, empty: the broker is to probe all its peers, because another one may be fenced for a link.
+   * Writer: the controller. Reader: a broker.
+   * Without it: a broken link that replication does not use stays unknown.
+   */
+  PROBE_LINKS: 20_306,
+  /**
    * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](queues.md); empty, or the time at which it
    * began (int64, ms). A ShareFetch response repeats it. On a batch of renewals: their delivery is stored, so that it
    * counts under the next leader too.

@@ -94,6 +94,14 @@ const linksInTurn = (faulty: number, first: number): Row => ({
 const BOUNDS: Record<string, Row> = {
   'the healthy brokers take over when broker 1 loses its links in turn': linksInTurn(1, 2),
   'the healthy brokers take over when broker 2 loses its links in turn': linksInTurn(2, 1),
+  'leadership does not move onto a broken link that nobody has used': {
+    brokers: 4,
+    topics: [topic([[1, 3, 4]]), topic([[1, 2, 3]]), topic([[2, 3, 4]])],
+    fault: { kind: 'replication', victims: [3], others: [4] },
+    later: [{ atMs: 0, kind: 'replication', victims: [1], others: [2] }],
+    flows: ['t0-0', 't2-0'],
+    boundMs: 0
+  },
   'healthy brokers stay when a broker with an unreplicated topic loses its links': {
     topics: [topic(ROTATED), topic([[3]])],
     fault: { kind: 'replication', victims: [3], others: [1, 2] },

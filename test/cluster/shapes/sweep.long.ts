@@ -28,6 +28,13 @@ function usesReleasedFencing({ released, brokers, voters }: Scenario): boolean {
   return nodes.some((id) => voters.includes(id)) && nodes.filter((id) => id <= brokers).length > 1
 }
 
+/** The two runs can differ by chance, as in the voter that wins an election. A rule loses with other timings too. */
+async function describeRepeats(scenario: Scenario): Promise<string> {
+  let count = 0
+  for (const timing of [1, 2, 3]) count += Math.min(1, (await compareRules(scenario, timing)).regressions.length)
+  return `it also fails with ${count} of 3 other timings`
+}
+
 const release = process.argv[2] === undefined ? undefined : await loadRelease(process.argv[2])
 const counts = { seeds: 0, failed: 0, comparedByStep: 0, withReleasedFencing: 0 }
 
@@ -40,7 +47,7 @@ for (const seed of testSeeds(100)) {
       console.log(`SEEDS=${seed} may have the fencing of 0.8, and ${regressions.join('; ')}`)
       counts.withReleasedFencing++
     } else if (regressions.length > 0) {
-      problems.push(...regressions)
+      problems.push(...regressions, await describeRepeats(scenario))
     } else if (inTotal.length > 0) {
       console.log(`SEEDS=${seed} passes step by step, but in total ${inTotal.join('; ')}`)
       counts.comparedByStep++

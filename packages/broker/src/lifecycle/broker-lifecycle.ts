@@ -16,7 +16,9 @@ import {
   type BrokerHeartbeatResponse,
   type BrokerRegistrationRequest,
   ErrorCode,
+  ExtensionTag,
   errorByCode,
+  readExtension,
   type UnknownTaggedField
 } from '@odradek/protocol'
 import { backoffMs, type TimerHandle, type World } from '@odradek/world'
@@ -40,6 +42,7 @@ export interface BrokerLifecycleOptions {
   /** Called for each heartbeat. */
   readonly reportDisks?: () => DiskReport
   readonly reportLinks?: () => LinkReport | undefined
+  readonly onProbeRequested?: () => void
   readonly reportLoads?: () => readonly UnknownTaggedField[]
 }
 
@@ -374,6 +377,7 @@ export class BrokerLifecycle {
       timeoutMs ?? config.get('broker.session.timeout.ms') / 2
     )
     if (response.errorCode === ErrorCode.NONE) this.#isFenced = response.isFenced
+    if (readExtension(response, ExtensionTag.PROBE_LINKS) !== undefined) this.#options.onProbeRequested?.()
     return response
   }
 

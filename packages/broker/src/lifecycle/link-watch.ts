@@ -1,5 +1,6 @@
 // Finds the brokers that this one cannot reach although the controller can. It probes only while replication with a peer
-// is overdue, and by opening a TCP connection, which succeeds even if the peer is paused or waits for its disk.
+// is overdue or the controller asks for it, and by opening a TCP connection, which succeeds even if the peer is paused or
+// waits for its disk.
 //
 // The controller gets the result with each heartbeat, and alone decides who is fenced. A fenced broker keeps probing,
 // so its report stays current. If nobody is fenced, this broker removes the peer from its ISRs (isolation-rules.ts).
@@ -32,8 +33,7 @@ export class LinkWatch {
   #peers: ReadonlySet<number> = new Set()
   /** For how long each peer that failed its last probe has been unreachable, counted in checks. */
   #brokenMs = new Map<number, number>()
-  /** For how long some probe has been failing. Unlike `#brokenMs`, it keeps counting if the link works one way. */
-  #failingMs = 0
+  #isProbeRequested = false
   /** Only the result for all peers is reported, because the controller takes an unlisted link to be working. */
   #hasProbedAll = false
   #untilProbeMs = 0
@@ -57,6 +57,10 @@ export class LinkWatch {
     return { unreachable, brokenMs: this.#longestMs, hasUnreplicatedAcks }
   }
 
+  probeAllSoon(): void {
+    this.#isProbeRequested = true
+  }
+
   get #longestMs(): number {
     return Math.max(0, ...this.#brokenMs.values())
   }
@@ -71,9 +75,8 @@ export class LinkWatch {
       else this.#brokenMs.delete(id)
     }
 
-    this.#failingMs = this.#brokenMs.size === 0 ? 0 : Math.max(this.#failingMs + CHECK_MS, this.#longestMs)
     this.#untilProbeMs -= CHECK_MS
-    if (this.#untilProbeMs <= 0) void this.#probe({ probesAll: this.#failingMs >= sessionTimeoutMs / 2 })
+    if (this.#untilProbeMs <= 0) void this.#probe({ probesAll: this.#isProbeRequested || this.#brokenMs.size > 0 })
 
     const isOverdue = this.#hasProbedAll && this.#longestMs >= sessionTimeoutMs
     const announced = this.unreachable.join()
@@ -89,6 +92,7 @@ export class LinkWatch {
   async #probe({ probesAll }: { probesAll: boolean }): Promise<void> {
     const { world, image, config } = this.#options.cluster
     const targets = [...(probesAll ? this.#peers : this.#findSuspects())]
+    this.#isProbeRequested = false
     this.#untilProbeMs = Number.POSITIVE_INFINITY
     const outcomes = await Promise.all(
       targets.map((id) => {
@@ -106,7 +110,7 @@ export class LinkWatch {
   /** The peers that leave a fetch unanswered, and the followers that a partition waits for in vain. */
   #findSuspects(): Set<number> {
     const { cluster, replicas, fetchers, isSilent } = this.#options
-    const suspects = new Set(this.#brokenMs.keys())
+    const suspects = new Set<number>()
     const overdueMs = cluster.config.get('replica.fetch.wait.max.ms') + GRACE_MS
     for (const { leaderId, fetcher } of fetchers.all()) {
       if (fetcher.size > 0 && fetcher.unansweredMs >= overdueMs) suspects.add(Number(leaderId))

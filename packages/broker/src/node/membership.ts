@@ -119,6 +119,7 @@ export class Membership {
       directories: () => logs.directories(),
       reportDisks: () => this.#failover.report(),
       reportLinks: () => this.isolation.links.report(),
+      onProbeRequested: () => this.isolation.links.probeAllSoon(),
       reportLoads: () => this.#loads.takeFields(),
       logEnds: () => this.replication.leaderlessLogEnds(),
       appliedOffset: () => this.applier.appliedOffset

@@ -8,6 +8,8 @@ import {
   type ControllerRegistrationRequest,
   type ControllerRegistrationResponse,
   ErrorCode,
+  ExtensionTag,
+  extensionField,
   METADATA_VERSION_FEATURE,
   minimumMetadataVersion,
   type UnregisterBrokerRequest,
@@ -23,7 +25,12 @@ import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { type ApiError, apiError } from './api-error.ts'
 import { CORDONED_LOG_DIRS, configRecord } from './configs.ts'
 import type { ControllerOutcome, ControllerState } from './controller-state.ts'
-import { collectLinkFacts, describeBrokenLinks, isFencedForLinks } from './failover/broken-links.ts'
+import {
+  collectLinkFacts,
+  describeBrokenLinks,
+  isFencedForLinks,
+  needsAllLinksProbed
+} from './failover/broken-links.ts'
 import { decodeLinkReport } from './failover/link-reports.ts'
 import { decodeDiskDecisions } from './healing/load-reports.ts'
 import {
@@ -299,7 +306,8 @@ export function brokerHeartbeat(
       errorCode: ErrorCode.NONE,
       isCaughtUp,
       isFenced,
-      shouldShutDown: next === 'shutdownNow'
+      shouldShutDown: next === 'shutdownNow',
+      ...(needsAllLinksProbed(state) && { unknownTaggedFields: [extensionField(ExtensionTag.PROBE_LINKS)] })
     }
   }
 }

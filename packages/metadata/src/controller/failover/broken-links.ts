@@ -97,6 +97,14 @@ export function collectLinkFacts(state: ControllerState, brokerId: number, repor
   }
 }
 
+/** A broker notices only the links that its replication uses, but a fencing gives it new followers and leaders. */
+export function needsAllLinksProbed({ image, sessions }: ControllerState): boolean {
+  return sessions
+    .linkReports()
+    .entries()
+    .some(([id, { brokenMs }]) => brokenMs > 0 && isActive(image.brokers.get(id)))
+}
+
 export function describeBrokenLinks(brokerId: number, { unreachable }: LinkReport): ClusterEvent {
   const peers = abbreviateNames(unreachable.map(String))
   return warning(
