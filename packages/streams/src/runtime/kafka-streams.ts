@@ -1,7 +1,7 @@
 // One instance of an application that runs against a cluster, with its threads, internal topics and state. Instances
 // with the same applicationId share the work, including instances written in Java.
 
-import { randomUuid, type Uuid } from '@odradek/base'
+import { randomUuid, type Uuid, uuidHash } from '@odradek/base'
 import {
   type Admin,
   type CallOptions,
@@ -34,6 +34,7 @@ import { listEndOffsets } from '../restore/restorer.ts'
 import type { ChangelogDuties } from '../retention/changelog-policy.ts'
 import { StateFolder } from '../state/disk/state-folder.ts'
 import type { AggregationWithHeaders, ValueTimestampHeaders } from '../state/headers-store.ts'
+import { seedKeyTables } from '../state/key-table.ts'
 import type { ReadOnlyKeyValueStore, ValueAndTimestamp } from '../state/key-value-store.ts'
 import { withHeaders, withoutHeaders } from '../state/plain-values.ts'
 import type { ReadOnlySessionStore } from '../state/session-store.ts'
@@ -142,6 +143,7 @@ export class KafkaStreams implements AsyncDisposable {
     this.#kafka = new Kafka({ ...client, world: this.#world })
     this.#admin = this.#kafka.admin(this.#options.admin)
     this.#processId = randomUuid((size) => this.#world.random.bytes(size))
+    seedKeyTables(uuidHash(this.#processId))
     this.#internalTopics = new InternalTopics(this.#admin, topology.builder, this.#options)
 
     const { settings, key, value, timestampExtractor, onRecordFailure, processorWrapper } = this.#options

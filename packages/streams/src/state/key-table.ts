@@ -2,12 +2,21 @@
 // for the whole process, and doubling that table blocks the thread for seconds once there are millions of keys.
 //
 // Entries are adjacent, in the order of insertion, except that the last entry takes the position of a deleted one.
+// The hash therefore affects only speed: no order, result or stored byte depends on its seed.
 import { assert } from '@odradek/base'
 
 const NONE = -1
 const CAPACITY_MIN = 8
 
+let nextSeed = 0
+
+/** Seeds the tables that are created from now on, so that a producer cannot choose keys that share a bucket. */
+export function seedKeyTables(seed: number): void {
+  nextSeed = seed
+}
+
 export class KeyTable<V> {
+  #seed = nextSeed
   readonly #keys: string[] = []
   readonly #values: V[] = []
   /** The position of the first entry of each bucket. */
@@ -30,13 +39,13 @@ export class KeyTable<V> {
   }
 
   get(key: string): V | undefined {
-    const at = this.#find(key, hashKey(key))
+    const at = this.#find(key, hashKey(key, this.#seed))
     return at === NONE ? undefined : this.#values[at]
   }
 
   /** Returns true if the key is new. */
   set(key: string, value: V): boolean {
-    const hash = hashKey(key)
+    const hash = hashKey(key, this.#seed)
     const at = this.#find(key, hash)
     if (at === NONE) this.#append(key, hash, value)
     else this.#values[at] = value
@@ -44,7 +53,7 @@ export class KeyTable<V> {
   }
 
   delete(key: string): boolean {
-    const at = this.#find(key, hashKey(key))
+    const at = this.#find(key, hashKey(key, this.#seed))
     if (at !== NONE) this.#remove(at)
     return at !== NONE
   }
@@ -52,8 +61,11 @@ export class KeyTable<V> {
   /** Returns the entries below `key` and the other entries, as new tables. */
   splitAt(key: string): [lower: KeyTable<V>, upper: KeyTable<V>] {
     const [lower, upper] = [new KeyTable<V>(), new KeyTable<V>()]
-    lower.#resize(this.#buckets.length)
-    upper.#resize(this.#buckets.length)
+    for (const table of [lower, upper]) {
+      // The entries keep their hashes.
+      table.#seed = this.#seed
+      table.#resize(this.#buckets.length)
+    }
     for (let at = 0; at < this.#keys.length; at++) {
       const target = this.#keys[at] < key ? lower : upper
       target.#append(this.#keys[at], this.#links[2 * at], this.#values[at])
@@ -121,9 +133,12 @@ export class KeyTable<V> {
   }
 }
 
-/** FNV-1a, with its high bits folded into the low ones that select the bucket. */
-function hashKey(key: string): number {
-  let hash = 0x811c9dc5 | 0
-  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193)
-  return hash ^ (hash >>> 15)
+/** Each step folds the high bits into the low ones. Otherwise, collisions would depend on only the seed's low bits. */
+export function hashKey(key: string, seed: number): number {
+  let hash = seed | 0
+  for (let at = 0; at < key.length; at++) {
+    hash = Math.imul(hash ^ key.charCodeAt(at), 0x9e3779b1)
+    hash ^= hash >>> 15
+  }
+  return hash
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { countSteps } from '@odradek/testkit/count-steps'
+import { hashKey, KeyTable, seedKeyTables } from '../../src/state/key-table.ts'
 import { MemoryBytes } from '../../src/state/sorted-bytes.ts'
 
 const VALUE = Buffer.from('v')
@@ -63,4 +64,29 @@ test('a store equals a plain map while its pages are split, iterated, emptied an
     assert.ok(read() === expected.join(), 'ascending')
     assert.ok(read({ reverse: true }) === expected.reverse().join(), 'descending')
   }
+})
+
+const KEYS = Array.from({ length: 50_000 }, (_, at) => `user-${at}`)
+
+test('keys that share a bucket under one seed are spread under another', () => {
+  const colliding = KEYS.filter((key) => (hashKey(key, 1) & 255) === 0)
+  for (const seed of [2, 1 + 2 ** 16, 1 + 2 ** 30]) {
+    const buckets = new Set(colliding.map((key) => hashKey(key, seed) & 255))
+    assert.ok(buckets.size > 100, `${colliding.length} keys are in ${buckets.size} buckets`)
+  }
+})
+
+test('the order of keys does not depend on the seed, and a table that is split after a new seed finds its keys', () => {
+  const orders = [1, 2].map((seed) => {
+    seedKeyTables(seed)
+    const table = new KeyTable<number>()
+    for (const [at, key] of KEYS.slice(0, 100).entries()) table.set(key, at)
+    table.delete('user-7')
+
+    seedKeyTables(3)
+    const [lower, upper] = table.splitAt('user-5')
+    assert.deepEqual([table.get('user-1'), lower.get('user-1'), upper.get('user-8')], [1, 1, 8])
+    return [lower.keys, upper.keys]
+  })
+  assert.deepEqual(orders[0], orders[1])
 })
