@@ -29,6 +29,16 @@ export const replicationMutants: MutantsBySimulation = {
       }
     },
     {
+      name: 'a full follower stops fetching before its records are committed',
+      breaks: 'X2',
+      file: 'packages/broker/src/replica/replica-fetcher.ts',
+      edits: [[' && log.highWatermark >= log.ackOffset) {', ') {']],
+      killedBy: {
+        file: 'packages/broker/test/replica/following.test.ts',
+        title: 'a full follower fetches until it knows that its own records are committed'
+      }
+    },
+    {
       name: 'a full follower ignores the high watermark of its leader',
       breaks: 'X2',
       file: 'packages/broker/src/replica/partition.ts',

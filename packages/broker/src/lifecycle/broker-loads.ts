@@ -23,7 +23,6 @@ interface BrokerLoadsOptions {
   readonly config: BrokerConfig
   readonly logs: LogManager
   readonly replicas: ReplicaManager
-  readonly onMoved: (partition: Partition) => void
 }
 
 interface Sample {
@@ -112,7 +111,7 @@ export class BrokerLoads {
   }
 
   async #balance(disks: readonly LocalDisk[]): Promise<void> {
-    const { world, config, logs, replicas, onMoved } = this.#options
+    const { world, config, logs, replicas } = this.#options
     const nowMs = world.clock.monotonicMs()
     const all = [...replicas.partitions()]
     // The controller has reserved space for the copies from other brokers.
@@ -141,7 +140,6 @@ export class BrokerLoads {
     void logs.whenMoved(move).then(() => {
       this.#moving = undefined
       this.#shedAtMs = world.clock.monotonicMs()
-      if (!this.#isClosed) onMoved(partition)
       void this.#review()
     })
   }

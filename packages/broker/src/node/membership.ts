@@ -105,7 +105,7 @@ export class Membership {
       imageListeners: cluster.imageListeners
     })
 
-    this.#loads = new BrokerLoads({ world, config, logs, replicas, onMoved: (moved) => this.assignments.add(moved) })
+    this.#loads = new BrokerLoads({ world, config, logs, replicas })
     this.lifecycle = new BrokerLifecycle({
       world,
       config,

@@ -271,8 +271,9 @@ export class ReplicaFetcher {
     const { partition, retryAtMs, isBusy } = copied
     const log = targetLog(partition)
     if (partition.isWaitingForQuota || partition.isWaitingForRepair) return false
-    // Records would be fetched in vain, and the leader might take this replica back into the ISR.
-    if (copied.isRefused && !log.directory.isWritable) {
+    // Records would be fetched in vain, and the leader might take this replica back into the ISR. A full replica
+    // still fetches until it knows that its own records are committed, because retention can delete only those.
+    if (copied.isRefused && !log.directory.isWritable && log.highWatermark >= log.ackOffset) {
       if (nowMs >= (copied.logStartAtMs ?? 0)) void this.#followLogStart(copied)
       return false
     }

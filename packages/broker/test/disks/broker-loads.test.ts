@@ -57,8 +57,7 @@ function createLoads(overrides: Record<string, string> = { 'odradek.balance.enab
     world,
     config,
     logs: partial(logs),
-    replicas: partial(replicas),
-    onMoved: () => calls.push('moved')
+    replicas: partial(replicas)
   })
   const beat = async () => {
     await world.advance(REPORT_INTERVAL_MS)
@@ -98,7 +97,7 @@ test('balancing continues after a failed move, reports each finished one, and le
   t.mock.method(logs, 'move', fail, { times: 1 })
   assert.deepEqual([await beat(), await beat(), await beat()], [[], ['/second'], []])
   const first = endMove()
-  assert.deepEqual(await beat(), ['moved', '/second'])
+  assert.deepEqual(await beat(), ['/second'])
   loads.close()
   assert.notEqual(endMove(), first)
   assert.deepEqual(await beat(), [])

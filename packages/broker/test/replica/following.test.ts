@@ -509,9 +509,23 @@ test('a full follower deletes its committed records when the start of the leader
   })
   log.directory.setReadOnly('planned')
   leader.earliest = 9
-  await respond({ records: batchAt(4) })
-  assert.deepEqual(range(), [3, 4])
+  await respond({ records: batchAt(4), highWatermark: 4 })
+  assert.deepEqual(range(), [4, 4])
   assert.equal(reading.isDone, true)
+})
+
+test('a full follower fetches until it knows that its own records are committed', async () => {
+  const { world, log, respond, waiting } = await openFollower()
+  await respond({ records: batchAt(3), highWatermark: 3 })
+  log.directory.setReadOnly('planned')
+  for (const [highWatermark, fetches] of [
+    [3, 1],
+    [4, 0]
+  ]) {
+    await respond({ records: batchAt(4), highWatermark })
+    await world.advance(1000)
+    assert.deepEqual([log.highWatermark, waiting.length], [highWatermark, fetches])
+  }
 })
 
 test('the delay doubles even when it is the truncation that fails', async (t) => {

@@ -116,7 +116,7 @@ export async function brokerFindings(
     })),
     ...createFinding('disks-nearly-full', 'warning', full, () => ({
       what: `${counted(full.length, 'log directory is', 'log directories are')} on a disk that is nearly full: a broker without free space refuses records`,
-      advice: `Free some space, or lower retention.ms or retention.bytes of large topics (${largest}).`
+      advice: `Free some space, or lower retention.ms of large topics (${largest}).`
     }))
   ]
 }
