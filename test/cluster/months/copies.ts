@@ -16,7 +16,8 @@ const RESTORED = 'restored'
 export async function catchUpSlowly(scenario: Scenario, topic: string, begin: () => unknown): Promise<void> {
   const { random } = scenario
   const bytes = (await scenario.leader(topic)).server?.replicas.get(topic, 0)?.log.sizeInBytes ?? 0
-  const rate = Math.max(500, Math.ceil(bytes / COPY_SECONDS))
+  // Schedules and workers keep writing to the other topics, and the throttle must be faster than they are.
+  const rate = Math.max(scenario.topics.includes(topic) ? 500 : 5000, Math.ceil(bytes / COPY_SECONDS))
   await scenario.configure('', { 'follower.replication.throttled.rate': String(rate) })
   await scenario.configure(topic, { [THROTTLED_REPLICAS]: '*' })
   await begin()
@@ -25,6 +26,8 @@ export async function catchUpSlowly(scenario: Scenario, topic: string, begin: ()
   const isCopying = () => scenario.partition(topic).isr.length < scenario.partition(topic).replicas.length
   for (let pauses = 0; isCopying(); pauses++) {
     assert.ok(pauses < COPY_PAUSES_MAX, `the copy of ${topic} does not finish`)
+    const logs = scenario.cluster.brokers.map(({ server }) => server?.replicas.get(topic, 0)?.log)
+    scenario.note(`the logs end at ${logs.map((log) => log?.logEndOffset)}`)
     if (pauses < 3) await scenario.work(2)
     if (pauses === restartAt) await scenario.restart(await scenario.leader(topic))
     await scenario.idle(pauses < 3 && random.chance(0.2) ? 'skip' : 'jumpWallClocks')
