@@ -10,6 +10,7 @@ import { beIdle, correctWrongClock, failAfterIdling, sleepLaptop, stopCluster, s
 import { startRecords } from './records.ts'
 import { DAY_MS, PAUSE_MS_MAX, Scenario } from './scenario.ts'
 import { startOffsets, startTransactions } from './transactions.ts'
+import { startWindows } from './windows.ts'
 
 const OPTIONAL_WORKLOADS = [startOffsets, startTransactions, startQueue, startDelayedRecords]
 const EPISODES = [
@@ -32,6 +33,7 @@ async function live(scenario: Scenario): Promise<void> {
   const { random, workloads, sim, clockErrors } = scenario
   for (const start of [startRecords, ...OPTIONAL_WORKLOADS.filter(() => random.chance(0.5))])
     workloads.push(await start(scenario))
+  if (sim.prng.fork('streams').chance(0.25)) workloads.push(await startWindows(scenario))
   await scenario.work(4)
 
   for (let count = 0; count < EPISODES_PER_SEED; count++) {
