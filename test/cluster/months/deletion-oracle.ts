@@ -18,7 +18,7 @@ const TRIMMED_TOPIC = /^__share_group_state$|-repartition$/
 /** One broker's replica, across its restarts. */
 interface Replica {
   readonly broker: SimServer
-  /** Undefined while the broker does not run, or recovers the log. */
+  /** Undefined while the broker does not run, or recovers or truncates the log. */
   partition: Partition | undefined
   view: ReplicaView | undefined
   /** The committed records that it had at the last check. */
@@ -204,7 +204,12 @@ export class DeletionOracle {
 function refresh({ topicId, index }: Watched, replica: Replica): boolean {
   const { node, server } = replica.broker
   const partition = node.isAlive ? server?.replicas.topicById(topicId)?.partitions[index] : undefined
-  if (partition === undefined || partition.log.damage.tornOffset !== undefined) {
+  // A crash may still undo a truncation or replacement that is running, so only its result counts.
+  if (
+    partition === undefined ||
+    partition.log.status === 'truncating' ||
+    partition.log.damage.tornOffset !== undefined
+  ) {
     replica.partition = undefined
     return false
   }
