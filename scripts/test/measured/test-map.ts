@@ -16,7 +16,7 @@ const HEADER = `# Source files, and hashes of the paths of their tests. Written 
 /** The CPU time of one source file's tests. Only a function that no other test runs justifies more. */
 const BUDGET_SECONDS = 45
 const COVERING_BUDGET_SECONDS = 70
-const TESTS_MAX = 24
+const TESTS_MAX = 36
 const LOAD_SECONDS = 0.3
 /** What a function is worth after each test that runs it. Another test may take another branch, or assert more. */
 const REPEAT_WORTH = 0.7
