@@ -1,6 +1,18 @@
 import type { MutantsBySimulation } from './mutant.ts'
 
 export const clientMutants: MutantsBySimulation = {
+  'test/cluster/months/months.sim.ts': [
+    {
+      name: 'a trim fails when it reaches a former leader',
+      breaks: 'X2',
+      file: 'packages/client/src/queue/progress.ts',
+      edits: [['TRIM_ATTEMPTS_MAX = 10', 'TRIM_ATTEMPTS_MAX = 1']],
+      killedBy: {
+        file: 'packages/client/test/queue/trim.sim.ts',
+        title: 'a trim is repeated if a former leader rejects its offset'
+      }
+    }
+  ],
   'packages/client/test/consumer/consumer-faults.sim.ts': [
     {
       name: 'the client commits unfinished records',

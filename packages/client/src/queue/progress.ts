@@ -1,5 +1,6 @@
 // Reads the workers' progress, and deletes finished jobs. The topic has no retention, which would delete waiting jobs.
 import { ErrorCode } from '@odradek/protocol'
+import { sleep } from '@odradek/world'
 import { type Backlog, describeBacklog } from '../admin/backlog.ts'
 import { findDelayObstacle } from '../admin/configs.ts'
 import { listOffsets } from '../admin/offsets.ts'
@@ -8,6 +9,9 @@ import { describeTopics } from '../admin/topics.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
 import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { beginTrim, shouldTrim } from './trim.ts'
+
+const TRIM_ATTEMPTS_MAX = 10
+const TRIM_RETRY_MS = 500
 
 interface Progress extends Pick<Backlog, 'waiting' | 'acquired' | 'delayed' | 'delayedRecords' | 'partitions'> {
   readonly isExact: boolean
@@ -81,7 +85,20 @@ export async function readLogRanges(
   }))
 }
 
+/** A former leader that has not learnt of the election rejects the offsets that its successor reports. */
 export async function trimFinishedJobs(context: QueueContext, options: CallOptions): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await trimOnce(context, options)
+    } catch (error) {
+      if (!hasErrorCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) || attempt === TRIM_ATTEMPTS_MAX) throw error
+    }
+    context.trimCluster.invalidate(context.layout.topic)
+    await sleep(context.cluster.world, TRIM_RETRY_MS, options.signal ?? undefined)
+  }
+}
+
+async function trimOnce(context: QueueContext, options: CallOptions): Promise<void> {
   const { topic } = context.layout
   const deleteRecords = await beginTrim(context, topic, options)
   const { partitions } = await readProgress(context, options)
