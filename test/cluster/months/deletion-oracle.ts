@@ -171,7 +171,9 @@ export class DeletionOracle {
 
     const shown = new Map([...held].filter(isVisible).map((entry) => [entry.key, entry]))
     for (const entry of replica.held) {
-      const isCompacted = !held.has(entry) && entry.offset >= log.logStartOffset
+      // A leader that has compacted away a whole epoch makes a lagging follower truncate its superseded records.
+      const isTruncated = !isElectable && entry.offset >= log.logEndOffset
+      const isCompacted = !held.has(entry) && entry.offset >= log.logStartOffset && !isTruncated
       const isReplaced = (shown.get(entry.key)?.offset ?? -1) > entry.offset
       if (isCompacted && !isReplaced && ledger.needsSuccessor(entry))
         fail('has deleted a value without having its successor (O3)', entry)
