@@ -56,8 +56,15 @@ export const removalMutants: readonly Mutant[] = [
     name: 'a leader does not report its removals',
     breaks: 'X2',
     file: 'packages/broker/src/fetch/read-partitions.ts',
-    edits: [['found.isForReplica ? reportRemovals(partition.log) : undefined', 'undefined']],
+    edits: [["end === 'logEnd' ? reportRemovals(partition.log) : undefined", 'undefined']],
     killedBy: { file: 'test/cluster/copies/long-copies.sim.ts', title: 'a copy that takes days' }
+  },
+  {
+    name: 'a follower takes the first remaining batch of an epoch for its start',
+    breaks: 'O1',
+    file: 'packages/broker/src/replica/partition.ts',
+    edits: [['takeEpochs(log, fetched, fromOffset)', '']],
+    killedBy: { file: 'test/cluster/copies/long-copies.sim.ts', title: 'a copy of a compacted log knows where' }
   },
   {
     name: 'a leader removes tombstones ahead of an advancing copy',

@@ -138,7 +138,14 @@ export const ExtensionTag = {
    * Writer: the leader. Reader: the follower.
    * Without it: the follower estimates from gaps and timestamps whether it has missed a removal.
    */
-  REMOVALS: 20_340
+  REMOVALS: 20_340,
+  /**
+   * A partition of a Fetch response to a follower, for a compacted log: the leader epochs that begin within the fetched
+   * offsets, each as its number (int32) and start offset (int64).
+   * Writer: the leader. Reader: the follower.
+   * Without it: as in Apache Kafka, an epoch appears to begin at its first batch that compaction has left.
+   */
+  EPOCH_STARTS: 20_341
 } as const
 
 export type ExtensionTag = (typeof ExtensionTag)[keyof typeof ExtensionTag]

@@ -114,3 +114,25 @@ incident(
     assert.deepEqual([liveKeys(steps, 3).length, steps.logged(COPIED_AGAIN).length], [KEYS - 1, 2])
   }
 )
+
+incident(
+  'a copy of a compacted log knows where its epochs begin, although their first batches are gone',
+  CLUSTER,
+  async (steps) => {
+    await steps.create([[1, 2]], TOPIC)
+    await put(steps, 'first', 'value')
+    for (const id of [1, 2, 1]) {
+      await steps.stop(id)
+      await steps.start(id)
+      await steps.until(() => steps.state().isr.includes(id))
+      await put(steps, 'filler', 'superseded')
+    }
+    await cleanAfter(steps, 0)
+
+    await steps.reassign([1, 2, 3])
+    await steps.until(() => steps.state().isr.includes(3))
+    const { log } = await steps.leader()
+    const copied = steps.replica(3)?.log.leaderEpochs ?? []
+    assert.deepEqual([copied.length, copied], [4, log.leaderEpochs.slice(0, 4)])
+  }
+)

@@ -103,6 +103,8 @@ export async function restoreOldBackup(scenario: Scenario): Promise<void> {
   const [topic, location] = [random.pick(topics), `/backups/${scenario.nextNumber()}`]
   scenario.note(`back up ${topic}`)
   const saved = await backUpTopic(scenario, topic, location)
+  const [earliest] = (await scenario.admin.listOffsets([{ topic, partition: 0, spec: 'earliest' }])).values()
+  oracle.restoredStarts.set(RESTORED, earliest.offset)
   await scenario.idle()
 
   let isRestored = false

@@ -37,6 +37,8 @@ interface Watched {
 export class DeletionOracle {
   /** The jobs, delayed records and schedules that were acknowledged and have not finished. */
   readonly pendingJobs = new Set<string>()
+  /** By topic, the offset below which a restore deletes the rest of its first batch. */
+  readonly restoredStarts = new Map<string, number>()
   /** The number of committed records that replicas have deleted. */
   deletions = 0
   readonly #cluster: SimCluster
@@ -171,9 +173,7 @@ export class DeletionOracle {
 
     const shown = new Map([...held].filter(isVisible).map((entry) => [entry.key, entry]))
     for (const entry of replica.held) {
-      // A leader that has compacted away a whole epoch makes a lagging follower truncate its superseded records.
-      const isTruncated = !isElectable && entry.offset >= log.logEndOffset
-      const isCompacted = !held.has(entry) && entry.offset >= log.logStartOffset && !isTruncated
+      const isCompacted = !held.has(entry) && entry.offset >= log.logStartOffset
       const isReplaced = (shown.get(entry.key)?.offset ?? -1) > entry.offset
       if (isCompacted && !isReplaced && ledger.needsSuccessor(entry))
         fail('has deleted a value without having its successor (O3)', entry)
@@ -192,6 +192,7 @@ export class DeletionOracle {
   /** A broker follows the settings that it knows and the time that its clock shows, as in Apache Kafka. */
   #release({ topic, ledger }: Watched): void {
     const { brokers, image } = this.#cluster
+    ledger.releaseBelow(this.restoredStarts.get(topic) ?? 0)
     this.#behindMs = Math.max(this.#behindMs, ...brokers.map(({ node }) => -node.clockOffsetMs))
     const clocks = { latestMs: Math.max(...brokers.map(({ node }) => node.wallMs)), behindMs: this.#behindMs }
 

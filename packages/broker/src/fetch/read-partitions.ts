@@ -8,6 +8,7 @@ import { mayHaveDelayedRecords, type ReadResult, type RemoteLoad } from '@odrade
 import type { FileRegion, Pause, World } from '@odradek/world'
 import type { LocalReplicas } from '../cluster/topic-lookup.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
+import { reportEpochs } from '../replica/copied-epochs.ts'
 import { COPY_AGAIN } from '../replica/fetch-failures.ts'
 import { reportRemovals } from '../replica/missed-removals.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -438,8 +439,9 @@ function withAborted(
 
   const { region, sizeInBytes, release, nextOffset } = read
   const buffers = region === undefined ? read.buffers : [region]
-  const isForReplica = end === 'logEnd'
-  const found = { buffers, sizeInBytes, release, endOffset, hasMore: nextOffset < endOffset, isForReplica }
+  const compaction = end === 'logEnd' ? reportRemovals(partition.log) : undefined
+  compaction?.push(...reportEpochs(partition.log, { startOffset: entry.fetchOffset, endOffset: nextOffset }))
+  const found = { buffers, sizeInBytes, release, endOffset, hasMore: nextOffset < endOffset, compaction }
   if (end !== 'lastStableOffset' || sizeInBytes === 0) return result(entry, partition, found)
 
   const aborted = partition.log.abortedTransactions(entry.fetchOffset, nextOffset)
@@ -510,7 +512,7 @@ interface Found {
   readonly diverging?: { epoch: number; endOffset: number }
   readonly preferredReadReplica?: number
   readonly remoteLoad?: RemoteLoad
-  readonly isForReplica?: boolean
+  readonly compaction?: UnknownTaggedField[] | undefined
 }
 
 function result(entry: FetchPartition, partition: Partition, found: Found): PartitionRead {
@@ -536,7 +538,7 @@ function result(entry: FetchPartition, partition: Partition, found: Found): Part
     preferredReadReplica: found.preferredReadReplica ?? -1,
     release: found.release,
     remoteLoad: found.remoteLoad,
-    unknownTaggedFields: found.isForReplica ? reportRemovals(partition.log) : undefined
+    unknownTaggedFields: found.compaction
   }
 }
 

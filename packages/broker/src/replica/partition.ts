@@ -22,6 +22,7 @@ import {
 import { RestingReaders, type RestingSource } from '../fetch/cursor.ts'
 import type { DelayedFetch, ReadableEnd } from '../fetch/delayed-fetch.ts'
 import { AppendedBytes } from './appended-bytes.ts'
+import { takeEpochs } from './copied-epochs.ts'
 import { type FetchedRecords, upToEpoch } from './fetched-records.ts'
 import { type CommitRules, type FollowerFetch, LeaderState, type ReplicaProgress } from './leader-state.ts'
 import { type FetchTimes, MissedRemovals, REMOVAL_HOLD_MS, type RemovalStep } from './missed-removals.ts'
@@ -535,7 +536,9 @@ export class Partition implements RestingSource {
 
     const records = sent === null ? NO_RECORDS : upToEpoch(sent, leaderEpoch)
     if (records.length > 0) {
+      const fromOffset = log.logEndOffset
       const { errorCode, message } = log.append(records, { origin: 'replication', now, leaderEpoch, loan })
+      takeEpochs(log, fetched, fromOffset)
       // A full disk still needs the leader's offsets: retention deletes only what is known to be committed.
       if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR) this.#takeLeaderOffsets(fetched)
       if (errorCode !== ErrorCode.NONE) return message ?? errorByCode(errorCode).name
