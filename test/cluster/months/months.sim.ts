@@ -1,6 +1,5 @@
 // Months in the life of a cluster: work and faults between pauses of a minute to 40 days. The seed chooses the cluster,
 // its settings and its workloads. docs/internals/simulation.md describes the checks.
-// Subjects: packages/broker/src/replica/ packages/storage/src/cleaner/
 import assert from 'node:assert/strict'
 import { errorText } from '@odradek/base'
 import { sweepSeeds } from '@odradek/testkit'

@@ -1,4 +1,3 @@
-// Subjects: packages/streams/src/retention/
 // The changelogs of window, session and join stores: their configuration, their tombstones, and the loss of their records.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,3 @@
-// Subjects: packages/streams/src/retention/
 // An application that is restarted around pauses of up to 40 days gives the results of one that runs without interruption.
 import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'

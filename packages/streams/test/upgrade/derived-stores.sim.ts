@@ -1,5 +1,4 @@
 // Stores that are added to, return to, or are discarded from an application with state.
-// Subjects: packages/streams/src/processor/store-fills.ts
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { simulate } from '@odradek/testkit'
