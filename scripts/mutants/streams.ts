@@ -105,6 +105,20 @@ export const streamsMutants: MutantsBySimulation = {
       killedBy: { file, title: 'a late record is treated the same after a restart' }
     },
     {
+      name: 'a store on disk keeps its time when its offsets are rewound',
+      breaks: 'Streams state survives a pause',
+      file: 'packages/streams/src/thread/thread-tasks.ts',
+      edits: [['segmentedState(store)?.forgetCheckpointTime()', 'void store']],
+      killedBy: { file, title: 'a store on disk recomputes old windows' }
+    },
+    {
+      name: 'tombstones ignore the retention of the changelog',
+      breaks: 'Streams state survives a pause',
+      file: 'packages/streams/src/retention/migrate-changelogs.ts',
+      edits: [['retentionOf(overrides ?? {})', '0']],
+      killedBy: { file, title: 'a changelog keeps its windows for a retention' }
+    },
+    {
       name: 'an outer join forgets its time',
       breaks: 'Streams state survives a pause',
       file: 'packages/streams/src/processor/stream-join.ts',

@@ -100,6 +100,7 @@ export interface SegmentedState {
   readonly retentionMs: number
   /** The store's stream time; -1 while it is unknown. */
   time(): number
+  forgetCheckpointTime(): void
   /** Entries before this time can no longer be read or written. */
   removedBefore(): number
   keyTime(key: string): number
@@ -240,6 +241,7 @@ export class Segments implements OuterChanges {
     return {
       retentionMs: this.#retentionMs,
       time: () => this.time.value,
+      forgetCheckpointTime: () => this.time.forgetCheckpoint(),
       removedBefore: () => this.#segmentNumber(this.time.value - this.#retentionMs) * this.#segmentMs,
       keyTime: this.#schema.time,
       rewrite: (timestamp) => this.#visit((key, stored) => log(key, stored, timestamp))

@@ -9,6 +9,7 @@ export class StoreTime {
   readonly #context: StoreContext
   #restored = -1
   #details: CheckpointDetails | undefined
+  #isFromCheckpoint = false
   /** -1 before the first write. */
   value = -1
 
@@ -20,6 +21,14 @@ export class StoreTime {
   saveIn(details: CheckpointDetails): void {
     this.#details = details
     this.value = details.storeTime ?? -1
+    this.#isFromCheckpoint = true
+  }
+
+  /** The input may start again before the checkpoint. Has no effect after the first write. */
+  forgetCheckpoint(): void {
+    if (this.#details === undefined || !this.#isFromCheckpoint) return
+    this.#details.storeTime = undefined
+    this.value = -1
   }
 
   /** An earlier run has written an entry with this time. */
@@ -28,6 +37,7 @@ export class StoreTime {
   }
 
   observe(time: number): void {
+    this.#isFromCheckpoint = false
     if (time <= this.value) return
     const limit = time <= this.#restored ? this.#context.inputTime?.() : undefined
     this.value = Math.max(this.value, Math.min(time, limit ?? time))

@@ -24,6 +24,7 @@ import { warnOfExpiredOffsets } from '../retention/expired-state.ts'
 import type { CacheBudget } from '../state/change-cache.ts'
 import { CustomStorage } from '../state/custom-storage.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
+import { segmentedState } from '../state/segments.ts'
 import { StoreBase } from '../state/store-base.ts'
 import { MemoryStorage, type MemoryStore, type TaskStorage } from '../state/task-storage.ts'
 import type { NodeGroup, SourceNode, TopologyBuilder } from '../topology/topology-builder.ts'
@@ -269,7 +270,12 @@ export class ThreadTasks {
 
   /** Restores the stores in the background, then starts the task. */
   restore(slot: TaskSlot, committed: CommittedOffsets): void {
-    if (this.#canReplay) slot.task.committedTime = committedTime(slot.partitions, committed)
+    const time = committedTime(slot.partitions, committed)
+    if (this.#canReplay) slot.task.committedTime = time
+    // The time of a checkpoint applies only with the task's own offsets, which a tool or their expiry may have removed.
+    if (time < 0 || time === Number.POSITIVE_INFINITY) {
+      for (const [, store] of slot.task.stores()) segmentedState(store)?.forgetCheckpointTime()
+    }
     const restorations = this.#restorations(slot, committed)
 
     const begin = (): void => {

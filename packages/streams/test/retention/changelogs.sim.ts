@@ -204,6 +204,19 @@ scenario('every expired window gets one tombstone, even if another version wrote
   assert.equal((await months.liveKeys('hourly')).length, 1)
 })
 
+scenario('a changelog keeps its windows for a retention that an administrator has raised', async (months) => {
+  await months.createOldChangelog('hourly', 10 * DAY, { 'cleanup.policy': 'compact', 'segment.ms': String(365 * DAY) })
+  await months.start(hourly())
+  const start = months.now - 30 * DAY
+  const counts = []
+  for (const day of [0, 5, 13]) {
+    await months.send('till', 'sale', start + day * DAY)
+    await months.cluster.sleep(3000)
+    counts.push(await tombstoneCount(months))
+  }
+  assert.deepEqual(counts, [0, 0, 1])
+})
+
 scenario('stream time that is not committed deletes nothing', async (months) => {
   const start = months.now - 30 * DAY
   {
@@ -241,6 +254,31 @@ scenario('a late record is treated the same after a restart', async (months) => 
   await months.send('a', 'right1', start)
   assert.deepEqual(await months.cluster.values('out'), ['left1+null', 'null+right1'])
   assert.deepEqual(await months.cluster.values('expected'), ['left1', 'right1'])
+})
+
+scenario('a store on disk recomputes old windows after a tool has rewound the offsets', async (months) => {
+  const counts: number[] = []
+  const program: Program = (builder) =>
+    builder
+      .stream('in', text)
+      .groupByKey()
+      .windowedBy(new TimeWindows(HOUR))
+      .count({ store: 'hourly' })
+      .toStream()
+      .foreach((_, count) => void counts.push(count))
+  const options = { ...months.onDisk, statestoreCacheMaxBytes: 0 }
+  const start = months.now - 10 * HOUR
+  const first = await months.start(program, options)
+  for (const _ of [1, 2]) await months.send('till', 'sale', start)
+  await months.send('till', 'sale')
+  await first.close()
+  await months.cluster.sleep(2 * SESSION_MS)
+
+  await months.cluster.admin.alterConsumerGroupOffsets('app', [{ topic: 'in', partition: 0, offset: 0 }])
+  await months.start(program, options)
+  await months.cluster.until(async () => counts.length === 6)
+  // The last window was still in the store.
+  assert.deepEqual(counts, [1, 2, 1, 1, 2, 2])
 })
 
 scenario('an exactly-once application continues quietly after an idle month', async (months) => {
