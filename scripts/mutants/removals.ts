@@ -90,11 +90,35 @@ export const removalMutants: readonly Mutant[] = [
     name: 'a second copy replaces the log before it has the successors of its values',
     breaks: 'L4',
     file: 'packages/broker/src/replica/recopy.ts',
-    edits: [['Math.max(logEndOffset, highWatermark) ||', 'logEndOffset ||']],
+    edits: [['? 0 : highWatermark', '? 0 : 0']],
     killedBy: {
       file: 'packages/broker/test/replica/recopy.test.ts',
       title: 'a follower keeps its records until the second copy has reached the high watermark'
     }
+  },
+  {
+    name: 'a second copy that ends below the log replaces it',
+    breaks: 'L4',
+    file: 'packages/broker/src/replica/recopy.ts',
+    edits: [['Math.max(logEndOffset, successorsEndOffset)', 'successorsEndOffset']],
+    killedBy: {
+      file: 'packages/broker/test/replica/recopy.test.ts',
+      title: 'a copy that ends below the log does not replace it'
+    }
+  },
+  {
+    name: 'a follower erases its log while an interrupted copy takes the room',
+    breaks: 'L4',
+    file: 'packages/storage/src/manager/second-copy.ts',
+    edits: [["if (leftoverCount > 0) return 'later'", '']],
+    killedBy: { file: 'test/cluster/copies/long-copies.sim.ts', title: 'a replica waits for the room' }
+  },
+  {
+    name: 'a move keeps the records that a second copy has replaced',
+    breaks: 'O4',
+    file: 'packages/storage/src/log/log-state.ts',
+    edits: [['this.#truncatedOffset = 0\n    this.logStartOffset = Math.max(', 'this.logStartOffset = Math.max(']],
+    killedBy: { file: 'test/cluster/copies/long-copies.sim.ts', title: 'a move to another directory starts again' }
   },
   {
     name: 'an in-sync follower without room erases its log',

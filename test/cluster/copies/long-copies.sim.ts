@@ -7,6 +7,7 @@ import { type Incident, incident } from '../incident.ts'
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 const KEYS = 40
+const LARGE_BYTES = 200_000
 const CLUSTER = {
   brokers: 3,
   replicationFactor: 1,
@@ -134,5 +135,46 @@ incident(
     const { log } = await steps.leader()
     const copied = steps.replica(3)?.log.leaderEpochs ?? []
     assert.deepEqual([copied.length, copied], [4, log.leaderEpochs.slice(0, 4)])
+  }
+)
+
+/** Broker 3 has ten large records, has missed a removed tombstone, and is stopped. */
+async function missRemoval(steps: Incident): Promise<void> {
+  await steps.create([[1, 2, 3]], { ...TOPIC, 'follower.replication.throttled.replicas': '0:3' })
+  const broker = { resourceType: CONFIG_RESOURCE_BROKER, resourceName: '3' }
+  await steps.configure('follower.replication.throttled.rate', String(2 * LARGE_BYTES), broker)
+  for (let key = 0; key < 10; key++) await put(steps, `key ${key}`, 'v'.repeat(LARGE_BYTES))
+  await steps.stop(3)
+  await put(steps, 'key 0', null)
+  for (const ms of [0, 7 * DAY_MS]) await cleanAfter(steps, ms)
+}
+
+incident('a replica waits for the room of its interrupted copy, and keeps its log', CLUSTER, async (steps) => {
+  await missRemoval(steps)
+  const storage = steps.storage(3)
+  storage.conditions.capacityBytes = 25 * LARGE_BYTES
+  await steps.start(3)
+  await steps.until(() => Number(steps.replica(3)?.recopy?.target?.log.logEndOffset) > 7)
+  await steps.kill(3)
+  await steps.start(3)
+  await steps.until(() => steps.state().isr.includes(3), 90_000)
+  assert.deepEqual([liveKeys(steps, 3).length, steps.logged(/no room for both/)], [9, []])
+})
+
+incident(
+  'a move to another directory starts again when a second copy replaces the log',
+  { ...CLUSTER, settings: { ...CLUSTER.settings, 'log.dirs': '/a,/b' } },
+  async (steps) => {
+    await missRemoval(steps)
+    await steps.start(3, { 'replica.alter.log.dirs.io.max.bytes.per.second': String(LARGE_BYTES / 2) })
+    await steps.until(() => steps.replica(3)?.recopy?.target !== undefined)
+    const { log } = steps.replica(3) ?? assert.fail()
+    const target = log.directory.path === '/a' ? '/b' : '/a'
+    await steps.cluster.sim.complete(steps.server(3).logs.move(log.topicPartition, target))
+
+    await steps.until(() => steps.state().isr.includes(3))
+    assert.notEqual(log.directory.path, target, 'the move is still running')
+    await steps.until(() => log.directory.path === target, 90_000)
+    assert.deepEqual(liveKeys(steps, 3).toSorted(), liveKeys(steps, 1).toSorted())
   }
 )

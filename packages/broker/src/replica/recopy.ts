@@ -117,10 +117,14 @@ export class Recopy {
     return this.#isComplete(running, fetched) ? () => this.#replace(running, fetched) : undefined
   }
 
-  /** The successors of the log's values may be anywhere below the high watermark. */
+  /**
+   * The successors of the log's values may be anywhere below the high watermark, unless the leader has deleted those
+   * values. A deletion during a fetch can put the leader's log start beyond the records of that same response.
+   */
   #isComplete(copy: FetchTarget, { highWatermark, logStartOffset }: FetchedRecords): boolean {
     const { logEndOffset } = this.#follower.log
-    return copy.log.logEndOffset >= Math.max(logEndOffset, highWatermark) || logStartOffset >= logEndOffset
+    const successorsEndOffset = logStartOffset >= logEndOffset ? 0 : highWatermark
+    return copy.log.logEndOffset >= Math.max(logEndOffset, successorsEndOffset)
   }
 
   #replace({ copy, log, leaderEpoch }: Running, { logStartOffset }: FetchedRecords): Promise<void> {

@@ -107,6 +107,14 @@ test('a copy also replaces a log whose records the leader has all deleted', asyn
   assert.deepEqual(range(), [3, 8])
 })
 
+test('a copy that ends below the log does not replace it when the leader deletes records during a fetch', async () => {
+  const { respond, range, position, copies, log } = await openRecopy()
+  await respond(compacted([1], { logStartOffset: 3 }))
+  assert.deepEqual([range(), log.directory.state, position()], [[3, 3], 'online', 2])
+  await respond({ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })
+  assert.deepEqual([position(), await copies()], [3, []])
+})
+
 test('without room for both, a follower outside the ISR deletes its log first, at the start or during the copy', async () => {
   const small = await openRecopy({ roomBytes: 10 })
   assert.deepEqual([small.range(), small.position(), await small.copies()], [[0, 0], 0, []])

@@ -66,6 +66,8 @@ export class LogDirectory {
   logsInMaking = 0
   /** The expected size of the second copies that are being made here. */
   secondCopyBytes = 0
+  /** The number of deleted folders that startup has found here, and whose room is not free yet. */
+  leftoverCount = 0
   haveHighWatermarksMoved = false
   /** Bytes that can be appended before the disk's reserve is touched; unlimited until the space was first measured. */
   #roomBytes = Number.POSITIVE_INFINITY

@@ -312,7 +312,7 @@ export class LogManager {
         },
         onFuture: (future) => this.#foundFutures.push(future),
         onDeletedFolder: (path, topic) =>
-          this.#scheduler.removeLater(directory, path, this.#configFor(topic).fileDeleteDelayMs)
+          this.#scheduler.removeLeftover(directory, path, this.#configFor(topic).fileDeleteDelayMs)
       })
       if (this.#isLoadingStopped) return undefined
 

@@ -123,12 +123,24 @@ export class LogScheduler {
 
   /** Removes a renamed folder after `delayMs`. */
   removeLater(directory: LogDirectory, path: string, delayMs: number): void {
+    this.#jobs.after(delayMs, () => this.#remove(directory, path))
+  }
+
+  /** Like `removeLater`, for a folder that startup has found. Second copies may wait for its room. */
+  removeLeftover(directory: LogDirectory, path: string, delayMs: number): void {
+    directory.leftoverCount++
     this.#jobs.after(delayMs, async () => {
-      await this.#onDirectory(directory, async () => {
-        // After a power loss, a partly deleted directory must not reappear under its old name.
-        await directory.syncNames()
-        await directory.removals.run(() => this.#manager.node.world.disk.removeTree(path))
-      })
+      await this.#remove(directory, path)
+      if (directory.leftoverCount === 1) await this.#onDirectory(directory, () => this.#checkDirectorySpace(directory))
+      directory.leftoverCount--
+    })
+  }
+
+  async #remove(directory: LogDirectory, path: string): Promise<void> {
+    await this.#onDirectory(directory, async () => {
+      // After a power loss, a partly deleted directory must not reappear under its old name.
+      await directory.syncNames()
+      await directory.removals.run(() => this.#manager.node.world.disk.removeTree(path))
     })
   }
 

@@ -19,10 +19,14 @@ export class SecondCopy {
   readonly #directory: LogDirectory
   #reservedBytes: number
 
-  /** Whether the directory has room for a copy of the log's size: `later` when its other copies have finished. */
+  /**
+   * Whether the directory has room for a copy of the log's size: `later` when its other copies have finished, or when
+   * those that a restart has interrupted are removed.
+   */
   static findRoom(original: PartitionLog): 'now' | 'later' | 'never' {
-    const { secondCopyBytes, backgroundRoomBytes, state } = original.directory
+    const { secondCopyBytes, leftoverCount, backgroundRoomBytes, state } = original.directory
     if (state === 'online' && secondCopyBytes + original.sizeInBytes <= backgroundRoomBytes) return 'now'
+    if (leftoverCount > 0) return 'later'
     return state === 'online' && secondCopyBytes > 0 ? 'later' : 'never'
   }
 
