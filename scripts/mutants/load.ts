@@ -71,10 +71,20 @@ export const loadMutants: readonly Mutant[] = [
     name: 'load: queued reads ignore the memory for responses',
     breaks: 'bounded memory for responses',
     file: 'packages/broker/src/request/large-requests.ts',
-    edits: [['memory()?.isNearlyFull !== true', 'true']],
+    edits: [['memory()?.isFull !== true', 'true']],
     killedBy: {
       file: 'packages/broker/test/request/large-requests.test.ts',
       title: 'queued reads wait while their responses are not read'
+    }
+  },
+  {
+    name: 'load: reads queue for memory behind slow consumers',
+    breaks: 'no large request starves',
+    file: 'packages/broker/src/request/large-requests.ts',
+    edits: [['requestReserve(holder)', 'requestRoom(holder)']],
+    killedBy: {
+      file: 'packages/broker/test/request/large-requests.test.ts',
+      title: 'reads use the reserve of memory that waiting consumers leave'
     }
   },
   {

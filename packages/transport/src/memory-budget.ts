@@ -21,6 +21,7 @@ export class MemoryBudget {
   #exempt: BudgetHolder | undefined
   readonly #waiting = new Set<BudgetHolder>()
   readonly #waitingForRoom = new Set<BudgetHolder>()
+  readonly #waitingForReserve = new Set<BudgetHolder>()
   readonly #shares = new Map<string, MemoryShare>()
 
   constructor(limitBytes: number, countedShare = COUNTED_SHARE) {
@@ -118,10 +119,18 @@ export class MemoryBudget {
     return false
   }
 
+  /** Like `requestRoom`, but the holder may use the reserve that its callers leave, and is called before them. */
+  requestReserve(holder: BudgetHolder): boolean {
+    if (!this.isFull) return true
+    this.#waitingForReserve.add(holder)
+    return false
+  }
+
   /** Call this when the holder holds no bytes and needs none. */
   leave(holder: BudgetHolder): void {
     this.#waiting.delete(holder)
     this.#waitingForRoom.delete(holder)
+    this.#waitingForReserve.delete(holder)
     this.endExemption(holder)
   }
 
@@ -142,6 +151,11 @@ export class MemoryBudget {
       const [first] = this.#waiting
       this.#waiting.delete(first)
       if (this.isFull) this.#exempt = first
+      first.onBudget()
+    }
+    while (this.#waitingForReserve.size > 0 && !this.isFull) {
+      const [first] = this.#waitingForReserve
+      this.#waitingForReserve.delete(first)
       first.onBudget()
     }
     while (this.#waitingForRoom.size > 0 && !this.isNearlyFull) {
@@ -185,6 +199,10 @@ export class MemoryShare {
 
   requestRoom(holder: BudgetHolder): boolean {
     return this.#own.requestRoom(holder) && this.#all.requestRoom(holder)
+  }
+
+  requestReserve(holder: BudgetHolder): boolean {
+    return this.#own.requestReserve(holder) && this.#all.requestReserve(holder)
   }
 
   endExemption(holder: BudgetHolder): void {

@@ -123,11 +123,12 @@ export class LargeRequests {
     if (readPermits === undefined) return this.#otherPermits.take(owner)
 
     // The connection checked the memory for responses before all the reads in front of this one had used any.
+    // Slow consumers keep that memory nearly full, so a read waits only while it is full.
     const release = await readPermits.take(owner)
     const memory = () => this.#node.responseMemory?.seenBy(owner)
-    if (memory()?.isNearlyFull !== true) return release
+    if (memory()?.isFull !== true) return release
     await new Promise<void>((resolve) => {
-      const holder = { onBudget: () => (memory()?.requestRoom(holder) === false ? undefined : resolve()) }
+      const holder = { onBudget: () => (memory()?.requestReserve(holder) === false ? undefined : resolve()) }
       holder.onBudget()
     })
     return release

@@ -184,6 +184,28 @@ test('queued reads wait while their responses are not read', async () => {
   assert.ok(loop.ended.length > count + 10)
 })
 
+test('reads use the reserve of memory that waiting consumers leave, and get it before them', async () => {
+  const loop = new Loop()
+  const share = loop.responseMemory.join('a')
+  const consumer = {
+    onBudget(): void {
+      while (share.requestRoom(consumer)) share.reserve(10)
+    }
+  }
+  consumer.onBudget()
+  for (let caller = 0; caller < 20; caller++) void loop.send('', {}, [0])
+  await loop.run(2)
+  assert.equal(loop.ended.length, 20)
+
+  share.reserve(100)
+  for (let caller = 0; caller < 20; caller++) void loop.send('', {}, [0])
+  await loop.run(2)
+  assert.equal(loop.ended.length, 20)
+  share.release(50)
+  await loop.run(2)
+  assert.deepEqual([loop.ended.length, share.isNearlyFull], [40, true])
+})
+
 test('any mix of requests ends, within the limits of a turn and of the permits', async () => {
   for (let seed = 0; seed < 20; seed++) {
     const [random, loop] = [createPrng(seed), new Loop()]
