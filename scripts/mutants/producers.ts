@@ -28,6 +28,13 @@ export const producerMutants: readonly Mutant[] = [
     killedBy: { file: TESTS, title: 'a pipelining producer stores each in order and gets no sequence error' }
   },
   {
+    name: "refused batches: a refusal expires with its connection's first",
+    breaks: 'D1',
+    file: RULES,
+    edits: [['refusals.lastRequest = lastRequest', '']],
+    killedBy: { file: TESTS, title: "a refusal still counts when its connection's earlier refusal expires" }
+  },
+  {
     name: 'refused batches: a real gap is never reported',
     breaks: 'X2',
     file: RULES,

@@ -244,5 +244,15 @@ export const ruleMutants: readonly Mutant[] = [
       file: 'packages/cli/test/reassign/removed-brokers.test.ts',
       title: 'a broker that the cluster does not have is omitted'
     }
+  },
+  {
+    name: 'doctor: a broker that has just stopped counts as running',
+    breaks: "the doctor's advice works",
+    file: 'packages/operations/src/checkup/fenced-brokers.ts',
+    edits: [['id, startMs + FETCH_MS)', 'id, startMs - 4 * FETCH_MS)']],
+    killedBy: {
+      file: 'packages/operations/test/checkup/fenced-brokers.sim.ts',
+      title: 'the remedy for a broker that has only just stopped'
+    }
   }
 ]

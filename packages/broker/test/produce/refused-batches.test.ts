@@ -163,6 +163,13 @@ test('a producer that never retries is refused only for the length of a pipeline
   assert.equal(broker.refusedBatches.size, 0)
 })
 
+test("a refusal still counts when its connection's earlier refusal expires", async () => {
+  const { send, refuse } = await openLeader()
+  await refuse(0, NOT_ENOUGH_REPLICAS, { producerId: 8 })
+  for (let sequence = 0; sequence < PIPELINE_REQUESTS_MAX - 1; sequence++) await send(sequence, { producerId: 8 })
+  assert.deepEqual([await refuse(0), await send(1)], [NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS])
+})
+
 test('at the limit, the connection with the oldest refusals is forgotten', () => {
   const refused = new RefusedBatches()
   const add = (connectionId: string, partition: number, other = {}) => {
