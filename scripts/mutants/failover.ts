@@ -93,7 +93,11 @@ export const failoverMutants: MutantsBySimulation = {
       [' && !isCutOff(brokerId, facts)', ''],
       'fenced and reaching nobody'
     ),
-    linkMutant('fencing leaves a single copy', ['Math.max(minIsr, 2)', 'minIsr'], 'would keep one copy'),
+    linkMutant(
+      'a topic with two replicas prevents all fencing',
+      ['ready.length >= minIsr', 'ready.length >= 2'],
+      'its minimum of one stays'
+    ),
     linkMutant(
       'a broker of 0.8 is fenced for a link',
       ['brokenMs: 0', 'brokenMs: Infinity'],

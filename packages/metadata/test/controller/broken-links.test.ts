@@ -78,10 +78,9 @@ const partitionCases: [string, Partial<PartitionFacts>, boolean, number[]?][] = 
   ['it has left a sufficient ISR', { leader: 3, isr: [2, 3] }, true],
   ['it has left, and the ISR has fallen below the minimum', { leader: 3, isr: [3] }, false],
   ['the partition has no leader', { leader: -1, isr: [2, 3] }, false],
-  ['a partition without the link would keep one copy', { isr: [1, 3], online: [1, 3], minIsr: 1 }, false],
-  ['the other end of its one link would keep one copy', { isr: [1, 2], online: [1, 2], minIsr: 1 }, false],
+  ['its minimum of one stays without the link', { isr: [1, 3], online: [1, 3], minIsr: 1 }, true],
+  ['its minimum of one stays at the other end of the link', { isr: [1, 2], online: [1, 2], minIsr: 1 }, true],
   ['it has lost several links and its only follower', { isr: [1, 2], online: [1, 2], minIsr: 1 }, true, [2, 3]],
-  ['it has lost several links, but not its only follower', { isr: [1, 4], online: [1, 4], minIsr: 1 }, false, [2, 3]],
   ['it has no successor', { isr: [1] }, false, [2, 3]],
   ['it has an eligible successor', { isr: [1], elr: [3] }, true, [2, 3]]
 ]

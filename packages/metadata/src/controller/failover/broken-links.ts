@@ -63,7 +63,7 @@ function isCutOff(brokerId: number, facts: LinkFacts): boolean {
   return !facts.activeIds.has(brokerId) && listUnreachable(brokerId, facts).length === facts.activeIds.size
 }
 
-/** Whether the partition is at least as available without the broker. */
+/** Whether the partition stays writable without the broker. */
 function canSpare(partition: PartitionFacts, brokerId: number, unreachable: readonly number[]): boolean {
   const { leader, isr, elr, minIsr } = partition
   const others = partition.online.filter((id) => id !== brokerId)
@@ -74,10 +74,7 @@ function canSpare(partition: PartitionFacts, brokerId: number, unreachable: read
   // A replica that is out of sync may need hours, unless only its link to this leader keeps it out.
   const ready = others.filter((id) => isr.includes(id) || (leader === brokerId && unreachable.includes(id)))
   const hasSuccessor = others.some((id) => isr.includes(id) || elr.includes(id))
-  // A single copy does not survive the next restart. A leader that has lost several links, and with them all its
-  // followers, has no second copy to lose.
-  const isAlone = leader === brokerId && unreachable.length > 1 && others.every((id) => unreachable.includes(id))
-  return hasSuccessor && ready.length >= (isAlone ? minIsr : Math.max(minIsr, 2))
+  return hasSuccessor && ready.length >= minIsr
 }
 
 /** `report` is from the heartbeat that is being handled, and replaces the one in the broker's session. */
