@@ -254,5 +254,15 @@ export const ruleMutants: readonly Mutant[] = [
       file: 'packages/operations/test/checkup/fenced-brokers.sim.ts',
       title: 'the remedy for a broker that has only just stopped'
     }
+  },
+  {
+    name: 'a suspension counts towards task.timeout.ms',
+    breaks: 'X2',
+    file: 'packages/streams/src/thread/stream-thread.ts',
+    edits: [['if (this.#now() - begin > longestMs)', 'if (false)']],
+    killedBy: {
+      file: 'packages/streams/test/failures/commits.sim.ts',
+      title: 'the time for which a process is suspended'
+    }
   }
 ]

@@ -60,13 +60,6 @@ export async function startWindows(scenario: Scenario): Promise<Workload> {
     application = await start()
   }
 
-  /** Two freezes without a commit between them exhaust task.timeout.ms. An operator then restarts the application. */
-  async function finish(): Promise<void> {
-    if (application.streams.error === undefined) return
-    assert.match(String(application.streams.error), /within task.timeout.ms/)
-    await restartApplication()
-  }
-
   async function verify(): Promise<void> {
     await restartApplication()
     await producer.send(SALES, { key: 'till', value: 'closes the last window' })
@@ -78,5 +71,5 @@ export async function startWindows(scenario: Scenario): Promise<Workload> {
     for (const [start, count] of reported) assert.ok(count >= Number(counts.get(String(start))), `the hour ${start}`)
   }
 
-  return { steps: [sell, sell, sell, restartApplication], finish, verify }
+  return { steps: [sell, sell, sell, restartApplication], verify }
 }

@@ -348,6 +348,10 @@ export class StreamThread {
   async #poll(timeoutMs: number): Promise<void> {
     const begin = this.#now()
     const records = await this.#consumer.poll({ timeoutMs })
+    // No rebalance takes this long, so the process was suspended. That time was not spent on retries.
+    const longestMs = this.#work.warnAfterMs + this.#host.options.settings['task.timeout.ms']
+    if (this.#now() - begin > longestMs) this.#failingSinceMs = undefined
+
     const taken = records.partitions.map((topicPartition) => [topicPartition, records.records(topicPartition)] as const)
 
     for (const [{ topic, partition }, own] of taken) {
