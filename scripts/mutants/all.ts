@@ -9,6 +9,7 @@ import { pauseMutants } from './pauses.ts'
 import { producerMutants } from './producers.ts'
 import { quorumMutants } from './quorum.ts'
 import { removalMutants } from './removals.ts'
+import { replayMutants } from './replays.ts'
 import { replicationMutants } from './replication.ts'
 import { ruleMutants } from './rules.ts'
 import { storageMutants } from './storage.ts'
@@ -34,6 +35,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...simulationMutants,
   ...ruleMutants,
   ...removalMutants,
+  ...replayMutants,
   ...pauseMutants,
   ...producerMutants,
   ...loadMutants

@@ -95,6 +95,42 @@ scenario("the subject header has the token's subject, whatever the sender claims
   )
 })
 
+const COMMANDS = `odradek.job.id odradek.job.command queue.retry queue.resolved aside.state retry.original.topic
+  retry.original.offset retry.topic retry.group.id retry.due.ms dlq.original.topic dlq.original.partition dlq.group.id
+  dlq.report.only __dlq.errors.topic __connect.errors.topic __streams.errors.topic kafka_dlt-original-topic
+  odradek.generation odradek.columns odradek.abandoned odradek.requested`.split(/\s+/)
+
+scenario('a token for some keys cannot send a header that affects other keys', async (cluster) => {
+  const http = new Instance(cluster, TOKENS)
+  const own = { key: 'ann', value: 'tea' }
+  const post = async (limit: object, body: object) => {
+    const authorization = `Bearer ${http.token('ann', [{ topic: 'news', verbs: ['send'], ...limit }])}`
+    return (await http.ask(RECORDS, { body: JSON.stringify(body), headers: { authorization } })).status
+  }
+
+  for (const key of COMMANDS) {
+    const listed = {
+      ...own,
+      headers: [
+        { key: 'trace', value: 'a' },
+        { key, valueBase64: 'YQ==' }
+      ]
+    }
+    assert.equal(await post({ key: 'ann' }, { ...own, headers: { [key]: 'a' } }), 403, key)
+    assert.equal(await post({ keyPrefix: 'an' }, { records: [own, listed] }), 403, key)
+  }
+  assert.deepEqual(await cluster.values('news'), [])
+
+  const harmless = 'deliverAt traceparent retry.attempt retry.count queue.name queue.retryCount dlq.reason'.split(' ')
+  const withHeaders = (keys: string[]) => ({ ...own, headers: keys.map((key) => ({ key, value: '0' })) })
+  assert.equal(await post({ key: 'ann' }, withHeaders(harmless)), 200)
+  assert.equal(await post({}, withHeaders(COMMANDS)), 200)
+  assert.deepEqual(
+    (await cluster.read('news')).map(({ headers }) => headers.map(({ key }) => key)),
+    [harmless, COMMANDS]
+  )
+})
+
 scenario("a subject's record overtakes another subject's backlog, which stays in order", async (cluster) => {
   const http = new Instance(cluster, TOKENS)
   const backlog = Array.from({ length: 200 }, (_, at) => String(at).padEnd(10_000))

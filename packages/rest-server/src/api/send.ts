@@ -7,7 +7,7 @@ import type { Clock, ServedRequest, ServedResponse } from '@odradek/world'
 import { type Call, jsonResponse } from '../call.ts'
 import { describeFailure, ServiceError } from '../failure.ts'
 import { SendWindows } from '../limits/send-windows.ts'
-import { SEND_ID_HEADER } from '../record-headers.ts'
+import { isCommandHeader, SEND_ID_HEADER } from '../record-headers.ts'
 import type { RestSettings } from '../settings.ts'
 import type { Grant } from '../tokens.ts'
 import { allowsKey, findKeyLimits, readTopic } from './grants.ts'
@@ -143,12 +143,19 @@ async function requirePartitions({ principal }: Call, topic: string, records: re
   throw new ServiceError({ status: 404, code: 'UNKNOWN_TOPIC_OR_PARTITION', message })
 }
 
-function requireGranted({ key, partition, timestamp }: NewRecord, limits: readonly Grant[]): void {
+function requireGranted({ key, partition, timestamp, headers }: NewRecord, limits: readonly Grant[]): void {
   if (key === null || !allowsKey(limits, Buffer.from(key)))
     throw new HttpError(403, `The token does not allow ${key === null ? 'a record without a key' : 'this key'}`)
   // Another partition would break the order of the key, and a timestamp decides when a segment is deleted.
   if (partition !== undefined || timestamp !== undefined)
     throw new HttpError(403, 'A token that is limited to keys does not allow a partition or a timestamp')
+
+  const command = headers?.find((header) => isCommandHeader(header.key))
+  if (command === undefined) return
+  throw new HttpError(
+    403,
+    `A token that is limited to keys does not allow the header ${command.key.slice(0, 100)}, which can affect other keys`
+  )
 }
 
 function describeStored({ partition, offset, timestamp }: RecordMetadata): Outcome {
