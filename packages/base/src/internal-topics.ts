@@ -1,4 +1,4 @@
-// The names of the topics in which Kafka keeps its own state.
+// The names of the topics and groups in which Kafka keeps its own state.
 
 export const GROUP_METADATA_TOPIC = '__consumer_offsets'
 export const TRANSACTION_STATE_TOPIC = '__transaction_state'
@@ -30,6 +30,18 @@ export function setAsideTopic(topic: string): string {
 /** The reverse of `setAsideTopic`. Undefined for other names. */
 export function findJobsTopic(name: string): string | undefined {
   return /^(.+)\.set-aside$/.exec(name)?.[1]
+}
+
+/**
+ * The group whose offsets are the progress of replaying the dead letters in `topic` to `groupId`, or to all groups. A
+ * topic name has no colon, so two pairs of topic and group cannot share an id.
+ */
+export function replayProgressGroup(topic: string, groupId?: string): string {
+  return groupId === undefined ? `odradek-console-replay-${topic}` : `odradek-replay:${topic}:${groupId}`
+}
+
+export function isReplayProgressGroup(id: string): boolean {
+  return /^odradek-(replay:|console-replay-)/.test(id)
 }
 
 /** The first header of a parked job. It contains JSON with the job's origin and owner. */

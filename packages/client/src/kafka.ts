@@ -272,7 +272,8 @@ export class Kafka implements AsyncDisposable {
   async replayDeadLetters(topic: TopicName, options: ReplayOptions): Promise<ReplayResult> {
     await using admin = this.admin()
     const sender = this.#deadLetters()
-    const clients = { admin, send: sender.send, openConsumer: this.consumer.bind(this), world: this.#world }
+    const warn = (message: string) => this.#world.logger.log('WARN', 'odradek.client.Consumer', message)
+    const clients = { admin, send: sender.send, openConsumer: this.consumer.bind(this), world: this.#world, warn }
     return await replayDeadLetters(clients, toTopicName(topic), options).finally(() => sender.close(0))
   }
 

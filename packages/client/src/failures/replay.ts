@@ -2,7 +2,9 @@
 //
 // Progress is the committed offset of a separate group for each dead letter topic and group. It advances only after
 // the copies are acknowledged, so an interruption loses nothing. Before each batch is sent, its end is committed as the
-// offset's metadata, from which the next replay knows which dead letters it may repeat.
+// offset's metadata, from which the next replay knows which dead letters it may repeat. A partition without progress
+// has never been replayed, or its progress has expired, so the replay topics decide what may be repeated there.
+import { replayProgressGroup } from '@odradek/base'
 import type { World } from '@odradek/world'
 import type { Admin } from '../admin/admin.ts'
 import { requireNames } from '../call-checks.ts'
@@ -10,11 +12,12 @@ import type { Consumer } from '../consumer/consumer.ts'
 import type { ConsumerOptions } from '../consumer/options.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { createReplayCopy } from '../consumer/run/retry-topics.ts'
-import { illegalState, timedOut } from '../errors.ts'
+import { illegalState } from '../errors.ts'
 import { unlessAborted } from '../network/retry.ts'
 import { invalidConfig } from '../options.ts'
 import { partitionKey, type TopicPartition } from '../types.ts'
 import type { DeadLetter } from './copies.ts'
+import { EarlierCopies, type Reading, readBatches } from './earlier-copies.ts'
 
 export interface ReplayOptions {
   /** The group whose dead letters are replayed. Its `run` or `runBatch` needs `replayTopics: true`. */
@@ -32,7 +35,7 @@ export interface ReplayResult {
   readonly replayed: number
   /** The number of other records, such as the dead letters of other groups. */
   readonly skipped: number
-  /** The replayed dead letters that an interrupted replay may already have sent. */
+  /** The replayed dead letters that an earlier replay may have sent, if it was interrupted or its progress is gone. */
   readonly mayRepeat: readonly Position[]
   /** The `dlq.report.only` records of dead letters that had no room for headers. These are not replayed. */
   readonly tooLarge: readonly Position[]
@@ -43,13 +46,13 @@ export interface ReplayClients {
   openConsumer(options: ConsumerOptions): Consumer
   send(copy: DeadLetter): Promise<unknown>
   readonly world: Pick<World, 'clock'>
+  readonly warn?: (message: string) => void
 }
 
 export type ReplayStep = { readonly kind: 'skip' | 'tooLarge' } | { readonly kind: 'send'; readonly copy: DeadLetter }
 
 /** An interrupted replay repeats at most this many dead letters. */
 const BATCH_MAX = 100
-const STALL_MS = 60_000
 const FIRST_HEADER = 'dlq.original.topic'
 
 export function planReplay(
@@ -81,9 +84,13 @@ export async function replayDeadLetters(
   if (typeof options.groupId !== 'string' || options.groupId === '')
     throw invalidConfig('replayDeadLetters() needs the groupId of the group that failed the records')
 
-  await using consumer = clients.openConsumer({
-    // A topic name has no colon, so two pairs of topic and group cannot share this id.
-    'group.id': `odradek-replay:${topic}:${options.groupId}`,
+  await using consumer = openReader(clients, topic, options)
+  return await new Replay(clients, consumer, options).run(topic)
+}
+
+function openReader(clients: ReplayClients, topic: string, { groupId }: ReplayOptions): Consumer {
+  return clients.openConsumer({
+    'group.id': replayProgressGroup(topic, groupId),
     'enable.auto.commit': false,
     'auto.offset.reset': 'earliest',
     'isolation.level': 'read_committed',
@@ -91,7 +98,36 @@ export async function replayDeadLetters(
     'max.poll.records': BATCH_MAX,
     'fetch.max.wait.ms': 50
   })
-  return await new Replay(clients, consumer, options).run(topic)
+}
+
+/** Returns a warning if the group has neither committed offsets nor assigned partitions, as after a typing error. */
+export async function checkReplayGroup(admin: Admin, { groupId, signal }: ReplayOptions): Promise<string | undefined> {
+  // A replay that sends nothing needs no permission on the group.
+  const topics = await readGroupTopics(admin, { groupId, signal }).catch(() => undefined)
+  if (topics?.size !== 0) return undefined
+  return `Nothing was replayed, and the group ${groupId} has no members or committed offsets. Check its spelling.`
+}
+
+async function readGroupTopics(
+  admin: Admin,
+  { groupId, signal }: { readonly groupId: string; readonly signal?: AbortSignal | undefined }
+): Promise<ReadonlySet<string>> {
+  const [{ offsets }] = (await admin.listConsumerGroupOffsets([groupId], { signal })).values()
+  const { values } = await admin.describeConsumerGroups([groupId], { signal }).outcomes()
+  const assigned = values.get(groupId)?.members.flatMap(({ assignment }) => assignment) ?? []
+  return new Set([...offsets.values(), ...assigned].flatMap((each) => each?.topic ?? []))
+}
+
+/** What remains to be replayed of one partition. An earlier replay may have sent the dead letters before `doubtEnd`. */
+interface Range {
+  readonly partition: TopicPartition
+  readonly offset: number
+  readonly end: number
+  readonly doubtEnd: number
+}
+
+function toCommit({ partition, offset, doubtEnd }: Omit<Range, 'end'>) {
+  return { ...partition, offset, metadata: doubtEnd > offset ? String(doubtEnd) : '' }
 }
 
 class Replay {
@@ -109,53 +145,79 @@ class Replay {
   }
 
   async run(topic: string): Promise<ReplayResult> {
+    const { dryRun, signal } = this.#options
+    const ranges = await this.#readRanges(topic)
+
+    // Idle partitions are committed too, so that missing progress never means that a partition was merely empty, and
+    // so that each replay postpones the expiry on Apache Kafka.
+    if (!dryRun) await this.#consumer.commitSync(ranges.map(toCommit), { signal })
+    for (const range of ranges) {
+      if (range.offset < range.end) await this.#replayRange(range)
+    }
+
+    const { admin, warn } = this.#clients
+    if (warn !== undefined && this.#result.replayed === 0 && ranges.some(({ end }) => end > 0)) {
+      const warning = await checkReplayGroup(admin, this.#options)
+      if (warning !== undefined) warn(warning)
+    }
+    return this.#result
+  }
+
+  async #readRanges(topic: string): Promise<Range[]> {
     const call = { signal: this.#options.signal }
     const [described] = (await this.#clients.admin.describeTopics([topic], call)).values()
     const partitions = described.partitions.map(({ partition }) => ({ topic, partition }))
 
     // The ends are fixed first, so that a record that fails again is left for the next replay.
+    const starts = await this.#consumer.beginningOffsets(partitions, call)
     const ends = await this.#consumer.endOffsets(partitions, call)
     const progress = await this.#consumer.committed(partitions, call)
-    for (const each of partitions) {
-      const key = partitionKey(topic, each.partition)
-      const { offset = 0, metadata } = progress.get(key) ?? {}
-      const end = ends.get(key) ?? 0
-      if (offset < end) await this.#replayPartition(each, { end, doubtEnd: Number(metadata) || 0 })
+
+    await using letters = openReader(this.#clients, topic, this.#options)
+    await using copies = openReader(this.#clients, topic, this.#options)
+    const earlier = new EarlierCopies(this.#clients.admin, this.#reading(copies))
+    const ranges: Range[] = []
+    for (const partition of partitions) {
+      const key = partitionKey(topic, partition.partition)
+      const saved = progress.get(key)
+      const range = { partition, offset: saved?.offset ?? starts.get(key) ?? 0, end: ends.get(key) ?? 0 }
+      const isUnknown = saved?.offset === undefined && range.offset < range.end
+      const doubtEnd = isUnknown ? await this.#findDoubtEnd(letters, range, earlier) : Number(saved?.metadata) || 0
+      ranges.push({ ...range, doubtEnd })
     }
-    return this.#result
+    return ranges
   }
 
-  /** An interrupted replay may have sent the dead letters before `doubtEnd`. */
-  async #replayPartition(
-    partition: TopicPartition,
-    { end, doubtEnd }: { readonly end: number; readonly doubtEnd: number }
-  ): Promise<void> {
-    const consumer = this.#consumer
-    const { dryRun, signal } = this.#options
-    const { clock } = this.#clients.world
-    const save = (offset: number, sentEnd: number) =>
-      consumer.commitSync([{ ...partition, offset, metadata: sentEnd > offset ? String(sentEnd) : '' }], { signal })
-
-    consumer.assign([partition])
-    let from = await consumer.position(partition, { signal })
-    for (let deadlineMs = clock.monotonicMs() + STALL_MS; from < end; ) {
-      const records = (await consumer.poll({ timeoutMs: 100, signal })).toArray().filter(({ offset }) => offset < end)
-      const to = Math.min(end, await consumer.position(partition, { signal }))
-      if (to === from) {
-        if (clock.monotonicMs() < deadlineMs) continue
-        throw timedOut(`Reading the dead letters of ${partitionKey(partition.topic, partition.partition)}`, STALL_MS)
+  /** A replay proceeds in order, so it has also passed everything before the last dead letter that it has sent. */
+  async #findDoubtEnd(letters: Consumer, range: Omit<Range, 'doubtEnd'>, earlier: EarlierCopies): Promise<number> {
+    let doubtEnd = 0
+    for await (const { records } of readBatches(this.#reading(letters), range.partition, range.end)) {
+      for (const record of records) {
+        const step = planReplay(record, this.#options.groupId)
+        if (step.kind === 'send' && (await earlier.mayInclude(step.copy))) doubtEnd = record.offset + 1
       }
+    }
+    return doubtEnd
+  }
 
+  async #replayRange({ partition, end, doubtEnd }: Range): Promise<void> {
+    const { dryRun, signal } = this.#options
+    const save = (offset: number, sentEnd: number) =>
+      this.#consumer.commitSync([toCommit({ partition, offset, doubtEnd: sentEnd })], { signal })
+
+    for await (const { records, from, to } of readBatches(this.#reading(this.#consumer), partition, end)) {
       const copies = this.#select(records, doubtEnd)
       for (const { topic } of copies) await this.#requireReader(topic)
-      if (!dryRun) {
-        if (copies.length > 0) await save(from, Math.max(to, doubtEnd))
-        await unlessAborted(Promise.all(copies.map((copy) => this.#clients.send(copy))), signal)
-        await save(to, doubtEnd)
-      }
-      from = to
-      deadlineMs = clock.monotonicMs() + STALL_MS
+      if (dryRun) continue
+
+      if (copies.length > 0) await save(from, Math.max(to, doubtEnd))
+      await unlessAborted(Promise.all(copies.map((copy) => this.#clients.send(copy))), signal)
+      await save(to, doubtEnd)
     }
+  }
+
+  #reading(consumer: Consumer): Reading {
+    return { consumer, clock: this.#clients.world.clock, signal: this.#options.signal }
   }
 
   /** Adds the records to the result, and returns the copies to send. */
@@ -178,16 +240,11 @@ class Replay {
   async #requireReader(topic: string): Promise<void> {
     if (this.#groupTopics.has(topic)) return
 
-    const { admin } = this.#clients
-    const { groupId, signal } = this.#options
-    const [{ offsets }] = (await admin.listConsumerGroupOffsets([groupId], { signal })).values()
-    const { values } = await admin.describeConsumerGroups([groupId], { signal }).outcomes()
-    const assigned = values.get(groupId)?.members.flatMap(({ assignment }) => assignment) ?? []
-    this.#groupTopics = new Set([...offsets.values(), ...assigned].flatMap((each) => each?.topic ?? []))
+    this.#groupTopics = await readGroupTopics(this.#clients.admin, this.#options)
     if (this.#groupTopics.has(topic)) return
 
     throw illegalState(
-      `The group ${groupId} does not read ${topic}: start its run with replayTopics: true, and then replay again`
+      `The group ${this.#options.groupId} does not read ${topic}: start its run with replayTopics: true, and then replay again`
     )
   }
 }

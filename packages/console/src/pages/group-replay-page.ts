@@ -5,6 +5,8 @@ import type { Call } from '../router.ts'
 import { type Html, html, rooted } from './html.ts'
 import { address, confirmationPage, counted, number, type Page, parseForm } from './page-parts.ts'
 
+const LINKS_MAX = 100
+
 export const groupReplayButton = ({ topic, groupId }: { readonly topic: string; readonly groupId: string }): Html =>
   html`<form method="post" action="${rooted(address('topics', topic, 'replay', groupId))}"><button>Replay the dead letters of ${groupId}…</button></form>`
 
@@ -16,11 +18,13 @@ export async function groupReplayPage({ clients, params: { topic, group: groupId
 
   const links = (label: string, positions: typeof mayRepeat) =>
     positions.length > 0 &&
-    html`<p class="note">${label}:${positions.map(
-      ({ partition, offset }) =>
-        html` <a href="${rooted(address('topics', topic, 'records', partition, offset))}">${partition}:${offset}</a>`
-    )}</p>`
-  const more = html`${links('An interrupted replay may already have sent these', mayRepeat)}${links('These are too large to replay, so resend them from their own pages', tooLarge)}`
+    html`<p class="note">${label}:${positions
+      .slice(0, LINKS_MAX)
+      .map(
+        ({ partition, offset }) =>
+          html` <a href="${rooted(address('topics', topic, 'records', partition, offset))}">${partition}:${offset}</a>`
+      )}${positions.length > LINKS_MAX && ` and ${number(positions.length - LINKS_MAX)} more`}</p>`
+  const more = html`${links('An earlier replay may already have sent these', mayRepeat)}${links('These are too large to replay, so resend them from their own pages', tooLarge)}`
 
   const letters = counted(replayed, 'dead letter')
   if (isDryRun && replayed > 0) {

@@ -176,7 +176,7 @@ async function replayPage({ clients, params: { topic }, request }: Call): Promis
   const title = `Dead letters of ${topic}`
   const stay = others > 0 && ` ${counted(others, 'other record')} will not be sent.`
   if (isDryRun && letters > 0) {
-    const effect = html`${counted(letters, 'dead letter')} would return to ${topics.join(', ')}, where every group reads them again. Those that this button has sent back before are skipped.${stay}`
+    const effect = html`${counted(letters, 'dead letter')} would return to ${topics.join(', ')}, where every group reads them again. Those that this button has sent back before are skipped, but Apache Kafka forgets them after offsets.retention.minutes (7 days by default).${stay}`
     return confirmationPage({
       title,
       effect,

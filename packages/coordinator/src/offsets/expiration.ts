@@ -1,13 +1,16 @@
 // Expires committed offsets, and then empty groups (offsets.retention.minutes, KIP-211). The retention period starts
 // when the group becomes empty. It starts at the commit instead for the unsubscribed topics of a stable consumer group,
-// and for all offsets of a group that never had members.
+// and for all offsets of a group that never had members. The progress of a replay lasts as long as its topic, because
+// without it the next replay would repeat every dead letter.
 //
 // A check runs in slices, which may end within a group. Only names are carried from one slice to the next, so each
 // deletion is decided from the state in which it is written.
+import { isReplayProgressGroup } from '@odradek/base'
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { offsetTombstone } from '../group/records.ts'
 import type { GroupStep } from '../group/result.ts'
+import { presentTopicFilter } from './fetch.ts'
 import { type CommittedOffset, SLICE_OFFSETS } from './offset-store.ts'
 
 const TIMER = 'expire groups'
@@ -70,6 +73,7 @@ function expireOffsets(state: GroupState, groupId: string, keys: readonly string
     if (since === undefined) return
     if (
       isExpired(state, committed, since) &&
+      !(isReplayProgressGroup(groupId) && hasTopic(state, committed)) &&
       !group.isSubscribedTo(topic) &&
       !state.offsets.isUnstable(groupId, topic, partition)
     ) {
@@ -80,6 +84,11 @@ function expireOffsets(state: GroupState, groupId: string, keys: readonly string
   }
   if (remaining === 0 && group.isRemovable && !state.offsets.hasOpenTransactions(groupId))
     records.push(...group.remove())
+}
+
+/** The deletion of a topic misses its offsets if their coordinator is loading at the time. */
+function hasTopic(state: GroupState, committed: CommittedOffset): boolean {
+  return state.image().topicIds.has(committed.topic) && presentTopicFilter(state)(committed)
 }
 
 function isExpired(state: GroupState, committed: CommittedOffset, baseTimestamp: number): boolean {

@@ -333,6 +333,29 @@ test('a simple group expires by the commit time of each partition', async () => 
   assert.equal(group.state, 'Dead')
 })
 
+test('the progress of a replay expires only when its topic is gone', async () => {
+  const bench = await GroupBench.start({
+    config: { offsetsRetentionMs: 60_000, offsetsRetentionCheckIntervalMs: 10_000 }
+  })
+  bench.setTopics({ topic: 1, other: 1 }, { topic: TOPIC_ID, other: OTHER_ID })
+  const groups = ['odradek-replay:topic:g', 'odradek-console-replay-topic', 'odradek-replay:other:g', 'odradek-replays']
+  const [toGroup, toAll, ofOther, ordinary] = groups.map((id) => bench.group(id))
+  for (const group of [toGroup, toAll, ordinary]) await group.commit({ 0: 7 }).value()
+  await ofOther.commit({ 0: 7 }, { topic: 'other', topicId: OTHER_ID }).value()
+
+  await bench.advance(200_000)
+  assert.deepEqual([await toGroup.offset(0), await toAll.offset(0), await ordinary.offset(0)], [7, 7, -1])
+
+  // The coordinator is not notified of these deletions.
+  bench.setTopics({ topic: null })
+  await bench.advance(20_000)
+  assert.deepEqual([toGroup.state, toAll.state, ofOther.state], ['Dead', 'Dead', 'Empty'])
+  bench.setTopics({ other: null })
+  bench.setTopics({ other: 1 })
+  await bench.advance(20_000)
+  assert.equal(ofOther.state, 'Dead')
+})
+
 test('expiration walks many groups in slices, and writes several batches', async () => {
   const bench = await GroupBench.start({
     config: { offsetsRetentionMs: 60_000, offsetsRetentionCheckIntervalMs: 10_000 }

@@ -148,8 +148,12 @@ const replay: Verb = {
         const result = await kafka.replayDeadLetters(topic, { groupId, dryRun, signal: io.signal })
         const done = `${dryRun ? 'would replay' : 'replayed'} to ${groupId}`
         io.out(`${done}: ${result.replayed}; other records: ${result.skipped}\n`)
-        printPositions('may be repeated after an interrupted replay', result.mayRepeat, io)
+        printPositions('may have been sent by an earlier replay', result.mayRepeat, io)
         printPositions('too large to replay, so resend them in the console', result.tooLarge, io)
+
+        const { checkReplayGroup } = await import('@odradek/client/replay')
+        const warning = result.replayed === 0 && (await checkReplayGroup(kafka.admin(), { groupId, signal: io.signal }))
+        if (warning) io.err(`${warning}\n`)
         return result.tooLarge.length === 0 ? 0 : 1
       } catch (error) {
         if (!dryRun) io.err('The replay stopped. The same command resumes it, and lists what it may repeat.\n')

@@ -1,7 +1,7 @@
 // Replays dead letters to the partition where they failed, and moves records that a group cannot process to a dead
 // letter topic.
 
-import { topicPartitionKey } from '@odradek/base'
+import { replayProgressGroup, topicPartitionKey } from '@odradek/base'
 import type { ReplayResult } from '@odradek/client'
 import { replayDeadLetters } from '@odradek/client/replay'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'
@@ -81,7 +81,7 @@ export async function replayAll(
   const { admin } = clients
   await requireNoQueueTopic(admin, topic)
 
-  const groupId = replayGroup(topic)
+  const groupId = replayProgressGroup(topic)
   const { offsets } = (await admin.listConsumerGroupOffsets([groupId])).get(groupId) ?? {}
   const done = [...(offsets?.values() ?? [])].flatMap((one) =>
     one?.topic === topic ? `${one.partition}:${one.offset}` : []
@@ -118,8 +118,6 @@ export async function replayAll(
 }
 
 const SAVE_EVERY = 100
-
-export const replayGroup = (topic: string): string => `odradek-console-replay-${topic}`
 
 /** Replays the dead letters of one group to that group alone. */
 export async function replayToGroup(
