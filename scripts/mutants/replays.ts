@@ -58,7 +58,7 @@ export const replayMutants: readonly Mutant[] = [
     file: 'packages/client/src/failures/replay.ts',
     edits: [['doubtEnd = record.offset + 1', 'doubtEnd = 0']],
     killedBy: {
-      file: 'packages/client/test/consumer/run/batches-and-replay.sim.ts',
+      file: 'packages/client/test/consumer/run/repeated-replays.sim.ts',
       title: 'a replay without progress lists what the replay topic shows'
     }
   },
@@ -68,7 +68,7 @@ export const replayMutants: readonly Mutant[] = [
     file: 'packages/client/src/failures/earlier-copies.ts',
     edits: [['origins.has(formatOrigin(copy))', 'origins.size > 0']],
     killedBy: {
-      file: 'packages/client/test/consumer/run/batches-and-replay.sim.ts',
+      file: 'packages/client/test/consumer/run/repeated-replays.sim.ts',
       title: 'a replay without progress lists what the replay topic shows'
     }
   },
@@ -78,7 +78,7 @@ export const replayMutants: readonly Mutant[] = [
     file: 'packages/client/src/failures/earlier-copies.ts',
     edits: [['count < end', 'false']],
     killedBy: {
-      file: 'packages/client/test/consumer/run/batches-and-replay.sim.ts',
+      file: 'packages/client/test/consumer/run/repeated-replays.sim.ts',
       title: 'a replay without progress lists everything'
     }
   },
@@ -88,7 +88,7 @@ export const replayMutants: readonly Mutant[] = [
     file: 'packages/client/src/failures/replay.ts',
     edits: [['if (!dryRun) await this.#consumer', 'if (false) await this.#consumer']],
     killedBy: {
-      file: 'packages/client/test/consumer/run/batches-and-replay.sim.ts',
+      file: 'packages/client/test/consumer/run/repeated-replays.sim.ts',
       title: 'a replay without progress lists everything'
     }
   },
@@ -98,7 +98,7 @@ export const replayMutants: readonly Mutant[] = [
     file: 'packages/client/src/failures/earlier-copies.ts',
     edits: [["FAILED') return 'unknown'", "FAILED') return new Set()"]],
     killedBy: {
-      file: 'packages/client/test/consumer/run/batches-and-replay.sim.ts',
+      file: 'packages/client/test/consumer/run/repeated-replays.sim.ts',
       title: 'a replay needs no permission to read the replay topic'
     }
   },
@@ -108,7 +108,7 @@ export const replayMutants: readonly Mutant[] = [
     file: 'packages/client/src/failures/replay.ts',
     edits: [['topics?.size !== 0', 'true']],
     killedBy: {
-      file: 'packages/client/test/consumer/run/batches-and-replay.sim.ts',
+      file: 'packages/client/test/consumer/run/repeated-replays.sim.ts',
       title: 'a replay to an unknown group warns'
     }
   }
