@@ -65,10 +65,15 @@ export async function runBatch(files: readonly string[], options: BatchOptions =
   stream.on('test:complete', ({ name, details }) => {
     if (paths.includes(name)) result.seconds.set(files[paths.indexOf(name)], details.duration_ms / 1000)
   })
+  // A process reports its own summary after its last test.
+  let hasFinished = false
+  stream.on('test:summary', ({ file }) => (hasFinished ||= file !== undefined))
   for await (const _ of stream);
 
   if (files.length === 1) result.seconds.set(files[0], (performance.now() - startMs) / 1000)
   if (!isBatch && !signal?.aborted) checkIsNotEmpty(files[0], countTests(result))
+  // The runner repeats the unfinished files of a larger batch.
+  if (files.length === 1 && !hasFinished && result.failed === 0 && !signal?.aborted) onEarlyExit(files[0], result)
   const words = files.some((file) => parts.has(file)) ? ['--gate', ...files] : files
   if (result.failed > 0) console.log(`Repeat it with: npm test -- ${words.join(' ')}\n${output}`)
   return result
@@ -94,12 +99,18 @@ function limitToParts(files: readonly string[], parts: ReadonlyMap<string, Part>
 
 const countTests = ({ passed, failed, skips }: Counts): number => passed + failed + skips.length
 
-function onEmptyFile(file: string, counts: Counts): void {
+const onEmptyFile = (file: string, counts: Counts): void =>
+  failFile(`${file} has no tests. Declare a conditional test with the skip option.`, counts)
+
+const onEarlyExit = (file: string, counts: Counts): void =>
+  failFile(`${file} exited before its last test had finished. Look for a call of process.exit().`, counts)
+
+function failFile(message: string, counts: Counts): void {
   // These sweeps run without node:test, and report a failure through the exit code.
   if (process.env.ODRADEK_PLAIN_SWEEPS !== undefined) return
 
   counts.failed += 1
-  console.log(`failed: ${file} has no tests. Declare a conditional test with the skip option.\n`)
+  console.log(`failed: ${message}\n`)
 }
 
 const filePrefix = ({ file }: TestEvent): string => (file === undefined ? '' : `${relative(root, file)}: `)

@@ -19,6 +19,9 @@ const SOURCES = {
   empty: '',
   skipped: "describe('is skipped', { skip: true }, () => {})",
   failing: "test('fails', () => { throw new Error('planted') })",
+  exiting: `test('passes', () => {})
+    test('exits', () => new Promise(() => setTimeout(() => process.exit(0), 200)))
+    test('never runs', () => {})`,
   'empty-suite': "describe('has no tests', () => {})",
   scenarios: SCENARIOS,
   'same-titles': SCENARIOS,
@@ -64,6 +67,10 @@ test('a file without tests fails in a batch, whatever the outcome of the file be
 test('a file without tests fails alone too, but a file whose tests are skipped does not', () => {
   assert.deepEqual(runFiles(['empty']), { passed: 0, failed: 1, skipped: 0, empty: ['empty'] })
   assert.deepEqual(runFiles(['skipped']), { passed: 0, failed: 0, skipped: 1, empty: [] })
+})
+
+test('a file fails if its process exits with 0 before its last test', () => {
+  assert.equal(runFiles(['exiting']).failed, 1)
 })
 
 test('a part omits tests and seeds of its own file, and of no other', () => {
