@@ -9,12 +9,17 @@ import { findTestFiles, root } from './test-files.ts'
 
 const lastPassFile = join(cacheDir, 'last-full-suite')
 
-/** These variables change what the tests check, so a run with one of them neither saves nor uses results. */
-const OVERRIDES =
-  /^(SEEDS?|FAULTS|FUZZ_\w+|KILL_ROUNDS|ADMIN_COMMANDS|PREVIOUS_TESTS|TRANSCRIPT_TOOLS|GOLDENS_DIR|ODRADEK_(INTEROP_\w+|PACKAGE|PLAIN_SWEEPS|TEST_SECONDS))$/
+const OVERRIDES = [
+  /^(SEEDS?|FAULTS|FUZZ_\w+|JAVA_(SEED|ROUNDS)|KILL_ROUNDS|COPIED_RECORDS|ROWS|METADATA_DELAY_MS)$/,
+  /^(ADMIN_COMMANDS|COPIES|KUBERNETES_SCENARIO|PREVIOUS_TESTS|TRANSCRIPT_TOOLS|GOLDENS_DIR|SITE_IS_BUILT)$/,
+  /^ODRADEK_(INTEROP_\w+|PACKAGE|WHEEL|PLAIN_SWEEPS|TEST_SECONDS)$/
+]
+
+/** A run with a variable that changes what the tests check neither saves nor uses results. */
+export const changesTests = (variable: string): boolean => OVERRIDES.some((pattern) => pattern.test(variable))
 
 export function openResults(): SavedResults | undefined {
-  const hasOverride = Object.keys(process.env).some((name) => OVERRIDES.test(name))
+  const hasOverride = Object.keys(process.env).some(changesTests)
   return hasOverride ? undefined : SavedResults.open({ checkout: root, cacheDir })
 }
 

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { changesTests } from '../../../scripts/test/full-suite.ts'
 import { SavedResults } from '../../../scripts/test/saved-results.ts'
 import { root } from '../../../scripts/test/test-files.ts'
 
@@ -99,6 +100,11 @@ test('an edit of a document, the version or a release repeats only the tests tha
     write(file, text)
     assert.deepEqual(open().remaining(names), [...expected, ...always], `${file}: ${text}`)
   }
+})
+
+test('a variable that shortens a test or replaces its subject turns the saved results off', () => {
+  const names = ['SEEDS', 'COPIED_RECORDS', 'COPIES', 'ROWS', 'JAVA_ROUNDS', 'SITE_IS_BUILT', 'ODRADEK_WHEEL']
+  assert.deepEqual([...names, 'JAVA_HOME', 'ODRADEK_TEST_CACHE', 'SIM_LOG'].filter(changesTests), names)
 })
 
 test('a release is neither built nor recorded if the full suite has not passed', (t) => {
