@@ -49,6 +49,18 @@ test("Debezium's infinities become the greatest value of their type in Parquet, 
   }
 })
 
+test("Parquet annotates Connect's date, time and timestamp with their units", async () => {
+  for (const [type, name, expected] of [
+    ['INT32', 'Date', 'DATE'],
+    ['INT32', 'Time', 'TIME_MILLIS'],
+    ['INT64', 'Timestamp', 'TIMESTAMP_MILLIS']
+  ] as const) {
+    const schema: Schema = { type, name: `org.apache.kafka.connect.data.${name}` }
+    const file = await writeFile({ 'format.class': 'ParquetFormat' }, column(schema, new Date(0)))
+    assert.equal(parquetMetadata(file).schema[1].converted_type, expected)
+  }
+})
+
 test('Parquet keeps -0 alongside 0, and has no bounds by which a reader would skip NaN', async () => {
   const values = Array.from({ length: 100 }, (_, at) => [0, -0, Number.NaN, 3][at % 4])
   const file = await writeFile(PARQUET, column({ type: 'FLOAT32' }, ...values))

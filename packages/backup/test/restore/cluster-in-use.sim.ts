@@ -60,6 +60,14 @@ scenario('what was removed since the backup returns only on request, even withou
   assert.deepEqual(await listPresent(site), ALL)
 })
 
+scenario('a dry run adds none of the saved settings, ACLs and quotas', {}, async (site) => {
+  await backUpAll(site, 'orders')
+  await changeAll(site, 'DELETE')
+
+  await site.restore({ includesSettings: true, skipsExisting: true, isDryRun: true })
+  assert.deepEqual(await listPresent(site), [])
+})
+
 scenario(
   'a new cluster gets everything once, even in several restores, after an interruption and with a backup job',
   {},

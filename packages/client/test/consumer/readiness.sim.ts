@@ -66,3 +66,15 @@ scenario("a group's lag counts from its committed offsets, or from the start of 
   await admin.deleteRecords([{ ...FIRST, beforeOffset: 8 }])
   assert.deepEqual(await lags(['wide', 't']), [5, 't-0 4 2', 'wide-0 undefined 0', 'wide-1 undefined 3'])
 })
+
+scenario('with read_committed, the lag ends at the first open transaction', async (application) => {
+  const admin = application.kafka.admin()
+  const readLag = async (isolationLevel?: 'read_committed') =>
+    (await admin.describeGroupLag('g', { topics: ['t'], isolationLevel })).lag
+  await application.fill(FIRST, 2)
+
+  await application.kafka.producer({ transactionalId: 'x' }).transaction(async (transaction) => {
+    await transaction.send('t', { value: 'open' })
+    assert.deepEqual([await readLag('read_committed'), await readLag()], [2, 3])
+  })
+})
