@@ -261,7 +261,7 @@ export const ruleMutants: readonly Mutant[] = [
     file: 'packages/streams/src/thread/stream-thread.ts',
     edits: [['if (this.#now() - begin > longestMs)', 'if (false)']],
     killedBy: {
-      file: 'packages/streams/test/failures/commits.sim.ts',
+      file: 'packages/streams/test/failures/suspension.sim.ts',
       title: 'the time for which a process is suspended'
     }
   }

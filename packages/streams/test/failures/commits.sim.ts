@@ -371,18 +371,6 @@ scenario(
   TWO_PARTITIONS
 )
 
-scenario('the time for which a process is suspended does not count towards task.timeout.ms', async (app, cluster) => {
-  const streams = await app.start({ ...exactlyOnce, commitIntervalMs: 3000 })
-  cluster.inject('EndTxn', { error: 'PRODUCER_FENCED', times: 1 })
-  await app.send('a')
-  await cluster.until(() => app.processed.length === 2)
-  await cluster.sleep(50)
-
-  cluster.sim.skip(3_600_000)
-  await cluster.sleep(3000)
-  assert.deepEqual([streams.state, streams.error], ['RUNNING', undefined])
-})
-
 scenario('a commit of offsets extends task.timeout.ms although the thread lags', async (app, cluster) => {
   const topology = app.topology().addProcessor('slow', () => ({ process: () => cluster.sleep(100) }), 'p')
   const options = { commitIntervalMs: 100, taskTimeoutMs: 1000, bufferedRecordsPerPartition: 1 }
