@@ -242,7 +242,8 @@ class Loader {
       logEndOffset,
       recoveryPoint: isClean ? logEndOffset : Math.min(options.recoveryPoint, logEndOffset),
       highWatermark: Math.max(Math.min(options.highWatermark, logEndOffset), this.logStartOffset),
-      isFolderSynced: isClean && this.#topicId !== undefined
+      // A clean stop syncs nothing for a log without records.
+      isFolderSynced: isClean && this.#topicId !== undefined && this.segments.some(({ size }) => size > 0)
     })
 
     this.producers.expire(now, this.node.producerIdExpirationMs)
