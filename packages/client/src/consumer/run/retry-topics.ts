@@ -294,9 +294,9 @@ export class RetryTopicsRun {
 
   /** Returns true if the partition must wait for this record, and then calls `wake` when the record is due. */
   holds(state: PartitionState, record: AnyRecord, wake: () => void): boolean {
-    if (state.isHeld) return true
     const waitMs = this.waitMs(record)
     if (waitMs <= 0) return false
+    if (state.isHeld) return true
     state.isHeld = true
     const timer = this.#cluster.world.timers.schedule(waitMs, () => {
       this.#waiting.delete(state)

@@ -39,7 +39,7 @@ export interface RunOptions {
   /**
    * `{ by: 'key' | 'partition', max }`: runs up to `max` handlers concurrently, and preserves order within each key or
    * partition. Default: by partition, 1 at a time. Before a run by key stops, it handles the records that precede
-   * finished ones, so that no finished record is redelivered.
+   * finished ones, so that no finished record is redelivered unless those records cannot finish in time.
    */
   readonly concurrency?: { readonly by: 'key' | 'partition'; readonly max: number }
   /**

@@ -66,6 +66,8 @@ interface Work<K, V> {
   readonly record: ConsumerRecord<K, V>
   readonly lane: Lane<K, V>
   batchMax: number | undefined
+  /** Work that a stop has interrupted, and that continues for a limited time because later records are finished. */
+  isResumed: boolean
   next: Work<K, V> | undefined
 }
 
@@ -88,6 +90,8 @@ interface Worker<K, V> {
 }
 
 const POLL_MS = 1000
+/** The time for resumed work, which also gets at most three quarters of a shutdown's time for handlers. */
+const RESUMED_MS_MAX = 5000
 
 /** True after a seek, or the loss of the partition. */
 function isStale<K, V>({ state, version }: Work<K, V>): boolean {
@@ -115,6 +119,11 @@ class Runner<K, V> {
   readonly #failures: Failures
   readonly #retries: RetryTopicsRun | undefined
   readonly #stop = new AbortController()
+  /** Ends resumed work. */
+  readonly #stopResumed = new AbortController()
+  #resumedUntilMs = Infinity
+  /** The partitions whose revocation has used up its time for queued records. */
+  readonly #overdue = new WeakSet<PartitionState>()
   readonly #lanes = new Map<string, Lane<K, V>>()
   readonly #ready = new LinkedQueue<Lane<K, V>>()
   /** Lanes of paused partitions. */
@@ -194,6 +203,10 @@ class Runner<K, V> {
 
     // Let the running handlers finish, commit their records, and leave the group.
     const shutdown = this.#engine.beginShutdown('Ending the run', endTimeoutMs)
+    const { clock, timers } = this.#engine.world
+    const resumedMs = Math.min(RESUMED_MS_MAX, shutdown.workMs * 0.75)
+    this.#resumedUntilMs = clock.monotonicMs() + resumedMs
+    const resumedTimer = timers.schedule(resumedMs, () => this.#endResumed())
     try {
       await this.#end(polling, shutdown.workMs)
       this.#retries?.close()
@@ -201,6 +214,7 @@ class Runner<K, V> {
       await this.#engine.unsubscribe(shutdown).catch((error) => this.#fail(error))
       await this.#failures.close(shutdown.leftMs)
     } finally {
+      resumedTimer.cancel()
       shutdown.done(this.#engine.isClosing() ? undefined : 'The last offsets may not be committed')
       unwatch()
       this.#engine.setDrain(undefined)
@@ -219,6 +233,13 @@ class Runner<K, V> {
     this.#dropQueuedExceptGaps(() => true)
   }
 
+  #endResumed(): void {
+    this.#stopResumed.abort(this.#stop.signal.reason)
+    const resumed = new Set(this.#queued().flatMap(({ state, isResumed }) => (isResumed ? state : [])))
+    this.#forgetQueued(({ state }) => resumed.has(state))
+    this.#checkIdle()
+  }
+
   async #end(polling: Promise<void>, workMs: number): Promise<void> {
     const drained = polling.then(() => this.#drain(() => true, workMs))
     if (await this.#engine.closing.awaitHandlers(drained, workMs)) return
@@ -226,7 +247,8 @@ class Runner<K, V> {
     // A run that `close` has stopped still resolves.
     this.#engine.abandon('Ending the run')
     this.#forgetQueued(() => true)
-    if (!this.#engine.isClosing() && this.#running.size > 0)
+    this.#endResumed()
+    if (!this.#engine.isClosing() && this.#inProgress().some(({ isResumed }) => !isResumed))
       this.#fail(timedOut(`Ending ${this.#running.size} handlers that still run`, workMs))
     this.#signals.abortAll(this.#stop.signal.reason)
     this.#running.clear()
@@ -294,7 +316,7 @@ class Runner<K, V> {
       const record = records[at]
       const lane = common ?? this.#lane(state, record.rawKey)
       unfinished.add(record.offset)
-      lane.works.push({ state, version, record, lane, batchMax: undefined, next: undefined })
+      lane.works.push({ state, version, record, lane, batchMax: undefined, isResumed: false, next: undefined })
     }
   }
 
@@ -369,7 +391,9 @@ class Runner<K, V> {
 
   async #runBatch(worker: Worker<K, V>, batch: readonly Work<K, V>[]): Promise<void> {
     const lanes = new Set(batch.map(({ lane }) => lane))
-    const { controller, unlink } = linked(...Array.from(worker.states ?? [], (state) => this.#signals.next(state)))
+    const signals = Array.from(worker.states ?? [], (state) => this.#signals.next(state))
+    if (batch.some(({ isResumed }) => isResumed)) signals.push(this.#stopResumed.signal)
+    const { controller, unlink } = linked(...signals)
     try {
       // A handler that throws at once is awaited too, so that splitting does not recurse.
       await this.#callBatch(batch, controller.signal)
@@ -418,8 +442,17 @@ class Runner<K, V> {
     }
     for (const lane of [...lanes].reverse()) this.#ready.unshift(lane)
 
-    // The next owner of a partition reads its unfinished records again.
-    this.#forgetQueued(({ lane, state }) => lanes.has(lane) && (isStopped || state.isLeaving))
+    if (isStopped) {
+      for (const lane of lanes) this.#markResumed(lane)
+      if (this.#stopResumed.signal.aborted) this.#endResumed()
+    }
+    if (isStopped || batch.some(({ state }) => state.isLeaving)) {
+      this.#dropQueuedExceptGaps((state) => isStopped || state.isLeaving)
+    }
+  }
+
+  #markResumed(lane: Lane<K, V>): void {
+    for (let work = lane.works.first; work !== undefined; work = work.next) work.isResumed = true
   }
 
   #takeWork(): Work<K, V> | undefined {
@@ -444,8 +477,10 @@ class Runner<K, V> {
   /** Handles records for as long as any is ready, so that a record costs no promise other than its handler's. */
   async #runWorker(worker: Worker<K, V>): Promise<void> {
     do {
-      const { state, version, record } = worker.work
-      const signal = this.#signals.next(state)
+      const { state, version, record, isResumed } = worker.work
+      const signal = isResumed
+        ? AbortSignal.any([this.#signals.next(state), this.#stopResumed.signal])
+        : this.#signals.next(state)
       const original = this.#usesRecordsAgain ? copyRecord(record) : record
       try {
         try {
@@ -455,7 +490,9 @@ class Runner<K, V> {
         }
         if (state.version === version) state.unfinished.finish(record.offset)
       } catch (error) {
-        this.#abandon(worker.work, signal, error)
+        const mayResume = signal.aborted && this.#stop.signal.aborted && this.#usesRecordsAgain && !isResumed
+        if (mayResume && (await this.#leavesGap(worker))) this.#resume(worker.work, original)
+        else this.#abandon(worker.work, signal, error)
       }
     } while (this.#advance(worker))
 
@@ -503,11 +540,30 @@ class Runner<K, V> {
     }
   }
 
-  #abandon({ lane, state }: Work<K, V>, signal: AbortSignal, error: unknown): void {
-    if (!signal.aborted) this.#fail(error)
+  /** Resolves to true once a later record of the partition is finished, and to false if none can finish any more. */
+  async #leavesGap(worker: Worker<K, V>): Promise<boolean> {
+    const { work } = worker
+    const isOver = () => this.#stopResumed.signal.aborted || isStale(work)
+    const isGap = () => work.state.unfinished.lastDone > work.record.offset
+    const isLater = ({ state, record }: Work<K, V>) => state === work.state && record.offset > work.record.offset
+
+    worker.attempt = 0
+    await this.#whenIdle(() => isOver() || isGap() || !this.#inProgress().some(isLater))
+    return !isOver() && isGap()
+  }
+
+  /** The record starts again with its first attempt, as it would for the partition's next owner. */
+  #resume(work: Work<K, V>, record: ConsumerRecord<K, V>): void {
+    work.lane.works.unshift({ ...work, record, next: undefined })
+    this.#backlog.add(work.state, 1)
+    this.#markResumed(work.lane)
+  }
+
+  #abandon({ lane, state, record, isResumed }: Work<K, V>, signal: AbortSignal, error: unknown): void {
+    if (!signal.aborted && !isResumed) this.#fail(error)
     // Later records in the lane must not overtake the unfinished one. If the partition is reassigned, reading resumes
-    // at that record.
-    this.#forgetQueued((other) => other.lane === lane && other.state === state)
+    // at that record, so the later ones of other lanes would be handled twice.
+    this.#forgetQueued((other) => other.state === state && (other.lane === lane || other.record.offset > record.offset))
   }
 
   /** The handler receives the same `record` in each attempt, but its bytes are restored from `original`. */
@@ -532,6 +588,7 @@ class Runner<K, V> {
       }
       if (step.kind === 'copied') return
       if (step.kind === 'endRun') break
+      if (worker.work.isResumed && this.#engine.world.clock.monotonicMs() + step.delayMs > this.#resumedUntilMs) break
 
       await sleep(this.#engine.world, step.delayMs, signal)
       await unlessAborted(reloadDeserializers(this.#engine.world, original), signal)
@@ -564,6 +621,7 @@ class Runner<K, V> {
     this.#dropQueuedExceptGaps(isRemoved)
     this.#dispatch()
     const timer = this.#engine.world.timers.schedule(limitMs, () => {
+      for (const { state } of this.#inProgress()) if (isRemoved(state)) this.#overdue.add(state)
       this.#forgetQueued(({ state }) => isRemoved(state))
       this.#checkIdle()
     })
@@ -583,8 +641,12 @@ class Runner<K, V> {
     }
     for (const work of this.#inProgress())
       last.set(work.state, Math.max(work.record.offset, last.get(work.state) ?? -1))
+    // Nothing waits for a retry that is not due.
+    for (const { state, record } of this.#queued()) {
+      if ((this.#retries?.waitMs(record) ?? 0) > 0) last.set(state, Math.min(record.offset - 1, last.get(state) ?? -1))
+    }
     this.#forgetQueued(({ state, record }) => {
-      return isRemoved(state) && (record.offset > (last.get(state) ?? -1) || state.isPaused || state.isHeld)
+      return isRemoved(state) && (record.offset > (last.get(state) ?? -1) || state.isPaused || this.#overdue.has(state))
     })
   }
 
@@ -630,6 +692,7 @@ class Runner<K, V> {
     this.#failure ??= { error }
     this.#forgetQueued(() => true)
     this.#stop.abort(error)
+    this.#endResumed()
     this.#wake()
   }
 }

@@ -106,8 +106,7 @@ async function runModel(application: Application, seed: number): Promise<void> {
     const own = letters.filter((letter) => String(letter.header('dlq.group.id')) === groupId)
     assert.deepEqual(new Set(own.map(text)), bad)
     assert.deepEqual(new Set(handled.keys()), new Set(sent).difference(bad))
-    // By key, a member that stops may leave gaps, after which finished records are redelivered.
-    if (options.concurrency.by === 'partition') assert.deepEqual(new Set(handled.values()), new Set([1]))
+    assert.deepEqual(new Set(handled.values()), new Set([1]))
   }
 
   // Only group a is repaired. Its replay is interrupted at random requests.
