@@ -1,3 +1,4 @@
+import { addingAndStoppingMutants } from './adding-and-stopping.ts'
 import { applyMutants } from './apply.ts'
 import { clientMutants } from './client.ts'
 import { failoverMutants } from './failover.ts'
@@ -34,6 +35,7 @@ const simulationMutants = [
 export const allMutants: readonly (Mutant & { readonly simulation?: string })[] = [
   ...simulationMutants,
   ...ruleMutants,
+  ...addingAndStoppingMutants,
   ...removalMutants,
   ...replayMutants,
   ...pauseMutants,

@@ -74,7 +74,8 @@ function isDescribed(
 ): boolean {
   if (!isAsked(names, name)) return false
   if (overrides?.has(name)) return true
-  if (internal) return false
+  // A queue tells Odradek from Apache Kafka by whether a topic has this setting.
+  if (internal) return name === 'odradek.deliver.at.enable' && names?.has(name) === true
   if (sinceLevel <= metadataLevel || names?.has(name)) return true
   const sources = [broker.staticTexts, broker.dynamic.clusterWide, broker.dynamic.perBroker]
   return [...synonyms, `group.${name}`].some((synonym) => sources.some((texts) => texts.has(synonym)))

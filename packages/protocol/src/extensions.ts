@@ -127,6 +127,13 @@ export const ExtensionTag = {
    */
   JOB_IDS: 20_321,
   /**
+   * DescribeConfigs response, empty, together with JOB_IDS: the broker rejects the commands of jobs with ids if the
+   * queue's topic has no delayed delivery.
+   * Writer: a broker. Reader: a queue.
+   * Without it: the queue reads the topic's settings before each command.
+   */
+  JOB_GUARD: 20_325,
+  /**
    * Fetch, Vote, BeginQuorumEpoch and EndQuorumEpoch of the quorum: the generation of a recovered quorum (uint16).
    * Writer: a node of a recovered quorum. Reader: the other nodes.
    * Without it: a node with metadata from before the recovery is refused, and does not learn why.

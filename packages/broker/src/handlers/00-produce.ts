@@ -29,6 +29,7 @@ import { isCheap, type ValidatedBatches, validateBatchesAhead } from '../produce
 import { checkProduceRecords, isTransactional, type RecordsRefusal } from '../produce/produce-records.ts'
 import { readSentBatch, type SentBatch } from '../produce/refused-batches.ts'
 import { appendRestored, isBeingRestored } from '../produce/restored-batches.ts'
+import { findCommandCheck } from '../produce/stray-commands.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { LocalTopic } from '../replica/replica-manager.ts'
 import {
@@ -388,7 +389,8 @@ function appendBatch(
     now,
     loan: appends.loan,
     verification: verified?.verificationState(data),
-    validated: checked?.validated
+    validated: checked?.validated,
+    rewrite: findCommandCheck(partition)
   })
   broker.replicas.traffic.onAppend(result, records.length)
   topic?.traffic.onAppend(result, records.length)

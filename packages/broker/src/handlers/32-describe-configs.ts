@@ -84,7 +84,9 @@ function handleDescribeConfigs(
   const metrics = describeClusterMetrics(node, own?.configurationKeys ?? [], createGate(node, context))
   const unknownTaggedFields = [
     ...(hasExtension(request, ExtensionTag.CLOCK) ? [timeField(ExtensionTag.CLOCK, node.world.clock.now())] : []),
-    ...(hasExtension(request, ExtensionTag.JOB_IDS) ? [extensionField(ExtensionTag.JOB_IDS)] : [])
+    ...(hasExtension(request, ExtensionTag.JOB_IDS)
+      ? [extensionField(ExtensionTag.JOB_IDS), extensionField(ExtensionTag.JOB_GUARD)]
+      : [])
   ]
   let others = 0
   return {

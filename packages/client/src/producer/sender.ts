@@ -267,7 +267,8 @@ export class Sender {
     const isLastRetry = queue.batches[0].attempts >= Math.max(1, this.#options.retries)
     if (isLastRetry && this.#isRefreshing) return false
 
-    const sendsOneByOne = this.#options.inFlightMax === 1 || this.#accumulator.sharing.separate
+    const { separate, isPipelined } = this.#accumulator.sharing
+    const sendsOneByOne = this.#options.inFlightMax === 1 || (separate !== undefined && !isPipelined)
     if (sendsOneByOne && queue.inFlight > 0) return false
     if (this.#identity !== undefined && !this.#identity.maySend(queue, queue.batches[0])) return false
     return this.#transactions?.maySend(queue) ?? true

@@ -1,5 +1,5 @@
 // Removes the rejected records from a shared producer's batch, so that all others are resent together after one round
-// trip. Only the HTTP service imports it, which keeps it out of the bundles of applications.
+// trip, and keep their order. The HTTP service and queues use it.
 import { ErrorCode, type KafkaRecord, RECORD_BATCH_OVERHEAD } from '@odradek/protocol'
 import type { Clock } from '@odradek/world'
 import { KafkaError } from '../errors.ts'

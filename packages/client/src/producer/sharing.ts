@@ -9,6 +9,8 @@ export interface Sharing {
    * later batch to be renumbered and to back off. To compensate, batches may exceed batch.size, as with `sendBatch`.
    */
   separate?(batch: ProducerBatch, error: KafkaError): ProducerBatch[] | undefined
+  /** Keeps several batches in flight despite `separate`, for a producer whose records are rarely rejected. */
+  isPipelined?: boolean
   /** Whether brokers may auto-create missing topics for this producer. */
   createsTopics: boolean
 }

@@ -1,7 +1,7 @@
 // Implements `add`, `addMany`, `schedule` and `cancel`: interceptors, serialization, the queue's setup, and the write.
 
 import { ErrorCode } from '@odradek/protocol'
-import { unlessAborted } from '@odradek/world'
+import { endsWithin, unlessAborted } from '@odradek/world'
 import { KafkaError, withOutcome, writeError } from '../errors.ts'
 import { invalidConfig } from '../options.ts'
 import type { Interceptors } from '../producer/interceptors.ts'
@@ -10,7 +10,8 @@ import type { RecordMetadata } from '../producer/types.ts'
 import { jsonDetails } from '../serdes/json.ts'
 import type { Serializer } from '../serdes/serde.ts'
 import type { CallOptions } from '../types.ts'
-import { type AddProgress, type Command, toAddCommand, withId } from './commands.ts'
+import { readClockLeadMs } from './broker-clock.ts'
+import { type AddProgress, type Command, type Turn, toAddCommand, withId } from './commands.ts'
 import { hasErrorCode, type QueueContext, warn } from './context.ts'
 import { findLostCollection } from './lossy-json.ts'
 import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
@@ -37,6 +38,7 @@ interface AddCall extends CallOptions {
 const CANCELLATION: JobRecord = { key: undefined, value: null, headers: undefined }
 /** A job with an id is always held, so it needs a delivery time, to which its lineage is bound. */
 const AT_ONCE = { ms: 0, isRelative: false }
+const SLOW_WRITE_MS = 500
 
 export async function addJobs<In>(host: AddHost<In>, jobs: readonly NewJob<In>[], call: AddCall): Promise<void> {
   const { interceptors, context } = host
@@ -67,9 +69,11 @@ async function writeInTime<In>(
 ): Promise<RecordMetadata[]> {
   const { cluster, layout } = host.context
   const progress = { writes: 0 }
+  const hasIds = call.command !== undefined || jobs.some(({ id }) => id !== undefined)
+  const turn = hasIds ? host.pool.commandOrder.takeTurn(layout.name) : undefined
   try {
-    if (call.timeoutMs === undefined) return await write(host, jobs, call, progress)
-    return await cluster.within('add()', call, (signal) => write(host, jobs, { ...call, signal }, progress))
+    if (call.timeoutMs === undefined) return await write(host, jobs, call, progress, turn)
+    return await cluster.within('add()', call, (signal) => write(host, jobs, { ...call, signal }, progress, turn))
   } catch (cause) {
     const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
     if (!hasErrorCode(cause, ErrorCode.REQUEST_TIMED_OUT)) throw writeError(cause, outcome, call.signal)
@@ -78,6 +82,8 @@ async function writeInTime<In>(
     const problem = (cluster.obstacle ?? cause).message
     const message = `Adding to the queue ${layout.name} timed out (${problem}). ${effect}. Check that the brokers are reachable`
     throw withOutcome(new KafkaError(cause.errorCode, { message, cause }), outcome)
+  } finally {
+    turn?.pass()
   }
 }
 
@@ -85,13 +91,14 @@ async function write<In>(
   host: AddHost<In>,
   jobs: readonly NewJob<In>[],
   call: AddCall,
-  progress: AddProgress
+  progress: AddProgress,
+  turn: Turn | undefined
 ): Promise<RecordMetadata[]> {
   const { context, setup, pool } = host
   const { producer, isOwnProducer, signal } = call
   const nowMs = context.cluster.world.clock.now()
   const commands = jobs.map((job) => call.command ?? toAddCommand(job))
-  const hasIds = commands.some((command) => command !== undefined)
+  const hasIds = turn !== undefined
   if (hasIds && !isOwnProducer) throw invalidConfig('A job with an id cannot be added in a transaction')
 
   const serialized = jobs.map((job, at) => {
@@ -101,26 +108,55 @@ async function write<In>(
   })
   const dueTimes = jobs.map((job) => toDueTime(job, nowMs) ?? (job.id === undefined ? undefined : AT_ONCE))
 
-  const kind = hasIds ? 'identified' : dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
-  const { clockLeadMs } = await unlessAborted(setup.prepareAdding(kind), signal)
-  const records = serialized.map((record, at) => {
-    const due = dueTimes[at]
-    if (due === undefined) return record
+  const sending = { context, producer, isOwnProducer, signal, progress, fallbackPartitions: pool.fallbackPartitions }
+  const send = (clockLeadMs: number) => {
+    const records = serialized.map((record, at) => {
+      const due = dueTimes[at]
+      if (due === undefined) return record
 
-    const id = pool.nextLineageId()
-    return withDueTime(record, due, clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
-  })
+      const id = pool.nextLineageId()
+      return withDueTime(record, due, clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
+    })
+    return sendJobs(sending, records, commands)
+  }
 
-  const results = await sendJobs(
-    { context, producer, isOwnProducer, signal, progress, fallbackPartitions: pool.fallbackPartitions },
-    records,
-    commands
-  )
+  let written: Promise<RecordMetadata[]>
+  if (turn && setup.canSkipCheck({ isOverlapping: turn.previous !== undefined }) && jobs.length === 1) {
+    const clockLeadMs = dueTimes[0]?.isRelative ? await unlessAborted(readClockLeadMs(context.cluster), signal) : 0
+    written = Promise.resolve(await sendUnchecked(host, () => send(clockLeadMs), signal))
+  } else {
+    const kind = hasIds ? 'identified' : dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
+    const { clockLeadMs } = await unlessAborted(setup.prepareAdding(kind), signal)
+    if (turn?.previous !== undefined) await unlessAborted(turn.previous, signal)
+    written = send(clockLeadMs)
+  }
+  turn?.pass()
+  const results = await written
 
   const topicId = producer.topicId(context.layout.topic)
   await unlessAborted(setup.confirmTopic(topicId), signal)
-  if (!isOwnProducer && records.length > 0) await unlessAborted(setup.requireOwnTopic(topicId), signal)
+  if (!isOwnProducer && jobs.length > 0) await unlessAborted(setup.requireOwnTopic(topicId), signal)
   return results
+}
+
+/** Sends a command, and checks the topic only if the write is slow or rejected. The caller holds its turn throughout. */
+async function sendUnchecked<In>(
+  { context, setup }: AddHost<In>,
+  send: () => Promise<RecordMetadata[]>,
+  signal: AbortSignal | undefined
+): Promise<RecordMetadata[]> {
+  const check = () => unlessAborted(setup.prepareAdding('identified'), signal)
+  try {
+    const written = send()
+    // Unless brokers create topics automatically, a write to a deleted topic waits until the check has created it.
+    if (!(await endsWithin(context.cluster.world, written, SLOW_WRITE_MS))) await Promise.race([written, check()])
+    return await written
+  } catch (error) {
+    if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
+  }
+
+  await check()
+  return send()
 }
 
 function serialize<In>({ context, serde, pool }: AddHost<In>, job: NewJob<In>): JobRecord {

@@ -5,7 +5,6 @@ import {
   formatScheduleRule,
   JOB_COMMAND_BYTES_MAX,
   JOB_GUARD,
-  JOB_GUARD_ALONE,
   JOB_ID_BYTES_MAX,
   JOB_ID_HEADER,
   JOB_ID_PARTITION,
@@ -93,21 +92,38 @@ export function withId(record: JobRecord, id: string): JobRecord {
   return { ...record, headers: [...(record.headers ?? []), { key: JOB_ID_HEADER, value: id }] }
 }
 
-/**
- * A leader rejects a batch as a whole. A schedule, which may be invalid, is therefore sent in its own batch, and so is
- * the second attempt of a command that was rejected only because of its neighbours.
- */
+export interface Turn {
+  /** Resolves when all earlier calls have passed their turns. Undefined if they already have. */
+  readonly previous: Promise<void> | undefined
+  /** Lets the next call send its commands, once the earlier ones have. Safe to call more than once. */
+  pass(): void
+}
+
+/** Hands the commands of each queue to the producer in the order of the calls, however long each call prepares. */
+export class CommandOrder {
+  readonly #lastByQueue = new Map<string, Promise<void>>()
+
+  takeTurn(queue: string): Turn {
+    const previous = this.#lastByQueue.get(queue)
+    const { promise: own, resolve: pass } = Promise.withResolvers<void>()
+    const passed = previous?.then(() => own) ?? own
+    this.#lastByQueue.set(queue, passed)
+    void passed.then(() => this.#lastByQueue.get(queue) === passed && this.#lastByQueue.delete(queue))
+    return { previous, pass }
+  }
+}
+
+/** The producer resends the other records of a rejected batch (pool.ts), so a command fails only for its own fault. */
 export async function sendCommands(
   writer: Writer,
-  commands: readonly { readonly record: JobRecord; readonly command: Command }[],
-  { isAlone }: { readonly isAlone: boolean }
+  commands: readonly { readonly record: JobRecord; readonly command: Command }[]
 ): Promise<RecordMetadata[]> {
   const { context, producer, signal, progress } = writer
   const records = commands.map(({ record: { key, value, headers = [] }, command }) => ({
     key,
     value,
     partition: JOB_ID_PARTITION,
-    headers: [...headers, ...toCommandHeaders(command.text, isAlone ? JOB_GUARD_ALONE : JOB_GUARD)]
+    headers: [...headers, ...toCommandHeaders(command.text)]
   }))
 
   const deliveries: Promise<RecordMetadata>[] = []
@@ -121,28 +137,17 @@ export async function sendCommands(
   }
 
   const results = await Promise.allSettled(deliveries)
-  const isInnocent = (result: PromiseSettledResult<unknown>) =>
-    !isAlone && result.status === 'rejected' && readRefusal(result.reason)?.kind === 'neighbour'
-  const innocent = commands.filter((_, at) => isInnocent(results[at]))
-  const resent = innocent.length === 0 ? [] : await sendCommands(writer, innocent, { isAlone: true })
-
-  let resentAt = 0
   return results.map((result, at) => {
     if (result.status === 'fulfilled') return result.value
-    if (isInnocent(result)) return resent[resentAt++]
     throw explainRefusal(result.reason, { queue: context.layout.name, id: commands[at].command.id }, progress)
   })
-}
-
-function readRefusal(error: unknown): ReturnType<typeof parseJobRefusal> {
-  return hasErrorCode(error, ErrorCode.INVALID_RECORD) ? parseJobRefusal(error.message) : undefined
 }
 
 function explainRefusal(cause: unknown, details: { queue: string; id: string }, progress: AddProgress): unknown {
   if (!hasErrorCode(cause, ErrorCode.INVALID_RECORD)) return cause
 
   const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
-  const refusal = readRefusal(cause)
+  const refusal = parseJobRefusal(cause.message)
   if (refusal?.kind === 'invalid') {
     return withOutcome(new KafkaError(ErrorCode.INVALID_CONFIG, { message: refusal.message, cause }), outcome)
   }
@@ -150,7 +155,7 @@ function explainRefusal(cause: unknown, details: { queue: string; id: string }, 
     const message = `The queue ${details.queue} cannot take the id ${JSON.stringify(details.id)}: it has reached its limit of 250,000 pending ids, schedules and delivery times. Cancel some jobs, wait until they have run, or use several queues`
     return withOutcome(new KafkaError(cause.errorCode, { message, cause, reason: 'JOB_IDS_FULL', details }), outcome)
   }
-  // Foreign text: a leader of an earlier release quotes the guard.
+  // Foreign text: a leader of an earlier release quotes the guard, as does a leader whose topic has no delays.
   return cause.message.includes(JOB_GUARD) ? withOutcome(noJobIds('the leader of the queue'), outcome) : cause
 }
 

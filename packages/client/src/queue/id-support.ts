@@ -14,16 +14,22 @@ const TIMEOUT_MS = 2000
 /** A broker that does not respond is asked again after this time, so that it does not delay every call. */
 const SILENT_MS = 60_000
 
-/** For each client, the time until which a broker need not be asked. */
-const checkedUntil = new WeakMap<Cluster, Map<number, number>>()
+interface Support {
+  /** The broker need not be asked before this time. */
+  readonly untilMs: number
+  readonly isGuarded: boolean
+}
 
-export async function requireJobIds(cluster: Cluster): Promise<void> {
+const supportByClient = new WeakMap<Cluster, Map<number, Support>>()
+
+/** `isGuarded` is true if every broker also rejects a command for a topic without delayed delivery. */
+export async function requireJobIds(cluster: Cluster): Promise<{ readonly isGuarded: boolean }> {
   const { clock } = cluster.world
-  const checked = checkedUntil.get(cluster) ?? new Map<number, number>()
-  checkedUntil.set(cluster, checked)
+  const checked = supportByClient.get(cluster) ?? new Map<number, Support>()
+  supportByClient.set(cluster, checked)
 
   const { nodes } = cluster.current.nodes.size > 0 ? cluster.current : await cluster.metadata([])
-  const unchecked = [...nodes.keys()].filter((node) => (checked.get(node) ?? -Infinity) <= clock.monotonicMs())
+  const unchecked = [...nodes.keys()].filter((node) => (checked.get(node)?.untilMs ?? -Infinity) <= clock.monotonicMs())
   const body = { resources: [], unknownTaggedFields: [extensionField(ExtensionTag.JOB_IDS)] }
 
   const checks = unchecked.map(async (node) => {
@@ -32,7 +38,11 @@ export async function requireJobIds(cluster: Cluster): Promise<void> {
     )
     const response = await asking.catch(() => undefined)
     if (response !== undefined && !hasExtension(response, ExtensionTag.JOB_IDS)) throw noJobIds(`broker ${node}`)
-    checked.set(node, response === undefined ? clock.monotonicMs() + SILENT_MS : Infinity)
+    checked.set(node, {
+      untilMs: response === undefined ? clock.monotonicMs() + SILENT_MS : Infinity,
+      isGuarded: response !== undefined && hasExtension(response, ExtensionTag.JOB_GUARD)
+    })
   })
   await Promise.all(checks)
+  return { isGuarded: [...nodes.keys()].every((node) => checked.get(node)?.isGuarded) }
 }

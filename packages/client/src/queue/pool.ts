@@ -5,6 +5,9 @@ import type { World } from '@odradek/world'
 import { closedError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Producer } from '../producer/producer.ts'
+import { createSeparation } from '../producer/separation.ts'
+import { SHARING } from '../producer/sharing.ts'
+import { CommandOrder } from './commands.ts'
 import { ANY_SIZE, type QueueContext } from './context.ts'
 
 interface PoolOptions {
@@ -36,7 +39,12 @@ export class QueueConnections {
 
   get producer(): Producer {
     if (this.cluster.isClosed) throw closedError()
-    this.#producer ??= this.#options.clients.producer(ANY_SIZE)
+    if (this.#producer === undefined) {
+      // A batch has the jobs of unrelated calls, so a rejected job must neither fail nor reorder the others.
+      const separate = createSeparation(this.#options.world.clock)
+      this.#producer = this.#options.clients.producer(ANY_SIZE)
+      Object.assign(this.#producer[SHARING], { separate, isPipelined: true })
+    }
     return this.#producer
   }
 
@@ -55,6 +63,7 @@ export class QueuePool {
   readonly fallbackPartitions = new Map<string, { readonly partition: number; readonly untilMs: number }>()
   /** The queues that have logged a warning about a value that JSON cannot store. */
   readonly warnedQueues = new Set<string>()
+  readonly commandOrder = new CommandOrder()
   #connections: QueueConnections | undefined
   #leaseCount = 0
   #isClosed = false

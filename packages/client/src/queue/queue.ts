@@ -193,7 +193,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
    * the required permissions.
    */
   async setUp(options: CallOptions = {}): Promise<void> {
-    await this.#within('setUp()', options, (signal) => unlessAborted(this.#setup.prepareAll(), signal))
+    await this.#within('setUp()', options, (signal) => unlessAborted(this.#setup.setUp(), signal))
   }
 
   /** Counts the waiting, active, delayed and failed jobs. `{ retrying: true }` also counts the delayed retries. */

@@ -3,7 +3,7 @@
 // A partition holds a limited number of distinct delivery times. Jobs are unordered, even with a key, so jobs that a
 // full partition rejects are retried on each of the other partitions. A rejection aborts a transaction, so in a
 // transaction only the caller's next attempt can use another partition.
-import { ErrorCode, parseScheduleRule } from '@odradek/protocol'
+import { ErrorCode } from '@odradek/protocol'
 import { describeTopics } from '../admin/topics.ts'
 import { isNotDone, KafkaError } from '../errors.ts'
 import { isTooLarge } from '../failures/copies.ts'
@@ -11,7 +11,7 @@ import { DELIVERIES } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { raw } from '../topic.ts'
 import { type Command, sendCommands, type Writer } from './commands.ts'
-import { explainDenial, hasErrorCode } from './context.ts'
+import { explainDenial, hasErrorCode, permissionError } from './context.ts'
 import { isDelayed, type JobRecord, measure } from './new-jobs.ts'
 import type { QueuePool } from './pool.ts'
 
@@ -36,20 +36,24 @@ export async function sendJobs(
   const sendAll = async (): Promise<RecordMetadata[]> => {
     const ordinary = records.filter((_, at) => commands[at] === undefined)
     const withIds = commands.flatMap((command, at) => (command ? [{ command, record: records[at] }] : []))
-    const isAlone = withIds.some(({ command }) => parseScheduleRule(command.text) !== undefined)
     const sent = await Promise.all([
       ordinary.length === 0 ? [] : sendOrdinary(ordinary),
-      sendCommands(sending, withIds, { isAlone })
+      sendCommands(sending, withIds)
     ])
 
     const next = [0, 0]
     return commands.map((command) => (command === undefined ? sent[0][next[0]++] : sent[1][next[1]++]))
   }
 
+  const permission = `Write on the topic ${topic}`
   try {
     const writing = commands.some((command) => command !== undefined) ? sendAll() : sendOrdinary(records)
-    return await explainDenial(context, `Write on the topic ${topic}`, writing)
+    return await explainDenial(context, permission, writing)
   } catch (cause) {
+    // A user who may not write to any topic is refused a producer id, before the topic is checked.
+    if (hasErrorCode(cause, ErrorCode.CLUSTER_AUTHORIZATION_FAILED)) {
+      throw permissionError(context, cause.errorCode, permission)
+    }
     if (!(cause instanceof KafkaError && isTooLarge(cause))) throw cause
 
     const bytes = records.reduce((largest, record) => Math.max(largest, measure(record)), 0)
@@ -78,7 +82,7 @@ async function sendWithFallback(
   } catch (error) {
     if (isNotDone(error)) sending.progress.writes--
 
-    // The delivery times are valid, so this means a full partition. It also rejects the other jobs of the batch.
+    // The delivery times are valid, so this means a full partition.
     if (!hasErrorCode(error, ErrorCode.INVALID_RECORD)) throw error
 
     // The search starts at the last partition, because added partitions are the emptiest.

@@ -47,9 +47,12 @@ const ERROR_BYTES = 16 * 1024
 /**
  * How long a check of the topic stays valid, given that the topic may be altered or deleted. A delayed job always needs
  * a new check, because it would run immediately in an auto-created topic, before any later correction. The same
- * applies to a job with an id. Retried and failed jobs also need one, because no further check may follow.
+ * applies to a job with an id, except as in `canSkipCheck`. Retried and failed jobs also need one, because no further
+ * check may follow.
  */
 const CHECK_VALID_MS = { immediate: 5000, delayed: 0, identified: 0, retried: 0, failed: 0 }
+/** For this long after two calls with ids have overlapped, further overlaps are expected. */
+const CONCURRENT_MS = 1000
 
 const LIMIT_SETTING = 'share.delivery.count.limit'
 const DELIVERIES = 10
@@ -72,6 +75,8 @@ export class Setup {
   #hasComparedShape = false
   #hasCheckedGroup = false
   #hasSetRetention = false
+  #guardedUntilMs = -Infinity
+  #concurrentUntilMs = -Infinity
 
   constructor(context: QueueContext, shape: Shape) {
     this.#context = context
@@ -98,6 +103,16 @@ export class Setup {
       () => this.#checks.delete(kind)
     )
     return done
+  }
+
+  /**
+   * True if a call with an id may rely on a recent check, because the leader rejects its command if the topic no longer
+   * holds jobs. Later calls have to wait for that response, so concurrent calls share a check and a batch instead.
+   */
+  canSkipCheck({ isOverlapping }: { readonly isOverlapping: boolean }): boolean {
+    const nowMs = this.#context.cluster.world.clock.monotonicMs()
+    if (isOverlapping) this.#concurrentUntilMs = nowMs + CONCURRENT_MS
+    return nowMs < this.#guardedUntilMs && nowMs >= this.#concurrentUntilMs
   }
 
   /**
@@ -135,14 +150,16 @@ export class Setup {
       entries = await this.prepareAll()
     }
     await this.#compareShape()
-    if (kind === 'identified') await requireJobIds(this.#context.cluster)
-    else if (kind !== 'delayed') return
+    if (kind !== 'identified' && kind !== 'delayed') return
 
+    const { cluster } = this.#context
+    const isGuarded = kind === 'identified' && (await requireJobIds(cluster)).isGuarded
     if (!entries.has(DELAY_SETTING)) {
       const message = 'delayMs and at need brokers of Odradek: Apache Kafka would run the job at once'
       throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
     }
     await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {} })
+    if (isGuarded) this.#guardedUntilMs = cluster.world.clock.monotonicMs() + CHECK_VALID_MS.immediate
   }
 
   /**
@@ -183,6 +200,16 @@ export class Setup {
     )
   }
 
+  /** Also enables delays on an existing topic if that is allowed, because those who add jobs may lack the permission. */
+  async setUp(): Promise<void> {
+    const entries = await this.prepareAll()
+    if (entries.get(DELAY_SETTING)?.source !== 'DEFAULT_CONFIG') return
+
+    await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {}, isRequested: true }).catch((error) => {
+      if (!hasErrorCode(error, ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.POLICY_VIOLATION)) throw error
+    })
+  }
+
   /** Resolves to the settings of the jobs' topic. */
   async prepareAll(): Promise<Entries> {
     const group = this.#group
@@ -208,8 +235,12 @@ export class Setup {
     this.#hasSetRetention = true
 
     const ofJobs = { required: KEEP_RECORDS, preferred: DELAYS }
-    const jobsEntries = jobsBefore ?? (await this.#create(this.#jobs, ofJobs, this.#shape.partitions))
-    await this.#correct(this.#jobs, jobsEntries, ofJobs)
+    let jobsEntries = jobsBefore ?? (await this.#create(this.#jobs, ofJobs, this.#shape.partitions))
+    if (!isEmpty(findDifferences(ofJobs.required, jobsEntries))) {
+      await this.#correct(this.#jobs, jobsEntries, ofJobs)
+      // Brokers up to 0.8 describe the delay setting only once it is set.
+      jobsEntries = (await this.#read(this.#jobs)) ?? jobsEntries
+    }
 
     const isApache = !jobsEntries.has(DELAY_SETTING)
     if (isApache) await this.#raiseDeliveryLimit(group)

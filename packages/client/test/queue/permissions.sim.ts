@@ -9,6 +9,7 @@ type Rule = Parameters<Admin['createAcls']>[0][number]
 interface Scene {
   readonly kafka: Kafka
   readonly warnings: readonly string[]
+  connect(): Kafka
   sleep(ms: number): Promise<void>
   /** Leaves this user only these permissions on a resource. */
   limit(resourceType: Rule['resourceType'], resourceName: string, ...operations: Rule['operation'][]): Promise<void>
@@ -34,7 +35,7 @@ function scenario(name: string, body: (scene: Scene) => Promise<void>): void {
         await cluster.sleep(1000)
       }
       await kafka.queue('mail').add('a')
-      await body({ kafka, warnings, sleep: cluster.sleep, limit })
+      await body({ kafka, warnings, connect: () => cluster.kafka(), sleep: cluster.sleep, limit })
     })
   )
 }
@@ -51,6 +52,25 @@ scenario('a worker that cannot see the parked jobs reports it', async ({ kafka, 
   void kafka.shareConsumer({ groupId: 'mail.jobs' }).run('mail.jobs', () => {})
   await sleep(25_000)
   assert.equal(warnings.filter((line) => line.includes('no permissions on mail.jobs.set-aside')).length, 1)
+})
+
+scenario('a user who may not write to any topic learns which permission add needs', async (scene) => {
+  await scene.limit('TOPIC', '*', 'DESCRIBE', 'DESCRIBE_CONFIGS')
+  await scene.limit('CLUSTER', 'kafka-cluster', 'DESCRIBE')
+  await using kafka = scene.connect()
+
+  const denial = { code: 'CLUSTER_AUTHORIZATION_FAILED', outcome: 'not-done', message: /Write on the topic mail.jobs$/ }
+  await assert.rejects(kafka.queue('mail').add('b'), denial)
+  await assert.rejects(kafka.queue('mail').cancel('b'), denial)
+})
+
+scenario('setUp accepts an existing topic whose settings it may not change', async ({ kafka, limit }) => {
+  await kafka.admin().deleteTopics(['mail.jobs'])
+  await kafka.admin().createTopics([{ name: 'mail.jobs', configs: { 'retention.ms': '-1' } }])
+  await limit('TOPIC', 'mail.jobs', 'WRITE', 'DESCRIBE_CONFIGS')
+
+  await kafka.queue('mail').setUp()
+  await assert.rejects(kafka.queue('mail').add('b', { delayMs: 1000 }), /AlterConfigs on the topic mail.jobs/)
 })
 
 scenario('a run that may not write its dead letters takes no job', async ({ kafka, limit }) => {

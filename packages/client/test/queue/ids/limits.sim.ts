@@ -49,6 +49,32 @@ scenario('a full table refuses new ids, but not the other commands of their batc
   assert.deepEqual(await values(), ['a:new', 'd:new', 'undefined:ordinary'])
 })
 
+scenario('refused ids neither fail nor reorder the other calls', async (queue) => {
+  await queue.addMany(['a', 'b', 'c'].map((id) => ({ value: 'old', id })))
+
+  // The jobs fill several batches, which are in flight together.
+  const large = 'x'.repeat(150_000)
+  let isRunning = true
+  const refuse = async () => {
+    while (isRunning) await assert.rejects(queue.add('new', { id: 'd' }), { reason: 'JOB_IDS_FULL' })
+  }
+  const refusing = refuse()
+  for (let round = 0; round < 3; round++) {
+    await Promise.all([
+      queue.add('earlier', { id: 'a', ifPending: 'replace' }),
+      assert.rejects(queue.add('new', { id: 'e' }), { reason: 'JOB_IDS_FULL', outcome: 'not-done' }),
+      queue.addMany(Array(10).fill({ value: large, id: 'b' })),
+      queue.add('later', { id: 'a', ifPending: 'replace' }),
+      queue.add('ordinary')
+    ])
+    assert.equal((await queue.get('a')).pending?.value, 'later')
+  }
+  for (let round = 0; round < 10; round++) await queue.add('ordinary')
+  isRunning = false
+  await refusing
+  assert.equal((await queue.counts()).waiting, 3 + 13)
+})
+
 scenario('a leader without ids stores no command', async (queue, delivery) => {
   Object.assign(delivery, { releases: undefined })
   const unsupported = { code: 'UNSUPPORTED_VERSION', outcome: 'not-done' }
