@@ -12,6 +12,7 @@ import { quorumMutants } from './quorum.ts'
 import { removalMutants } from './removals.ts'
 import { replayMutants } from './replays.ts'
 import { replicationMutants } from './replication.ts'
+import { retryMutants } from './retries.ts'
 import { ruleMutants } from './rules.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
@@ -36,6 +37,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...simulationMutants,
   ...ruleMutants,
   ...addingAndStoppingMutants,
+  ...retryMutants,
   ...removalMutants,
   ...replayMutants,
   ...pauseMutants,

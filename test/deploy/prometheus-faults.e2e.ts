@@ -224,7 +224,7 @@ describe('Prometheus with the shipped files', { skip: skipWithout('prometheus') 
     ]
     await Promise.all([...Object.values(faults), ...others].map((fault) => t.test(fault.name, fault)))
 
-    const notCaused = ['KafkaNoSingleActiveController', 'KafkaProcessDown']
+    const notCaused = ['KafkaNoSingleActiveController', 'KafkaProcessDown', 'KafkaQueueFailuresSuperseded']
     const caused = RULES.map(({ alert }) => alert).filter((alert) => !notCaused.includes(alert))
     assert.deepEqual(await listFiredAlerts(), caused.sort())
     // A lag that stays constant raises no alert.

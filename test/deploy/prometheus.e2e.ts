@@ -45,6 +45,13 @@ const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string,
       'kafka_consumergroup_lag_sum consumergroup="busy"': '100 900 5000 '.repeat(34).trim()
     }
   ],
+  [
+    'KafkaQueueFailuresSuperseded',
+    {
+      'odradek_queue_superseded_failures_total queue="a"': '0x49 1x50',
+      'odradek_queue_superseded_failures_total queue="b"': steady(7)
+    }
+  ],
   ['KafkaBackupOverdue', { odradek_backup_age_seconds: fault(99, 101), odradek_backup_max_age_seconds: steady(100) }],
   ['KafkaProcessDown', { up: fault(1, 0) }],
   ['KafkaProcessDown', { up: steady(1), 'odradek_broker_up broker_id="2"': fault(1, 0) }],

@@ -1,4 +1,4 @@
-// Workers of release 0.5, loaded from its commit, share a queue with current workers.
+// Workers and brokers of earlier releases, loaded from their commits, share a queue with current ones.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, symlinkSync } from 'node:fs'
@@ -11,24 +11,28 @@ import { createScratchFolder } from '../release/formats/format.ts'
 import { hasCommit } from '../release/previous/overlay.ts'
 import { ROOT } from '../release/releases.ts'
 
-const COMMIT = 'e343369e'
+const COMMIT_0_5 = 'e343369e'
+const COMMIT_0_8 = '3ff6a25b'
 const WAIT_MS = 60_000
 
-async function loadReleasedClient(folder: string): Promise<typeof Kafka> {
-  execFileSync('git', ['archive', `--output=${join(folder, 'release.tar')}`, COMMIT, 'packages'], { cwd: ROOT })
+function unpackRelease(commit: string, folder: string): void {
+  execFileSync('git', ['archive', `--output=${join(folder, 'release.tar')}`, commit, 'packages'], { cwd: ROOT })
   execFileSync('tar', ['-xf', 'release.tar'], { cwd: folder })
   mkdirSync(join(folder, 'node_modules/@odradek'), { recursive: true })
   for (const name of readdirSync(join(folder, 'packages'))) {
     symlinkSync(join(folder, 'packages', name), join(folder, 'node_modules/@odradek', name))
   }
-  return (await import(join(folder, 'packages/client/src/index.ts'))).Kafka
+  for (const name of readdirSync(join(ROOT, 'node_modules')).filter((each) => !each.includes('odradek'))) {
+    symlinkSync(join(ROOT, 'node_modules', name), join(folder, 'node_modules', name))
+  }
 }
 
 test('workers of 0.5 and current workers finish the parked jobs and retries of each other', {
-  skip: !hasCommit(COMMIT)
+  skip: !hasCommit(COMMIT_0_5)
 }, async () => {
   using scratch = createScratchFolder()
-  const ReleasedKafka = await loadReleasedClient(scratch.path)
+  unpackRelease(COMMIT_0_5, scratch.path)
+  const ReleasedKafka: typeof Kafka = (await import(join(scratch.path, 'packages/client/src/index.ts'))).Kafka
   await using broker = await startKafka({ config: { 'num.partitions': 1 } })
   await using current = new Kafka({ brokers: broker.bootstrapServers, logger: {} })
   await using released = new ReleasedKafka({ brokers: broker.bootstrapServers, logger: {} })
@@ -70,4 +74,41 @@ test('workers of 0.5 and current workers finish the parked jobs and retries of e
     WAIT_MS
   )
   assert.deepEqual([done.length, new Set(done).size], [150, 150])
+})
+
+test('jobs with ids are retried between current workers and a broker of 0.8, and the reverse', {
+  skip: !hasCommit(COMMIT_0_8)
+}, async () => {
+  using scratch = createScratchFolder()
+  unpackRelease(COMMIT_0_8, scratch.path)
+  const current = { Kafka, startKafka }
+  const released: typeof current = await import(join(scratch.path, 'packages/odradek/src/index.ts'))
+
+  for (const [brokers, workers] of [
+    [released, current],
+    [current, released]
+  ]) {
+    const warnings: string[] = []
+    const logger = { warn: (text: string) => void warnings.push(text) }
+    await using broker = await brokers.startKafka()
+    await using kafka = new workers.Kafka({ brokers: broker.bootstrapServers, logger })
+    const variants = workers === current ? [{}, { keepRetries: true }] : [{}]
+
+    for (const [at, options] of variants.entries()) {
+      const queue = kafka.queue<string>(`sync${at}`)
+      const done: string[] = []
+      await queue.addMany(['alone', 'chained'].map((id) => ({ id, value: id })))
+      void queue.work(
+        async ({ value }, { attempt }) => {
+          if (value === 'chained') await queue.add('next', { id: value })
+          if (value !== 'next' && attempt < 3) throw new Error('not yet')
+          done.push(value)
+        },
+        { ...options, backoff: { initialMs: 10 } }
+      )
+      const expected = 'keepRetries' in options ? ['alone', 'chained', 'next'] : ['alone', 'next']
+      await eventually(() => assert.deepEqual(done.toSorted(), expected), WAIT_MS)
+    }
+    assert.equal(warnings.filter((text) => text.includes('supersede')).length, workers === current ? 1 : 0)
+  }
 })

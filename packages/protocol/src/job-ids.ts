@@ -26,6 +26,8 @@ export type ScheduleRule = { readonly cron: string; readonly timeZone: string } 
 /** The first three add a job, and differ in what happens to a pending one. `rule` is a formatted ScheduleRule. */
 export type JobCommand =
   | { readonly action: 'keep' | 'replace' | 'update' | 'cancel'; readonly id: string }
+  /** `failedOffset` is that of the record whose handler threw. Workers before release 0.9 omit it. */
+  | { readonly action: 'retry'; readonly id: string; readonly failedOffset?: number | undefined }
   | { readonly action: 'schedule'; readonly id: string; readonly rule: string }
 
 interface Header {
@@ -73,8 +75,8 @@ export function readJobId(headers: readonly Header[]): string | undefined {
 }
 
 /**
- * Returns undefined for an ordinary record. A retry has no command header, because workers of release 0.7 write none,
- * and counts as `keep`. An id alone is not a command, because those workers may copy it to unrelated jobs.
+ * Returns undefined for an ordinary record. A retry has no command header, because workers of release 0.7 write none.
+ * An id alone is not a command, because those workers may copy it to unrelated jobs.
  */
 export function parseJobCommand(headers: readonly Header[]): JobCommand | 'invalid' | undefined {
   const idAt = headers.findLastIndex(({ key }) => key === JOB_ID_HEADER)
@@ -87,7 +89,10 @@ export function parseJobCommand(headers: readonly Header[]): JobCommand | 'inval
   if (at < 0) {
     const retryAt = findBeforeTime(headers, RETRY_HEADER)
     const isRetry = retryAt > idAt && headers[retryAt].value?.[0] === OPENING_BRACE
-    return isRetry && id !== undefined ? { action: 'keep', id } : undefined
+    if (!isRetry || id === undefined) return undefined
+
+    const field = /"failedOffset":(\d{1,15})[,}]/.exec(String(headers[retryAt].value))
+    return { action: 'retry', id, failedOffset: field === null ? undefined : Number(field[1]) }
   }
 
   const { value } = headers[at]
@@ -110,6 +115,12 @@ export function toOccurrenceHeaders(schedule: readonly Header[], lineageId: stri
     { key: RETRY_HEADER, value: Buffer.from(`${lineageId} ${dueMs} 0 ${dueMs}`) },
     { key: DELIVER_AT_HEADER, value: Buffer.from(String(dueMs)) }
   ]
+}
+
+/** The time of the occurrence from which a job descends. Undefined unless the lineage is that of a schedule's job. */
+export function parseOccurrenceMs(lineage: string | undefined): number | undefined {
+  const match = /^s\d+-(\d{1,16}) /.exec(lineage ?? '')
+  return match === null ? undefined : Number(match[1])
 }
 
 /** Why a leader rejected a command. `neighbour` means that only other records of the batch were at fault. */

@@ -74,6 +74,15 @@ groups:
           summary: "The lag of the group {{ $labels.consumergroup }} keeps growing."
           runbook: docs/runbook.md#groups-stuck
 
+      # Such a job is not stored as failed, so even a single one raises the alert.
+      - alert: KafkaQueueFailuresSuperseded
+        expr: sum by (namespace, kafka_cluster, queue) (increase(odradek_queue_superseded_failures_total{kafka_cluster!=""}[15m])) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs of the queue {{ $labels.queue }} failed, and newer jobs with their ids superseded the retries."
+          runbook: docs/reference/queues.md#superseded-failures
+
       - alert: KafkaBackupOverdue
         expr: max by (namespace, kafka_cluster) (odradek_backup_age_seconds{kafka_cluster!=""} > odradek_backup_max_age_seconds{kafka_cluster!=""})
         for: 5m

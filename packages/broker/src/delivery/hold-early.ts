@@ -30,6 +30,8 @@ export interface HoldOptions {
   readonly groupsMax: number
   /** Only for the partition that has a queue's ids. Returns undefined while the leader is loading them. */
   readonly findJobs?: (() => JobTable | undefined) | undefined
+  /** Whether the queue's workers have finished a record. Returns undefined while that is unknown. */
+  readonly isFinished?: (offset: number) => boolean | undefined
 }
 
 export interface Held {
@@ -37,6 +39,7 @@ export interface Held {
   readonly groups: readonly HeldGroup[]
   /** Defined if the batch has commands: the earlier groups that they replace or cancel. */
   readonly discarded?: readonly HeldGroup[]
+  readonly failures?: Pick<CommandPlan, 'retrying' | 'supersededFailures'> | undefined
 }
 
 interface Sorted {
@@ -51,7 +54,7 @@ const LIMIT_REACHED = 'The partition has reached its limit of delayed records: u
 const RECORD_ERRORS_MAX = 1000
 
 export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held {
-  const { now, groupsMax, findJobs } = options
+  const { now, groupsMax, findJobs, isFinished } = options
   const [batch] = checked.batches
   const reader = openRecords(batch, options.decompressedBytesMax)
   const bytes = reader.buffer.subarray(reader.position, reader.end)
@@ -59,7 +62,7 @@ export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held
 
   const producerId = batch.isTransactional ? batch.producerId : -1
   const hasIds = findJobs !== undefined && bytes.includes(jobIdBytes)
-  const commands = hasIds ? new CommandPlan({ table: findJobs(), now, producerId }) : undefined
+  const commands = hasIds ? new CommandPlan({ table: findJobs(), now, producerId, isFinished }) : undefined
   const due: RecordPart[] = []
   const early = new Map<number, RecordPart[]>()
   const errors: RecordError[] = []
@@ -129,7 +132,7 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, { no
   return {
     records: { ...checked, records, batches, lastOffset: batches[batches.length - 1].lastOffset },
     groups,
-    ...(held.length > 0 && { discarded: earlier })
+    ...(held.length > 0 && { discarded: earlier, failures: commands })
   }
 }
 

@@ -10,7 +10,14 @@ import {
   withoutJobCommand
 } from '@odradek/protocol'
 import { findDeliverAt } from './deliver-at.ts'
-import { decideCommand, type IdEntries, type JobEntry, type JobTable } from './job-table.ts'
+import {
+  classifyRetry,
+  decideCommand,
+  type IdEntries,
+  type JobEntry,
+  type JobTable,
+  supersedesFailure
+} from './job-table.ts'
 import { findNextRun } from './schedule-times.ts'
 
 interface CommandRefusal {
@@ -24,16 +31,23 @@ interface PlanOptions {
   readonly now: number
   /** -1 unless the batch is in a transaction. */
   readonly producerId: number
+  /** Whether the workers' group has finished a record. Undefined while that is unknown. */
+  readonly isFinished?: ((offset: number) => boolean | undefined) | undefined
 }
 
 /** Producers retry after this error, and know that nothing was stored. */
 const RETRY = ErrorCode.NOT_ENOUGH_REPLICAS
+const DROP = { record: 'drop', discarded: [] as readonly JobEntry[] } as const
 
 export class CommandPlan {
   /** One for each command, in order. Their offsets are not known yet. */
   readonly held: { readonly entry: JobEntry; readonly part: RecordPart }[] = []
   /** Entries of the table, and of `held`. */
   readonly discarded = new Set<JobEntry>()
+  /** Changes to the table's `retrying`. */
+  readonly retrying = new Map<string, boolean>()
+  /** The failed jobs that will not run again, because another job has their id. */
+  supersededFailures = 0
   readonly #options: PlanOptions
   readonly #changed = new Map<string, IdEntries>()
 
@@ -53,7 +67,8 @@ export class CommandPlan {
   ): CommandRefusal | undefined {
     const { table, producerId } = this.#options
     if (command === 'invalid') return invalid('The id or the command of the job is malformed')
-    if (producerId >= 0 && command.action !== 'keep') return invalid('A transaction cannot change a job with an id')
+    const yields = command.action === 'keep' || command.action === 'retry'
+    if (producerId >= 0 && !yields) return invalid('A transaction cannot change a job with an id')
     if (table === undefined) return { errorCode: RETRY, message: 'The leader is still loading the ids of the queue' }
 
     const { id } = command
@@ -61,8 +76,11 @@ export class CommandPlan {
       return { errorCode: RETRY, message: 'A failed job with this id is being retried in an open transaction' }
     }
 
+    const timing = this.#classify(command, table)
+    if (timing === 'unknown') return { errorCode: RETRY, message: 'The leader is still loading the finished jobs' }
+
     const before = this.#changed.get(id) ?? table.find(id)
-    const { record: fate, discarded } = decideCommand(command, before)
+    const { record: fate, discarded } = timing === 'late' ? DROP : decideCommand(command, before)
     if (fate === 'store' && discarded.length === 0 && !hasRoom) {
       const message = formatJobRefusal('full', 'The partition has reached its limit of ids and delivery times')
       return { errorCode: ErrorCode.INVALID_RECORD, message }
@@ -76,9 +94,31 @@ export class CommandPlan {
     this.held.push({ entry, part: record.part })
     for (const each of fate === 'drop' ? [...discarded, entry] : discarded) this.discarded.add(each)
 
+    if (timing !== 'late') this.#trackFailures(command, before, table)
+
     const after = fate === 'drop' ? before : { ...before, [rule === undefined ? 'job' : 'schedule']: entry }
     this.#changed.set(id, command.action === 'cancel' ? { job: undefined, schedule: undefined } : after)
     return undefined
+  }
+
+  #classify(command: JobCommand, { running }: JobTable): ReturnType<typeof classifyRetry> {
+    if (command.action !== 'retry' || command.failedOffset === undefined) return 'current'
+
+    const { id, failedOffset } = command
+    const isFinished = this.#options.isFinished?.(failedOffset)
+    return classifyRetry({ isRunning: running.get(id) === failedOffset, isFinished })
+  }
+
+  #trackFailures(command: JobCommand, { job }: IdEntries, table: JobTable): void {
+    const { action, id } = command
+    const isRetrying = this.retrying.get(id) ?? table.retrying.has(id)
+    const pending = job === undefined ? 'none' : isRetrying ? 'retry' : 'job'
+    // Only `retryFailed` adds jobs with ids in a transaction.
+    const isManualRetry = action === 'keep' && this.#options.producerId >= 0
+    if (supersedesFailure(isManualRetry ? 'retryFailed' : action, pending)) this.supersededFailures++
+
+    const keepsPending = action === 'schedule' || (job !== undefined && (action === 'keep' || action === 'retry'))
+    if (!keepsPending && isRetrying !== (action === 'retry')) this.retrying.set(id, !isRetrying)
   }
 
   #findDueMs(command: JobCommand, headers: readonly RecordHeader[]): number | CommandRefusal {

@@ -40,10 +40,39 @@ export function decideCommand(command: JobCommand, { job, schedule }: IdEntries)
 
   const existing = command.action === 'schedule' ? schedule : job
   if (existing === undefined) return { record: 'store', discarded: [] }
-  if (command.action === 'keep') return { record: 'drop', discarded: [] }
+  if (command.action === 'keep' || command.action === 'retry') return { record: 'drop', discarded: [] }
 
   const keepsTime = command.action === 'schedule' ? command.rule === existing.rule : command.action === 'update'
   return { record: keepsTime ? 'inherit' : 'store', discarded: [existing] }
+}
+
+/** What a leader knows about the record that a retry names. */
+interface FailedRun {
+  readonly isRunning: boolean
+  /** Undefined until the workers' group has been loaded on this leader. */
+  readonly isFinished: boolean | undefined
+}
+
+/**
+ * A retry is late if the failed record has finished elsewhere. The table alone cannot prove that, because a record
+ * with an id can run without a release, for example in a mirror's copy of the queue.
+ */
+export function classifyRetry({ isRunning, isFinished }: FailedRun): 'current' | 'late' | 'unknown' {
+  if (isFinished === undefined) return isRunning ? 'current' : 'unknown'
+  return isFinished ? 'late' : 'current'
+}
+
+/**
+ * True if a failed job will not run again because of this command. A retry that meets a retry is a duplicate, from a
+ * record that was delivered twice. A cancellation is deliberate, and does not count.
+ */
+export function supersedesFailure(
+  action: JobCommand['action'] | 'retryFailed',
+  pending: 'none' | 'job' | 'retry'
+): boolean {
+  if (action === 'retryFailed') return pending !== 'none'
+  if (action === 'retry') return pending === 'job'
+  return (action === 'replace' || action === 'update') && pending === 'retry'
 }
 
 export function isJobEntry(group: HeldGroup): group is JobEntry {
@@ -51,6 +80,8 @@ export function isJobEntry(group: HeldGroup): group is JobEntry {
 }
 
 export class JobTable {
+  /** The ids whose pending job is a retry that this leader has stored. Only a metric depends on it. */
+  readonly retrying = new Set<string>()
   readonly #jobs = new DueEntries()
   readonly #schedules = new DueEntries()
   readonly #undecided = new Set<JobEntry>()
@@ -103,6 +134,7 @@ export class JobTable {
   start(id: string, offset: number): void {
     assert(this.state(id) === 'idle', 'an id is released only after its previous job has finished')
     this.#running.set(id, offset)
+    this.retrying.delete(id)
   }
 
   /** Ends the running jobs before `endOffset` that are finished, which unblocks their ids. */

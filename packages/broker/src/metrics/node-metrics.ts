@@ -32,7 +32,7 @@ import { serveMetrics } from './metrics-endpoint.ts'
 import { type MeasuredListeners, networkFamilies } from './network-metrics.ts'
 import { logSizeFamilies, partitionFamilies } from './partition-metrics.ts'
 import { counter, type Family, formatFamilies, gauge, labelled, type Sample } from './prometheus-text.ts'
-import { failedJobSamples } from './queue-metrics.ts'
+import { failedJobSamples, supersededFailureSamples } from './queue-metrics.ts'
 import { QuorumMetrics } from './quorum-metrics.ts'
 import { quotaFamilies } from './quota-metrics.ts'
 import { type RemoteEnds, remoteEnds } from './remote-ends.ts'
@@ -183,6 +183,11 @@ export class NodeMetrics {
       samples: shareLags
     }
     yield { name: 'odradek_queue_failed_jobs', type: 'gauge', samples: failedJobs }
+    yield {
+      name: 'odradek_queue_superseded_failures_total',
+      type: 'counter',
+      samples: supersededFailureSamples(replicas)
+    }
     yield* shareFamilies(broker.sharing)
     yield* transactionFamilies(broker, transactionStates)
     yield* broker.scrubber?.metrics() ?? []

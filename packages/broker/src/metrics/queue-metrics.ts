@@ -1,6 +1,7 @@
-// The failed jobs of the queues whose failed-jobs topic this broker leads.
-import { classifyCandidate, findQueueCandidate } from '@odradek/protocol'
+// The failures of the queues whose topics this broker leads.
+import { classifyCandidate, findQueueCandidate, JOB_ID_PARTITION } from '@odradek/protocol'
 import type { ClusterView } from '../cluster/cluster-view.ts'
+import { findDelivery } from '../delivery/deliveries.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { shareSettings } from '../share/share-settings.ts'
 import type { Sharing } from '../share/sharing.ts'
@@ -8,6 +9,18 @@ import type { Sample } from './prometheus-text.ts'
 
 /** A count that takes longer is left out, and the next scrape continues it. */
 const TIMEOUT_MS = 2000
+
+/** Includes the queues without such failures, because an alert can detect only the increase of an existing series. */
+export function supersededFailureSamples(replicas: ReplicaManager): Sample[] {
+  const samples: Sample[] = []
+  for (const { name, partitions } of replicas.topics()) {
+    const partition = partitions[JOB_ID_PARTITION]
+    const delivery = partition && findDelivery(partition)
+    const queue = delivery?.releases && findQueueCandidate(name)?.name
+    if (delivery && queue !== undefined) samples.push({ labels: { queue }, value: delivery.supersededFailures })
+  }
+  return samples
+}
 
 export async function failedJobSamples(
   broker: ClusterView & { readonly replicas: ReplicaManager; readonly sharing: Sharing }

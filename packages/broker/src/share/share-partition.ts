@@ -96,6 +96,10 @@ export class SharePartition implements FetchSource, WorkerProgress {
     this.#loaded = this.#track(this.#load())
   }
 
+  get isLoaded(): boolean {
+    return this.#records !== undefined
+  }
+
   get hasFailedToLoad(): boolean {
     return this.#records === undefined && this.#errorCode !== ErrorCode.NONE
   }

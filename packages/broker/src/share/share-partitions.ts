@@ -8,6 +8,7 @@ import { ErrorCode } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { missingPartitionCode } from '../cluster/topic-lookup.ts'
+import { findDelivery } from '../delivery/deliveries.ts'
 import { heapLimit } from '../quotas/heap-limit.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
@@ -53,6 +54,16 @@ export class SharePartitions {
 
   /** The group's view of the partition, loaded or not; an error code where this broker does not lead it. */
   open(groupId: string, wanted: SharedTopicPartition, workerStartMs?: number): SharePartition | number {
+    const shared = this.#open(groupId, wanted, workerStartMs)
+    if (typeof shared === 'number' || groupId !== shared.partition.topic) return shared
+
+    // The leader of a queue drops the retries of records that its workers have finished.
+    const delivery = findDelivery(shared.partition)
+    if (delivery !== undefined) delivery.workers = shared
+    return shared
+  }
+
+  #open(groupId: string, wanted: SharedTopicPartition, workerStartMs: number | undefined): SharePartition | number {
     const partition = this.#led(wanted)
     const existing = this.#groups.get(groupId)?.get(topicIdPartitionKey(wanted))
     if (existing?.partition === partition && existing.leaderEpoch === existing.partition.leaderEpoch) return existing

@@ -45,6 +45,16 @@ async function openQueue({ topic = 'sync.jobs', groupsMax = 100 } = {}) {
       const records = [{ value, headers: [{ key: JOB_ID_HEADER, value: String(id) }, ...toCommandHeaders(command)] }]
       return delivery.append(encodeBatch({ timestamp: now, records, ...producer }), { origin: 'client', now }).errorCode
     },
+    retry(value: string, failedOffset?: number) {
+      const now = world.clock.now()
+      const headers = [
+        { key: JOB_ID_HEADER, value: 'a' },
+        { key: 'queue.retry', value: JSON.stringify({ attempts: 1, failedOffset }) },
+        { key: 'deliverAt', value: '0' }
+      ]
+      const records = encodeBatch({ timestamp: now, records: [{ value, headers }] })
+      return delivery.append(records, { origin: 'client', now }).errorCode
+    },
     elect() {
       delivery.close()
       delivery = new PartitionDelivery(world, partition, groupsMax)
@@ -70,6 +80,51 @@ function duringRead(t: TestContext, { log }: Bench, action: () => void): void {
   }
   t.mock.method(log, 'read', mocked, { times: 1 })
 }
+
+test('a new leader drops the retry of a finished record, unless an earlier release wrote it', async () => {
+  const bench = await openQueue()
+  const release = async (value: string) => {
+    bench.send('keep', value)
+    await bench.fetch(FINISHED)
+    return (await bench.readBatches()).findLast(({ count, isControl }) => count > 0 && !isControl)?.baseOffset ?? -1
+  }
+  const [old, newer] = [await release('old'), await release('newer')]
+  bench.elect()
+  await bench.world.advance(100)
+
+  assert.equal(bench.retry('late', old), NOT_ENOUGH_REPLICAS)
+  bench.delivery().workers = { isLoaded: false, isFinished: () => false }
+  assert.equal(bench.retry('late', old), NOT_ENOUGH_REPLICAS)
+  assert.equal(bench.retry('current', newer), NONE)
+  assert.deepEqual(await bench.fetch(FINISHED), ['old', 'newer', 'current'])
+
+  bench.delivery().workers = { isLoaded: true, isFinished: () => true }
+  assert.deepEqual([bench.retry('late', old), bench.retry('without an offset')], [NONE, NONE])
+  assert.deepEqual((await bench.fetch(FINISHED)).slice(3), ['without an offset'])
+  assert.equal(bench.delivery().supersededFailures, 0)
+})
+
+test('each dropped or replaced retry counts once as a superseded failure', async () => {
+  const bench = await openQueue()
+  const steps: [string, () => unknown, number][] = [
+    ['a retry', () => bench.retry('v'), 0],
+    ['its duplicate', () => bench.retry('v'), 0],
+    ['a job that yields to it', () => bench.send('keep', 'v'), 0],
+    ['a job that replaces it', () => bench.send('replace', 'v'), 1],
+    ['a job that replaces that job', () => bench.send('update', 'v'), 1],
+    ['a retry that yields', () => bench.retry('v'), 2],
+    ['a cancelled retry', () => [bench.send('cancel', ''), bench.retry('v'), bench.send('cancel', '')], 2],
+    ['a retry', () => bench.retry('v'), 2],
+    ['its release', () => bench.fetch(FINISHED), 2],
+    ['a schedule', () => bench.send('every 1000', 'v'), 2],
+    ['its job', () => bench.world.advance(1100), 2],
+    ['a job that replaces that job', () => bench.send('replace', 'v'), 2]
+  ]
+  for (const [name, step, count] of steps) {
+    await step()
+    assert.equal(bench.delivery().supersededFailures, count, name)
+  }
+})
 
 test('a new leader refuses commands until it knows the pending job', async (t) => {
   const bench = await openQueue()

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeIdList, draftIdList, encodeIdList } from '../../src/delivery/id-list.ts'
-import { decideCommand, type JobEntry, JobTable } from '../../src/delivery/job-table.ts'
+import {
+  classifyRetry,
+  decideCommand,
+  type JobEntry,
+  JobTable,
+  supersedesFailure
+} from '../../src/delivery/job-table.ts'
 import { findNextRun } from '../../src/delivery/schedule-times.ts'
 import { AcknowledgeType, SharedRecords } from '../../src/share/shared-records.ts'
 
@@ -16,6 +22,8 @@ test('a command stores, drops or discards records according to the entries of it
     ['keep', '', 'store', ''],
     ['keep', 'job', 'drop', ''],
     ['keep', 'schedule', 'store', ''],
+    ['retry', 'schedule', 'store', ''],
+    ['retry', 'job', 'drop', ''],
     ['replace', '', 'store', ''],
     ['replace', 'job schedule', 'store', 'job'],
     ['update', 'schedule', 'store', ''],
@@ -37,6 +45,37 @@ test('a command stores, drops or discards records according to the entries of it
       { record, discarded: [pick(discarded, 'job'), pick(discarded, 'schedule')].filter(Boolean) },
       `${text} with ${existing}`
     )
+  }
+})
+
+test('a retry is late if its record has finished, and waits while that is unknown', () => {
+  const rows = [
+    // the record is the id's running one, it is finished, the retry
+    [true, false, 'current'],
+    [true, undefined, 'current'],
+    [true, true, 'late'],
+    [false, true, 'late'],
+    [false, false, 'current'],
+    [false, undefined, 'unknown']
+  ] as const
+  for (const [isRunning, isFinished, timing] of rows) {
+    assert.equal(classifyRetry({ isRunning, isFinished }), timing, `${isRunning}, ${isFinished}`)
+  }
+})
+
+test('a failure is superseded if another job drops or replaces its retry', () => {
+  const rows = [
+    ['retry', ['job']],
+    ['retryFailed', ['job', 'retry']],
+    ['replace', ['retry']],
+    ['update', ['retry']],
+    ['keep', []],
+    ['cancel', []],
+    ['schedule', []]
+  ] as const
+  for (const [action, expected] of rows) {
+    const counted = (['none', 'job', 'retry'] as const).filter((pending) => supersedesFailure(action, pending))
+    assert.deepEqual(counted, expected, action)
   }
 })
 

@@ -1,6 +1,13 @@
 // Reads the failed-jobs topic (its format is in protocol/src/failed-jobs.ts). A first pass indexes the ids, and a second
 // one reads only the range with the wanted jobs.
-import { DELIVER_AT_HEADER, ErrorCode, FailedJobIndex, parseFailedJob, RESOLUTION_HEADER } from '@odradek/protocol'
+import {
+  DELIVER_AT_HEADER,
+  ErrorCode,
+  FailedJobIndex,
+  parseFailedJob,
+  parseOccurrenceMs,
+  RESOLUTION_HEADER
+} from '@odradek/protocol'
 import { describeBacklog } from '../admin/backlog.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
@@ -11,7 +18,12 @@ import { type LogRange, readLogRanges } from './progress.ts'
 
 export interface FailedRecord extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {
   readonly lineage: Lineage | undefined
+  /** True if no other job with its id may supersede it. */
+  readonly isKept: boolean
 }
+
+/** In the report of a job with an id whose worker had `keepRetries`. */
+export const KEEP_HEADER = 'dlq.job.keep'
 
 /** Polls are short, because a poll that only skips a transaction marker does not return before its timeout. */
 const POLL_MS = 20
@@ -107,7 +119,8 @@ function parseFailedRecord(record: ConsumerRecord): FailedRecord {
     key: record.rawKey,
     value: record.rawValue,
     headers: headers.filter(({ key }) => key !== DELIVER_AT_HEADER),
-    timestamp,
+    timestamp: parseOccurrenceMs(readReport(LINEAGE_REPORT_HEADER)) ?? timestamp,
+    isKept: readReport(KEEP_HEADER) !== undefined,
     lineage: parseLineage(readReport(LINEAGE_REPORT_HEADER), timestamp),
     error: {
       name: readReport('dlq.error.name') ?? 'Error',

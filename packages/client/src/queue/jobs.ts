@@ -1,8 +1,8 @@
 // The public job types, and the conversion from records to jobs.
 import { isUtf8 } from 'node:buffer'
-import { JOB_ID_HEADER, type RecordHeader, readJobId } from '@odradek/protocol'
+import { JOB_ID_HEADER, parseOccurrenceMs, type RecordHeader, readJobId } from '@odradek/protocol'
 import type { Deserializer } from '../serdes/serde.ts'
-import { type JobOrigin, readRetryState, withoutRetryHeader } from './retry-header.ts'
+import { type JobOrigin, RETRY_HEADER, readRetryState, withoutRetryHeader } from './retry-header.ts'
 
 export interface Job<V> {
   /** The job's id, which is the same in every attempt and on every worker. `retryFailed` adds a job with a new id. */
@@ -16,7 +16,7 @@ export interface Job<V> {
   readonly key: string | null
   readonly rawKey: Buffer | null
   readonly headers: readonly RecordHeader[]
-  /** The timestamp of the job's first record, in ms since the epoch. */
+  /** The timestamp of the job's first record, in ms since the epoch. For a schedule's job, the time of its occurrence. */
   readonly timestamp: number
 }
 
@@ -86,13 +86,20 @@ export function jobId(record: JobOrigin & Partial<Pick<RawJob, 'headers'>>): str
   return `${partition}-${offset}-${timestamp}`
 }
 
+/** A schedule's job keeps the time of its occurrence through `retryFailed`, which starts it with a new record. */
+export function readTimestamp(record: Pick<RawJob, 'headers' | 'timestamp'>): number {
+  const lineage = record.headers.find(({ key }) => key === RETRY_HEADER)?.value?.toString()
+  const occurrenceMs = lineage && readJobId(record.headers) !== undefined ? parseOccurrenceMs(lineage) : undefined
+  return occurrenceMs ?? (readRetryState(record.headers) ?? record).timestamp
+}
+
 export function toKeyText(key: Buffer | null): string | null {
   return key !== null && isUtf8(key) ? key.toString() : null
 }
 
 export async function toListedJob<V>(raw: RawJob, serde: Deserializer<V>, topic: string): Promise<ListedJob<V>> {
   const { key, value: rawValue } = raw
-  const { timestamp } = readRetryState(raw.headers) ?? raw
+  const timestamp = readTimestamp(raw)
   const headers = withoutRetryHeader(raw.headers)
   const value = await readValue(raw, serde, topic).catch(() => undefined)
   return withCustomId({ key: toKeyText(key), rawKey: key, value, rawValue, headers, timestamp })

@@ -29,6 +29,8 @@ interface Progress {
   /** False while the topic's first record is a job that stays failed, because nothing can be deleted then. */
   canTrim: boolean
   count: number
+  /** For each id, the number of failed jobs that were resolved without a run, because a later one has the id. */
+  readonly merged: Map<string, number>
 }
 
 const TRANSACTION_JOBS_MAX = 1000
@@ -44,7 +46,8 @@ const FENCED = [ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, Err
 export async function resolveFailedJobs(context: QueueContext, resolution: Resolution): Promise<number> {
   const { layout, cluster } = context
   const { selection, signal } = resolution
-  const progress: Progress = { wanted: selection === 'all' ? undefined : new Set(selection), canTrim: false, count: 0 }
+  const wanted = selection === 'all' ? undefined : new Set(selection)
+  const progress: Progress = { wanted, canTrim: false, count: 0, merged: new Map() }
 
   for (let failures = 0; ; failures++) {
     try {
@@ -55,6 +58,8 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
       break
     } catch (error) {
       if (!hasErrorCode(error, ...FENCED)) throw error
+    } finally {
+      reportMerged(context, progress.merged)
     }
     await sleep(cluster.world, backoffMs(FENCED_BACKOFF, failures, cluster.world), signal)
   }
@@ -64,6 +69,33 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
     warn(context, `Resolved jobs stay on the disk in ${layout.failedTopic}: ${errorText(error)}`)
   })
   return progress.count
+}
+
+function reportMerged(context: QueueContext, merged: Map<string, number>): void {
+  if (merged.size === 0) return
+
+  const count = merged.values().reduce((sum, each) => sum + each)
+  const example = JSON.stringify(merged.keys().next().value)
+  merged.clear()
+  warn(
+    context,
+    `The handler failed for several jobs with the same id in the queue ${context.layout.name}, such as ${example}. retryFailed adds the last job of each id, which supersedes ${count} in all. To retry every job, pass keepRetries to work()`
+  )
+}
+
+/** The id under which a failed job competes with other jobs, if any. */
+function readContestedId({ headers, isKept }: FailedRecord): string | undefined {
+  return isKept ? undefined : readJobId(headers)
+}
+
+/** Maps each id to its last failed job. */
+async function findLastJobs(failedRecords: Iterable<FailedRecord> | AsyncIterable<FailedRecord>) {
+  const lastJobs = new Map<string | undefined, string>()
+  for await (const failedRecord of failedRecords) {
+    const id = readContestedId(failedRecord)
+    if (id !== undefined) lastJobs.set(id, failedRecord.id)
+  }
+  return lastJobs
 }
 
 /**
@@ -80,11 +112,17 @@ async function resolvePass(
   const settings = { ...ANY_SIZE, transactionalId, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS, compressionType }
   const producer = context.clients.producer(settings)
   const tooLarge: string[] = []
+  let lastJobs: Map<string | undefined, string> | undefined
 
   const commitWhatFits = async (failedRecords: readonly FailedRecord[]): Promise<void> => {
+    const isMerged = (each: FailedRecord) => (lastJobs?.get(readContestedId(each)) ?? each.id) !== each.id
     try {
-      await commit(context, producer, failedRecords, resolution)
+      const added = failedRecords.filter((each) => !isMerged(each))
+      await commit(context, producer, { resolved: failedRecords, added }, resolution)
       progress.count += failedRecords.length
+      for (const id of failedRecords.filter(isMerged).map(readContestedId)) {
+        if (id !== undefined) progress.merged.set(id, (progress.merged.get(id) ?? 0) + 1)
+      }
     } catch (error) {
       if (!isTooLarge(error)) throw error
       if (failedRecords.length === 1) {
@@ -115,8 +153,14 @@ async function resolvePass(
     progress.canTrim ||= failed.find(({ id }) => !wanted.has(id))?.offset !== ranges[0].logStartOffset
     if (resolution.action === 'retry' && entries.length > 0) await resolution.prepareRetrying('retried')
 
-    for await (const failedRecords of inChunks(readFailedRecords(context, entries, signal)))
-      await commitWhatFits(failedRecords)
+    const read = () => readFailedRecords(context, entries, signal)
+    for await (const chunk of inChunks(read())) {
+      // An older job of this chunk would become pending, and supersede a newer one of a later chunk.
+      if (resolution.action === 'retry' && chunk.some(readContestedId)) {
+        lastJobs ??= await findLastJobs(chunk.length === entries.length ? chunk : read())
+      }
+      await commitWhatFits(chunk)
+    }
   } finally {
     await producer.close({ timeoutMs: CLOSE_TIMEOUT_MS })
   }
@@ -132,19 +176,19 @@ async function resolvePass(
 async function commit(
   context: QueueContext,
   producer: Producer,
-  failedRecords: readonly FailedRecord[],
+  { resolved, added }: Record<'resolved' | 'added', readonly FailedRecord[]>,
   { action, signal, prepareRetrying }: Resolution
 ): Promise<void> {
   const { topic, failedTopic } = context.layout
   const timestamp = Math.floor(context.cluster.world.clock.now())
-  const jobs = toRetriedJobs(failedRecords, timestamp)
+  const jobs = toRetriedJobs(added, timestamp)
   if (action === 'retry' && jobs.some((job) => 'partition' in job)) await prepareRetrying('identified')
-  const marks = failedRecords.map(({ id }) => createResolutionRecord(id))
+  const marks = resolved.map(({ id }) => createResolutionRecord(id))
 
   const committing = producer.transaction(
     async (tx) => {
       await explainDenial(context, `Write on the topic ${failedTopic}`, tx.sendBatch(failedTopic, marks, { signal }))
-      if (action === 'retry')
+      if (action === 'retry' && jobs.length > 0)
         await explainDenial(context, `Write on the topic ${topic}`, tx.sendBatch(topic, jobs, { signal }))
     },
     { signal }
@@ -152,15 +196,12 @@ async function commit(
   return unlessAborted(committing, signal)
 }
 
-/** Of several jobs with one id, only the last is added, because it supersedes the others. */
+/** A kept job becomes an ordinary record, which neither waits for its id nor yields to a pending job. */
 function toRetriedJobs(failedRecords: readonly FailedRecord[], timestamp: number) {
-  const ids = failedRecords.map(({ headers }) => readJobId(headers))
-  const lastOfId = new Map(ids.map((id, at) => [id, at]))
-  const isAdded = (_: unknown, at: number) => ids[at] === undefined || lastOfId.get(ids[at]) === at
-
-  return failedRecords.filter(isAdded).map(({ key, value, headers, lineage }) => {
+  return failedRecords.map((failedRecord) => {
+    const { key, value, headers, lineage } = failedRecord
     const next = lineage && { ...lineage, manualRetries: lineage.manualRetries + 1 }
-    if (readJobId(headers) === undefined) {
+    if (readContestedId(failedRecord) === undefined) {
       return { key, value, timestamp, headers: [...headers, ...toLineageHeaders(next, timestamp)] }
     }
 

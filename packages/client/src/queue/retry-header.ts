@@ -16,7 +16,8 @@ export interface RetryState extends JobOrigin {
 
 export const RETRY_HEADER = 'queue.retry'
 
-export function toRetryHeaders(state: RetryState): RecordHeader[] {
+/** The leader drops the retry of a job with an id if the record at `failedOffset` has finished elsewhere. */
+export function toRetryHeaders(state: RetryState & { readonly failedOffset?: number | undefined }): RecordHeader[] {
   return [
     { key: RETRY_HEADER, value: Buffer.from(JSON.stringify(state)) },
     { key: DELIVER_AT_HEADER, value: Buffer.from(String(state.dueMs)) }

@@ -1,33 +1,43 @@
 // Stores a queue's retries as delayed records in its own topic, and prepares its dead letters.
 // If a retry cannot be stored, for whatever reason, the worker keeps the job locked and waits in memory.
+//
+// With `keepRetries`, a job with an id always waits in memory. Its id then stays running, so no other job competes
+// with the retry for the id's one pending job.
 import { errorText } from '@odradek/base'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, JOB_ID_PARTITION, readJobId } from '@odradek/protocol'
+import { askLeaders } from '../admin/backlog.ts'
 import { toKafkaError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import type { DeadLetterDetails } from '../failures/failures.ts'
 import type { AnyRecord } from '../share/share-partition.ts'
-import type { QueueStore, Retry } from '../share/worker/job-store.ts'
+import type { QueueStore, Retry, StoredRetry } from '../share/worker/job-store.ts'
 import { type QueueContext, warn } from './context.ts'
 import { errorDetailHeaders } from './error-details.ts'
+import { KEEP_HEADER } from './failed-log.ts'
 import { jobId } from './jobs.ts'
 import { LINEAGE_REPORT_HEADER, readLineage, toLineageHeaders } from './lineage.ts'
 import { callerHeaders, readRetryState, toRetryHeaders } from './retry-header.ts'
 import type { Setup } from './setup.ts'
+import type { WorkOptions } from './work-options.ts'
 
 /** After a rejection that would affect all jobs, no retry is stored for this long. */
 const SUSPENSION_MS = 30_000
 const ROUNDING_MS_MAX = 100
+/** Short, because the job is acknowledged only after the lookup. */
+const LOOKUP_TIMEOUT_MS = 2000
 
 export class RetryStore implements QueueStore {
   readonly #context: QueueContext
   readonly #setup: Setup
+  readonly #keepsRetries: boolean
   /** Each cause is reported once. Apache Kafka's lack of delays and a shutdown need no report. */
   readonly #reportedCodes = new Set(['UNSUPPORTED_VERSION', 'CLIENT_CLOSED'])
   #suspendedUntilMs = -Infinity
 
-  constructor(context: QueueContext, setup: Setup) {
+  constructor(context: QueueContext, setup: Setup, { keepRetries = false }: Pick<WorkOptions, 'keepRetries'>) {
     this.#context = context
     this.#setup = setup
+    this.#keepsRetries = keepRetries
   }
 
   readId(record: AnyRecord): string {
@@ -38,11 +48,12 @@ export class RetryStore implements QueueStore {
     return readRetryState(record.headers)?.attempts ?? 0
   }
 
-  async storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<boolean> {
+  async storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<StoredRetry | undefined> {
     const { clock } = this.#context.cluster.world
-    if (clock.monotonicMs() < this.#suspendedUntilMs) return false
-
     const { record, attempts, delayMs } = retry
+    if (this.#isKept(record) || clock.monotonicMs() < this.#suspendedUntilMs) return undefined
+
+    const id = record.partition === JOB_ID_PARTITION ? readJobId(record.headers) : undefined
     const failedAtMs = clock.now()
     try {
       const checked = await this.#setup.prepareAdding('delayed')
@@ -55,14 +66,46 @@ export class RetryStore implements QueueStore {
       const { partition, offset, timestamp } = previous ?? record
       const state = { partition, offset, timestamp, attempts, crashes: (previous?.crashes ?? 0) + retry.crashes, dueMs }
       const lineage = toLineageHeaders(readLineage(record), dueMs)
-      const headers = [...callerHeaders(record.headers), ...lineage, ...toRetryHeaders(state)]
+      const failedOffset = id === undefined || retry.isParked ? undefined : record.offset
+      const headers = [...callerHeaders(record.headers), ...lineage, ...toRetryHeaders({ ...state, failedOffset })]
       const { topic, rawKey: key, rawValue: value } = record
       await sender.send({ topic, partition: record.partition, key, value, headers })
-      return true
     } catch (error) {
       this.#onRefusal(error)
-      return false
+      return undefined
     }
+    return id === undefined ? {} : { fate: await this.#findFate(record, id) }
+  }
+
+  #isKept(record: AnyRecord): boolean {
+    return this.#keepsRetries && readJobId(record.headers) !== undefined
+  }
+
+  /**
+   * A write succeeds even if the leader drops the retry, so this asks for the id's pending job. The leader cannot have
+   * released that job, because the failed record is not acknowledged yet.
+   */
+  async #findFate(record: AnyRecord, id: string): Promise<string | undefined> {
+    const { cluster } = this.#context
+    const partitions = [{ topic: record.topic, partition: record.partition }]
+    const query = { groupId: '', jobId: id, limit: 1, isQueue: true }
+    const reports = await cluster
+      .within('work()', { timeoutMs: LOOKUP_TIMEOUT_MS }, (signal) =>
+        askLeaders(cluster, partitions, query, { signal })
+      )
+      .catch(() => undefined)
+
+    const report = reports?.values().next().value
+    const pending = report?.delayedRecords.at(0)
+    const name = JSON.stringify(id)
+    if (report !== undefined && report.runningJobs >= 0 && report.delayed === 0) {
+      return `its retry is dropped, because the job has finished elsewhere or the id ${name} was cancelled`
+    }
+    if (pending === undefined) return `it is retried, unless a newer job with the id ${name} supersedes it`
+
+    const state = readRetryState(pending.headers)
+    if (state !== undefined && jobId(state) === jobId(record)) return undefined
+    return `it is superseded by the pending job with the id ${name}, and will not run again. To retry such jobs, pass keepRetries to work()`
   }
 
   async prepareDeadLetter(record: AnyRecord, error: unknown): Promise<DeadLetterDetails> {
@@ -72,10 +115,11 @@ export class RetryStore implements QueueStore {
     const { partition, offset, timestamp } = readRetryState(record.headers) ?? record
     const origin = { topic: record.topic, partition, offset, timestamp }
     const lineage = toLineageHeaders(readLineage(record), timestamp, LINEAGE_REPORT_HEADER)
+    const keep = this.#isKept(record) ? [{ key: KEEP_HEADER, value: 'true' }] : []
     return {
       origin,
       ownHeaders: callerHeaders(record.headers),
-      errorHeaders: [...errorDetailHeaders(error), ...lineage]
+      errorHeaders: [...errorDetailHeaders(error), ...lineage, ...keep]
     }
   }
 

@@ -39,6 +39,11 @@ export interface WorkOptions {
    * TimeoutError. Default: none.
    */
   readonly timeoutMs?: number
+  /**
+   * If true, a job with an id is retried even if its id has a newer job, which waits for it. Its retries wait in the
+   * worker's memory. Default false: the newer job supersedes the retry.
+   */
+  readonly keepRetries?: boolean
   /** Called after each failed attempt with `(error, { id, key, attempt, isFinal })`. */
   readonly onFailure?: (error: unknown, failure: JobFailure) => unknown
   /** Aborting this signal stops the worker without an error. */
@@ -57,6 +62,7 @@ const workNames: NamesOf<WorkOptions> = {
   attempts: true,
   backoff: true,
   timeoutMs: true,
+  keepRetries: true,
   onFailure: true,
   signal: true,
   endTimeoutMs: true,
@@ -66,7 +72,7 @@ const workNames: NamesOf<WorkOptions> = {
 export function checkWorkOptions(given: WorkOptions): WorkOptions {
   requireOptions('work()', given, workNames, { retry: 'attempts', retries: 'attempts', timeout: 'timeoutMs' })
   const options = withTimeouts('work()', withTimeouts('work()', given), ['graceMs'])
-  const { concurrency, attempts, timeoutMs, onFailure, graceMs = 0 } = options
+  const { concurrency, attempts, timeoutMs, onFailure, graceMs = 0, keepRetries = false } = options
 
   const givenBackoff = options.backoff ?? {}
   requireOptions('The backoff of work()', givenBackoff, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
@@ -79,6 +85,7 @@ export function checkWorkOptions(given: WorkOptions): WorkOptions {
   if (attempts !== Infinity) requireCount('attempts', attempts)
   if (timeoutMs !== undefined && timeoutMs <= 0) throw invalidConfig(`timeoutMs must be above 0, not ${timeoutMs}`)
   if (graceMs < 0) throw invalidConfig(`graceMs must be at least 0, not ${graceMs}`)
+  if (typeof keepRetries !== 'boolean') throw invalidConfig(`keepRetries must be a boolean, not ${quoted(keepRetries)}`)
   if (onFailure !== undefined && typeof onFailure !== 'function') throw invalidConfig('onFailure must be a function')
   return { ...options, backoff }
 }

@@ -37,7 +37,7 @@ export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, 
   const context = host.context
   const { groupId, failedTopic } = context.layout
   const checked = checkWorkOptions(options)
-  const runOptions = toRunOptions<V>(checked, failedTopic, new RetryStore(context, host.setup))
+  const runOptions = toRunOptions<V>(checked, failedTopic, new RetryStore(context, host.setup, checked))
   const limited = withTimeLimit(context.cluster.world, 'job', handler, checked.timeoutMs)
   const firstJob = Promise.withResolvers<void>()
   const shareHandler = toShareHandler(limited, {

@@ -223,7 +223,9 @@ export class JobExecutor {
     const { store, clockLeadMs } = this.#options
     // Without the lock, the original would be delivered again in addition to its copy.
     if (!delivery.lock.isHeld) await delivery.backend.renew(delivery)
-    if (delivery.lock.isHeld) return store.storeRetry(delivery, { delayMs, clockLeadMs: clockLeadMs() })
+    if (delivery.lock.isHeld) {
+      return store.storeRetry(delivery, { delayMs, clockLeadMs: clockLeadMs(), isParked: isParked(delivery) })
+    }
 
     store.reportRetry(delivery)
     return false

@@ -29,13 +29,20 @@ export interface Retry {
   readonly delayMs: number
   /** How far the broker's clock was ahead when the attempt failed, if that is known. */
   readonly clockLeadMs: number | undefined
+  /** True if the job was parked, so that the broker counts its record as finished. */
+  readonly isParked: boolean
+}
+
+export interface StoredRetry {
+  /** For the log, unless the retry is known to be pending. */
+  readonly fate?: string | undefined
 }
 
 export interface QueueStore {
   readId(record: AnyRecord): string
   readAttempts(record: AnyRecord): number
-  /** Resolves to false if the retry is not stored. Never rejects. */
-  storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<boolean>
+  /** Resolves to undefined if the retry is not stored. Never rejects. */
+  storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<StoredRetry | undefined>
   prepareDeadLetter(record: AnyRecord, error: unknown): Promise<DeadLetterDetails>
 }
 
@@ -135,12 +142,14 @@ export class JobStore {
   }
 
   /** Reports the failure, and resolves to false if the retry is not stored. Rejects if a retry topic is unusable. */
-  async storeRetry(delivery: Delivery, timing: Pick<Retry, 'delayMs' | 'clockLeadMs'>): Promise<boolean> {
+  async storeRetry(delivery: Delivery, details: Pick<Retry, 'delayMs' | 'clockLeadMs' | 'isParked'>): Promise<boolean> {
     const { record, job, lock } = delivery
     if (this.#queue !== undefined) {
-      const retry = { record, attempts: job.attempts, crashes: lock.deliveryCount - 1, ...timing }
+      const retry = { record, attempts: job.attempts, crashes: lock.deliveryCount - 1, ...details }
       const send: DeadLetterSender['send'] = (copy) => this.#openFailures().send(copy)
-      return this.#queue.storeRetry(retry, { send }).finally(() => this.reportRetry(delivery))
+      const stored = await this.#queue.storeRetry(retry, { send })
+      this.#failures.reportRetry({ ...this.#describeFailure(delivery), ...stored })
+      return stored !== undefined
     }
 
     try {

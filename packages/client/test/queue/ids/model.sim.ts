@@ -1,13 +1,14 @@
-// The model-based test of job ids and schedules. Handlers trigger most faults, so that these fall between a job's
-// release, its retry and its acknowledgement. SIM_LOG=INFO shows the steps.
+// The model-based test of job ids, schedules and their failures. Handlers trigger most faults, so that these fall
+// between a job's release, its retry and its acknowledgement. SIM_LOG=INFO shows the steps.
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
 import { type Job, type JobContext, Kafka, PermanentError, type Queue } from '@odradek/client'
 import { sweepSeeds } from '@odradek/testkit'
-import { sleep } from '@odradek/world'
+import { type Logger, sleep } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import { hostOf, PORT, SimCluster } from '../../../../../test/cluster/sim-cluster.ts'
-import { type Kind, Model } from './model.ts'
+import { FailureLedger } from './failure-ledger.ts'
+import { type Action, type Added, type Kind, Model } from './model.ts'
 
 const TOPIC = 'sync.jobs'
 const IDS = ['a', 'b', 'c']
@@ -15,21 +16,29 @@ const KINDS: readonly Kind[] = ['quick', 'slow', 'slow', 'flaky', 'flaky', 'inva
 const STEP_COUNT = 24
 const FAULTS_MAX = 3
 const DRAIN_MS_MAX = 120_000
+const HOUR_MS = 3_600_000
+const LOCK_MS = 4000
 
 const simulation = { network: { segmentBytes: [4096, 65_536] } } as const
 
-sweepSeeds('no id overlaps, no job is lost, and no cancelled job runs', { seeds: 4, simulation }, async (sim, seed) => {
-  // Two brokers and a separate controller are the cheapest cluster that can change its leader.
-  const brokers = seed % 10 === 0 ? 3 : 2
-  const options = { brokers, isCombined: brokers === 3, replicationFactor: 1, settings: brokerSettings(brokers) }
-  await sim.complete(new Scenario(await SimCluster.start(sim, options)).run())
-})
+sweepSeeds(
+  'no id overlaps, no job or failure is lost, and no cancelled job runs',
+  { seeds: 4, simulation },
+  async (sim, seed) => {
+    // Two brokers and a separate controller are the cheapest cluster that can change its leader.
+    const brokers = seed % 10 === 0 ? 3 : 2
+    const options = { brokers, isCombined: brokers === 3, replicationFactor: 1, settings: brokerSettings(brokers) }
+    await sim.complete(new Scenario(await SimCluster.start(sim, options), { keepRetries: seed % 4 === 3 }).run())
+  }
+)
 
 class Scenario {
   readonly #cluster: SimCluster
   readonly #sim: Simulation
   readonly #random: Prng
-  readonly #model = new Model()
+  readonly #model: Model
+  readonly #failures: FailureLedger
+  readonly #keepRetries: boolean
   readonly #workers = new Set<SimNode>()
   readonly #kafka: Kafka
   readonly #queue: Queue<string>
@@ -40,8 +49,13 @@ class Scenario {
   #faultsLeft: number
   #isInFault = false
   #isBugFixed = false
+  /** The job whose first worker loses its network, and the function that receives that worker. */
+  #toCutOff: { readonly name: string; readonly onCut: (node: SimNode) => void } | undefined
 
-  constructor(cluster: SimCluster) {
+  constructor(cluster: SimCluster, options: { keepRetries: boolean }) {
+    this.#model = new Model(options)
+    this.#failures = new FailureLedger(options)
+    this.#keepRetries = options.keepRetries
     this.#cluster = cluster
     this.#sim = cluster.sim
     this.#random = cluster.sim.prng.fork('ids')
@@ -58,17 +72,88 @@ class Scenario {
     await this.#kafka.admin().incrementalAlterConfigs([{ type: 'TOPIC', name: TOPIC, ops }])
     for (let left = random.between(1, 2); left > 0; left--) this.#startWorker()
 
+    await this.#queue.add('distant', { id: 'distant', delayMs: 10_000 * HOUR_MS })
+
+    const [pauseStep, cutStep] = [random.below(2 * STEP_COUNT), random.below(3 * STEP_COUNT)]
     for (let step = 0; step < STEP_COUNT; step++) {
+      if (step === pauseStep) await this.#pause()
+      if (step === cutStep) await this.#cutOffWorker()
       if (random.chance(0.04)) this.#injectFault()
       await this.#takeStep(random.pick(IDS))
       await this.#sleep(random.pick([0, 0, 10, 100, 400]))
     }
+    assert.equal((await this.#queue.get('distant')).pending?.value, 'distant')
+    await this.#queue.cancel('distant')
+
     await this.#drain()
     assert.deepEqual([...this.#model.listLost(), ...this.#owedOrdinary], [])
+    this.#failures.check(this.#model.hasHadFault ? undefined : this.#readSupersededFailures())
+  }
+
+  #readSupersededFailures(): number {
+    const logs = this.#cluster.brokers.map(({ server }) => server?.replicas.get(TOPIC, 0)?.clientLog ?? {})
+    return logs.reduce<number>(
+      (sum, log) => sum + ('supersededFailures' in log ? Number(log.supersededFailures) : 0),
+      0
+    )
+  }
+
+  /** A night or a month passes. A fault may follow the next write. */
+  async #pause(): Promise<void> {
+    this.#log('pause')
+    this.#sim.jumpWallClocks(this.#random.pick([13, 40 * 24]) * HOUR_MS)
+    await this.#sleep(this.#random.pick([0, 600]))
+    await this.#add(this.#random.pick(IDS), 'keep')
+    await this.#sleep(this.#random.below(20))
+    this.#injectFault()
+  }
+
+  /** A worker loses its network just before its job throws, and returns after a newer job of the id has finished. */
+  async #cutOffWorker(): Promise<void> {
+    await this.#until(() => !this.#isInFault)
+    this.#isInFault = true
+    this.#model.hasHadFault = true
+    this.#model.hasHadSplit = true
+
+    const { promise: cut, resolve: onCut } = Promise.withResolvers<SimNode>()
+    await this.#add('cut', 'keep', { kind: 'flaky', delayMs: 0 }, ({ name }) => {
+      this.#toCutOff = { name, onCut }
+    })
+    const { name } = await cut
+    this.#log(`${name} is cut off`)
+    if (this.#workers.size === 1) this.#startWorker()
+    // A partition affects only existing hosts.
+    this.#sim.network.isolate(name)
+
+    const newer = await this.#add('cut', 'replace', { kind: 'quick', delayMs: 0 })
+    await this.#until(() => newer.jobs.size > 0)
+    this.#sim.network.heal()
+    this.#isInFault = false
+  }
+
+  async #add(
+    id: string,
+    action: Action,
+    { kind = this.#random.pick(KINDS), delayMs = this.#random.pick([0, 0, 200, 1500]) } = {},
+    onCreated?: (added: Added) => void
+  ): Promise<Added> {
+    const added = this.#model.create({ id, kind, notBeforeMs: this.#nowMs + delayMs })
+    onCreated?.(added)
+    const onResolved = this.#model.beginAdd(added, action)
+    await this.#queue.add(added.name, { id, delayMs, ifPending: action })
+    onResolved(this.#nowMs)
+    if (action !== 'keep') this.#failures.onDisplaced(id, 'replaced')
+    return added
+  }
+
+  async #cancel(id: string): Promise<void> {
+    await this.#queue.cancel(id)
+    this.#model.onCancelled(id, this.#nowMs)
+    this.#failures.onDisplaced(id, 'cancelled')
   }
 
   get #nowMs(): number {
-    return Math.floor(this.#sim.startMs + this.#sim.nowMs)
+    return this.#sim.wallMs
   }
 
   #sleep(ms: number): Promise<void> {
@@ -82,7 +167,11 @@ class Scenario {
   #connect(): { kafka: Kafka; node: SimNode } {
     const node = this.#sim.node(`client${++this.#machines}`)
     const brokers = this.#cluster.brokers.map(({ id }) => `${hostOf(id)}:${PORT}`)
-    return { kafka: new Kafka({ brokers, world: node.world }), node }
+    const log: Logger['log'] = (level, name, message, error) => {
+      node.world.logger.log(level, name, message, error)
+      this.#failures.onLog(message)
+    }
+    return { kafka: new Kafka({ brokers, world: { ...node.world, logger: { ...node.world.logger, log } } }), node }
   }
 
   async #takeStep(id: string): Promise<void> {
@@ -99,14 +188,13 @@ class Scenario {
       await queue.trim().catch((error) => assert.ok(model.hasHadFault, error))
     } else if (step === 'ordinary') {
       const delayMs = random.pick([0, 0, 300])
-      const values = Array.from({ length: random.pick([1, 15]) }, () => `ordinary${++this.#ordinaryCount}`)
+      const values = Array.from({ length: random.pick([1, 15, 15, 50]) }, () => `ordinary${++this.#ordinaryCount}`)
       for (const value of values) this.#owedOrdinary.add(value)
       await queue.addMany(values.map((value) => ({ value, delayMs })))
     } else if (step === 'retryFailed') {
       await this.#retryFailed()
     } else if (step === 'cancel') {
-      await queue.cancel(id)
-      model.onCancelled(id, this.#nowMs)
+      await this.#cancel(id)
       const { pending, isRunning } = await queue.get(id)
       if (pending === undefined && !isRunning) model.onIdle(id)
     } else if (step === 'schedule') {
@@ -115,11 +203,7 @@ class Scenario {
       await queue.schedule(id, added.name, { everyMs })
       model.endSchedules(id, this.#nowMs, added)
     } else {
-      const delayMs = random.pick([0, 0, 200, 1500])
-      const added = model.create({ id, kind: random.pick(KINDS), notBeforeMs: this.#nowMs + delayMs })
-      const onResolved = model.beginAdd(added, step)
-      await queue.add(added.name, { id, delayMs, ifPending: step })
-      onResolved(this.#nowMs)
+      await this.#add(id, step)
     }
   }
 
@@ -127,6 +211,7 @@ class Scenario {
     const failed = await this.#queue.listFailed()
     if (failed.length === 0) return
 
+    for (const { id } of failed) this.#failures.onListedAsFailed(id)
     const ends = failed.map(({ value }) => this.#model.beginRetry(this.#model.find(String(value))))
     const count = await this.#queue.retryFailed(failed.map(({ id }) => id)).catch((error) => {
       assert.ok(this.#model.hasHadFault, error)
@@ -143,8 +228,7 @@ class Scenario {
     for (const { id } of await queue.listSchedules()) {
       // A cancellation also removes the pending job, so the jobs that are owed run first.
       await this.#until(() => !this.#model.listLost().some((text) => text.startsWith(id)))
-      await queue.cancel(id)
-      this.#model.onCancelled(id, this.#nowMs)
+      await this.#cancel(id)
     }
 
     await this.#until(async () => {
@@ -167,6 +251,7 @@ class Scenario {
     const options = {
       concurrency: this.#random.pick([1, 4]),
       attempts: 3,
+      keepRetries: this.#keepRetries,
       backoff: { initialMs: this.#random.pick([0, 200]) }
     }
     this.#workers.add(node)
@@ -188,6 +273,7 @@ class Scenario {
     try {
       assert.equal(job.customId, added.id)
       onEnd = this.#model.onStart(added, { jobId: job.id, attempt, timestamp: job.timestamp, nowMs: this.#nowMs })
+      this.#failures.onStart({ jobId: job.id, attempt }, this.#model)
     } catch (error) {
       this.#sim.fail(error)
     }
@@ -196,9 +282,18 @@ class Scenario {
     await sleep(node.world, added.kind === 'slow' ? this.#random.pick([300, 1200]) : 5)
     if (this.#random.chance(0.15)) this.#sim.at(this.#random.below(8), 'a fault', () => this.#injectFault())
 
+    if (this.#toCutOff?.name === added.name) {
+      this.#sim.network.isolate(node.name)
+      this.#toCutOff.onCut(node)
+      this.#toCutOff = undefined
+    }
+
     onEnd()
-    if (added.kind === 'flaky' && attempt === 1) throw new Error('try again')
-    if (added.kind === 'invalid' && !this.#isBugFixed) throw new PermanentError('a bug')
+    const isFlaky = added.kind === 'flaky' && attempt === 1
+    const isInvalid = added.kind === 'invalid' && !this.#isBugFixed
+    this.#failures.onEnd({ id: added.id, jobId: job.id, attempt }, { hasThrown: isFlaky || isInvalid })
+    if (isFlaky) throw new Error('try again')
+    if (isInvalid) throw new PermanentError('a bug')
   }
 
   #injectFault(): void {
@@ -258,6 +353,7 @@ function brokerSettings(brokers: number): Record<string, string> {
     'share.coordinator.state.topic.min.isr': minIsr,
     'broker.session.timeout.ms': '1500',
     'metadata.max.idle.interval.ms': '0',
-    'group.share.record.lock.duration.ms': '15000'
+    'group.share.min.record.lock.duration.ms': String(LOCK_MS),
+    'group.share.record.lock.duration.ms': String(LOCK_MS)
   }
 }

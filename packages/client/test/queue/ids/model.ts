@@ -23,6 +23,7 @@ export interface Added {
 
 /** One record in the log: an attempt of a job. A fault may make it run several times. */
 interface Attempt {
+  readonly jobId: string
   running: number
   hasEnded: boolean
 }
@@ -42,8 +43,13 @@ export class Model {
   hasHadFault = false
   /** A worker behind a split network may start a job whose lock it has lost. */
   hasHadSplit = false
+  readonly #keepsRetries: boolean
   readonly #added = new Map<string, Added>()
   readonly #ids = new Map<string, Id>()
+
+  constructor({ keepRetries }: { keepRetries: boolean }) {
+    this.#keepsRetries = keepRetries
+  }
 
   create(fields: Pick<Added, 'id' | 'kind' | 'notBeforeMs' | 'everyMs'>): Added {
     const added = { ...fields, name: `${fields.kind}${this.#added.size}`, manualRetries: 0, jobs: new Map() }
@@ -138,9 +144,16 @@ export class Model {
     state.starts++
     if (state.owed === added || state.owed === 'any') state.owed = undefined
 
-    const key = `attempt ${run.attempt} of ${name} (${run.jobId})`
-    this.#checkOverlap(state, key)
-    const attempt = state.attempts.get(key) ?? { running: 0, hasEnded: false }
+    // With `keepRetries`, all attempts share a record, and `retryFailed` adds a job that does not wait for its id.
+    const isKept = this.#keepsRetries
+    if (isKept && added.everyMs === undefined && jobs.keys().next().value !== run.jobId) return () => {}
+
+    const key = `${isKept ? 'the record' : `attempt ${run.attempt}`} of ${name} (${run.jobId})`
+    const last = [...state.attempts.values()].at(-1)
+    const isLate = run.attempt > 1 && !state.attempts.has(key) && last?.jobId !== run.jobId
+    assert.ok(!isLate, `${key} starts after a newer job`)
+    this.#checkOverlap(state, key, { isRetry: isKept && run.attempt > 1 })
+    const attempt = state.attempts.get(key) ?? { jobId: run.jobId, running: 0, hasEnded: false }
     state.attempts.set(key, attempt)
     attempt.running++
     return () => {
@@ -149,9 +162,9 @@ export class Model {
     }
   }
 
-  #checkOverlap({ attempts }: Id, key: string): void {
+  #checkOverlap({ attempts }: Id, key: string, { isRetry }: { isRetry: boolean }): void {
     if (attempts.has(key)) {
-      assert.ok(this.hasHadFault, `${key} runs twice`)
+      assert.ok(this.hasHadFault || isRetry, `${key} runs twice`)
       const isLast = [...attempts.keys()].at(-1) === key
       assert.ok(isLast || this.hasHadSplit, `${key} runs again after its successor`)
       return

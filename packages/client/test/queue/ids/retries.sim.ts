@@ -1,0 +1,122 @@
+// The failures of jobs with ids through the public API, on one simulated broker.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type Kafka, PermanentError, type Queue, type SimulatedKafka, simulateKafka } from 'odradek'
+
+interface Scene extends Pick<SimulatedKafka, 'sleep'> {
+  readonly kafka: Kafka
+  readonly queue: Queue<string>
+  readonly warnings: string[]
+}
+
+const MONTH_MS = 30 * 86_400_000
+const config = {
+  'offsets.topic.num.partitions': 1,
+  'transaction.state.log.num.partitions': 1,
+  'share.coordinator.state.topic.num.partitions': 1
+}
+
+function scenario(name: string, body: (scene: Scene) => Promise<void>): void {
+  test(name, () =>
+    simulateKafka({ brokers: 1, config }, async (cluster) => {
+      const warnings: string[] = []
+      await using kafka = cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
+      await body({ kafka, queue: kafka.queue<string>('sync'), warnings, sleep: cluster.sleep })
+    })
+  )
+}
+
+/** The handler for `chained` adds next month's job. Every first attempt throws. Returns the jobs that succeeded. */
+async function failOnce({ queue, sleep }: Scene, keepRetries: boolean): Promise<string[]> {
+  const done: string[] = []
+  await queue.addMany(['chained', 'alone'].map((id) => ({ id, value: id })))
+  void queue.work(
+    async ({ value }, { attempt }) => {
+      if (value === 'chained') await queue.add('next', { id: value, delayMs: MONTH_MS })
+      if (attempt === 1) throw new Error('no')
+      done.push(value)
+    },
+    { keepRetries }
+  )
+  await sleep(8000)
+  assert.equal((await queue.get('chained')).pending?.value, 'next')
+  return done.sort()
+}
+
+/** Fails three occurrences of a schedule, and retries them. Returns their times, and those of the later runs. */
+async function retryOccurrences({ queue, sleep }: Scene, keepRetries: boolean) {
+  const failed: number[] = []
+  const retried: number[] = []
+  let isBroken = true
+  await queue.schedule('daily', 'v', { everyMs: 5000 })
+  void queue.work(
+    ({ timestamp, customId }) => {
+      assert.equal(customId, 'daily')
+      if (!isBroken) return retried.push(timestamp)
+      failed.push(timestamp)
+      throw new PermanentError('no')
+    },
+    { keepRetries }
+  )
+  await sleep(17_000)
+  await queue.cancel('daily')
+
+  isBroken = false
+  assert.deepEqual([failed.length, await queue.retryFailed('all')], [3, 3])
+  await sleep(2000)
+  return { failed, retried }
+}
+
+scenario('the log says whether a failed job is retried or superseded', async (scene) => {
+  assert.deepEqual(await failOnce(scene, false), ['alone'])
+  assert.equal(scene.warnings.length, 2)
+  assert.match(scene.warnings[0], /: it is superseded by the pending job with the id "chained"/)
+  assert.match(scene.warnings[1], /: it is retried(?!,)/)
+})
+
+scenario('keepRetries retries a job although its id has a pending one', async (scene) => {
+  assert.deepEqual(await failOnce(scene, true), ['alone', 'chained'])
+})
+
+scenario('with keepRetries, a job that is added during the backoff runs after the retry', async ({ queue, sleep }) => {
+  const runs: string[] = []
+  await queue.add('old', { id: 'a' })
+  void queue.work(({ value }) => assert.notEqual(runs.push(value), 1), {
+    keepRetries: true,
+    concurrency: 2,
+    backoff: { initialMs: 5000 }
+  })
+  while (runs.length === 0) await sleep(500)
+  await queue.add('new', { id: 'a', ifPending: 'replace' })
+  await sleep(8000)
+  assert.deepEqual(runs, ['old', 'old', 'new'])
+})
+
+scenario('a record with an id that no leader has released is retried', async ({ kafka, queue, sleep }) => {
+  const attempts: number[] = []
+  await queue.setUp()
+  await kafka.producer().send('sync.jobs', { partition: 0, value: '"mirrored"', headers: { 'odradek.job.id': 'a' } })
+  void queue.work((_, { attempt }) => assert.notEqual(attempts.push(attempt), 1))
+  await sleep(8000)
+  assert.deepEqual(attempts, [1, 2])
+})
+
+scenario('retryFailed reports the occurrences that it merges, and keeps the time of the last', async (scene) => {
+  const { failed, retried } = await retryOccurrences(scene, false)
+  assert.deepEqual(retried, failed.slice(2))
+  assert.match(scene.warnings.at(-1) ?? '', /such as "daily".* supersedes 2 in all/)
+})
+
+scenario('retryFailed runs every failed occurrence of a worker with keepRetries', async (scene) => {
+  const { failed, retried } = await retryOccurrences(scene, true)
+  assert.deepEqual(retried.sort(), failed)
+  assert.equal(scene.warnings.length, 3)
+})
+
+scenario('retryFailed adds the last job of an id, even from a later transaction', async ({ kafka, queue }) => {
+  const letter = (value: string) => ({ value: `"${value}"`, headers: { 'odradek.job.id': 'a' } })
+  await queue.setUp()
+  await kafka.producer().sendBatch('sync.jobs.failed', [...Array(1000).fill(letter('old')), letter('new')])
+  assert.equal(await queue.retryFailed('all'), 1001)
+  assert.equal((await queue.get('a')).pending?.value, 'new')
+})
