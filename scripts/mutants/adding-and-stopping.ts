@@ -74,7 +74,7 @@ export const addingAndStoppingMutants: readonly Mutant[] = [
     edits: [['await Promise.race([written, check()])', 'await written']],
     killedBy: {
       file: 'packages/client/test/queue/adding.sim.ts',
-      title: 'no command becomes an ordinary job just after'
+      title: 'a single call creates a deleted topic again'
     }
   },
   {

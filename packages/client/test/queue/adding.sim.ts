@@ -130,3 +130,15 @@ for (const [change, createsTopics] of [
     { settings: { 'auto.create.topics.enable': String(createsTopics) } }
   )
 }
+
+scenario(
+  'a single call creates a deleted topic again if the brokers do not',
+  async (application) => {
+    const queue = await openQueue(application)
+    await application.cluster.admin.deleteTopics([JOBS.name])
+
+    assert.ok((await application.measureMs(queue.add('v', { id: 'a' }))) < 3000)
+    assert.equal((await queue.get('a')).pending?.value, 'v')
+  },
+  { settings: { 'auto.create.topics.enable': 'false' } }
+)
