@@ -14,6 +14,7 @@ import { replayMutants } from './replays.ts'
 import { replicationMutants } from './replication.ts'
 import { retryMutants } from './retries.ts'
 import { ruleMutants } from './rules.ts'
+import { scheduleMutants } from './schedules.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
 import { tieredMutants } from './tiered.ts'
@@ -36,6 +37,7 @@ const simulationMutants = [
 export const allMutants: readonly (Mutant & { readonly simulation?: string })[] = [
   ...simulationMutants,
   ...ruleMutants,
+  ...scheduleMutants,
   ...addingAndStoppingMutants,
   ...retryMutants,
   ...removalMutants,

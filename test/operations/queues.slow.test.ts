@@ -146,6 +146,8 @@ test('schedules and jobs with ids are listed, cancelled and emptied', async () =
   await isRefused('odradek queue cancel sync unknown', /neither a pending job nor a schedule/)
   await isRefused(`odradek queue cancel sync later ${'x'.repeat(200)}`, /128/)
   await isRefused('odradek queue schedules sync --limit 0', /limit/)
+  const page = await succeeds('odradek queue schedules sync --after digest')
+  assert.deepEqual([/\bdigest\b/.test(page), /\bpoll\b/.test(page)], [false, true])
   const both = 'the pending job and the schedule of digest\n'
   assert.equal(await succeeds('odradek queue cancel sync digest --dry-run'), `would cancel ${both}`)
   assert.equal(await succeeds('odradek queue cancel sync digest'), `cancelled ${both}`)

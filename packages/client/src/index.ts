@@ -193,6 +193,7 @@ export type {
   JobOptions,
   ListFailedOptions,
   ListJobsOptions,
+  ListSchedulesOptions,
   NewJob,
   QueueOptions,
   ScheduleOptions

@@ -17,6 +17,11 @@ export interface BacklogQuery {
   jobId?: string
   /** Asks only for the schedules, as `delayedRecords`. `runningJobs` is 0. */
   listsSchedules?: boolean
+  /** With `listsSchedules`, asks only for this one. A leader of 0.8 ignores this field and the next two. */
+  scheduleId?: string
+  /** With `listsSchedules`, asks for those after `afterId`, in the order of their ids. */
+  sortsById?: boolean
+  afterId?: string
 }
 
 export interface BacklogRecord {
@@ -55,7 +60,7 @@ export interface BacklogReport {
   failedJobs: number
   /** Reported for a query with `jobId` or `listsSchedules`. */
   runningJobs: number
-  /** Reported if the partition has schedules. They do not count as delayed. */
+  /** Reported if the partition has schedules, which do not count as delayed, and for a query with `sortsById`. */
   schedules: number
 }
 
@@ -81,7 +86,10 @@ export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
   field('isQueue', 'bool'),
   tagged(0, 'isLagOnly', 'bool'),
   tagged(1, 'jobId', 'string'),
-  tagged(2, 'listsSchedules', 'bool')
+  tagged(2, 'listsSchedules', 'bool'),
+  tagged(3, 'scheduleId', 'string'),
+  tagged(4, 'sortsById', 'bool'),
+  tagged(5, 'afterId', 'string')
 ])
 
 export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [

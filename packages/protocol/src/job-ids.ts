@@ -123,6 +123,11 @@ export function parseOccurrenceMs(lineage: string | undefined): number | undefin
   return match === null ? undefined : Number(match[1])
 }
 
+/** True for a job that a schedule has added, but not for its retry. */
+export function isOccurrence(headers: readonly Header[]): boolean {
+  return /^s\d+-\d+ \d+ 0 /.test(String(headers.findLast(({ key }) => key === RETRY_HEADER)?.value))
+}
+
 /** Why a leader rejected a command. `neighbour` means that only other records of the batch were at fault. */
 export type JobRefusal = 'full' | 'invalid' | 'neighbour'
 

@@ -68,9 +68,8 @@ export async function startQueue(scenario: Scenario): Promise<Workload> {
     await scenario.until('all jobs have run', () => [...dueTimes.keys()].every((name) => lastRuns.has(name)))
     assert.equal((await queue.listSchedules()).length, schedules.length, 'the number of schedules')
 
-    // After a clock was ahead, a schedule waits for the time that it has computed from that clock.
     const hasRun = (name: string) => (lastRuns.get(name) ?? 0) > finishedMs
-    if (clockErrors.aheadMs === 0) await scenario.until('all schedules have run', () => schedules.every(hasRun))
+    await scenario.until('all schedules have run', () => schedules.every(hasRun))
   }
 
   return {

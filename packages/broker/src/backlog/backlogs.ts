@@ -11,9 +11,9 @@ import type { SharePartitions } from '../share/share-partitions.ts'
 import { shareSettings } from '../share/share-settings.ts'
 import { SharedRecords, type UnfinishedRange } from '../share/shared-records.ts'
 import { findStartOffset } from '../share/start-offset.ts'
-import { DelayedRecords, isDecided, listSoonest } from './delayed-records.ts'
+import { DelayedRecords, isDecided, listInOrder, listSoonest } from './delayed-records.ts'
 import { FailedJobCounter } from './failed-jobs.ts'
-import { EMPTY_REPORT, isRunning, sortHeld } from './held-jobs.ts'
+import { EMPTY_REPORT, isRunning, selectSchedules, sortHeld } from './held-jobs.ts'
 import { type ListLimits, type LogView, limitMet, measureBytesBefore, viewLog } from './log-view.ts'
 import { type BlockCounts, countUnfinished, hasFinishedLater, listUnfinished } from './unfinished-records.ts'
 
@@ -31,6 +31,9 @@ export interface BacklogOptions extends ListLimits, Pick<LogView, 'pause'> {
   readonly isLagOnly?: boolean | undefined
   readonly jobId?: string | undefined
   readonly listsSchedules?: boolean | undefined
+  readonly scheduleId?: string | undefined
+  readonly sortsById?: boolean | undefined
+  readonly afterId?: string | undefined
 }
 
 interface CountedBlocks {
@@ -155,14 +158,15 @@ export class Backlogs {
     const jobs = delivery?.jobs
     if (ranges === undefined || (delivery !== undefined && jobs === undefined)) return undefined
     const view = viewLog(log, pause)
-    const found = jobId ? [jobs?.find(jobId).job] : (delivery?.listWaiting() ?? []).filter(({ rule }) => rule)
+    const found = jobId ? [jobs?.find(jobId).job] : selectSchedules(delivery, options)
     const groups = found.filter((group) => group !== undefined).filter((group) => isDecided(view, group))
     const runningJobs = Number(isRunning(jobs?.running.get(jobId ?? ''), ranges))
 
     await log.writer.whenWritten(log.logEndOffset)
-    const delayedRecords = await listSoonest(view, groups, options)
+    const delayedRecords = await (options.sortsById ? listInOrder : listSoonest)(view, groups, options)
     const delayedLimit = limitMet(delayedRecords, groups.length, options)
-    return { ...EMPTY_REPORT, delayed: groups.length, delayedRecords, delayedLimit, runningJobs }
+    const schedules = options.sortsById ? groups.length : NOT_REPORTED
+    return { ...EMPTY_REPORT, delayed: groups.length, delayedRecords, delayedLimit, runningJobs, schedules }
   }
 
   /**

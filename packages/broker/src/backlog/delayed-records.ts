@@ -66,18 +66,22 @@ export class DelayedRecords {
   }
 }
 
+export function listSoonest(view: LogView, groups: readonly HeldGroup[], limits: ListLimits): Promise<BacklogRecord[]> {
+  const soonest = groups.toSorted((a, b) => a.dueMs - b.dueMs || a.offset - b.offset)
+  return listInOrder(view, soonest, limits)
+}
+
 /** A schedule keeps its command header, which has its rule. Only a job with an id has an offset: that of HELD. */
-export async function listSoonest(
+export async function listInOrder(
   { log, pause }: LogView,
   groups: readonly HeldGroup[],
   limits: ListLimits
 ): Promise<BacklogRecord[]> {
   const list = new RecordList(limits)
-  const soonest = groups.toSorted((a, b) => a.dueMs - b.dueMs || a.offset - b.offset)
   const outputBytesMax = decompressedBytesMax(log.config)
 
-  for (let begin = 0; begin < soonest.length && !list.isFull; begin += LISTED_AT_ONCE) {
-    const some = soonest.slice(begin, begin + LISTED_AT_ONCE)
+  for (let begin = 0; begin < groups.length && !list.isFull; begin += LISTED_AT_ONCE) {
+    const some = groups.slice(begin, begin + LISTED_AT_ONCE)
     const batches = await readHeld(log, some, (batch) => iterateBatches(Buffer.from(batch))[0])
 
     for (const { offset, dueMs, id, rule } of some) {

@@ -1,6 +1,7 @@
 // Reports a queue's jobs with ids, and its schedules (docs/internals/job-ids.md).
 import type { BacklogReport } from '@odradek/protocol'
 import type { HeldGroup } from '../delivery/held-group.ts'
+import type { PartitionDelivery } from '../delivery/partition-delivery.ts'
 import type { UnfinishedRange } from '../share/shared-records.ts'
 
 type Kind = 'delayed' | 'due' | 'schedules'
@@ -16,6 +17,24 @@ export function sortHeld(
     sorted[group.rule !== undefined ? 'schedules' : isDue ? 'due' : 'delayed'].push(group)
   }
   return sorted
+}
+
+interface ScheduleQuery {
+  readonly scheduleId?: string | undefined
+  readonly sortsById?: boolean | undefined
+  readonly afterId?: string | undefined
+}
+
+/** Pages follow the ids, because the order of the next runs changes with each occurrence. */
+export function selectSchedules(
+  delivery: PartitionDelivery | undefined,
+  { scheduleId, sortsById, afterId = '' }: ScheduleQuery
+): (HeldGroup | undefined)[] {
+  if (scheduleId) return [delivery?.jobs?.find(scheduleId).schedule]
+
+  const schedules = (delivery?.listWaiting() ?? []).filter(({ rule }) => rule)
+  if (!sortsById) return schedules
+  return schedules.filter(({ id = '' }) => id > afterId).sort(({ id: a = '' }, { id: b = '' }) => (a < b ? -1 : 1))
 }
 
 /** `releasedOffset` is that of the id's last released record, if the leader has not yet seen it finished. */

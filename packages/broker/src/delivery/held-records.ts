@@ -1,7 +1,8 @@
 // The pending records of a partition that this broker leads, and the appends that deliver, move or discard them. The
 // log is the source of truth. Each method changes this cache in the same turn as it appends, so the two always agree.
 import { Heap } from '@odradek/base'
-import { BatchLayout, ErrorCode } from '@odradek/protocol'
+import { BatchLayout, decodeRecords, ErrorCode, iterateBatches, type KafkaRecord } from '@odradek/protocol'
+import { decompressedBytesMax } from '@odradek/storage'
 import type { World } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
 import {
@@ -15,7 +16,7 @@ import {
 } from './delivery-records.ts'
 import type { HeldGroup } from './held-group.ts'
 import { draftIdList, type IdListDraft } from './id-list.ts'
-import { isJobEntry, JobTable } from './job-table.ts'
+import { isJobEntry, type JobEntry, JobTable } from './job-table.ts'
 import { endsWithEmptyBatch, type OpenGroups, readOpenGroups } from './open-groups.ts'
 import { readHeld } from './read-held.ts'
 
@@ -143,6 +144,14 @@ export class HeldRecords {
     else this.queue.add(group)
   }
 
+  /** Changes the due time without an append, and returns the new entry. The next leader may see either time. */
+  retime(entry: JobEntry, dueMs: number): JobEntry {
+    const changed = { ...entry, dueMs }
+    this.jobs.remove(entry)
+    this.add(changed)
+    return changed
+  }
+
   /** Forgets groups for which a DELIVERED record was just appended. */
   remove(groups: readonly HeldGroup[]): void {
     if (groups.length === 0) return
@@ -172,6 +181,19 @@ export class HeldRecords {
   /** The batch of each group, by the group's offset. */
   read(groups: readonly HeldGroup[]): Promise<Map<number, Buffer>> {
     return readHeld(this.partition.log, groups, (batch) => Buffer.from(batch))
+  }
+
+  /** An entry need not be committed, because the append that follows from it commits later. */
+  async readUncommitted(entries: readonly JobEntry[]): Promise<Map<number, Buffer>> {
+    const { log } = this.partition
+    await log.writer.whenWritten(log.logEndOffset)
+    return this.read(entries)
+  }
+
+  /** The only record in the batch of a job with an id, or of a schedule. */
+  decodeJob(records: Buffer): KafkaRecord {
+    const outputBytesMax = decompressedBytesMax(this.partition.log.config)
+    return decodeRecords(iterateBatches(records)[0], { outputBytesMax })[0]
   }
 
   /**

@@ -1,20 +1,10 @@
-// Releases a queue's jobs with ids when workers ask for them, and adds the jobs of due schedules
-// (docs/internals/job-ids.md). A released job cannot be replaced or cancelled, so it is released as late as possible.
-import {
-  decodeRecords,
-  encodeBatch,
-  iterateBatches,
-  type KafkaRecord,
-  RecordBatchBuilder,
-  toOccurrenceHeaders,
-  toReleasedHeaders
-} from '@odradek/protocol'
-import { decompressedBytesMax } from '@odradek/storage'
+// Releases a queue's jobs with ids when workers ask for them (docs/internals/job-ids.md). A released job cannot be
+// replaced or cancelled, so it is released as late as possible, and never to wait behind a backlog.
+import { iterateBatches, RecordBatchBuilder, toReleasedHeaders } from '@odradek/protocol'
 import { deliveryOptions } from './deliver-at.ts'
-import type { GroupToHold } from './delivery-records.ts'
 import { APPEND_BYTES, APPEND_GROUPS, type HeldRecords } from './held-records.ts'
 import type { JobEntry } from './job-table.ts'
-import { findNextRun } from './schedule-times.ts'
+import { ScheduleRunner } from './schedule-runner.ts'
 
 /** The progress of the queue's share group in the partition. */
 export interface WorkerProgress {
@@ -24,12 +14,12 @@ export interface WorkerProgress {
   isFinished(offset: number): boolean
   /** True if the record waits for a worker. */
   isAvailable(offset: number): boolean
+  /** True while the group's state has no room for another job that overtakes the backlog. */
+  readonly isFragmented?: boolean
 }
 
-/** Each cron expression takes about a millisecond, during which the broker serves nobody. */
-const SCHEDULES_AT_ONCE = 32
-
 export class JobReleases {
+  readonly schedules: ScheduleRunner
   readonly #held: HeldRecords
   readonly #wake: () => void
   /** The number of records that waiting fetches have room for. */
@@ -46,6 +36,7 @@ export class JobReleases {
   #progress: WorkerProgress | undefined
 
   constructor(held: HeldRecords, wake: () => void) {
+    this.schedules = new ScheduleRunner(held)
     this.#held = held
     this.#wake = wake
   }
@@ -85,11 +76,11 @@ export class JobReleases {
     this.#onDemand(progress)
   }
 
-  /** The released jobs that the next fetch takes ahead of a backlog of ordinary jobs. */
-  findPreferred(progress: WorkerProgress): { firstOffset: number; lastOffset: number } | undefined {
-    if (!this.#hasBacklog || this.#unfetched.size === 0) return undefined
+  /** The released jobs that the next fetch takes ahead of a backlog, including those that another worker has lost. */
+  findPreferred(isAvailable: (offset: number) => boolean): { firstOffset: number; lastOffset: number } | undefined {
+    if (!this.#hasBacklog) return undefined
 
-    const firstOffset = this.#unfetched.values().find((offset) => progress.isAvailable(offset))
+    const firstOffset = this.#held.jobs.running.values().find(isAvailable)
     if (firstOffset === undefined || firstOffset >= this.#held.partition.log.lastStableOffset) return undefined
 
     let lastOffset = firstOffset
@@ -113,11 +104,17 @@ export class JobReleases {
   /** When `run` has work next, or Infinity. */
   get nextMs(): number {
     const { jobs } = this.#held
-    return Math.min(jobs.nextScheduleMs, this.#quota() > 0 ? jobs.nextJobMs : Infinity)
+    return Math.min(this.schedules.nextMs, this.#quota() > 0 ? jobs.nextJobMs : Infinity)
   }
 
   #quota(): number {
-    return Math.min(APPEND_GROUPS, Math.max(this.#credit, this.#wanted - this.#countUnreadable()))
+    const credit = this.#canOvertake ? this.#credit : 0
+    return Math.min(APPEND_GROUPS, Math.max(credit, this.#wanted - this.#countUnreadable()))
+  }
+
+  /** While this is false, due jobs stay pending, and their credit accumulates. */
+  get #canOvertake(): boolean {
+    return this.#progress?.isFragmented !== true
   }
 
   #countUnreadable(): number {
@@ -132,26 +129,19 @@ export class JobReleases {
     this.#unfetched.clear()
   }
 
-  /** Makes at most one append for schedules and one for jobs. `nextMs` indicates whether more is due. */
+  /** Makes at most two appends for schedules and one for jobs. `nextMs` indicates whether more is due. */
   async run(): Promise<void> {
     const held = this.#held
     const { clock } = held.world
     // A fetch may have begun to wait before the ids were loaded.
     this.#finishJobs()
 
-    const schedules = held.jobs.listDueSchedules(clock.now(), SCHEDULES_AT_ONCE)
-    if (schedules.length > 0) this.#addOccurrences(schedules, await this.#read(schedules))
+    await this.schedules.run()
 
-    const ready = held.jobs.listReady(clock.now(), this.#quota())
-    this.#credit = 0
-    if (ready.length > 0) this.#release(ready, await this.#read(ready))
-  }
-
-  /** An entry need not be committed, because the append that follows from it commits later. */
-  async #read(entries: readonly JobEntry[]): Promise<Map<number, Buffer>> {
-    const { log } = this.#held.partition
-    await log.writer.whenWritten(log.logEndOffset)
-    return this.#held.read(entries)
+    const due = held.jobs.listReady(clock.now(), this.#quota())
+    if (this.#canOvertake) this.#credit = 0
+    const ready = due.length === 0 ? due : await this.schedules.prepareRelease(due)
+    if (ready.length > 0) this.#release(ready, await held.readUncommitted(ready))
   }
 
   #release(ready: readonly JobEntry[], read: ReadonlyMap<number, Buffer>): void {
@@ -166,7 +156,7 @@ export class JobReleases {
       if (records === undefined) continue
 
       const [{ compression }] = iterateBatches(records)
-      const { key, value, headers } = this.#decode(records)
+      const { key, value, headers } = held.decodeJob(records)
       builder ??= new RecordBatchBuilder(
         deliveryOptions(held.partition.log.config, compression, held.world.clock.now())
       )
@@ -181,42 +171,5 @@ export class JobReleases {
       this.#unfetched.add(firstOffset + index)
     })
     this.#unreadable.push({ endOffset: firstOffset + ids.length, count: ids.length })
-  }
-
-  /** Moves each schedule to its next time, and adds its job in the same append, unless the id has a pending job. */
-  #addOccurrences(schedules: readonly JobEntry[], read: ReadonlyMap<number, Buffer>): void {
-    const held = this.#held
-    const selected = held.select(schedules, read)
-    const toHold: GroupToHold[] = []
-    const nowMs = held.world.clock.now()
-
-    for (const { group, records } of selected) {
-      if (records === undefined) continue
-
-      const { id, rule = '', dueMs, offset } = group
-      const next = findNextRun(rule, { lastMs: dueMs, nowMs })
-      if ('ms' in next) toHold.push({ id, rule, dueMs: next.ms, producerId: -1, records })
-      else this.#logEnd(id, next.problem)
-      if (held.jobs.find(id).job !== undefined) continue
-
-      const { key, value, headers } = this.#decode(records)
-      const [{ compression }] = iterateBatches(records)
-      const job = { key, value, headers: toOccurrenceHeaders(headers, `s${offset}-${dueMs}`, dueMs), timestamp: dueMs }
-      toHold.push({ id, dueMs, producerId: -1, records: encodeBatch({ records: [job], compression }) })
-    }
-
-    const fired = selected.map(({ group }) => group)
-    if (fired.length > 0) held.replace(fired, toHold)
-  }
-
-  #logEnd(id: string, problem: string): void {
-    const { world, partition } = this.#held
-    const message = `The schedule ${JSON.stringify(id)} of ${partition.topic} has ended. ${problem}`
-    world.logger.log('INFO', 'kafka.server.DeliveryAtTime', message)
-  }
-
-  #decode(records: Buffer): KafkaRecord {
-    const outputBytesMax = decompressedBytesMax(this.#held.partition.log.config)
-    return decodeRecords(iterateBatches(records)[0], { outputBytesMax })[0]
   }
 }

@@ -253,6 +253,7 @@ export class PartitionDelivery {
 
   #nextDelay(): number {
     if (!this.#held.isServing) return RETRY_MS
+    this.releases?.schedules.watchClock()
     const groupMs = this.#waitsForProgress ? undefined : this.#held.queue.first?.dueMs
     const nextMs = Math.min(groupMs ?? Infinity, this.releases?.nextMs ?? Infinity)
     return Math.min(this.#reviewMs(), nextMs - this.#world.clock.now())

@@ -39,6 +39,19 @@ export function findNextRun(text: string, { lastMs, nowMs }: { lastMs: number; n
   }
 }
 
+/**
+ * Returns the next occurrence, and the latest due time that a correct clock explains. That is the occurrence after it,
+ * because a leader whose clock is slightly ahead may have run the next one already.
+ */
+export function findLatestPlausibleRun(text: string, nowMs: number): { nextMs: number; latestMs: number } {
+  const findAfter = (ms: number): number => {
+    const next = ms === Infinity ? undefined : findNextRun(text, { lastMs: ms, nowMs: ms })
+    return next !== undefined && 'ms' in next ? next.ms : Infinity
+  }
+  const nextMs = findAfter(nowMs)
+  return { nextMs, latestMs: findAfter(nextMs) }
+}
+
 function isTimeZone(timeZone: string): boolean {
   try {
     new Intl.DateTimeFormat('en', { timeZone })

@@ -178,7 +178,7 @@ export class ShareFetch {
 
   #nextOffset(partition: SharePartition): number | undefined {
     if (!this.#isWorker) return partition.nextOffset
-    return partition.findNextWorkerOffset(this.#session.memberId, findReleases(partition)?.findPreferred(partition))
+    return partition.findNextWorkerOffset(this.#session.memberId, findReleases(partition))
   }
 
   /** The maximum number of records for this worker, so that the other fetching workers get an equal share. */

@@ -4,7 +4,7 @@ import type { ShareStateStore, StateBatch } from '@odradek/coordinator'
 import { ErrorCode, LockAction, type LockRequest, LockResult } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
-import type { WorkerProgress } from '../delivery/job-releases.ts'
+import type { JobReleases, WorkerProgress } from '../delivery/job-releases.ts'
 import type { DelayedFetch, FetchSource } from '../fetch/delayed-fetch.ts'
 import type { Partition } from '../replica/partition.ts'
 import { ActiveWorkers, extendOffer } from './offers.ts'
@@ -59,8 +59,8 @@ const UNKNOWN_OFFSET = -1
 const WORKER_SPARE_DELIVERIES = 20
 /** A new leader does not know the previous leader's locks. Workers get this long to reclaim them. */
 const RECLAIM_PERIOD_MS = 3000
-/** Records that overtake a backlog add two ranges to the state, which remain until the backlog has reached them. */
-const OVERTAKING_RANGES_MAX = 2000
+/** A job that overtakes a backlog leaves a gap of undelivered offsets before it, and so two ranges in the state. */
+const GAPS_MAX = 1000
 
 export class SharePartition implements FetchSource, WorkerProgress {
   readonly groupId: string
@@ -140,19 +140,34 @@ export class SharePartition implements FetchSource, WorkerProgress {
     return this.#findNextOffset(this.#options.settings())
   }
 
+  get isFragmented(): boolean {
+    return this.#findShortestGap() !== undefined
+  }
+
   /**
-   * Like `nextOffset`, but any number of finished records may follow an unfinished one, and the `preferred` records
-   * overtake earlier ones.
+   * Like `nextOffset`, but any number of finished records may follow an unfinished one, and released jobs with ids
+   * overtake earlier records. At the limit of gaps, the shortest gap is next, which makes room for the next release.
    */
-  findNextWorkerOffset(memberId: string, preferred?: OffsetRange): number | undefined {
+  findNextWorkerOffset(memberId: string, releases?: Pick<JobReleases, 'findPreferred'>): number | undefined {
     const limits = this.#workerLimits(memberId)
     const nextOffset = this.#findNextOffset(limits)
     const records = this.#records
-    if (preferred === undefined || records === undefined || nextOffset === undefined) return nextOffset
-    if (records.spanCount >= OVERTAKING_RANGES_MAX) return nextOffset
+    if (releases === undefined || records === undefined || nextOffset === undefined) return nextOffset
+
+    const preferred = releases.findPreferred((offset) => records.isAvailable(offset, limits))
+    if (preferred === undefined) return this.#findShortestGap()?.firstOffset ?? nextOffset
 
     records.extendTo(preferred.lastOffset + 1)
-    return records.isAvailable(preferred.firstOffset, limits) ? preferred.firstOffset : nextOffset
+    return preferred.firstOffset
+  }
+
+  /** Undefined below the limit of gaps. */
+  #findShortestGap(): OffsetRange | undefined {
+    if (this.#records === undefined || this.#records.spanCount < GAPS_MAX) return undefined
+
+    const gaps = this.#records.listGaps({ reservedEnd: this.#reservedEnd })
+    if (gaps.length < GAPS_MAX) return undefined
+    return gaps.reduce((a, b) => (b.lastOffset - b.firstOffset < a.lastOffset - a.firstOffset ? b : a))
   }
 
   #workerLimits(memberId: string): Limits {

@@ -166,6 +166,11 @@ export class SharedRecords {
     return this.#spans.find((span) => isFreeFor(span, limits))?.firstOffset ?? this.#endOffset
   }
 
+  /** The ranges that were never delivered, although later records were. */
+  listGaps(limits: Pick<Limits, 'reservedEnd'> = {}): OffsetRange[] {
+    return this.#spans.filter((span) => span.deliveryCount === 0 && span.offer === undefined && isFreeFor(span, limits))
+  }
+
   canAcquire(limits: Limits): boolean {
     return this.#room(limits) > 0 || this.#spans.some((span) => isFreeFor(span, limits))
   }

@@ -1,4 +1,5 @@
-// Commands that arrive while the leader loads its ids or reads a held job, and crashes between the batches of an append.
+// Commands that arrive while the leader loads its ids or reads a held job, crashes between the batches of an append,
+// and schedules across leader changes and clock changes.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { encodeEndMarker } from '@odradek/coordinator'
@@ -10,7 +11,7 @@ import {
   JOB_ID_HEADER,
   toCommandHeaders
 } from '@odradek/protocol'
-import { decodeDelivery, encodeOpen } from '../../src/delivery/delivery-records.ts'
+import { decodeDelivery, encodeHeld, encodeOpen, WITHOUT_NEXT } from '../../src/delivery/delivery-records.ts'
 import type { HeldGroup } from '../../src/delivery/held-group.ts'
 import type { WorkerProgress } from '../../src/delivery/job-releases.ts'
 import { readOpenGroups } from '../../src/delivery/open-groups.ts'
@@ -291,4 +292,102 @@ for (const isCommit of [true, false]) {
 test('a topic that is not a queue rejects a command, as an older leader does', async () => {
   const bench = await openQueue({ topic: 'events' })
   assert.deepEqual([bench.send('cancel', ''), bench.log.logEndOffset], [INVALID_RECORD, 0])
+})
+
+const HOUR_MS = 3_600_000
+
+/** Returns a function that sets the error of the wall clock. */
+function mockClock(t: TestContext, { world }: Bench): (errorMs: number) => void {
+  const { now } = world.clock
+  let offsetMs = 0
+  t.mock.method(world.clock, 'now', () => now() + offsetMs)
+  return (errorMs) => {
+    offsetMs = errorMs
+  }
+}
+
+test('a schedule writes nothing while its job is pending, and no leader runs the skipped times', async () => {
+  const bench = await openQueue()
+  const { world, log } = bench
+  bench.send('every 10000', 'tick')
+  await world.advance(11_000)
+  const { logEndOffset } = log
+  await world.advance(50_000)
+  assert.equal(log.logEndOffset, logEndOffset)
+  assert.equal(bench.delivery().jobs?.find('a').schedule?.dueMs, world.clock.now() + 9000)
+
+  assert.deepEqual(await bench.fetch(FINISHED), ['tick'])
+  bench.elect()
+  assert.deepEqual(await bench.fetch(FINISHED), ['tick'])
+  await world.advance(9000)
+  assert.deepEqual(await bench.fetch(FINISHED), ['tick', 'tick'])
+})
+
+for (const leader of ['the same leader', 'a new leader'] as const) {
+  test(`a corrected clock does not suspend schedules, under ${leader}`, async (t) => {
+    const bench = await openQueue()
+    const { world } = bench
+    const setError = mockClock(t, bench)
+    setError(2 * HOUR_MS)
+    bench.send('every 10000', 'interval')
+    bench.send('cron UTC * * * * *', 'cron', { id: 'b' })
+    bench.send('keep', 'not an occurrence', { id: 'c' })
+    bench.send('every 10000', 'blocked', { id: 'c' })
+    await world.advance(30_000)
+
+    setError(0)
+    if (leader === 'a new leader') bench.elect()
+    await world.advance(95_000)
+    assert.deepEqual((await bench.fetch(FINISHED)).sort(), ['cron', 'interval'])
+    await world.advance(60_000)
+    assert.equal((await bench.fetch(FINISHED)).length, 4)
+    assert.ok(world.lines.some(({ level }) => level === 'WARN'))
+  })
+}
+
+test('a leader whose clock is slightly behind does not repeat the last occurrence', async (t) => {
+  const bench = await openQueue()
+  const setError = mockClock(t, bench)
+  bench.send('cron UTC * * * * *', 'tick')
+  await bench.world.advance(61_000)
+  assert.deepEqual(await bench.fetch(FINISHED), ['tick'])
+
+  setError(-5000)
+  bench.elect()
+  await bench.world.advance(30_000)
+  assert.deepEqual(await bench.fetch(FINISHED), ['tick'])
+})
+
+test('an ambiguous schedule that release 0.8 has stored runs, and may be declared again', async () => {
+  const bench = await openQueue()
+  const { world, log, partition } = bench
+  const rule = 'cron BST 0 * * * ? *'
+  assert.equal(bench.send(rule, 'new'), INVALID_RECORD)
+
+  const now = world.clock.now()
+  const headers = [{ key: JOB_ID_HEADER, value: 'a' }, ...toCommandHeaders(rule)]
+  const records = encodeBatch({ timestamp: now, records: [{ value: 'old', headers }] })
+  const position = { baseOffset: log.logEndOffset, leaderEpoch: partition.leaderEpoch, now }
+  const held = encodeHeld(position, WITHOUT_NEXT, [{ id: 'a', rule, dueMs: now + 1000, producerId: -1, records }])
+  partition.append(held, { origin: 'replication', now })
+  bench.elect()
+  await world.advance(2000)
+  assert.deepEqual(await bench.fetch(FINISHED), ['old'])
+
+  assert.equal(bench.send(rule, 'again'), NONE)
+  await world.advance(60_000)
+  assert.deepEqual(await bench.fetch(FINISHED), ['old', 'again'])
+})
+
+test('a due job stays pending while it could not overtake the backlog', async () => {
+  const bench = await openQueue()
+  const isPending = async (progress: WorkerProgress) => {
+    bench.delivery().releases?.onAcquired(progress, 1)
+    await bench.world.advance(100)
+    return ['a', 'b'].map((id) => bench.delivery().jobs?.find(id).job !== undefined)
+  }
+  bench.send('keep', 'first')
+  bench.send('keep', 'second', { id: 'b' })
+  assert.deepEqual(await isPending({ ...FINISHED, isFragmented: true }), [true, true])
+  assert.deepEqual(await isPending(FINISHED), [false, false])
 })

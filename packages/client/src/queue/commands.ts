@@ -1,7 +1,9 @@
 // Builds and sends the commands of jobs with ids and of schedules (docs/internals/job-ids.md). They all go to one
 // partition, in the order of the calls. The leader evaluates cron expressions and time zones.
 import {
+  abbreviateCronNames,
   ErrorCode,
+  findAmbiguity,
   formatScheduleRule,
   JOB_COMMAND_BYTES_MAX,
   JOB_GUARD,
@@ -9,6 +11,7 @@ import {
   JOB_ID_HEADER,
   JOB_ID_PARTITION,
   parseJobRefusal,
+  parseScheduleRule,
   toCommandHeaders
 } from '@odradek/protocol'
 import { isNotDone, KafkaError, withOutcome } from '../errors.ts'
@@ -16,7 +19,7 @@ import { invalidConfig, quoted } from '../options.ts'
 import { DELIVERIES, type JoinedProducer } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { raw } from '../topic.ts'
-import { hasErrorCode, type QueueContext } from './context.ts'
+import { hasErrorCode, type QueueContext, warn } from './context.ts'
 import type { JobRecord } from './new-jobs.ts'
 import type { JobOptions, ScheduleOptions } from './options.ts'
 
@@ -83,9 +86,19 @@ export function toScheduleCommand(id: string, { cron, timeZone, everyMs }: Sched
     throw invalidConfig(`timeZone must be an IANA name, such as 'Europe/Berlin', not ${quoted(timeZone)}`)
   }
 
-  const text = formatScheduleRule({ cron: cron.trim().replace(/\s+/g, ' '), timeZone: timeZone ?? 'UTC' })
+  const text = formatScheduleRule({
+    cron: abbreviateCronNames(cron.trim().replace(/\s+/g, ' ')),
+    timeZone: timeZone ?? 'UTC'
+  })
   if (Buffer.byteLength(text) <= JOB_COMMAND_BYTES_MAX) return { id, text }
   throw invalidConfig(`cron and timeZone are too long: together they may have about ${JOB_COMMAND_BYTES_MAX} bytes`)
+}
+
+/** The leader accepts an ambiguous schedule if it has stored the same times before, or if it runs release 0.8. */
+export function warnIfAmbiguous(context: QueueContext, { id, text }: Command): void {
+  const ambiguity = findAmbiguity(parseScheduleRule(text))
+  if (ambiguity === undefined) return
+  warn(context, `Check the schedule ${JSON.stringify(id)} of the queue ${context.layout.name}. ${ambiguity.message}`)
 }
 
 export function withId(record: JobRecord, id: string): JobRecord {

@@ -1,10 +1,18 @@
 // Asks the leader for the state of one id, or for the schedules.
-import { type BacklogQuery, ErrorCode, JOB_ID_PARTITION, parseJobCommand, parseScheduleRule } from '@odradek/protocol'
+import {
+  BACKLOG_LIMIT_MAX,
+  type BacklogQuery,
+  ErrorCode,
+  JOB_ID_PARTITION,
+  parseJobCommand,
+  parseScheduleRule
+} from '@odradek/protocol'
 import { askLeaders } from '../admin/backlog.ts'
 import { describeTopics } from '../admin/topics.ts'
+import { KafkaError } from '../errors.ts'
 import type { Deserializer } from '../serdes/serde.ts'
 import { noJobIds } from './commands.ts'
-import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
+import { explainDenial, hasErrorCode, type QueueContext, warn } from './context.ts'
 import { type JobStatus, type Schedule, toListedJob } from './jobs.ts'
 
 interface Lookup<V> {
@@ -26,20 +34,69 @@ export async function readJobStatus<V>(lookup: Lookup<V>, jobId: string): Promis
   return { pending: { value, dueAt: record.deliverAt }, isRunning }
 }
 
+export async function readSchedule<V>(lookup: Lookup<V>, scheduleId: string): Promise<Schedule<V> | undefined> {
+  const { schedules, hasMore } = await readSchedules(lookup, { scheduleId, limit: BACKLOG_LIMIT_MAX })
+  // A leader of 0.8 responds with the start of its whole list.
+  const schedule = schedules.find(({ id }) => id === scheduleId)
+  if (schedule === undefined && hasMore) throw noSchedulePages()
+  return schedule
+}
+
+/** Lists the schedules by their next run, or by id with `after`. Without a limit, it lists all of them. */
+export async function listSchedules<V>(
+  lookup: Lookup<V>,
+  { limit, after }: { readonly limit: number | undefined; readonly after: string | undefined }
+): Promise<{ schedules: Schedule<V>[]; limitMet: number }> {
+  const readPage = (afterId: string | undefined) =>
+    readSchedules(lookup, {
+      limit: limit ?? BACKLOG_LIMIT_MAX,
+      ...(afterId !== undefined && { sortsById: true, afterId })
+    })
+
+  const first = await readPage(after)
+  if (after !== undefined && !first.isSortedById) throw noSchedulePages()
+  if (limit !== undefined || !first.hasMore) return first
+
+  let schedules = after === undefined ? [] : first.schedules
+  for (let hasMore = true; hasMore; ) {
+    const page = await readPage(schedules.at(-1)?.id ?? after ?? '')
+    if (!page.isSortedById) {
+      if (after !== undefined) throw noSchedulePages()
+      warn(lookup.context, `The list of schedules is incomplete. ${noSchedulePages().message}`)
+      return first
+    }
+    schedules = schedules.concat(page.schedules)
+    hasMore = page.hasMore && page.schedules.length > 0
+  }
+  if (after === undefined) schedules.sort((a, b) => a.nextRunAt - b.nextRunAt)
+  return { schedules, limitMet: Infinity }
+}
+
 /** `limitMet` is below `limit` if the response had no room for more schedules. */
-export async function readSchedules<V>(lookup: Lookup<V>, limit: number) {
+async function readSchedules<V>(
+  lookup: Lookup<V>,
+  query: Pick<BacklogQuery, 'limit' | 'scheduleId' | 'sortsById' | 'afterId'>
+) {
   const { topic } = lookup.context.layout
-  const report = await ask(lookup, { groupId: '', listsSchedules: true, limit }, `Read on the topic ${topic}`)
+  const report = await ask(lookup, { ...query, groupId: '', listsSchedules: true }, `Read on the topic ${topic}`)
+  const { delayedRecords = [], delayed = 0, delayedLimit = query.limit } = report ?? {}
 
   const schedules: Schedule<V>[] = []
-  for (const record of report?.delayedRecords ?? []) {
+  for (const record of delayedRecords) {
     const command = parseJobCommand(record.headers)
     if (typeof command !== 'object' || command.action !== 'schedule') continue
 
     const { value } = await toListedJob(record, lookup.serde, topic)
     schedules.push({ id: command.id, value, ...parseScheduleRule(command.rule), nextRunAt: record.deliverAt })
   }
-  return { schedules, limitMet: report?.delayedLimit ?? limit }
+
+  const isSortedById = report === undefined || report.schedules >= 0
+  return { schedules, limitMet: delayedLimit, hasMore: delayed > delayedRecords.length, isSortedById }
+}
+
+function noSchedulePages(): KafkaError {
+  const message = 'The leader of the queue runs Odradek 0.8, which lists only its first schedules: upgrade the brokers'
+  return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
 }
 
 /** Undefined if the queue does not exist yet, so that a program can look before it adds. */

@@ -84,6 +84,13 @@ export interface ListJobsOptions extends CallOptions {
   readonly limit?: number
 }
 
+export interface ListSchedulesOptions extends CallOptions {
+  /** The maximum number of schedules to list, up to 10,000. Default: all. */
+  readonly limit?: number
+  /** Lists by id, and only the ids after this one. Pass `''` for the first page, and then the last id of each page. */
+  readonly after?: string
+}
+
 export interface ListFailedOptions extends ListJobsOptions {
   /** The number of jobs to skip. Default 0. */
   readonly offset?: number
@@ -185,6 +192,14 @@ export function checkListOptions(what: string, options: ListJobsOptions): CallOp
   requireCount('limit', limit)
   if (limit > BACKLOG_LIMIT_MAX) throw invalidConfig(`limit must be at most ${BACKLOG_LIMIT_MAX}, not ${limit}`)
   return { ...withTimeouts(what, options), limit }
+}
+
+export function checkListSchedulesOptions(options: ListSchedulesOptions) {
+  requireOptions('listSchedules()', options, { ...callNames, limit: true, after: true }, { offset: 'after' })
+  const { after, ...rest } = options
+  if (after !== undefined && typeof after !== 'string')
+    throw invalidConfig(`after must be the id of a schedule, or '' for the first page, not ${quoted(after)}`)
+  return { ...checkListOptions('listSchedules()', rest), limit: options.limit, after }
 }
 
 export function checkListFailedOptions(options: ListFailedOptions) {

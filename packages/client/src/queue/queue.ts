@@ -19,7 +19,7 @@ import type { ShareConsumer } from '../share/share-consumer.ts'
 import { type Topic, topic } from '../topic.ts'
 import type { CallOptions } from '../types.ts'
 import { type AddHost, addJobs } from './add.ts'
-import { type Command, checkId, toScheduleCommand } from './commands.ts'
+import { type Command, checkId, toScheduleCommand, warnIfAmbiguous } from './commands.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
 import { countFailedJobs, indexFailedJobs, readFailedRecords } from './failed-log.ts'
 import {
@@ -35,7 +35,7 @@ import {
   type WaitingJob
 } from './jobs.ts'
 import type { QueueLayout } from './layout.ts'
-import { readJobStatus, readSchedules } from './lookups.ts'
+import { listSchedules, readJobStatus, readSchedule } from './lookups.ts'
 import {
   type AddManyOptions,
   type AddOptions,
@@ -46,12 +46,14 @@ import {
   checkCountsOptions,
   checkListFailedOptions,
   checkListOptions,
+  checkListSchedulesOptions,
   checkQueueOptions,
   checkSelection,
   type FailedJobSelection,
   jobHints,
   type ListFailedOptions,
   type ListJobsOptions,
+  type ListSchedulesOptions,
   type NewJob,
   newJobNames,
   type QueueOptions,
@@ -141,13 +143,18 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
    * Creates or changes the schedule `id`, which adds a job with that id at each of its times. If the times are
    * unchanged, the next run stays as it is, so every instance of a program can call this at startup.
    */
-  schedule(id: string, value: In, options: ScheduleOptions): Promise<void> {
+  async schedule(id: string, value: In, options: ScheduleOptions): Promise<void> {
     const readJobs = () => {
       requireOptions('schedule()', options, scheduleNames, scheduleHints)
       return [{ value, key: options.key, headers: options.headers }]
     }
     const call = { signal: options?.signal, timeoutMs: options?.timeoutMs }
-    return this.#add(call, readJobs, () => toScheduleCommand(id, options))
+    let command: Command | undefined
+    await this.#add(call, readJobs, () => {
+      command = toScheduleCommand(id, options)
+      return command
+    })
+    if (command !== undefined) warnIfAmbiguous(this.#context, command)
   }
 
   /** Removes the pending job and the schedule with this id, if they exist. A running job continues. */
@@ -164,14 +171,21 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return this.#within('get()', options, (signal) => readJobStatus(this.#lookup(signal), checkId(id)))
   }
 
-  /** Lists the schedules, earliest next run first. The default `limit` is 10,000. */
-  async listSchedules(options: ListJobsOptions = {}): Promise<Schedule<V>[]> {
-    const checked = checkListOptions('listSchedules()', options)
-    const { limit, ...call } = { ...checked, limit: options.limit ?? BACKLOG_LIMIT_MAX }
+  /** Resolves to the schedule with this id, or to undefined. */
+  getSchedule(id: string, options: CallOptions = {}): Promise<Schedule<V> | undefined> {
+    return this.#within('getSchedule()', options, (signal) => readSchedule(this.#lookup(signal), checkId(id)))
+  }
+
+  /**
+   * Lists the schedules, earliest next run first: all of them, or up to `limit`. `{ after, limit }` lists a page in the
+   * order of the ids instead.
+   */
+  async listSchedules(options: ListSchedulesOptions = {}): Promise<Schedule<V>[]> {
+    const { limit, after, ...call } = checkListSchedulesOptions(options)
     const { schedules, limitMet } = await this.#within('listSchedules()', call, (signal) =>
-      readSchedules(this.#lookup(signal), limit)
+      listSchedules(this.#lookup(signal), { limit, after })
     )
-    requireCompleteList(limit, limitMet)
+    requireCompleteList(limit ?? BACKLOG_LIMIT_MAX, limitMet)
     return schedules
   }
 

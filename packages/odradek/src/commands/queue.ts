@@ -112,6 +112,7 @@ const schedules: Verb = {
     about: 'Lists the schedules of a queue, earliest next run first.',
     options: {
       limit: { short: 'n', value: 'N', help: 'the maximum number of schedules (default: 100)' },
+      after: { value: 'ID', help: `lists by id, starting after this one; '' for the first page` },
       ...outputOption
     },
     least: 1,
@@ -122,8 +123,10 @@ const schedules: Verb = {
     const isTable = ['table', 'wide'].includes(outputForm(args, io))
 
     return show(args, io, async () => {
-      const found = await listSchedules(clients, { queue: args.rest[0], limit, signal: io.signal })
-      if (found.length === limit) io.err(`there may be more than these ${limit} schedules: increase --limit\n`)
+      const after = args.text('after')
+      const found = await listSchedules(clients, { queue: args.rest[0], limit, after, signal: io.signal })
+      const advice = after === undefined ? `increase --limit, or page with --after ''` : 'pass the last id to --after'
+      if (found.length === limit) io.err(`there may be more than these ${limit} schedules: ${advice}\n`)
       if (!isTable) return { rows: found.map(toJsonRow), columns: SCHEDULE_FIELDS }
 
       const rows = found.map((schedule) => ({

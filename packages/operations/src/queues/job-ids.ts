@@ -1,5 +1,4 @@
 // Lists a queue's schedules, and cancels jobs and schedules by their ids.
-import { BACKLOG_LIMIT_MAX } from '@odradek/protocol'
 import { type Content, toContent } from '../records/contents.ts'
 import { openExisting, type QueueClients } from './queues.ts'
 
@@ -21,14 +20,20 @@ export interface Cancellation {
   readonly isRunning: boolean
 }
 
-/** Earliest next run first. Longer values than `valueBytesMax` are truncated. */
+/** Earliest next run first, or by id with `after`. Longer values than `valueBytesMax` are truncated. */
 export async function listSchedules(
   clients: QueueClients,
-  query: { queue: string; limit?: number | undefined; valueBytesMax?: number; signal: AbortSignal }
+  query: {
+    queue: string
+    limit?: number | undefined
+    after?: string | undefined
+    valueBytesMax?: number
+    signal: AbortSignal
+  }
 ): Promise<ScheduleRow[]> {
-  const { limit = 100, valueBytesMax, signal } = query
+  const { limit = 100, after, valueBytesMax, signal } = query
   await using queue = await openExisting(clients, query.queue)
-  return (await queue.listSchedules({ limit, signal })).map(({ value, ...schedule }) => ({
+  return (await queue.listSchedules({ limit, after, signal })).map(({ value, ...schedule }) => ({
     ...schedule,
     value: toContent(value === undefined ? null : Buffer.from(JSON.stringify(value)), valueBytesMax)
   }))
@@ -40,18 +45,17 @@ export async function cancelJobs(
   wanted: { queue: string; ids: readonly string[]; isDryRun?: boolean }
 ): Promise<Cancellation[]> {
   await using queue = await openExisting(clients, wanted.queue)
-  const scheduled = new Set((await queue.listSchedules()).map(({ id }) => id))
-  const mayHaveMore = scheduled.size === BACKLOG_LIMIT_MAX
 
   // Look all ids up first, so that an invalid one changes nothing.
   const found: Cancellation[] = []
   for (const id of wanted.ids) {
     const { pending, isRunning } = await queue.get(id)
-    found.push({ id, hadJob: pending !== undefined, hadSchedule: scheduled.has(id), isRunning })
+    const schedule = await queue.getSchedule(id)
+    found.push({ id, hadJob: pending !== undefined, hadSchedule: schedule !== undefined, isRunning })
   }
 
   for (const { id, hadJob, hadSchedule } of wanted.isDryRun ? [] : found) {
-    if (hadJob || hadSchedule || mayHaveMore) await queue.cancel(id)
+    if (hadJob || hadSchedule) await queue.cancel(id)
   }
   return found
 }

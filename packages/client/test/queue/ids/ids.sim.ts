@@ -193,6 +193,50 @@ scenario('a schedule keeps its time when it is declared again', async ({ queue, 
   assert.deepEqual([runs, (await queue.listSchedules()).length], [['tick:new', 'tick:new'], 1])
 })
 
+scenario('full names of days and months are stored as every leader reads them', async ({ queue }) => {
+  await queue.schedule('a', 'v', { cron: '0 9 * January,may,JUNE Monday-Friday,SundayL' })
+  assert.equal((await queue.getSchedule('a'))?.cron, '0 9 * Jan,may,JUN Mon-Fri,SunL')
+})
+
+scenario('an ambiguous schedule is refused with a form that works', async ({ queue }) => {
+  const refusal = (message: RegExp) => ({ code: 'INVALID_CONFIG', message })
+  await assert.rejects(queue.schedule('a', 'v', { cron: '0 10 * * ? *' }), refusal(/Write "0 10 \* \* \*"/))
+  await assert.rejects(queue.schedule('a', 'v', { cron: '0 9 * * *', timeZone: 'BST' }), refusal(/Europe\/London/))
+  assert.equal(await queue.getSchedule('a'), undefined)
+})
+
+test('an ambiguous schedule that the leader accepts gets a warning', () =>
+  simulateKafka({ brokers: 1, config }, async (cluster) => {
+    const warnings: string[] = []
+    await using kafka = cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
+    await kafka.queue('sync').schedule('a', 'v', { cron: '0 9 * * *', timeZone: 'IST' })
+    assert.match(warnings.join(), /Asia\/Kolkata/)
+  }))
+
+scenario('one schedule is looked up, and pages follow the ids while schedules run', async ({ queue, sleep }) => {
+  assert.deepEqual([await queue.getSchedule('c'), await queue.listSchedules({ after: '' })], [undefined, []])
+  for (const [at, id] of [...'edcba'].entries()) await queue.schedule(id, id, { everyMs: 700 + 300 * at })
+  await queue.add('job', { id: 'f', delayMs: 1e9 })
+  assert.deepEqual([(await queue.getSchedule('c'))?.everyMs, await queue.getSchedule('f')], [1300, undefined])
+
+  const pages: string[] = []
+  for (let after: string | undefined = ''; after !== undefined; await sleep(1000)) {
+    const ids: string[] = (await queue.listSchedules({ after, limit: 2 })).map(({ id }) => id)
+    pages.push(ids.join(''))
+    after = ids.at(-1)
+  }
+  assert.deepEqual(pages, ['ab', 'cd', 'e', ''])
+})
+
+scenario('the list of schedules is complete although it needs several responses', async ({ queue }) => {
+  const ids = Array.from({ length: 20 }, (_, at) => `${at}`)
+  for (const id of ids) await queue.schedule(id, 'x'.repeat(950_000), { everyMs: 1e6 * (Number(id) + 1) })
+  assert.deepEqual(
+    (await queue.listSchedules()).map(({ id }) => id),
+    ids
+  )
+})
+
 scenario('cleanup removes replaced jobs, keeps the others, and then rests', async ({ kafka, queue, work, sleep }) => {
   const readRange = () =>
     Promise.all(

@@ -1,12 +1,16 @@
+// Jobs with ids beside a backlog of jobs without ids.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simulateKafka } from 'odradek'
 
-test('about 1,000 jobs with ids overtake a backlog, and the others run after it', () =>
-  simulateKafka({ brokers: 1 }, async (cluster) => {
+const config = { 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1 }
+const createJobs = (length: number) => Array.from({ length }, (_, at) => ({ value: `ordinary ${at}` }))
+
+test('any number of jobs with ids overtake a backlog', () =>
+  simulateKafka({ brokers: 1, config }, async (cluster) => {
     await using kafka = cluster.kafka()
     const queue = kafka.queue<string>('sync')
-    await queue.addMany(Array.from({ length: 1500 }, (_, at) => ({ value: `ordinary ${at}` })))
+    await queue.addMany(createJobs(1500))
     await queue.addMany(Array.from({ length: 1200 }, (_, at) => ({ value: `named ${at}`, id: `${at}` })))
 
     const runs: string[] = []
@@ -17,6 +21,31 @@ test('about 1,000 jobs with ids overtake a backlog, and the others run after it'
     while (runs.length < 2700) await cluster.sleep(1000)
 
     const overtaking = runs.slice(0, runs.indexOf('ordinary 1499')).filter((run) => run.startsWith('named')).length
-    assert.ok(overtaking > 900 && overtaking < 1100, `${overtaking} jobs overtook the backlog`)
+    assert.equal(overtaking, 1200)
     assert.equal(new Set(runs).size, 2700)
+  }))
+
+test('a job that a stopping worker gives back overtakes the backlog again', () =>
+  simulateKafka({ brokers: 1, config }, async (cluster) => {
+    await using kafka = cluster.kafka()
+    const queue = kafka.queue<string>('sync')
+    await queue.addMany(createJobs(200))
+    await queue.add('named', { id: 'a' })
+
+    const runs: string[] = []
+    const first = cluster.kafka()
+    void first.queue<string>('sync').work(async ({ value }) => {
+      runs.push(value)
+      await cluster.sleep(value === 'named' ? 3_600_000 : 100)
+    })
+    while (!runs.includes('named')) await cluster.sleep(100)
+    await first.close({ timeoutMs: 1000 })
+
+    runs.length = 0
+    void queue.work(async ({ value }) => {
+      runs.push(value)
+      await cluster.sleep(100)
+    })
+    while (!runs.includes('named')) await cluster.sleep(1000)
+    assert.ok(runs.indexOf('named') < 20, `${runs.indexOf('named')} jobs ran first`)
   }))
