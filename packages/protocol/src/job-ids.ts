@@ -8,8 +8,6 @@ export const JOB_ID_HEADER = 'odradek.job.id'
 /** Is followed by a guard: a `deliverAt` that is not a time, so that a leader without job ids rejects the record. */
 export const JOB_COMMAND_HEADER = 'odradek.job.command'
 export const JOB_GUARD = 'a job command'
-/** A guard for which the producer sends the record in a separate batch, as it does for any invalid `deliverAt`. */
-export const JOB_GUARD_ALONE = `${JOB_GUARD}, alone`
 export const JOB_ID_BYTES_MAX = 128
 export const JOB_COMMAND_BYTES_MAX = 512
 /** All jobs with ids are in this partition of the queue's topic. */
@@ -48,10 +46,10 @@ export function parseScheduleRule(text: string): ScheduleRule | undefined {
 }
 
 /** The headers that end a command. They follow the id, and the job's own `deliverAt`. */
-export function toCommandHeaders(command: string, guard: string = JOB_GUARD): { key: string; value: string }[] {
+export function toCommandHeaders(command: string): { key: string; value: string }[] {
   return [
     { key: JOB_COMMAND_HEADER, value: command },
-    { key: DELIVER_AT_HEADER, value: guard }
+    { key: DELIVER_AT_HEADER, value: JOB_GUARD }
   ]
 }
 

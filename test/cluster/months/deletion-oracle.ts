@@ -172,8 +172,10 @@ export class DeletionOracle {
     }
 
     const shown = new Map([...held].filter(isVisible).map((entry) => [entry.key, entry]))
+    // A crash can undo the move of a replica's own start, so the furthest start counts. L4 has checked it.
+    const startOffset = Math.max(...watched.replicas.map(({ view }) => view?.log.logStartOffset ?? 0))
     for (const entry of replica.held) {
-      const isCompacted = !held.has(entry) && entry.offset >= log.logStartOffset
+      const isCompacted = !held.has(entry) && entry.offset >= startOffset
       const isReplaced = (shown.get(entry.key)?.offset ?? -1) > entry.offset
       if (isCompacted && !isReplaced && ledger.needsSuccessor(entry))
         fail('has deleted a value without having its successor (O3)', entry)

@@ -621,7 +621,9 @@ class Runner<K, V> {
     this.#dropQueuedExceptGaps(isRemoved)
     this.#dispatch()
     const timer = this.#engine.world.timers.schedule(limitMs, () => {
-      for (const { state } of this.#inProgress()) if (isRemoved(state)) this.#overdue.add(state)
+      for (const { state } of this.#inProgress()) {
+        if (isRemoved(state)) this.#overdue.add(state)
+      }
       this.#forgetQueued(({ state }) => isRemoved(state))
       this.#checkIdle()
     })
