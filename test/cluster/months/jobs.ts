@@ -63,6 +63,18 @@ export async function startQueue(scenario: Scenario): Promise<Workload> {
     await queue.trim()
   }
 
+  /** Every clock is correct again, and the leader notices that within a minute. */
+  async function assertNoScheduleIsSuspended(): Promise<void> {
+    for (let waitedMs = 0; ; waitedMs += 10_000) {
+      const suspended = (await queue.listSchedules()).filter(
+        ({ everyMs = DAY_MS, nextRunAt }) => nextRunAt > sim.wallMs + 2 * everyMs
+      )
+      if (suspended.length === 0) return
+      assert.ok(waitedMs <= 60_000, `the schedules ${JSON.stringify(suspended)} are suspended`)
+      await scenario.sleep(10_000)
+    }
+  }
+
   async function verify(): Promise<void> {
     if (worker === undefined) startWorker()
     await scenario.until('all jobs have run', () => [...dueTimes.keys()].every((name) => lastRuns.has(name)))
@@ -75,6 +87,7 @@ export async function startQueue(scenario: Scenario): Promise<Workload> {
   return {
     steps: [addJob, addJob, addJob, addSchedule, startOrStopWorker, trimQueue],
     async finish() {
+      await assertNoScheduleIsSuspended()
       finishedMs = sim.wallMs
     },
     verify
