@@ -18,8 +18,8 @@ export const scheduleMutants: readonly Mutant[] = [
     file: 'packages/broker/src/share/share-partition.ts',
     edits: [['this.#findShortestGap()?.firstOffset ?? nextOffset', 'nextOffset']],
     killedBy: {
-      file: 'packages/client/test/queue/ids/overtaking.sim.ts',
-      title: 'any number of jobs with ids overtake a backlog'
+      file: 'packages/broker/test/share/gaps.test.ts',
+      title: 'at the limit of gaps, a worker gets a released job first'
     }
   },
   {
@@ -28,7 +28,7 @@ export const scheduleMutants: readonly Mutant[] = [
     file: 'packages/broker/src/delivery/job-releases.ts',
     edits: [['this.#held.jobs.running.values().find(isAvailable)', 'this.#unfetched.values().find(isAvailable)']],
     killedBy: {
-      file: 'packages/client/test/queue/ids/overtaking.sim.ts',
+      file: 'packages/client/test/queue/ids/ids.sim.ts',
       title: 'a job that a stopping worker gives back'
     }
   },

@@ -24,28 +24,3 @@ test('any number of jobs with ids overtake a backlog', () =>
     assert.equal(overtaking, 1200)
     assert.equal(new Set(runs).size, 2700)
   }))
-
-test('a job that a stopping worker gives back overtakes the backlog again', () =>
-  simulateKafka({ brokers: 1, config }, async (cluster) => {
-    await using kafka = cluster.kafka()
-    const queue = kafka.queue<string>('sync')
-    await queue.addMany(createJobs(200))
-    await queue.add('named', { id: 'a' })
-
-    const runs: string[] = []
-    const first = cluster.kafka()
-    void first.queue<string>('sync').work(async ({ value }) => {
-      runs.push(value)
-      await cluster.sleep(value === 'named' ? 3_600_000 : 100)
-    })
-    while (!runs.includes('named')) await cluster.sleep(100)
-    await first.close({ timeoutMs: 1000 })
-
-    runs.length = 0
-    void queue.work(async ({ value }) => {
-      runs.push(value)
-      await cluster.sleep(100)
-    })
-    while (!runs.includes('named')) await cluster.sleep(1000)
-    assert.ok(runs.indexOf('named') < 20, `${runs.indexOf('named')} jobs ran first`)
-  }))
