@@ -134,7 +134,7 @@ describe(`replays and recipes against ${defaultKind}`, { skip: withoutKafka(), t
           WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()`)
           await eventually(async () => assert.equal(pool.idleCount, 0))
           admin.release()
-          return producer.send(...args)
+          return Reflect.apply(producer.send, producer, args)
         }
       }
       await assert.rejects(relay(dropping), /not queryable|terminat/)
