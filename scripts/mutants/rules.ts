@@ -258,8 +258,8 @@ export const ruleMutants: readonly Mutant[] = [
   {
     name: 'a suspension counts towards task.timeout.ms',
     breaks: 'X2',
-    file: 'packages/streams/src/thread/stream-thread.ts',
-    edits: [['if (this.#now() - begin > longestMs)', 'if (false)']],
+    file: 'packages/streams/src/thread/retry-timeout.ts',
+    edits: [['firedMs - dueMs <= LATE_MS_MAX + blockMs', 'true']],
     killedBy: {
       file: 'packages/streams/test/failures/suspension.sim.ts',
       title: 'the time for which a process is suspended'

@@ -16,6 +16,7 @@ import type { TaskId } from '../processor/task-id.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import { isRecoverable, memberLost, type OffsetToCommit, RecordCollector } from './record-collector.ts'
+import { RetryTimeout } from './retry-timeout.ts'
 import { SinkPartitions } from './sink-partitions.ts'
 import { seekToStart } from './start-offsets.ts'
 import { TaskExecutor } from './task-executor.ts'
@@ -101,8 +102,8 @@ export class StreamThread {
    * the longest call.
    */
   #hasLostSession = false
-  /** The time at which uncommitted work was first lost since the last successful commit. */
-  #failingSinceMs: number | undefined
+  /** Runs from the first loss of uncommitted work since the last successful commit. */
+  readonly #retryTimeout: RetryTimeout
   #loop: Promise<void> | undefined
 
   constructor(index: number, host: ThreadHost) {
@@ -121,6 +122,7 @@ export class StreamThread {
     )
     this.#sinks = new SinkPartitions(host)
     this.#slices = new TimeSlices(world)
+    this.#retryTimeout = new RetryTimeout(host.world, host.options.settings['task.timeout.ms'])
 
     const events: TasksEvents = {
       slices: this.#slices,
@@ -289,6 +291,7 @@ export class StreamThread {
     } catch (error) {
       this.#fail(error)
     }
+    this.#retryTimeout.reset()
   }
 
   async #runOnce(): Promise<void> {
@@ -348,10 +351,6 @@ export class StreamThread {
   async #poll(timeoutMs: number): Promise<void> {
     const begin = this.#now()
     const records = await this.#consumer.poll({ timeoutMs })
-    // No rebalance takes this long, so the process was suspended. That time was not spent on retries.
-    const longestMs = this.#work.warnAfterMs + this.#host.options.settings['task.timeout.ms']
-    if (this.#now() - begin > longestMs) this.#failingSinceMs = undefined
-
     const taken = records.partitions.map((topicPartition) => [topicPartition, records.records(topicPartition)] as const)
 
     for (const [{ topic, partition }, own] of taken) {
@@ -412,7 +411,7 @@ export class StreamThread {
     // waiting.
     const isIdle = !this.#tasks.isRestoring && this.#consumer.lag().every(({ lag }) => lag === 0)
     if (offsets.length > 0 || isIdle) {
-      this.#failingSinceMs = undefined
+      this.#retryTimeout.reset()
       this.#calls.onProgress()
     }
     if (offsets.length === 0) return
@@ -462,7 +461,7 @@ export class StreamThread {
     const lossCount = this.#calls.onMembershipLost()
     // Only a call that runs to its end shows whether it was waiting for an outage or is always too slow. Repetitions are
     // therefore not aborted, and `task.timeout.ms` counts from the end of the first one.
-    if (lossCount <= 2) this.#failingSinceMs = undefined
+    if (lossCount <= 2) this.#retryTimeout.reset()
     if (lossCount > 1) {
       this.#transition('unassigned')
       this.#host.onChange()
@@ -527,11 +526,12 @@ export class StreamThread {
 
   /** After a recoverable error, the uncommitted work is repeated. Other errors fail the thread. */
   #recover(error: unknown): void {
-    const now = this.#now()
     const timeoutMs = this.#host.options.settings['task.timeout.ms']
-    this.#failingSinceMs ??= now
+    const failure = this.#retryTimeout.onFailure(this.#host.longestBlockMs())
+    // The consumer's last callbacks come after the loop has ended.
+    if (isEnding(this.#state)) this.#retryTimeout.reset()
     if (!isRecoverable(error)) this.#fail(error)
-    else if (now - this.#failingSinceMs > timeoutMs) {
+    else if (failure === 'expired') {
       const cause = error as KafkaError
       const hint = /PRODUCER_(FENCED|EPOCH)/.test(cause.code)
         ? ' A transaction may have outlasted producer.transaction.timeout.ms'
@@ -542,7 +542,7 @@ export class StreamThread {
       const blockMs = Math.round(this.longestBlockMs)
       const hint = blockMs < 1000 ? '' : `. Synchronous calls have blocked the event loop for up to ${blockMs} ms`
       // Brokers forget the transactional id of an application that has been idle for transactional.id.expiration.ms.
-      const wasIdle = (error as KafkaError).code === 'INVALID_PRODUCER_ID_MAPPING' && this.#failingSinceMs === now
+      const wasIdle = (error as KafkaError).code === 'INVALID_PRODUCER_ID_MAPPING' && failure === 'first'
       this.#log(`Uncommitted records are processed again${hint}`, error, wasIdle ? 'INFO' : 'WARN')
       this.#transition('workLost', error)
     }
