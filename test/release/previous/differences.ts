@@ -28,21 +28,6 @@ export interface Rewording {
   readonly to: string
 }
 
-export const DIFFERENCES: readonly Difference[] = [
-  {
-    file: 'packages/client/test/queue/ids/overtaking.sim.ts',
-    title: 'about 1,000 jobs with ids overtake a backlog, and the others run after it',
-    reason: 'The other jobs counted as running while they waited, so they ran although cancel() had resolved.',
-    kind: 'contradicted-manual',
-    manual: {
-      page: 'docs/guides/queues.md',
-      quote: 'During a backlog of jobs without ids, workers alternate between the two kinds.'
-    },
-    proof: {
-      file: 'packages/client/test/queue/ids/overtaking.sim.ts',
-      title: 'any number of jobs with ids overtake a backlog'
-    }
-  }
-]
+export const DIFFERENCES: readonly Difference[] = []
 
 export const REWORDINGS: readonly Rewording[] = []
