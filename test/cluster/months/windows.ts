@@ -23,7 +23,13 @@ function createTopology() {
   return builder.build()
 }
 
-/** No pause or restart loses a sale. Only `at_least_once` may count one twice. */
+/** A freeze removes the application from its group. If a long pause follows before it has rejoined, its offsets expire. */
+function haveOffsetsExpired({ oracle }: Scenario): boolean {
+  const { entries } = oracle.ledger('__consumer_offsets')
+  return entries.values().some(({ key, value }) => value === null && /shop.*sales/s.test(key ?? ''))
+}
+
+/** No pause or restart loses a sale. It counts twice only with `at_least_once`, or after the offsets have expired. */
 export async function startWindows(scenario: Scenario): Promise<Workload> {
   const { random, sim, producer } = scenario
   const configs = { 'cleanup.policy': 'delete', 'retention.ms': '-1' }
@@ -67,7 +73,8 @@ export async function startWindows(scenario: Scenario): Promise<Workload> {
     await scenario.until('all windows are reported', () => [...counts.keys()].every((start) => lastByKey.has(start)))
 
     const reported = [...entries.values()].filter(isVisible).map(({ key, value }) => [key, Number(value)] as const)
-    if (processingGuarantee === 'exactly_once_v2') assert.deepEqual(reported, [...counts], 'the sales of each hour')
+    const isExact = processingGuarantee === 'exactly_once_v2' && !haveOffsetsExpired(scenario)
+    if (isExact) assert.deepEqual(reported, [...counts], 'the sales of each hour')
     for (const [start, count] of reported) assert.ok(count >= Number(counts.get(String(start))), `the hour ${start}`)
   }
 
