@@ -68,6 +68,13 @@ export const addingAndStoppingMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'adding: a call with several jobs skips the check',
+    breaks: 'the delay of a job',
+    file: 'packages/client/src/queue/add.ts',
+    edits: [[' && jobs.length === 1', '']],
+    killedBy: { file: 'packages/client/test/queue/adding.sim.ts', title: 'a delayed job beside one with an id' }
+  },
+  {
     name: 'adding: a call waits for a deleted topic',
     breaks: 'a queue works on an existing topic',
     file: 'packages/client/src/queue/add.ts',

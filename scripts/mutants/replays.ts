@@ -83,6 +83,16 @@ export const replayMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'replay: a dry run commits progress',
+    breaks: 'a dry run writes nothing',
+    file: 'packages/client/src/failures/replay.ts',
+    edits: [['if (!dryRun) await this.#consumer', 'await this.#consumer']],
+    killedBy: {
+      file: 'packages/client/test/consumer/run/repeated-replays.sim.ts',
+      title: 'a dry run commits no progress'
+    }
+  },
+  {
     name: 'replay: idle partitions get no progress',
     breaks: 'a replay reports its repeats',
     file: 'packages/client/src/failures/replay.ts',

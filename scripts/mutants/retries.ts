@@ -53,6 +53,16 @@ export const retryMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'a late retry counts as a superseded failure',
+    breaks: 'a healthy system is quiet',
+    file: 'packages/broker/src/delivery/job-commands.ts',
+    edits: [["if (timing !== 'late') this.#trackFailures", 'this.#trackFailures']],
+    killedBy: {
+      file: 'packages/broker/test/delivery/job-races.test.ts',
+      title: 'a late retry is not a superseded failure'
+    }
+  },
+  {
     name: 'a replaced retry is not counted',
     breaks: 'a failure is never silent',
     file: 'packages/broker/src/delivery/partition-delivery.ts',

@@ -105,6 +105,13 @@ test('a new leader drops the retry of a finished record, unless an earlier relea
   assert.equal(bench.delivery().supersededFailures, 0)
 })
 
+test('a late retry is not a superseded failure, and does not make the next job count as one', async () => {
+  const bench = await openQueue()
+  bench.delivery().workers = { isLoaded: true, isFinished: () => true }
+  const codes = [bench.retry('late', 0), bench.send('keep', 'new'), bench.retry('late', 0), bench.send('replace', 'v')]
+  assert.deepEqual([codes, bench.delivery().supersededFailures], [Array(4).fill(NONE), 0])
+})
+
 test('each dropped or replaced retry counts once as a superseded failure', async () => {
   const bench = await openQueue()
   const steps: [string, () => unknown, number][] = [

@@ -131,6 +131,17 @@ for (const [change, createsTopics] of [
   )
 }
 
+scenario('a delayed job beside one with an id is added once, just after the topic is altered', async (application) => {
+  const queue = await openQueue(application)
+  await application.cluster.admin.incrementalAlterConfigs([{ ...JOBS, ops: [{ name: DELAYS, value: 'false' }] }])
+  await queue.addMany([
+    { value: 'ordinary', delayMs: HOUR_MS },
+    { value: 'named', id: 'a', delayMs: HOUR_MS }
+  ])
+  assert.deepEqual((await queue.listDelayed()).map(({ value }) => value).sort(), ['named', 'ordinary'])
+  assert.ok((await queue.listWaiting()).every(({ value }) => value === 'first'))
+})
+
 scenario(
   'a single call creates a deleted topic again if the brokers do not',
   async (application) => {

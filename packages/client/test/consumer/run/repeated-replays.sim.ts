@@ -80,6 +80,14 @@ scenario(
   }
 )
 
+scenario('a dry run commits no progress', async (application) => {
+  const { fail, replay } = await prepareReplays(application)
+  await fail('g')
+  assert.deepEqual(await replay('g', { dryRun: true }), [1])
+  const [{ offsets }] = (await application.cluster.admin.listConsumerGroupOffsets(['odradek-replay:dlq:g'])).values()
+  assert.equal(offsets.size, 0)
+})
+
 scenario('a replay to an unknown group warns', async (application) => {
   const { kafka } = application
   const { warnings } = application.machine
