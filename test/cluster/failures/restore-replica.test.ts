@@ -30,7 +30,7 @@ function prepare(changes: Partial<typeof usual> = {}) {
   const services = {
     metadata: { catchUp: async () => ({ segments: () => [segment], newest: segment }) },
     config: new Map(),
-    world: { logger: { log() {} }, disk: { exists: async () => false } }
+    world: { clock: { monotonicMs: () => 0 }, logger: { log() {} }, disk: { exists: async () => false } }
   }
   const chunks = {
     async fetchIndex(_: unknown, type: 'leaderEpoch' | 'producerSnapshot') {

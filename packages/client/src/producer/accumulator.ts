@@ -10,7 +10,7 @@ import { type CompressionType, MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD } from
 import type { CallPart } from './call-plan.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { type BatchSettings, ProducerBatch } from './producer-batch.ts'
-import type { Sharing } from './sharing.ts'
+import { type Sharing, sendsLargeBatchesInTurn } from './sharing.ts'
 
 export interface AccumulatorOptions extends BatchSettings {
   /** batch.size */
@@ -205,7 +205,7 @@ export class Accumulator {
   /** The uncompressed size up to which a batch may grow by appending the current record. */
   #roomBytes(queue: PartitionQueue): number {
     const { keepsListsTogether, requestBytesMax } = this.#options
-    const mayGrow = (this.isInList || this.sharing.separate) && keepsListsTogether && !queue.wasTooLarge
+    const mayGrow = (this.isInList || sendsLargeBatchesInTurn(this.sharing)) && keepsListsTogether && !queue.wasTooLarge
     return Math.max(this.#batchBytesMax(queue), mayGrow ? Math.min(LIST_BATCH_BYTES, requestBytesMax) : 0)
   }
 

@@ -5,6 +5,7 @@
 // max.in.flight.requests.per.connection requests in flight. A batch is acknowledged, failed or split. After a transient
 // error it is retried until delivery.timeout.ms. With idempotence, a partition's records keep their `send` order
 // through all failures (identity.ts). Without it, that requires a single request in flight.
+
 import { ErrorCode, ProduceRequest, ProduceResponse } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
@@ -22,6 +23,7 @@ import type { PartitionQueue } from './partition-queue.ts'
 import { classifyProduceError, isMetadataError, isRefusal } from './produce-errors.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 import type { ProducerMetrics } from './producer-metrics.ts'
+import { sendsLargeBatchesInTurn } from './sharing.ts'
 
 export interface SenderOptions {
   readonly acks: number
@@ -267,8 +269,7 @@ export class Sender {
     const isLastRetry = queue.batches[0].attempts >= Math.max(1, this.#options.retries)
     if (isLastRetry && this.#isRefreshing) return false
 
-    const { separate, isPipelined } = this.#accumulator.sharing
-    const sendsOneByOne = this.#options.inFlightMax === 1 || (separate !== undefined && !isPipelined)
+    const sendsOneByOne = this.#options.inFlightMax === 1 || sendsLargeBatchesInTurn(this.#accumulator.sharing)
     if (sendsOneByOne && queue.inFlight > 0) return false
     if (this.#identity !== undefined && !this.#identity.maySend(queue, queue.batches[0])) return false
     return this.#transactions?.maySend(queue) ?? true

@@ -9,10 +9,15 @@ export interface Sharing {
    * later batch to be renumbered and to back off. To compensate, batches may exceed batch.size, as with `sendBatch`.
    */
   separate?(batch: ProducerBatch, error: KafkaError): ProducerBatch[] | undefined
-  /** Keeps several batches in flight despite `separate`, for a producer whose records are rarely rejected. */
+  /** Keeps several batches of the usual size in flight despite `separate`, for a producer whose records are rarely rejected. */
   isPipelined?: boolean
   /** Whether brokers may auto-create missing topics for this producer. */
   createsTopics: boolean
+}
+
+/** True if each partition has only one batch in flight, which may then exceed batch.size. */
+export function sendsLargeBatchesInTurn({ separate, isPipelined }: Sharing): boolean {
+  return separate !== undefined && !isPipelined
 }
 
 /** The key of a producer's `Sharing` property, which must be configured before the first send. */
