@@ -8,6 +8,7 @@ import { HOUR_MS, type Scenario, type Workload } from './scenario.ts'
 
 const SALES = topic('sales', { key: string(), value: string() })
 const TOTALS = topic('totals', { key: string(), value: string() })
+const START_MS_MAX = 30_000
 
 function createTopology() {
   const builder = new StreamsBuilder()
@@ -48,7 +49,8 @@ export async function startWindows(scenario: Scenario): Promise<Workload> {
       commitIntervalMs: 200,
       consumer: { heartbeatIntervalMs: 1000, sessionTimeoutMs: 6000 }
     })
-    await streams.start()
+    // With one controller, an isolated broker does not redirect clients, so a new one can wait there until the fault ends.
+    await Promise.race([streams.start(), scenario.sleep(START_MS_MAX)])
     return { streams, node }
   }
   let application = await start()
