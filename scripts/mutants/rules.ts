@@ -264,5 +264,32 @@ export const ruleMutants: readonly Mutant[] = [
       file: 'packages/streams/test/failures/suspension.sim.ts',
       title: 'the time for which a process is suspended'
     }
+  },
+  {
+    name: 'an old schema becomes the latest by inheriting metadata',
+    breaks: 'a registered schema keeps its version',
+    file: 'packages/registry-server/src/registration.ts',
+    edits: [['findMatch(candidate, given, wanted)', 'undefined']],
+    killedBy: { file: 'packages/registry-server/test/rest.slow.test.ts', title: 'an old schema keeps its version' }
+  },
+  {
+    name: 'a REST instance that has not read commits the end offsets',
+    breaks: 'R2',
+    file: 'packages/rest-server/src/confluent/consumer-instance.ts',
+    edits: [['this.#soughtBeforeRead?.has(keyOfPartition(each)) ?? true', 'each']],
+    killedBy: {
+      file: 'packages/rest-server/test/consumers.sim.ts',
+      title: 'an instance that has not read commits nothing'
+    }
+  },
+  {
+    name: 'a commit before the first read does not move a REST instance',
+    breaks: 'R2',
+    file: 'packages/rest-server/src/confluent/consumer-instance.ts',
+    edits: [['if (this.#soughtBeforeRead === undefined) return\n', 'return\n']],
+    killedBy: {
+      file: 'packages/rest-server/test/consumers.sim.ts',
+      title: 'a commit moves an instance before its first read'
+    }
   }
 ]

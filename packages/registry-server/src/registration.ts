@@ -46,11 +46,11 @@ export function register(candidate: Candidate): Decision<Version> {
   const given = prepare(candidate)
   const live = state.versions(subject)
   let content = isImport ? given : inherit(state, given)
-  const known = findMatch(
-    candidate,
-    content,
-    (request.version === -1 ? live.slice(-1) : live).filter((each) => isWanted(request, each))
-  )
+  const wanted = (request.version === -1 ? live.slice(-1) : live).filter((each) => isWanted(request, each))
+  // A schema from before the latest version's metadata or rules must not become the latest again by inheriting them.
+  const known =
+    findMatch(candidate, content, wanted) ??
+    (addsMetadataOrRules(state, subject) ? undefined : findMatch(candidate, given, wanted))
   // Serializers register their schema at every startup, even while the registry is read-only.
   if (known !== undefined) return { records: [], response: known }
   requireWritable(state, subject)
@@ -186,6 +186,12 @@ function inherit(state: State, content: Located): Located {
     metadata: mergeMetadata([config.defaultMetadata, content.metadata ?? latest?.metadata, config.overrideMetadata]),
     ruleSet: mergeRuleSets([config.defaultRuleSet, content.ruleSet ?? latest?.ruleSet, config.overrideRuleSet])
   }
+}
+
+/** True if the config adds to each schema, which is then a new one unless it has those additions. */
+function addsMetadataOrRules(state: State, subject: string): boolean {
+  const { defaultMetadata, overrideMetadata, defaultRuleSet, overrideRuleSet } = state.config(subject)
+  return [defaultMetadata, overrideMetadata, defaultRuleSet, overrideRuleSet].some((each) => each != null)
 }
 
 function mergeMetadata(layers: (Metadata | undefined)[]): Metadata | undefined {

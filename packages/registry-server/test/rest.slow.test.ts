@@ -76,6 +76,19 @@ test('versions are registered, found, checked and deleted', async () => {
   ])
 })
 
+test('an old schema keeps its version after a later one has added metadata, unless the config adds some', async () => {
+  const metadata = { properties: { owner: 'shop' } }
+  await expect(open('restarted'), [
+    ['POST /subjects/s/versions', { id: 1 }, one],
+    ['POST /subjects/s/versions', { id: 2 }, { ...two, metadata }],
+    ['POST /subjects/s/versions', { id: 1, version: 1 }, one],
+    ['POST /subjects/s/versions', { id: 2 }, two],
+    ['GET /subjects/s/versions', [1, 2]],
+    ['PUT /config/s', { overrideMetadata: metadata }, { overrideMetadata: metadata }],
+    ['POST /subjects/s/versions', { id: 3, metadata }, one]
+  ])
+})
+
 test('references, contexts, imports and metadata', async () => {
   const user = {
     schema: record([{ name: 'r', type: 'R' }], 'User'),

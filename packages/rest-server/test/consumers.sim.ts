@@ -55,6 +55,51 @@ scenario('a group that has only had empty reads misses no record after a crash',
   assert.deepEqual(await read(second), [{ ...PARTITION, offset: 0, key: null, value: btoa('tea') }])
 })
 
+/** An instance with default settings has the partition, which has three records, and has not read yet. */
+async function assignWithoutReading(cluster: SimulatedCluster) {
+  const http = new Instance(cluster)
+  const post = (path: string, body: object) => http.ask(`${CONSUMER}/${path}`, { body: JSON.stringify(body) })
+  await cluster.kafka.producer().sendBatch('news', values('a', 'b', 'c'))
+  await http.ask('/consumers/readers', { body: '{"name":"c"}' })
+  await post('assignments', { partitions: [PARTITION] })
+  await cluster.sleep(2000)
+
+  return {
+    post,
+    read: async () => (await http.ask(`${CONSUMER}/records`)).body.map(({ offset }: { offset: number }) => offset),
+    async close() {
+      await http.ask(CONSUMER, { method: 'DELETE' })
+      const groups = await cluster.admin.listConsumerGroupOffsets(['readers'])
+      return groups.get('readers')?.offsets.get('news-0')?.offset
+    }
+  }
+}
+
+scenario('an instance that has not read commits nothing by itself', async (cluster) => {
+  const { close } = await assignWithoutReading(cluster)
+  assert.equal(await close(), undefined)
+})
+
+scenario('an instance that has not read still commits a position that its client has set', async (cluster) => {
+  const { post, close } = await assignWithoutReading(cluster)
+  await post('positions', { offsets: [{ ...PARTITION, offset: 1 }] })
+  assert.equal(await close(), 1)
+})
+
+scenario('a commit moves an instance before its first read, and not after it', async (cluster) => {
+  const { post, read } = await assignWithoutReading(cluster)
+  await post('offsets', { offsets: [{ ...PARTITION, offset: 0 }] })
+  assert.deepEqual(await read(), [1, 2])
+  await post('offsets', { offsets: [{ ...PARTITION, offset: 0 }] })
+  assert.deepEqual(await read(), [])
+})
+
+scenario('the first read has the records that were sent since the assignment', async (cluster) => {
+  const { read } = await assignWithoutReading(cluster)
+  await cluster.kafka.producer().sendBatch('news', values('d'))
+  assert.deepEqual(await read(), [3])
+})
+
 scenario('a list is rejected only if more than 10,000 of its partitions do not exist', async (cluster) => {
   const http = new Instance(cluster)
   const post = async (path: string, body: object) =>

@@ -68,6 +68,8 @@ export class ConsumerInstance {
   /** The offsets that a read last committed automatically, as JSON. */
   #lastCommit: string | undefined
   #recommitAtMs = 0
+  /** Until the first read, the partitions whose position the client has set. Only those are committed automatically. */
+  #soughtBeforeRead: Set<string> | undefined = new Set()
   #isClosed = false
 
   constructor(consumer: Consumer, settings: InstanceSettings, world: Pick<World, 'clock' | 'timers'>) {
@@ -135,6 +137,7 @@ export class ConsumerInstance {
         else if (to === 'end') consumer.seekToEnd([partition])
         else consumer.seek(partition, to)
       }
+      for (const each of seeks) this.#soughtBeforeRead?.add(keyOfPartition(each))
       this.#drop(seeks)
       this.#start()
       // Resolve the positions now, so that "end" means the current end and a following commit uses the new position.
@@ -172,6 +175,22 @@ export class ConsumerInstance {
     if (offsets.length > 0) await this.consumer.commitSync(offsets, CALL_LIMITS)
   }
 
+  /** Before the first read, the instance also continues at these offsets, although it has already fetched from others. */
+  async commitOffsets(offsets: readonly TopicPartitionOffset[]): Promise<void> {
+    await this.consumer.commitSync(offsets, CALL_LIMITS)
+    if (this.#soughtBeforeRead === undefined) return
+
+    await this.#queue.run(async () => {
+      await this.#betweenPolls()
+      if (this.#soughtBeforeRead === undefined || this.#polling === undefined) return
+      const assigned = new Set(this.consumer.assignment().map(keyOfPartition))
+      const moved = offsets.filter((each) => assigned.has(keyOfPartition(each)))
+      for (const { topic, partition, offset } of moved) this.consumer.seek({ topic, partition }, offset)
+      this.#drop(moved)
+      this.#start()
+    })
+  }
+
   /** Rejects if the final commit fails. The instance is closed anyway. */
   close(): Promise<void> {
     this.#isClosed = true
@@ -195,6 +214,7 @@ export class ConsumerInstance {
     if (this.#polling === undefined)
       throw new ProxyError(ProxyCode.ILLEGAL_STATE, 'This instance has neither a subscription nor assignments')
 
+    this.#soughtBeforeRead = undefined
     // As with Kafka's poll, a new read implies that the client has processed the previous records.
     this.#commitChangedPositions()
 
@@ -289,12 +309,14 @@ export class ConsumerInstance {
       this.#polling = undefined
       this.#subscription = undefined
       this.#startingUntilMs = 0
+      this.#soughtBeforeRead = new Set()
       await consumer.unsubscribe(CALL_LIMITS).finally(() => this.#remove([...this.#waiting.keys()]))
     }
   }
 
   async #commitIfAutomatic(partitions: readonly TopicPartition[]): Promise<void> {
-    if (this.settings.commitsAutomatically && this.#polling !== undefined) await this.commit([...partitions])
+    if (!this.settings.commitsAutomatically || this.#polling === undefined) return
+    await this.commit(partitions.filter((each) => this.#soughtBeforeRead?.has(keyOfPartition(each)) ?? true))
   }
 
   #deliveredOffsets(partitions: readonly TopicPartition[]): TopicPartitionOffset[] {

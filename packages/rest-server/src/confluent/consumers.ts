@@ -231,7 +231,7 @@ const commit: Handler = async (instance, call) => {
   if (given === undefined) await instance.commit()
   else if (offsets.length > 0) {
     await requireSameTopics(instance, call, offsets)
-    await instance.consumer.commitSync(offsets, CALL_LIMITS)
+    await instance.commitOffsets(offsets)
   }
   return respondV2([])
 }
