@@ -121,6 +121,12 @@ export const failoverMutants: MutantsBySimulation = {
       'brokers that are lost together are replaced within about one session'
     ),
     mutant(
+      'an offline broker counts its links as broken',
+      'packages/broker/src/lifecycle/isolation.ts',
+      ['!isOffline && ', ''],
+      'a leader whose host flaps is not fenced for its links'
+    ),
+    mutant(
       'a confirmed acks=1 write keeps waiting for its followers',
       'packages/broker/src/lifecycle/isolation.ts',
       ['      release()\n', ''],

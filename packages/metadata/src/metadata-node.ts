@@ -347,6 +347,10 @@ export class MetadataNode {
     return isSilent && this.#config.get('odradek.failover.rules.enable')
   }
 
+  get quorumSilenceMs(): number {
+    return this.#quorum.quorumSilenceMs
+  }
+
   /** True when too few other voters are running to replace this broker. */
   get isQuorumDown(): boolean {
     return this.#quorum.isQuorumDown

@@ -170,6 +170,14 @@ const BOUNDS: Record<string, Row> = {
     fault: { kind: 'replication', victims: [1], others: [2, 3] },
     boundMs: 0
   },
+  'a leader whose host flaps is not fenced for its links': {
+    brokers: 5,
+    voters: [1],
+    topics: [topic([[5, 1, 4]], { minIsr: 1, acks: 1, client: 'plain' })],
+    fault: { kind: 'vanish', victims: [5], flap: { downMs: 3000, upMs: 500 }, durationMs: 26_000 },
+    later: [{ atMs: 12_300, kind: 'replication', victims: [3], others: [5], durationMs: 8000 }],
+    boundMs: 24_000
+  },
   'a client leaves two brokers that are cut off together': {
     seed: 68,
     brokers: 4,

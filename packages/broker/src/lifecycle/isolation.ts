@@ -21,7 +21,7 @@ import type { MetadataApplier } from './metadata-applier.ts'
 
 interface IsolationOptions {
   readonly cluster: ClusterView
-  readonly metadata: Pick<MetadataNode, 'isIsolated' | 'isQuorumDown' | 'membership' | 'whenCaughtUp'>
+  readonly metadata: Pick<MetadataNode, 'isIsolated' | 'isQuorumDown' | 'quorumSilenceMs' | 'membership' | 'whenCaughtUp'>
   readonly replicas: ReplicaManager
   readonly fetchers: Pick<ReplicaFetchers, 'all'>
   readonly applier: Pick<MetadataApplier, 'whenApplied'>
@@ -30,6 +30,8 @@ interface IsolationOptions {
 
 const LOGGER = 'kafka.server.BrokerLifecycleManager'
 const CONFIRM_TIMEOUT_MS = 1000
+/** Longer than the election of a new controller usually takes. */
+const OFFLINE_MS = 2000
 /** A consumer gets empty responses for this long before each redirect, so that it sees the end of its partitions. */
 const EMPTY_FETCHES_MS = 400
 
@@ -125,11 +127,17 @@ export class Isolation {
     this.#timer = this.#options.cluster.world.timers.schedule(CHECK_MS, () => {
       this.#countSilence()
       this.#reviewRedirect()
-      const usesRules = this.#options.cluster.config.get('odradek.failover.rules.enable')
-      this.links.check(new Set(usesRules ? this.#silenceMs.keys() : []))
+      this.links.check(new Set(this.#watchesLinks ? this.#silenceMs.keys() : []))
       if (this.#options.replicas.hasUnconfirmedWrites) void this.#confirmWrites()
       this.#schedule()
     })
+  }
+
+  /** Probes that fail while the quorum is silent too say nothing about links. A fenced broker keeps its report. */
+  get #watchesLinks(): boolean {
+    const { cluster, metadata } = this.#options
+    const isOffline = metadata.quorumSilenceMs >= OFFLINE_MS && isActive(cluster.image.brokers.get(cluster.nodeId))
+    return !isOffline && cluster.config.get('odradek.failover.rules.enable')
   }
 
   #countSilence(): void {
