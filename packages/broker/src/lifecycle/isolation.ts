@@ -21,7 +21,10 @@ import type { MetadataApplier } from './metadata-applier.ts'
 
 interface IsolationOptions {
   readonly cluster: ClusterView
-  readonly metadata: Pick<MetadataNode, 'isIsolated' | 'isQuorumDown' | 'quorumSilenceMs' | 'membership' | 'whenCaughtUp'>
+  readonly metadata: Pick<
+    MetadataNode,
+    'isIsolated' | 'isQuorumDown' | 'quorumSilenceMs' | 'membership' | 'whenCaughtUp'
+  >
   readonly replicas: ReplicaManager
   readonly fetchers: Pick<ReplicaFetchers, 'all'>
   readonly applier: Pick<MetadataApplier, 'whenApplied'>

@@ -111,6 +111,10 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
     const problem =
       this.#negativeEpoch('state', stateEpoch) ?? this.#topicProblem(key) ?? stateEpochProblem(before, stateEpoch)
     if (problem !== undefined) return unchanged(problem)
+    // A former group coordinator can repeat its creation of the state after members have begun to consume.
+    const isInUse = before?.stateEpoch === stateEpoch && (before.updatesSinceSnapshot > 0 || before.batches.length > 0)
+    if (isInUse && startOffset === UNSET) return unchanged(SUCCESS)
+
     const now = this.#environment.now()
     const value = ShareSnapshotValue.create({
       snapshotEpoch: before === undefined ? 0 : before.snapshotEpoch + 1,

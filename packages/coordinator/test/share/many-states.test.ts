@@ -161,6 +161,20 @@ test('a new state has the epoch of its group, so that a late creation cannot res
   assert.equal(errorCode, ErrorCode.FENCED_STATE_EPOCH)
 })
 
+test('a creation that is repeated late keeps the progress, but a reset to no offset applies', async () => {
+  const { shareState, finish } = await prepare()
+  const creation = { stateEpoch: 1, startOffset: -1 }
+  const progress = { stateEpoch: 1, leaderEpoch: 0, startOffset: 3, deliveryCompleteCount: 0, batches: [] }
+  const readStart = async () => (await finish(shareState.readSummary(KEYS[0]))).state?.startOffset
+  await finish(shareState.initialize(KEYS[0], creation))
+  await finish(shareState.write(KEYS[0], progress))
+
+  assert.equal((await finish(shareState.initialize(KEYS[0], creation))).errorCode, ErrorCode.NONE)
+  assert.equal(await readStart(), 3)
+  await finish(shareState.initialize(KEYS[0], { ...creation, stateEpoch: 2 }))
+  assert.equal(await readStart(), -1)
+})
+
 test('a reset forgets the acknowledged records', async () => {
   const { shareState, finish } = await prepare()
   const start = { stateEpoch: 1, leaderEpoch: 0, startOffset: 0, deliveryCompleteCount: 1 }
