@@ -42,16 +42,16 @@ scenario('the remedies for full disks', { brokers: 1, isCombined: true, settings
   const { image, conditions } = site.storage(1)
   await createOrders(site, [1])
   for (const isFull of [false, true]) {
-    await site.configure('orders', 'retention.bytes', -1)
+    await site.configure('orders', 'retention.ms', -1)
     await site.fill(1500, 'orders')
     const fillUp = () =>
       Object.assign(conditions, { capacityBytes: Math.round(image.usedBytes() / (isFull ? 0.97 : 0.91)) })
     const enlarge = () => Object.assign(conditions, { capacityBytes: 1e9 })
-    for (const remedy of [enlarge, () => site.configure('orders', 'retention.bytes', 20_000)]) {
+    for (const remedy of [enlarge, () => site.configure('orders', 'retention.ms', 1000)]) {
       fillUp()
       if (isFull)
         await follow(site, 'disks-full', /Free some space.*lower the retention.*orders: [\d.]+ MiB.*by itself/, remedy)
-      else await follow(site, 'disks-nearly-full', /Free some space.*retention.bytes/, remedy)
+      else await follow(site, 'disks-nearly-full', /Free some space.*retention.ms/, remedy)
       await site.fill(10, 'orders')
     }
     await assertHealthy(site)
