@@ -3,6 +3,7 @@
 import { assert } from '@odradek/base'
 import { INT_MAX, type SchemaRequest } from './bodies.ts'
 import { compareTexts, isSameJson, sortKeys } from './json.ts'
+import { findMatch, VERSION_PROPERTY } from './matching.ts'
 import {
   type Content,
   contextKey,
@@ -13,7 +14,6 @@ import {
   RULE_LISTS,
   type RuleSet,
   schemaKey,
-  schemaTypeName,
   type Version
 } from './records.ts'
 import { Code, Refusal, refuse } from './refusal.ts'
@@ -31,8 +31,6 @@ export interface Candidate {
   /** The client counts Protobuf's messages without the entries of maps, as Java does when it asks to normalize. */
   readonly foldsMaps?: boolean
 }
-
-const VERSION_PROPERTY = 'confluent:version'
 
 export function requireWritable(state: State, subject: string): void {
   if (state.mode(subject).startsWith('READONLY'))
@@ -214,32 +212,4 @@ function mergeRuleSets(layers: (RuleSet | undefined)[]): RuleSet | undefined {
     return [list, rules.length === 0 ? undefined : rules.filter((rule) => last.get(rule.name) === rule)]
   })
   return Object.assign({}, ...given, Object.fromEntries(lists))
-}
-
-function findMatch(candidate: Candidate, content: Located, versions: readonly Version[]): Version | undefined {
-  const { state, schemas, subject } = candidate
-  const normalize = candidate.normalize || state.config(subject).normalize === true
-  const identity = (each: Located) => schemas.identity(state, each, { normalize })
-  // A generated Java class embeds its schema with all references inlined.
-  const isWhole = schemaTypeName(content) === 'AVRO' && !content.references?.length
-  // The registry sets the version property itself, so that property does not distinguish schemas.
-  const attributes = (each: Content) => ({
-    ...pickContent(each),
-    schema: undefined,
-    references: isWhole
-      ? []
-      : (each.references ?? []).toSorted((a, b) => (normalize ? compareTexts(a.name, b.name) : 0)),
-    metadata: [
-      each.metadata?.tags ?? {},
-      { ...each.metadata?.properties, [VERSION_PROPERTY]: undefined },
-      each.metadata?.sensitive ?? []
-    ],
-    ruleSet: each.ruleSet ?? {}
-  })
-  const wanted = attributes(content)
-  const isAlike = (each: Version) => isSameJson(attributes(each), wanted)
-  return (
-    versions.findLast((each) => each.schema === content.schema && isAlike(each)) ??
-    versions.findLast((each) => isAlike(each) && identity(each) === identity(content))
-  )
 }
