@@ -237,6 +237,10 @@ const ofBrokers = {
   'odradek.schema.registry.listener': text(
     'HOST:PORT of the schema registry, or off. If unset, odradek start uses 127.0.0.1:8081 or a free port, and kafka-server-start has no registry.'
   ),
+  'odradek.schema.registry.match.confluent': flag(
+    false,
+    "Whether the schema registry follows Confluent's where the two differ by default, as in the inheritance of configs. Set it on every node after a migration."
+  ),
   'odradek.schema.registry.ssl.keystore.location': text(
     'A PEM file with a private key and its certificates, with which the schema registry serves HTTPS. If unset, it uses the key of a TLS listener.'
   ),

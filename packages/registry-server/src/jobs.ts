@@ -15,6 +15,7 @@ export interface Texts {
   readonly schemaType: string
   readonly schema: string
   readonly imports: readonly Import[]
+  readonly matchConfluent?: boolean
 }
 
 export type Question =
@@ -82,7 +83,7 @@ export class Jobs {
     const parse = this.#parsers.get(texts.schemaType)
     if (parse === undefined) throw new Error('its format is not loaded: try again')
     const known = this.#recent.find((each) => isDeepStrictEqual(each.texts, texts))
-    const used = known ?? { texts, parsed: parse(texts.schema, texts.imports) }
+    const used = known ?? { texts, parsed: parse(texts.schema, texts.imports, texts) }
     this.#recent = [used, ...this.#recent.filter((each) => each !== used)].slice(0, RECENT_MAX)
     return used.parsed
   }

@@ -117,7 +117,8 @@ export class Schemas {
       schemas = located.map((each) => ({
         schemaType: schemaTypeName(each),
         schema: each.schema,
-        imports: collectImports(state, each)
+        imports: collectImports(state, each),
+        matchConfluent: state.matchConfluent
       }))
     } catch (error) {
       return { failure: errorText(error) }

@@ -49,7 +49,15 @@ class Index<K = string> {
 /** Uses a number where possible, because it needs no heap allocation. */
 const idKey = (context: string, id: number): string | number => (context === DEFAULT_CONTEXT ? id : `${id}${context}`)
 
+export interface StateOptions {
+  /** The compatibility level where no config sets one. Default BACKWARD. */
+  readonly defaultLevel?: Level
+  /** Follows Confluent's registry where the default behaviour deliberately differs from it. */
+  readonly matchConfluent?: boolean
+}
+
 export class State {
+  readonly matchConfluent: boolean
   readonly #bySubject = new Index()
   readonly #byId = new Index<string | number>()
   readonly #byGuid = new Index()
@@ -61,7 +69,8 @@ export class State {
   readonly #defaultLevel: Level
   #lastSequenced: { readonly seq: number; readonly offset: number } | undefined
 
-  constructor(defaultLevel: Level = 'BACKWARD') {
+  constructor({ defaultLevel = 'BACKWARD', matchConfluent = false }: StateOptions = {}) {
+    this.matchConfluent = matchConfluent
     this.#defaultLevel = defaultLevel
   }
 

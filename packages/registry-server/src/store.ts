@@ -9,19 +9,18 @@ import type { Admin, Consumer, Kafka, Producer, TopicDescription } from '@odrade
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { OffsetGaps } from './offset-gaps.ts'
-import { canonicalKey, type Key, type Level, type RegistryRecord } from './records.ts'
+import { canonicalKey, type Key, type RegistryRecord } from './records.ts'
 import { Code, errorText, Interruption, Refusal, refuse } from './refusal.ts'
-import { State } from './state.ts'
+import { State, type StateOptions } from './state.ts'
 import { ensureTransactionLog } from './transaction-log.ts'
 
-export interface StoreOptions {
+export interface StoreOptions extends StateOptions {
   readonly kafka: Kafka
   readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'logger'>
   /** Default `_schemas`. */
   readonly topic?: string
   /** For a new topic; at most the number of brokers. Default 3. */
   readonly replicationFactor?: number
-  readonly defaultLevel?: Level
   /** The group in which Confluent's registry and Karapace elect their writer. Default `schema-registry`. */
   readonly groupId?: string
 }
@@ -66,7 +65,7 @@ export class Store {
     this.#options = options
     this.#partition = { topic: options.topic ?? SCHEMAS_TOPIC, partition: 0 }
     this.#admin = options.kafka.admin()
-    this.#state = new State(options.defaultLevel)
+    this.#state = new State(options)
   }
 
   /** May be behind the topic. */
@@ -302,7 +301,7 @@ export class Store {
 
   /** Reads the topic from its start, because a missing record may have been a tombstone. Keeps the state until then. */
   async #reload(): Promise<void> {
-    const state = new State(this.#options.defaultLevel)
+    const state = new State(this.#options)
     const consumer = this.#openConsumer('read_committed', 0)
     const gaps = new OffsetGaps(0)
     let unused: Consumer | undefined = consumer

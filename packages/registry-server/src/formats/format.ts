@@ -27,7 +27,7 @@ export interface Parsed {
 }
 
 /** Throws for a string that is not a schema. */
-export type Parse = (schema: string, imports: readonly Import[]) => Parsed
+export type Parse = (schema: string, imports: readonly Import[], options?: { matchConfluent?: boolean }) => Parsed
 
 const STEPS_MAX = 1_000_000
 const DEPTH_MAX = 400

@@ -109,7 +109,7 @@ export class Declared {
    */
   async complete({ plan, registry, logger, stopped }: Serving): Promise<boolean> {
     const { signal } = this.#closed
-    const { client } = plan.registry
+    const { client, matchConfluent } = plan.registry
     if (client === undefined) return true
     const abort = (): void => this.#closed.abort()
     stopped?.then(abort, abort)
@@ -117,7 +117,12 @@ export class Declared {
     const declarations = this.#selectSupported(registry?.url !== undefined, logger)
     const listenerName = this.#config.interBrokerListenerName
     const advertised = this.#config.advertisedListeners.find((endpoint) => endpoint.listenerName === listenerName)
-    this.#clients = openNodeClients({ client, advertised, needsRegistry: declarations.subjects.length > 0 })
+    this.#clients = openNodeClients({
+      client,
+      advertised,
+      needsRegistry: declarations.subjects.length > 0,
+      matchConfluent
+    })
     const clients = await this.#clients
 
     const attempt = (isFirst: boolean) => this.#attempt({ clients, declarations, logger, isFirst })

@@ -2,6 +2,7 @@
 import { Kafka, type KafkaOptions } from '@odradek/client'
 import type { HostPort } from '@odradek/config'
 import type { ApplyClients } from '@odradek/operations/apply'
+import type { RegistryOptions } from '@odradek/registry-server'
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import type { NodeClient } from '../registry/node-client.ts'
@@ -15,9 +16,11 @@ interface NodeClientsOptions {
   /** The address that the node advertises for that listener. */
   readonly advertised: HostPort | undefined
   readonly needsRegistry: boolean
+  readonly matchConfluent?: boolean
 }
 
-export async function openNodeClients({ client, advertised, needsRegistry }: NodeClientsOptions): Promise<NodeClients> {
+export async function openNodeClients(options: NodeClientsOptions): Promise<NodeClients> {
+  const { client, advertised, needsRegistry, matchConfluent } = options
   const world = withLocalRoute(
     createNodeWorld({ logLevel: 'OFF', onHalt: () => {}, ignoresFakeTimers: true }),
     client,
@@ -25,7 +28,7 @@ export async function openNodeClients({ client, advertised, needsRegistry }: Nod
   )
   const { brokers, settings } = client
   const kafka = new Kafka({ 'client.id': 'odradek-apply', ...settings, brokers, world } as KafkaOptions)
-  const opened = needsRegistry ? await openRegistry(kafka, world) : undefined
+  const opened = needsRegistry ? await openRegistry({ kafka, world, matchConfluent }) : undefined
 
   return {
     world,
@@ -55,12 +58,12 @@ function withLocalRoute(world: World, client: NodeClient, advertised: HostPort |
  * Opens an in-process registry on the same topic, because the node may have no credentials for the registry that it
  * serves.
  */
-async function openRegistry(kafka: Kafka, world: World) {
+async function openRegistry(options: RegistryOptions) {
   const [{ Registry }, { SchemaRegistry }] = await Promise.all([
     import('@odradek/registry-server'),
     import('@odradek/schema-registry')
   ])
-  const server = new Registry({ kafka, world })
+  const server = new Registry(options)
 
   const fetch = async (address: string | URL | Request, init?: RequestInit): Promise<Response> => {
     const request = new Request(address, init)

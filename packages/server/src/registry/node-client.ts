@@ -34,6 +34,7 @@ export interface RegistryPlan {
   /** The `ssl.*` settings and principal mapping rules of the listener that authenticates clients by certificate. */
   readonly certificates?: { readonly tls: Readonly<Record<string, string>>; readonly rules: string } | undefined
   readonly isAudited?: boolean
+  readonly matchConfluent?: boolean
 }
 
 const TLS_SETTINGS = [
@@ -84,6 +85,7 @@ export function planRegistry(server: ServingNode): RegistryPlan {
     listenerTls: secured && tlsSettings(config, secured.listenerName),
     hasAnonymousTls: anonymous !== undefined,
     certificates: certificateLogin(config),
+    matchConfluent: config.get('odradek.schema.registry.match.confluent'),
     isAudited: config.get('odradek.audit.log') !== null
   }
 }

@@ -36,7 +36,7 @@ export async function serveNodeRegistry(
   fallback?: ConsoleAddress,
   load = loadInChildProcess
 ): Promise<NodeRegistry | undefined> {
-  const { listener = fallback, client, authorizer, tokens, certificates, isAudited } = plan
+  const { listener = fallback, client, authorizer, tokens, certificates, isAudited, matchConfluent } = plan
   if (listener === undefined || listener === 'off') return undefined
   if (client === undefined) return { text: 'none, because this node has no listener for clients' }
   const needsName = typeof access === 'string' ? !plan.hasAnonymousTls : access.hasLogin
@@ -53,7 +53,8 @@ export async function serveNodeRegistry(
   const pem = await stores?.readPem(keySource, REGISTRY_NAME)
   const trust = await stores?.readClientTrust(keySource)
   const guard = { login, tokens, certificateRules: trust && certificates?.rules, needsName, authorizer, isAudited }
-  const options = { ...client, ...guard, pem, trust, keySource, isLocal: isLoopback(host) && pem === undefined }
+  const isLocal = isLoopback(host) && pem === undefined
+  const options = { ...client, ...guard, pem, trust, keySource, isLocal, matchConfluent }
   try {
     const address = { ...listener, host, hasTls: pem !== undefined, name: REGISTRY_NAME }
     const served = await listenForConsole(address, () => load(options, audit))

@@ -25,6 +25,7 @@ export const registrySettings = defineSettings(
     'access.control.allow.origin': setting.string(''),
     'access.control.allow.methods': setting.string(''),
     'access.control.allow.headers': setting.string(''),
+    'match.confluent': setting.boolean(false),
     'mode.mutability': setting.boolean(true),
     'schema.registry.group.id': setting.string()
   },
@@ -133,6 +134,7 @@ export function readRegistryProperties(
     groupId: given['schema.registry.group.id'],
     replicationFactor: given['kafkastore.topic.replication.factor'],
     defaultLevel: given['schema.compatibility.level'],
+    matchConfluent: given['match.confluent'],
     canChangeMode: given['mode.mutability']
   }
 }
