@@ -103,13 +103,13 @@ export const scheduleMutants: readonly Mutant[] = [
     }
   },
   {
-    name: 'schedule: a new ambiguous rule is stored',
+    name: 'schedule: an ambiguous rule is stored despite strict',
     breaks: 'the meaning of a schedule',
-    file: 'packages/broker/src/delivery/job-commands.ts',
-    edits: [['ambiguity?.isRefused', 'false']],
+    file: 'packages/client/src/queue/commands.ts',
+    edits: [['if (strict) throw', 'if (false) throw']],
     killedBy: {
-      file: 'packages/broker/test/delivery/job-races.test.ts',
-      title: 'an ambiguous schedule that release 0.8 has stored'
+      file: 'packages/client/test/queue/ids/ids.sim.ts',
+      title: 'with strict, an ambiguous schedule is refused'
     }
   },
   {

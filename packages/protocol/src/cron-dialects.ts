@@ -1,30 +1,21 @@
 // Recognizes cron expressions and time zones that mean something else in other schedulers, and names the clear form.
 import type { ScheduleRule } from './job-ids.ts'
 
-export interface Ambiguity {
-  readonly message: string
-  /** False if our reading is also the most common one, so that it only deserves a warning. */
-  readonly isRefused: boolean
-}
-
 const DAYS = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT']
 const LONG_NAMES =
   /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|(?:septem|octo|novem|decem)ber)(?=L?\b)/gi
 
 /** Abbreviations that are not IANA names, but that Node accepts: its reading, and then the other meanings. */
 const ZONES = new Map([
-  ['ACT', { readAs: 'Australia/Darwin', others: 'Australia/Sydney or America/Rio_Branco', isRefused: true }],
-  ['ART', { readAs: 'Africa/Cairo', others: 'America/Argentina/Buenos_Aires', isRefused: true }],
-  [
-    'AST',
-    { readAs: 'America/Anchorage', others: 'America/Halifax, America/Puerto_Rico or Asia/Riyadh', isRefused: true }
-  ],
-  ['BST', { readAs: 'Asia/Dhaka', others: 'Europe/London', isRefused: true }],
-  ['CST', { readAs: 'America/Chicago', others: 'Asia/Shanghai or America/Havana', isRefused: false }],
-  ['ECT', { readAs: 'Europe/Paris', others: 'America/Guayaquil', isRefused: true }],
-  ['IST', { readAs: 'Asia/Kolkata', others: 'Europe/Dublin or Asia/Jerusalem', isRefused: false }],
-  ['NST', { readAs: 'Pacific/Auckland', others: 'America/St_Johns', isRefused: true }],
-  ['SST', { readAs: 'Pacific/Guadalcanal', others: 'Pacific/Pago_Pago or Asia/Singapore', isRefused: true }]
+  ['ACT', { readAs: 'Australia/Darwin', others: 'Australia/Sydney or America/Rio_Branco' }],
+  ['ART', { readAs: 'Africa/Cairo', others: 'America/Argentina/Buenos_Aires' }],
+  ['AST', { readAs: 'America/Anchorage', others: 'America/Halifax, America/Puerto_Rico or Asia/Riyadh' }],
+  ['BST', { readAs: 'Asia/Dhaka', others: 'Europe/London' }],
+  ['CST', { readAs: 'America/Chicago', others: 'Asia/Shanghai or America/Havana' }],
+  ['ECT', { readAs: 'Europe/Paris', others: 'America/Guayaquil' }],
+  ['IST', { readAs: 'Asia/Kolkata', others: 'Europe/Dublin or Asia/Jerusalem' }],
+  ['NST', { readAs: 'Pacific/Auckland', others: 'America/St_Johns' }],
+  ['SST', { readAs: 'Pacific/Guadalcanal', others: 'Pacific/Pago_Pago or Asia/Singapore' }]
 ])
 
 /** Leaders read only the three-letter names of days and months. */
@@ -32,20 +23,18 @@ export function abbreviateCronNames(cron: string): string {
   return cron.replace(LONG_NAMES, (name) => name.slice(0, 3))
 }
 
-export function findAmbiguity(rule: ScheduleRule | undefined): Ambiguity | undefined {
+export function describeAmbiguity(rule: ScheduleRule | undefined): string | undefined {
   if (rule === undefined || 'everyMs' in rule) return undefined
 
   const { cron, timeZone } = rule
   const translated = translateAwsCron(cron)
   if (translated !== undefined) {
-    const message = `The cron expression "${cron}" is ambiguous: the first of six fields is the second here, but the minute in AWS. Write "${translated}" for the meaning in AWS, or "${cron.replace('?', '*')}" for seconds first`
-    return { message, isRefused: true }
+    return `The cron expression "${cron}" is ambiguous: the first of six fields is the second here, but the minute in AWS. Write "${translated}" for the meaning in AWS, or "${cron.replace('?', '*')}" for seconds first`
   }
 
   const zone = ZONES.get(timeZone.toUpperCase())
   if (zone === undefined) return undefined
-  const message = `The time zone "${timeZone}" is ambiguous, and is read as ${zone.readAs}. Write that name, or the one that you mean, such as ${zone.others}`
-  return { message, isRefused: zone.isRefused }
+  return `The time zone "${timeZone}" is ambiguous, and is read as ${zone.readAs}. Write that name, or the one that you mean, such as ${zone.others}`
 }
 
 /**

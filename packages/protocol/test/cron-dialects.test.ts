@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { findAmbiguity } from '../src/cron-dialects.ts'
+import { describeAmbiguity } from '../src/cron-dialects.ts'
 
 test('an expression of AWS is translated, and its days keep their meaning', () => {
   const rows = [
@@ -12,8 +12,8 @@ test('an expression of AWS is translated, and its days keep their meaning', () =
     ['0 8 1 * ? 2030', '0 0 8 1 * * 2030']
   ]
   for (const [cron, translated] of rows) {
-    const ambiguity = findAmbiguity({ cron, timeZone: 'UTC' })
-    assert.ok(ambiguity?.isRefused && ambiguity.message.includes(`Write "${translated}"`), cron)
+    const ambiguity = describeAmbiguity({ cron, timeZone: 'UTC' })
+    assert.ok(ambiguity?.includes(`Write "${translated}"`), cron)
   }
 })
 
@@ -27,9 +27,9 @@ test('expressions and zones with one common meaning are accepted', () => {
     '0 0 9 * * ? *',
     '@daily'
   ]
-  for (const cron of expressions) assert.equal(findAmbiguity({ cron, timeZone: 'UTC' }), undefined, cron)
+  for (const cron of expressions) assert.equal(describeAmbiguity({ cron, timeZone: 'UTC' }), undefined, cron)
 
-  const isRefused = (timeZone: string) => findAmbiguity({ cron: '0 9 * * *', timeZone })?.isRefused
-  for (const zone of ['UTC', 'GMT', 'CET', 'EST', 'PST', 'JST', 'Asia/Dhaka']) assert.equal(isRefused(zone), undefined)
-  assert.deepEqual(['BST', 'ast', 'IST', 'CST'].map(isRefused), [true, true, false, false])
+  const isAmbiguous = (timeZone: string) => describeAmbiguity({ cron: '0 9 * * *', timeZone }) !== undefined
+  const zones = ['UTC', 'GMT', 'CET', 'EST', 'PST', 'JST', 'Asia/Dhaka', 'BST', 'ast', 'IST', 'CST']
+  assert.deepEqual(zones.filter(isAmbiguous), ['BST', 'ast', 'IST', 'CST'])
 })

@@ -2,11 +2,9 @@
 // result once the log has accepted the batch. Each command sees the effects of the earlier ones.
 import {
   ErrorCode,
-  findAmbiguity,
   formatJobRefusal,
   type JobCommand,
   parseDeliverAt,
-  parseScheduleRule,
   type RecordHeader,
   type RecordPart,
   withoutJobCommand
@@ -126,10 +124,6 @@ export class CommandPlan {
   #findDueMs(command: JobCommand, headers: readonly RecordHeader[]): number | CommandRefusal {
     const nowMs = Math.floor(this.#options.now)
     if (command.action === 'schedule') {
-      // A stored rule is inherited, and does not get here.
-      const ambiguity = findAmbiguity(parseScheduleRule(command.rule))
-      if (ambiguity?.isRefused) return invalid(ambiguity.message)
-
       const next = findNextRun(command.rule, { lastMs: nowMs, nowMs })
       return 'ms' in next ? next.ms : invalid(next.problem)
     }

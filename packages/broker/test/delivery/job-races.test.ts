@@ -11,7 +11,7 @@ import {
   JOB_ID_HEADER,
   toCommandHeaders
 } from '@odradek/protocol'
-import { decodeDelivery, encodeHeld, encodeOpen, WITHOUT_NEXT } from '../../src/delivery/delivery-records.ts'
+import { decodeDelivery, encodeOpen } from '../../src/delivery/delivery-records.ts'
 import type { HeldGroup } from '../../src/delivery/held-group.ts'
 import type { WorkerProgress } from '../../src/delivery/job-releases.ts'
 import { readOpenGroups } from '../../src/delivery/open-groups.ts'
@@ -363,27 +363,6 @@ test('a leader whose clock is slightly behind does not repeat the last occurrenc
   bench.elect()
   await bench.world.advance(30_000)
   assert.deepEqual(await bench.fetch(FINISHED), ['tick'])
-})
-
-test('an ambiguous schedule that release 0.8 has stored runs, and may be declared again', async () => {
-  const bench = await openQueue()
-  const { world, log, partition } = bench
-  const rule = 'cron BST 0 * * * ? *'
-  assert.equal(bench.send(rule, 'new'), INVALID_RECORD)
-
-  const now = world.clock.now()
-  const headers = [{ key: JOB_ID_HEADER, value: 'a' }, ...toCommandHeaders(rule)]
-  const records = encodeBatch({ timestamp: now, records: [{ value: 'old', headers }] })
-  const position = { baseOffset: log.logEndOffset, leaderEpoch: partition.leaderEpoch, now }
-  const held = encodeHeld(position, WITHOUT_NEXT, [{ id: 'a', rule, dueMs: now + 1000, producerId: -1, records }])
-  partition.append(held, { origin: 'replication', now })
-  bench.elect()
-  await world.advance(2000)
-  assert.deepEqual(await bench.fetch(FINISHED), ['old'])
-
-  assert.equal(bench.send(rule, 'again'), NONE)
-  await world.advance(60_000)
-  assert.deepEqual(await bench.fetch(FINISHED), ['old', 'again'])
 })
 
 test('a due job stays pending while it could not overtake the backlog', async () => {

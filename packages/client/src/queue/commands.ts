@@ -2,8 +2,8 @@
 // partition, in the order of the calls. The leader evaluates cron expressions and time zones.
 import {
   abbreviateCronNames,
+  describeAmbiguity,
   ErrorCode,
-  findAmbiguity,
   formatScheduleRule,
   JOB_COMMAND_BYTES_MAX,
   JOB_GUARD,
@@ -94,11 +94,15 @@ export function toScheduleCommand(id: string, { cron, timeZone, everyMs }: Sched
   throw invalidConfig(`cron and timeZone are too long: together they may have about ${JOB_COMMAND_BYTES_MAX} bytes`)
 }
 
-/** The leader accepts an ambiguous schedule if it has stored the same times before, or if it runs release 0.8. */
-export function warnIfAmbiguous(context: QueueContext, { id, text }: Command): void {
-  const ambiguity = findAmbiguity(parseScheduleRule(text))
+export function checkAmbiguity(context: QueueContext, { id, text }: Command, { strict }: ScheduleOptions): void {
+  if (strict !== undefined && typeof strict !== 'boolean') {
+    throw invalidConfig(`strict must be true or false, not ${quoted(strict)}`)
+  }
+
+  const ambiguity = describeAmbiguity(parseScheduleRule(text))
   if (ambiguity === undefined) return
-  warn(context, `Check the schedule ${JSON.stringify(id)} of the queue ${context.layout.name}. ${ambiguity.message}`)
+  if (strict) throw invalidConfig(ambiguity)
+  warn(context, `Check the schedule ${JSON.stringify(id)} of the queue ${context.layout.name}. ${ambiguity}`)
 }
 
 export function withId(record: JobRecord, id: string): JobRecord {

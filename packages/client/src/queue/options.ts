@@ -57,6 +57,8 @@ export interface ScheduleOptions extends Pick<JobOptions, 'key' | 'headers'>, Ca
   readonly timeZone?: string
   /** The interval in ms, instead of `cron`. The first run is one interval after the schedule is created. */
   readonly everyMs?: number
+  /** Rejects a `cron` or `timeZone` that other schedulers read differently, instead of logging a warning. Default false. */
+  readonly strict?: boolean
 }
 
 export interface NewJob<In> extends JobOptions {
@@ -118,6 +120,7 @@ export const scheduleNames: NamesOf<ScheduleOptions> = {
   cron: true,
   timeZone: true,
   everyMs: true,
+  strict: true,
   key: true,
   headers: true,
   ...callNames

@@ -19,7 +19,7 @@ import type { ShareConsumer } from '../share/share-consumer.ts'
 import { type Topic, topic } from '../topic.ts'
 import type { CallOptions } from '../types.ts'
 import { type AddHost, addJobs } from './add.ts'
-import { type Command, checkId, toScheduleCommand, warnIfAmbiguous } from './commands.ts'
+import { type Command, checkAmbiguity, checkId, toScheduleCommand } from './commands.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
 import { countFailedJobs, indexFailedJobs, readFailedRecords } from './failed-log.ts'
 import {
@@ -149,12 +149,11 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       return [{ value, key: options.key, headers: options.headers }]
     }
     const call = { signal: options?.signal, timeoutMs: options?.timeoutMs }
-    let command: Command | undefined
     await this.#add(call, readJobs, () => {
-      command = toScheduleCommand(id, options)
+      const command = toScheduleCommand(id, options)
+      checkAmbiguity(this.#context, command, options)
       return command
     })
-    if (command !== undefined) warnIfAmbiguous(this.#context, command)
   }
 
   /** Removes the pending job and the schedule with this id, if they exist. A running job continues. */

@@ -198,19 +198,25 @@ scenario('full names of days and months are stored as every leader reads them', 
   assert.equal((await queue.getSchedule('a'))?.cron, '0 9 * Jan,may,JUN Mon-Fri,SunL')
 })
 
-scenario('an ambiguous schedule is refused with a form that works', async ({ queue }) => {
-  const refusal = (message: RegExp) => ({ code: 'INVALID_CONFIG', message })
-  await assert.rejects(queue.schedule('a', 'v', { cron: '0 10 * * ? *' }), refusal(/Write "0 10 \* \* \*"/))
-  await assert.rejects(queue.schedule('a', 'v', { cron: '0 9 * * *', timeZone: 'BST' }), refusal(/Europe\/London/))
+scenario('with strict, an ambiguous schedule is refused with a form that works', async ({ queue }) => {
+  const refuses = (options, message: RegExp) =>
+    assert.rejects(queue.schedule('a', 'v', { strict: true, ...options }), { code: 'INVALID_CONFIG', message })
+  await refuses({ cron: '0 10 * * ? *' }, /Write "0 10 \* \* \*"/)
+  await refuses({ cron: '0 9 * * *', timeZone: 'BST' }, /Europe\/London/)
+  await refuses({ cron: '0 9 * * *', strict: 'yes' }, /true or false/)
   assert.equal(await queue.getSchedule('a'), undefined)
+  await queue.schedule('a', 'v', { cron: '0 10 * * *', timeZone: 'Europe/London', strict: true })
 })
 
-test('an ambiguous schedule that the leader accepts gets a warning', () =>
+test('by default, an ambiguous schedule keeps the meaning of 0.8, and gets a warning', () =>
   simulateKafka({ brokers: 1, config }, async (cluster) => {
     const warnings: string[] = []
     await using kafka = cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
-    await kafka.queue('sync').schedule('a', 'v', { cron: '0 9 * * *', timeZone: 'IST' })
-    assert.match(warnings.join(), /Asia\/Kolkata/)
+    const queue = kafka.queue('sync')
+    await queue.schedule('zone', 'v', { cron: '0 9 * * *', timeZone: 'BST' })
+    await queue.schedule('aws', 'v', { cron: '0 10 * * ? *' })
+    assert.match(warnings.join(), /Asia\/Dhaka.*Write "0 10 \* \* \*"/)
+    assert.equal(new Date((await queue.getSchedule('zone')).nextRunAt).getUTCHours(), 3)
   }))
 
 scenario('one schedule is looked up, and pages follow the ids while schedules run', async ({ queue, sleep }) => {
