@@ -83,6 +83,12 @@ export const failoverMutants: MutantsBySimulation = {
       ['brokenMs > 0 &&', 'false &&'],
       'leadership does not move onto a broken link'
     ),
+    mutant(
+      'a late probe is forgotten',
+      'packages/broker/src/lifecycle/link-watch.ts',
+      ['this.#probing.has(id) || this.#brokenMs.has(id)', 'false'],
+      'leadership does not move onto a link that flaps'
+    ),
     linkMutant(
       'a second broken link does not end a fencing',
       ['!isEndOfEveryLink && !isCutOff(brokerId, facts)', '!isEndOfEveryLink && activeIds.has(brokerId)'],

@@ -101,6 +101,16 @@ const BOUNDS: Record<string, Row> = {
     flows: ['t0-0', 't2-0'],
     boundMs: 0
   },
+  'leadership does not move onto a link that flaps': {
+    brokers: 4,
+    topics: [topic([[1, 3, 4]]), topic([[1, 2, 3]]), topic([[2, 3, 4]])],
+    fault: { kind: 'replication', victims: [1], others: [2] },
+    later: [
+      { atMs: 0, kind: 'replication', victims: [3], others: [4], flap: { downMs: 3000, upMs: 3000 }, durationMs: 26_000 }
+    ],
+    flows: ['t0-0', 't2-0'],
+    boundMs: 0
+  },
   'healthy brokers stay when a broker with an unreplicated topic loses its links': {
     topics: [topic(ROTATED), topic([[3]])],
     fault: { kind: 'replication', victims: [3], others: [1, 2] },

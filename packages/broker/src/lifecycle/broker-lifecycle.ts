@@ -398,7 +398,7 @@ export class BrokerLifecycle {
 
 function describeFencing(wantFence: boolean, links: LinkReport | undefined): string {
   if (wantFence) return 'the broker requested it'
-  if (links === undefined) return 'its heartbeats were missing for too long'
+  if (!links?.unreachable.length) return 'its heartbeats were missing for too long'
   return `it cannot connect to broker ${links.unreachable.join(' or ')}. It returns by itself when the network is repaired`
 }
 

@@ -22,8 +22,8 @@ interface LinkWatchOptions {
 const LOGGER = 'kafka.server.BrokerLifecycleManager'
 /** A link has been broken for this long when its first probe times out. */
 const FIRST_PROBE_MS = GRACE_MS + 1000
-const SUSPECTS_PAUSE_MS = 500
-const ALL_PEERS_PAUSE_MS = 2000
+/** A probe that is still unanswered at the next round makes its link unsteady. */
+const ROUND_MS = 500
 /** The time that the controller gets to fence one end of a link, before the leaders shrink their ISRs. */
 const FENCING_MS = 2500
 
@@ -32,13 +32,16 @@ export class LinkWatch {
   /** The other active brokers. */
   #peers: ReadonlySet<number> = new Set()
   /** For how long each peer that failed its last probe has been unreachable, counted in checks. */
-  #brokenMs = new Map<number, number>()
-  #isProbeRequested = false
-  /** Only the result for all peers is reported, because the controller takes an unlisted link to be working. */
-  #hasProbedAll = false
-  #untilProbeMs = 0
+  readonly #brokenMs = new Map<number, number>()
+  /** For how much longer each peer with a late or failed probe counts as unsteady. */
+  readonly #unsteadyMs = new Map<number, number>()
+  /** The peers with an unanswered probe. */
+  readonly #probing = new Set<number>()
+  /** For how much longer the controller's request to probe all peers holds. */
+  #requestedMs = 0
+  #untilRoundMs = 0
   #isOverdue = false
-  /** The unreachable brokers at the last check. */
+  /** The unreachable and unsteady brokers at the last check. */
   #announced = ''
 
   constructor(options: LinkWatchOptions) {
@@ -46,19 +49,20 @@ export class LinkWatch {
   }
 
   get unreachable(): readonly number[] {
-    return this.#hasProbedAll ? [...this.#brokenMs.keys()] : []
+    return [...this.#brokenMs.keys()]
   }
 
   /** Called for each heartbeat. */
   report(): LinkReport | undefined {
-    const { unreachable } = this
-    if (unreachable.length === 0) return undefined
+    if (this.#brokenMs.size === 0 && this.#unsteadyMs.size === 0) return undefined
     const hasUnreplicatedAcks = [...this.#options.replicas.partitions()].some((each) => each.hasUnreplicatedAcks)
-    return { unreachable, brokenMs: this.#longestMs, hasUnreplicatedAcks }
+    const unsteady = [...this.#unsteadyMs.keys()]
+    return { unreachable: this.unreachable, unsteady, brokenMs: this.#longestMs, hasUnreplicatedAcks }
   }
 
+  /** The controller repeats its request with each heartbeat. */
   probeAllSoon(): void {
-    this.#isProbeRequested = true
+    this.#requestedMs = 2 * this.#options.cluster.config.get('broker.heartbeat.interval.ms')
   }
 
   get #longestMs(): number {
@@ -75,11 +79,17 @@ export class LinkWatch {
       else this.#brokenMs.delete(id)
     }
 
-    this.#untilProbeMs -= CHECK_MS
-    if (this.#untilProbeMs <= 0) void this.#probe({ probesAll: this.#isProbeRequested || this.#brokenMs.size > 0 })
+    for (const [id, unsteadyMs] of this.#unsteadyMs) {
+      if (peers.has(id) && unsteadyMs > CHECK_MS) this.#unsteadyMs.set(id, unsteadyMs - CHECK_MS)
+      else this.#unsteadyMs.delete(id)
+    }
 
-    const isOverdue = this.#hasProbedAll && this.#longestMs >= sessionTimeoutMs
-    const announced = this.unreachable.join()
+    this.#requestedMs = Math.max(0, this.#requestedMs - CHECK_MS)
+    this.#untilRoundMs -= CHECK_MS
+    if (this.#untilRoundMs <= 0) this.#startRound(sessionTimeoutMs)
+
+    const isOverdue = this.#longestMs >= sessionTimeoutMs
+    const announced = `${this.unreachable} ${[...this.#unsteadyMs.keys()]}`.trim()
     if (isOverdue && !this.#isOverdue) this.#warn()
     if (isOverdue !== this.#isOverdue || announced !== this.#announced) onReportChanged()
     this.#isOverdue = isOverdue
@@ -89,22 +99,26 @@ export class LinkWatch {
     if (isOverdue && overdue.length > 0) this.#shrinkIsrs(overdue)
   }
 
-  async #probe({ probesAll }: { probesAll: boolean }): Promise<void> {
-    const { world, image, config } = this.#options.cluster
-    const targets = [...(probesAll ? this.#peers : this.#findSuspects())]
-    this.#isProbeRequested = false
-    this.#untilProbeMs = Number.POSITIVE_INFINITY
-    const outcomes = await Promise.all(
-      targets.map((id) => {
-        const endpoint = image.brokers.get(id)?.listeners.get(config.interBrokerListenerName)
-        return endpoint === undefined ? 'failed' : probePort(world, endpoint)
-      })
-    )
+  #startRound(sessionTimeoutMs: number): void {
+    this.#untilRoundMs = ROUND_MS
+    for (const id of this.#peers) {
+      if (this.#probing.has(id) || this.#brokenMs.has(id)) this.#unsteadyMs.set(id, sessionTimeoutMs)
+    }
 
-    const broken = targets.filter((_, index) => outcomes[index] === 'silent' || outcomes[index] === 'refused')
-    this.#brokenMs = new Map(broken.map((id) => [id, this.#brokenMs.get(id) ?? FIRST_PROBE_MS]))
-    this.#hasProbedAll = probesAll
-    this.#untilProbeMs = probesAll ? ALL_PEERS_PAUSE_MS : SUSPECTS_PAUSE_MS
+    const probesAll = this.#requestedMs > 0 || this.#brokenMs.size > 0
+    const targets = probesAll ? this.#peers : this.#findSuspects()
+    for (const id of targets.difference(this.#probing)) void this.#probe(id)
+  }
+
+  async #probe(id: number): Promise<void> {
+    const { world, image, config } = this.#options.cluster
+    const endpoint = image.brokers.get(id)?.listeners.get(config.interBrokerListenerName)
+    this.#probing.add(id)
+    const outcome = endpoint === undefined ? 'failed' : await probePort(world, endpoint)
+    this.#probing.delete(id)
+
+    if (outcome !== 'silent' && outcome !== 'refused') this.#brokenMs.delete(id)
+    else if (this.#peers.has(id)) this.#brokenMs.set(id, this.#brokenMs.get(id) ?? FIRST_PROBE_MS)
   }
 
   /** The peers that leave a fetch unanswered, and the followers that a partition waits for in vain. */

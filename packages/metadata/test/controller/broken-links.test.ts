@@ -17,6 +17,7 @@ interface Setup extends Partial<LinkReport> {
 function toFacts(links: Links, { active = [1, 2, 3, 4], partitions = [], ...fields }: Setup = {}): LinkFacts {
   const report = (unreachable: number[]) => ({
     unreachable,
+    unsteady: unreachable,
     brokenMs: SESSION_MS,
     hasUnreplicatedAcks: false,
     ...fields
@@ -46,6 +47,10 @@ const linkCases: [string, Links, boolean, Setup?][] = [
   ['a report of a broker that this one reaches', { 1: [2], 3: [1] }, false],
   ['two halves', { 1: [3, 4], 2: [3, 4], 3: [1, 2], 4: [1, 2] }, false],
   ['a second broken link elsewhere', { ...ONE_LINK, 3: [4] }, false],
+  ['a link between two others that has just flapped', { ...ONE_LINK, 3: [] }, false, { unsteady: [4] }],
+  ['a link of this broker that has just flapped', { ...ONE_LINK, 3: [] }, true, { unsteady: [1] }],
+  ['a link to a fenced broker that has just flapped', { ...ONE_LINK, 3: [] }, true, { unsteady: [9] }],
+  ['fenced, and a link between two others flaps', { 1: [2], 3: [] }, true, { ...FENCED, unsteady: [4] }],
   ['a report that still lists a fenced broker', { 1: [2], 2: [1, 9] }, true],
   ['a peer for whose link another broker is fenced', { ...ONE_LINK, 5: [2] }, false],
   ['another broker is fenced, and reaches nobody', { ...ONE_LINK, 5: [1, 2, 3, 4] }, true],
@@ -136,7 +141,7 @@ const decode = (unknownTaggedFields: ReturnType<typeof encodeLinkReport>) =>
   decodeLinkReport({ ...BrokerHeartbeatRequest.create({}), unknownTaggedFields })
 
 test('a report survives its heartbeat, even after months, and one without a broker counts as none', () => {
-  const report = { unreachable: [0, 2 ** 31 - 1], brokenMs: 9000, hasUnreplicatedAcks: true }
+  const report = { unreachable: [0, 2 ** 31 - 1], unsteady: [0, 5, 6], brokenMs: 9000, hasUnreplicatedAcks: true }
   for (const each of [undefined, report]) assert.deepEqual(decode(encodeLinkReport(each)), each)
   assert.equal(decode(encodeLinkReport({ ...report, brokenMs: 1e10 }))?.brokenMs, 2 ** 31 - 1)
   for (const tag of [ExtensionTag.BROKEN_LINKS, ExtensionTag.LINK_REPORT]) {

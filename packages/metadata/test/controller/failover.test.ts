@@ -14,7 +14,12 @@ function report(controller: TestController, brokerId: number, unreachable: numbe
     currentMetadataOffset: controller.nextOffset - 1,
     wantFence
   })
-  const unknownTaggedFields = encodeLinkReport({ unreachable, brokenMs: 60_000, hasUnreplicatedAcks: false })
+  const unknownTaggedFields = encodeLinkReport({
+    unreachable,
+    unsteady: [],
+    brokenMs: 60_000,
+    hasUnreplicatedAcks: false
+  })
   return controller.call('brokerHeartbeat', { ...request, unknownTaggedFields }).isFenced
 }
 

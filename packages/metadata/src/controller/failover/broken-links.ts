@@ -41,7 +41,7 @@ export function isFencedForLinks(brokerId: number, facts: LinkFacts): boolean {
   // Only an active broker is probed by its peers, and has leaderships to lose.
   if (activeIds.has(brokerId)) {
     const isConfirmed = unreachable.some((id) => listUnreachable(id, facts).includes(brokerId))
-    if (!isConfirmed || report.hasUnreplicatedAcks) return false
+    if (!isConfirmed || report.hasUnreplicatedAcks || !areOtherLinksSteady(brokerId, facts)) return false
   }
 
   const isEndOfEveryLink = reports
@@ -51,6 +51,12 @@ export function isFencedForLinks(brokerId: number, facts: LinkFacts): boolean {
   if (!isEndOfEveryLink && !isCutOff(brokerId, facts)) return false
 
   return Iterator.from(facts.partitions(brokerId)).every((partition) => canSpare(partition, brokerId, unreachable))
+}
+
+/** Leadership moves onto the links between the other active brokers, and does not return if one of them flaps. */
+function areOtherLinksSteady(brokerId: number, { activeIds, reports }: LinkFacts): boolean {
+  const isOther = (id: number): boolean => id !== brokerId && activeIds.has(id)
+  return !reports.entries().some(([id, { unsteady }]) => isOther(id) && unsteady.some(isOther))
 }
 
 /** A report may still list a broker that has been fenced since. */

@@ -10,35 +10,40 @@ import {
 export interface LinkReport {
   /** All active brokers whose inter-broker port the sender cannot connect to. */
   readonly unreachable: readonly number[]
-  /** The longest time for which one of them has neither accepted a connection nor fetched from the sender. */
+  /** The active brokers for which a connection has been late or has failed within the last session. */
+  readonly unsteady: readonly number[]
+  /** The longest time for which an unreachable broker has neither accepted a connection nor fetched from the sender. */
   readonly brokenMs: number
   /** The sender has acknowledged records that another leader would lack. */
   readonly hasUnreplicatedAcks: boolean
 }
 
-const HEADER_BYTES = 5
+const HEADER_BYTES = 7
 const BROKERS_MAX = 10_000
 
 export function encodeLinkReport(report: LinkReport | undefined): UnknownTaggedField[] {
   if (report === undefined) return []
-  const data = Buffer.alloc(HEADER_BYTES + 4 * report.unreachable.length)
+  const ids = [...report.unreachable, ...report.unsteady]
+  const data = Buffer.alloc(HEADER_BYTES + 4 * ids.length)
   data.writeInt32BE(Math.min(report.brokenMs, 2 ** 31 - 1))
   data[4] = Number(report.hasUnreplicatedAcks)
-  for (const [index, id] of report.unreachable.entries()) data.writeInt32BE(id, HEADER_BYTES + 4 * index)
+  data.writeUInt16BE(report.unreachable.length, 5)
+  for (const [index, id] of ids.entries()) data.writeInt32BE(id, HEADER_BYTES + 4 * index)
   return [extensionField(ExtensionTag.LINK_REPORT, data)]
 }
 
 export function decodeLinkReport(request: BrokerHeartbeatRequest): LinkReport | undefined {
   const data = readExtension(request, ExtensionTag.LINK_REPORT)
   if (data !== undefined && data.length >= HEADER_BYTES + 4) {
-    const unreachable = readIds(data.subarray(HEADER_BYTES))
-    return { unreachable, brokenMs: data.readInt32BE(0), hasUnreplicatedAcks: data[4] !== 0 }
+    const ids = readIds(data.subarray(HEADER_BYTES))
+    const unsteady = ids.splice(data.readUInt16BE(5))
+    return { unreachable: ids, unsteady, brokenMs: data.readInt32BE(0), hasUnreplicatedAcks: data[4] !== 0 }
   }
 
   // A broker of 0.8 that is fenced for a link asks to stay fenced, so the controller could not end its own decision.
   // With a duration of 0, its report counts only as evidence about other brokers.
   const unreachable = readIds(readExtension(request, ExtensionTag.BROKEN_LINKS)?.subarray(1))
-  return unreachable.length === 0 ? undefined : { unreachable, brokenMs: 0, hasUnreplicatedAcks: false }
+  return unreachable.length === 0 ? undefined : { unreachable, unsteady: [], brokenMs: 0, hasUnreplicatedAcks: false }
 }
 
 function readIds(data: Buffer = Buffer.alloc(0)): number[] {
