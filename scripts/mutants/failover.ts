@@ -89,6 +89,12 @@ export const failoverMutants: MutantsBySimulation = {
       ['this.#probing.has(id) || this.#brokenMs.has(id)', 'false'],
       'leadership does not move onto a link that flaps'
     ),
+    mutant(
+      'an unreachable host is replaced by brokers whose link flaps',
+      'packages/metadata/src/host-watch.ts',
+      [' && areOtherLinksSteady(idsOn(host), collectLinks(state))', ''],
+      'stays while the link of its successors flaps'
+    ),
     linkMutant(
       'a second broken link does not end a fencing',
       ['!isEndOfEveryLink && !isCutOff(brokerId, facts)', '!isEndOfEveryLink && activeIds.has(brokerId)'],

@@ -5,6 +5,7 @@
 // paused itself reads the pending answers before it can reach a decision.
 import type { TimerHandle, World } from '@odradek/world'
 import type { ControllerOutcome, ControllerState } from './controller/controller-state.ts'
+import { areOtherLinksSteady, collectLinks } from './controller/failover/broken-links.ts'
 import {
   decideHostFencing,
   fenceUnreachableBroker,
@@ -99,7 +100,7 @@ export class HostWatch {
       quorumSilenceMs: quorum.quorumSilenceMs,
       voterCount: state.voters.length,
       hasApacheVoter: state.voters.some(({ id }) => this.#apacheNodes.has(id)),
-      keepsMinIsrWithout: (host) => keepsMinIsr(state, idsOn(host))
+      canSpare: (host) => keepsMinIsr(state, idsOn(host)) && areOtherLinksSteady(idsOn(host), collectLinks(state))
     })
 
     for (const broker of brokers) {

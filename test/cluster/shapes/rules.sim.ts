@@ -106,9 +106,23 @@ const BOUNDS: Record<string, Row> = {
     topics: [topic([[1, 3, 4]]), topic([[1, 2, 3]]), topic([[2, 3, 4]])],
     fault: { kind: 'replication', victims: [1], others: [2] },
     later: [
-      { atMs: 0, kind: 'replication', victims: [3], others: [4], flap: { downMs: 3000, upMs: 3000 }, durationMs: 26_000 }
+      {
+        atMs: 0,
+        kind: 'replication',
+        victims: [3],
+        others: [4],
+        flap: { downMs: 3000, upMs: 3000 },
+        durationMs: 26_000
+      }
     ],
     flows: ['t0-0', 't2-0'],
+    boundMs: 0
+  },
+  'a leader that misses the controller for six seconds stays while the link of its successors flaps': {
+    topics: [topic([[1, 2, 3]]), topic([[2, 3, 1]])],
+    fault: { kind: 'replication', victims: [2], others: [3], flap: { downMs: 4000, upMs: 1000 }, durationMs: 26_000 },
+    later: [{ atMs: 5000, kind: 'link', victims: [1], others: SEPARATE, durationMs: 6000 }],
+    flows: ['t0-0'],
     boundMs: 0
   },
   'healthy brokers stay when a broker with an unreplicated topic loses its links': {

@@ -14,7 +14,7 @@ const cases: [title: string, brokers: string, expected: string, facts?: Partial<
   ['the controller has no majority', 'a5', 'reset', { quorumSilenceMs: 1000 }],
   ['a voter runs Apache Kafka', 'a5', 'reset', { hasApacheVoter: true }],
   ['the quorum has two voters', 'a5', 'reset', { voterCount: 2 }],
-  ['the minimum ISR needs the host', 'a5', 'reset', { keepsMinIsrWithout: () => false }],
+  ['the minimum ISR needs the host', 'a5', 'reset', { canSpare: () => false }],
   ['a long session needs more probes', 'a9', 'wait', { sessionTimeoutMs: 18_000 }],
   ['a long session has had its probes', 'a10', 'fence a', { sessionTimeoutMs: 18_000 }],
   ['a short session still needs five probes', 'a4', 'wait', { sessionTimeoutMs: 3000 }]
@@ -28,7 +28,7 @@ for (const [title, brokers, expected, facts] of cases)
       quorumSilenceMs: 500,
       voterCount: 3,
       hasApacheVoter: false,
-      keepsMinIsrWithout: () => true,
+      canSpare: () => true,
       ...facts
     })
     assert.equal(Object.values(decision).join(' '), expected)

@@ -18,10 +18,13 @@ export interface PartitionFacts {
   readonly online: readonly number[]
 }
 
-export interface LinkFacts {
+interface Links {
   readonly activeIds: ReadonlySet<number>
   /** The last report of each broker that is active or ready to be unfenced, by sender. */
   readonly reports: ReadonlyMap<number, LinkReport>
+}
+
+export interface LinkFacts extends Links {
   readonly sessionTimeoutMs: number
   /** The partitions with a replica on the broker. */
   partitions(brokerId: number): Iterable<PartitionFacts>
@@ -41,7 +44,7 @@ export function isFencedForLinks(brokerId: number, facts: LinkFacts): boolean {
   // Only an active broker is probed by its peers, and has leaderships to lose.
   if (activeIds.has(brokerId)) {
     const isConfirmed = unreachable.some((id) => listUnreachable(id, facts).includes(brokerId))
-    if (!isConfirmed || report.hasUnreplicatedAcks || !areOtherLinksSteady(brokerId, facts)) return false
+    if (!isConfirmed || report.hasUnreplicatedAcks || !areOtherLinksSteady([brokerId], facts)) return false
   }
 
   const isEndOfEveryLink = reports
@@ -54,8 +57,8 @@ export function isFencedForLinks(brokerId: number, facts: LinkFacts): boolean {
 }
 
 /** Leadership moves onto the links between the other active brokers, and does not return if one of them flaps. */
-function areOtherLinksSteady(brokerId: number, { activeIds, reports }: LinkFacts): boolean {
-  const isOther = (id: number): boolean => id !== brokerId && activeIds.has(id)
+export function areOtherLinksSteady(brokerIds: readonly number[], { activeIds, reports }: Links): boolean {
+  const isOther = (id: number): boolean => !brokerIds.includes(id) && activeIds.has(id)
   return !reports.entries().some(([id, { unsteady }]) => isOther(id) && unsteady.some(isOther))
 }
 
@@ -83,12 +86,17 @@ function canSpare(partition: PartitionFacts, brokerId: number, unreachable: read
   return hasSuccessor && ready.length >= minIsr
 }
 
+export function collectLinks({ image, sessions }: ControllerState): Links {
+  const active = image.brokers.values().filter(isActive)
+  return { activeIds: new Set(active.map(({ id }) => id)), reports: sessions.linkReports() }
+}
+
 /** `report` is from the heartbeat that is being handled, and replaces the one in the broker's session. */
 export function collectLinkFacts(state: ControllerState, brokerId: number, report: LinkReport): LinkFacts {
-  const active = state.image.brokers.values().filter(isActive)
+  const { activeIds, reports } = collectLinks(state)
   return {
-    activeIds: new Set(active.map(({ id }) => id)),
-    reports: state.sessions.linkReports().set(brokerId, report),
+    activeIds,
+    reports: new Map(reports).set(brokerId, report),
     sessionTimeoutMs: state.options.brokerSessionTimeoutMs,
     partitions: (id) =>
       hostedPartitions(state.image, id).map((at) => {

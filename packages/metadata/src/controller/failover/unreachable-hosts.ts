@@ -25,7 +25,8 @@ export interface HostFacts {
   readonly quorumSilenceMs: number
   readonly voterCount: number
   readonly hasApacheVoter: boolean
-  keepsMinIsrWithout(host: string): boolean
+  /** Whether the other brokers keep every `min.insync.replicas`, and have steady links. */
+  canSpare(host: string): boolean
 }
 
 /** `reset` discards the unanswered probes, so that they cannot count against the last host to recover from an outage. */
@@ -43,7 +44,7 @@ export function decideHostFencing(facts: HostFacts): HostDecision {
   const [host] = suspects
   const required = Math.max(PROBES_MIN, facts.sessionTimeoutMs / SESSION_DIVISOR / PROBE_INTERVAL_MS)
   if (brokers.some((broker) => broker.host === host && broker.unanswered < required)) return { type: 'wait' }
-  return facts.keepsMinIsrWithout(host) ? { type: 'fence', host } : { type: 'reset' }
+  return facts.canSpare(host) ? { type: 'fence', host } : { type: 'reset' }
 }
 
 /** Whether every ISR that contains one of these brokers has `min.insync.replicas` other members. */
