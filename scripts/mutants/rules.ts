@@ -1,7 +1,63 @@
 // Bugs in single rules that the model-based tests rarely reach, so `--explore` skips them.
 import type { Mutant } from './mutant.ts'
 
+const CONFLUENT_CONVERTERS = 'packages/connectors/test/converters/confluent.golden.test.ts'
+
 export const ruleMutants: readonly Mutant[] = [
+  {
+    name: 'the JSON Schema converter rejects the NaN that it wrote',
+    breaks: "records that Confluent's converters and ours exchange",
+    file: 'packages/connectors/src/converters/json-schema.ts',
+    edits: [['return NON_FINITE_MATCH_SCORE', 'return 0']],
+    killedBy: {
+      file: CONFLUENT_CONVERTERS,
+      title: "records of Confluent's converters and serializers are read as Confluent reads them"
+    }
+  },
+  {
+    name: 'conditions beside properties are rejected',
+    breaks: "records that Confluent's converters and ours exchange",
+    file: 'packages/connectors/src/converters/json-schema.ts',
+    edits: [["type !== 'object' || properties !== undefined", 'true']],
+    killedBy: {
+      file: CONFLUENT_CONVERTERS,
+      title: "records of Confluent's converters and serializers are read as Confluent reads them"
+    }
+  },
+  {
+    name: 'a long default is read rounded',
+    breaks: "records that Confluent's converters and ours exchange",
+    file: 'packages/connectors/src/converters/json-schema.ts',
+    edits: [['restoreLongDefaults(this.#model.root, this.#model.exact)', '']],
+    killedBy: { file: CONFLUENT_CONVERTERS, title: 'a JSON Schema keeps every digit of an integer default' }
+  },
+  {
+    name: 'a migrated Protobuf key of 0 changes its bytes',
+    breaks: "records that Confluent's converters and ours exchange",
+    file: 'packages/connectors/src/converters/protobuf.ts',
+    edits: [['options.matchesConfluent && whole === 0n', 'false']],
+    killedBy: {
+      file: CONFLUENT_CONVERTERS,
+      title: "with match.confluent, a source registers Confluent's schema and writes its bytes"
+    }
+  },
+  {
+    name: 'a migrated JSON Schema has its parameters in another order',
+    breaks: "records that Confluent's converters and ours exchange",
+    file: 'packages/connectors/src/converters/json-schema-order.ts',
+    edits: [['hashTableSize(names.length, 4)', 'hashTableSize(names.length)']],
+    killedBy: {
+      file: CONFLUENT_CONVERTERS,
+      title: "with match.confluent, a source registers Confluent's schema and writes its bytes"
+    }
+  },
+  {
+    name: "Protobuf types have Confluent's spelling by default",
+    breaks: "records that Confluent's converters and ours exchange",
+    file: 'packages/connectors/src/converters/protobuf-schema.ts',
+    edits: [['this.#options.matchesConfluent ? type : ', 'true ? type : ']],
+    killedBy: { file: CONFLUENT_CONVERTERS, title: 'by default, schemas and bytes are stable' }
+  },
   {
     name: 'queue: a job with an id overtakes a backlog that is not in the state',
     breaks: 'the delivery of every job',

@@ -8,6 +8,7 @@ import {
   DECIMAL,
   Decimal,
   type Field,
+  formatFloat,
   type Schema,
   TIME,
   TIMESTAMP,
@@ -43,6 +44,8 @@ export interface AvroOptions {
   readonly isEnhanced: boolean
   readonly scrubsNames: boolean
   readonly usesDefaults: boolean
+  /** Prints float defaults as Java does, because a registry may tell 0 from 0.0. */
+  readonly matchesConfluent?: boolean
   /** When reading, also supports types that Confluent's converter rejects. */
   readonly isExact?: boolean
   /** Adds a numeric suffix to a different type that reuses a name, instead of rejecting it. */
@@ -230,6 +233,8 @@ export class AvroSchemaBuilder {
     if (value instanceof Decimal) return value.toBytes().toString('latin1')
     if (value instanceof Uint8Array) return Buffer.from(value).toString('latin1')
     if (typeof value === 'bigint') return rawJson(String(value))
+    if (this.#options.matchesConfluent && schema.type.startsWith('FLOAT') && Number.isFinite(value))
+      return rawJson(formatFloat(value as number, schema.type === 'FLOAT32' ? 32 : 64))
     if (typeof value !== 'object' || value === null) return value
     if (Array.isArray(value)) return value.map((item) => this.#default(itemSchema(schema.values), item))
     if (schema.type === 'STRUCT')

@@ -28,6 +28,7 @@ const isDecimal = ({ kind, properties }: AvroType): boolean => kind === 'bytes' 
 export function avroFormat(settings: Settings, { isExact = false } = {}): Format {
   const options: AvroOptions = {
     isExact,
+    matchesConfluent: avroSettings.get(settings, 'match.confluent'),
     hasMetadata: avroSettings.get(settings, 'connect.meta.data'),
     isEnhanced: avroSettings.get(settings, 'enhanced.avro.schema.support'),
     scrubsNames: avroSettings.get(settings, 'scrub.invalid.names'),
@@ -37,7 +38,10 @@ export function avroFormat(settings: Settings, { isExact = false } = {}): Format
   const isBare = ({ kind, properties }: AvroType): boolean => kind === 'bytes' && properties.logicalType === undefined
   // Decimals need a setting, because topics contain them both with and without a length, and the bytes can be
   // ambiguous.
-  const hasBareDecimals = avroSettings.get(settings, 'odradek.bare.decimals')
+  const hasBareDecimals =
+    settings['odradek.bare.decimals'] === undefined
+      ? options.matchesConfluent
+      : avroSettings.get(settings, 'odradek.bare.decimals')
   const withLength = (payload: Buffer): Buffer => {
     if (hasBareDecimals) return Buffer.concat([encodeLong(payload.length), payload])
     const hasLength = [1, 2, 3].some((size) => payload.subarray(0, size).equals(encodeLong(payload.length - size)))

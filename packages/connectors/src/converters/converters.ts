@@ -166,11 +166,14 @@ class RegistryConverter implements RecordConverter {
       const latest = schemaSource === 'latest' ? await registry.getLatest(subject) : undefined
       if (latest !== undefined && latest.schemaType !== format.schemaType)
         throw new ConfigError(`The subject ${subject} has a schema of the type ${latest.schemaType}`)
+      const mayNeedMatch = format.schemaType === 'PROTOBUF' && !this.#settings.matchesConfluent
       const id =
         latest?.id ??
         (schemaSource === 'register'
           ? await registry.register(subject, own, { normalize }).catch((error) => {
-              throw error.errorCode === INCOMPATIBLE_SCHEMA ? incompatibleSchemaError(subject, error) : error
+              throw error.errorCode === INCOMPATIBLE_SCHEMA
+                ? incompatibleSchemaError(subject, error, { mayNeedMatch })
+                : error
             })
           : (await registry.lookup(subject, own, { normalize })).id)
       const write = format.writer(schema, await resolve(latest ?? own))
@@ -205,9 +208,17 @@ class RegistryConverter implements RecordConverter {
   }
 }
 
-function incompatibleSchemaError(subject: string, cause: Error): ServiceError {
+function incompatibleSchemaError(
+  subject: string,
+  cause: Error,
+  { mayNeedMatch }: { mayNeedMatch: boolean }
+): ServiceError {
   return new ServiceError(
-    `The new schema is incompatible with an earlier version of the subject ${subject}. If its consumers can read both, ` +
+    `The new schema is incompatible with an earlier version of the subject ${subject}. ` +
+      (mayNeedMatch
+        ? "If Confluent's converter registered that version, set match.confluent=true for this converter. "
+        : '') +
+      "If the subject's consumers can read both versions, " +
       `send PUT /config/${encodeURIComponent(subject)} with {"compatibility":"NONE"} to the registry, and restart the task`,
     { cause }
   )

@@ -1,6 +1,6 @@
 // The JSON Schema format of the schema registry converters, with the `connect.*` keywords of Confluent's converter.
 
-import { rawJson } from '@odradek/base'
+import { numberDigits, parseExactJson, rawJson } from '@odradek/base'
 import {
   type ConnectValue,
   DataError,
@@ -24,6 +24,7 @@ import {
   WrongType,
   withoutMark
 } from '@odradek/connect'
+import { stringsInHashOrder } from '@odradek/java'
 import type { ResolvedSchema } from '@odradek/schema-registry'
 import { JsonSchemaModel } from '@odradek/schema-registry/json-schema-model'
 import {
@@ -39,15 +40,18 @@ import {
   Structs,
   unsupported
 } from './format.ts'
+import { confluentNumber, inConfluentOrder } from './json-schema-order.ts'
 import { jsonSchemaSettings } from './settings.ts'
 
 const NAMESPACE = 'io.confluent.connect.json'
 const ENUM = `${NAMESPACE}.Enum`
 /** The schema parameter that marks a string as holding the JSON of an untyped subschema. */
 const FREE_FORM = 'odradek.free.form'
+const UNTYPED: Schema = { type: 'STRING', name: JSON_TEXT, optional: true, parameters: { [FREE_FORM]: 'true' } }
 const NULL_SYMBOL = '<NULL>'
-/** The lowest match score, so that an untyped branch is chosen only if no other branch matches. */
+/** Low match scores: an untyped branch is chosen only if no typed branch matches, and "NaN" is a number only as a last resort. */
 const UNTYPED_MATCH_SCORE = 0.5
+const NON_FINITE_MATCH_SCORE = 0.25
 const TYPES_MAX = 100_000
 const MERGE_DEPTH_MAX = 200
 
@@ -57,9 +61,15 @@ interface Node {
   readonly required?: readonly string[]
 }
 
-/**
- * With `isExact`, also reads what Confluent's converter drops or rejects: undeclared properties and untyped subschemas.
- */
+interface Options {
+  readonly isNumeric: boolean
+  readonly isOpen: boolean
+  readonly hasOptionals: boolean
+  readonly matchesConfluent: boolean
+  /** Also reads undeclared properties, which Confluent's converter drops, and a whole schema without a type. */
+  readonly isExact: boolean
+}
+
 export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsValues = false } = {}): Format {
   const decimalFormat = jsonSchemaSettings.get(settings, 'decimal.format')
   const usesDefaults = !jsonSchemaSettings.get(settings, 'ignore.default.for.nullables')
@@ -70,7 +80,9 @@ export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsVal
     ),
     usesDefaults
   )
-  const options = {
+  const options: Options = {
+    isExact,
+    matchesConfluent: jsonSchemaSettings.get(settings, 'match.confluent'),
     isNumeric: decimalFormat === 'NUMERIC',
     isOpen: jsonSchemaSettings.get(settings, 'object.additional.properties'),
     hasOptionals: jsonSchemaSettings.get(settings, 'use.optional.for.nonrequired')
@@ -80,13 +92,14 @@ export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsVal
     describe(schema) {
       if (schema === null || withoutMark(schema) === null) throw unsupported('A value without a schema')
       if (hasRecursion(schema)) throw unsupported('Writing a recursive type')
-      return { text: JSON.stringify(describeNode(schema, { ...options, values })), name: schema.name }
+      const node = describeNode(schema, { ...options, values })
+      return { text: JSON.stringify(options.matchesConfluent ? inConfluentOrder(node) : node), name: schema.name }
     },
     writer: (schema) => (value) => Buffer.from(values.write(itemSchema(schema), value)),
     reader(registered, version) {
       const schema = {
         ...(version !== undefined && { version }),
-        ...new SchemaReader(registered, values, { ...options, isExact }).root()
+        ...new SchemaReader(registered, values, options).root()
       }
       const hasDecimals = registered.schema.includes(DECIMAL)
       const parse = (payload: Buffer) =>
@@ -96,7 +109,7 @@ export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsVal
   }
 }
 
-function describeNode(schema: Schema, options: { isNumeric: boolean; isOpen: boolean; values: JsonValues }): Node {
+function describeNode(schema: Schema, options: Options & { values: JsonValues }): Node {
   const { type, name, fields = [] } = schema
   const indexed = (inner: Schema, index: number): Node => ({ ...describeNode(inner, options), 'connect.index': index })
   const nullable = schema.optional === true ? [{ type: 'null' }] : []
@@ -135,7 +148,9 @@ function describeNode(schema: Schema, options: { isNumeric: boolean; isOpen: boo
     const isNumber = type.startsWith('FLOAT') || (name === DECIMAL && options.isNumeric)
     base = { type: isNumber ? 'number' : type === 'BYTES' ? 'string' : 'integer', 'connect.type': type.toLowerCase() }
   }
-  const parameters = Object.entries(schema.parameters ?? {}).filter(([key]) => !key.startsWith(NAMESPACE))
+  const parameters = Object.entries(schema.parameters ?? {}).filter(
+    ([key]) => !key.startsWith(NAMESPACE) && key !== FREE_FORM
+  )
   const node = {
     ...base,
     title: name,
@@ -143,19 +158,35 @@ function describeNode(schema: Schema, options: { isNumeric: boolean; isOpen: boo
     default:
       schema.default === undefined || schema.default === null
         ? undefined
-        : JSON.parse(options.values.write(schema, schema.default)),
+        : parseExactJson(
+            options.values.write(schema, schema.default),
+            options.matchesConfluent ? confluentNumber : keepLong
+          ),
     'connect.version': schema.version,
     'connect.parameters': parameters.length === 0 ? undefined : Object.fromEntries(parameters)
   }
   return nullable.length === 0 ? node : { oneOf: [...nullable, node] }
 }
 
+const isLongInteger = (digits: string): boolean => /^-?\d+$/.test(digits) && !Number.isSafeInteger(Number(digits))
+const keepLong = (digits: string, value: number): unknown => (isLongInteger(digits) ? rawJson(digits) : value)
+
+/** Replaces the defaults that JSON.parse rounded in `rounded` with their digits from `exact`. */
+function restoreLongDefaults(rounded: unknown, exact: unknown): void {
+  if (typeof rounded !== 'object' || rounded === null) return
+  for (const [key, inner] of Object.entries(rounded)) {
+    const other = (exact as Node)[key]
+    const digits = key === 'default' ? (numberDigits(other) ?? '') : ''
+    if (isLongInteger(digits)) Object.assign(rounded, { default: new NumberText(digits) })
+    else restoreLongDefaults(inner, other)
+  }
+}
+
 /** Use one instance per schema. */
 class SchemaReader {
   readonly #model: JsonSchemaModel
   readonly #values: JsonValues
-  readonly #hasOptionals: boolean
-  readonly #isExact: boolean
+  readonly #options: Options
   readonly #structs = new Structs<Field>()
   /**
    * The field lists that are still being built, and the merged lists that must wait for them, with their merge
@@ -166,15 +197,17 @@ class SchemaReader {
   #open = new Set<Node>()
   #count = 0
 
-  constructor(schema: ResolvedSchema, values: JsonValues, options: { hasOptionals: boolean; isExact: boolean }) {
+  constructor(schema: ResolvedSchema, values: JsonValues, options: Options) {
     this.#model = new JsonSchemaModel(schema)
+    restoreLongDefaults(this.#model.root, this.#model.exact)
     this.#values = values
-    this.#hasOptionals = options.hasOptionals
-    this.#isExact = options.isExact
+    this.#options = options
   }
 
   root(): Schema {
     const schema = this.#schema(this.#model.root as Node)
+    if (schema.parameters?.[FREE_FORM] !== undefined && !this.#options.isExact)
+      throw unsupported('A JSON Schema without a type')
     for (const finish of this.#unfinished.values()) finish?.()
     return schema
   }
@@ -205,7 +238,7 @@ class SchemaReader {
     const schema: Schema = {
       ...(typeof title === 'string' && { name: title }),
       ...base,
-      ...(this.#isExact && base.type === 'STRUCT' && { isOpen: true }),
+      ...(this.#options.isExact && base.type === 'STRUCT' && { isOpen: true }),
       ...(typeof version === 'number' && { version }),
       ...(typeof description === 'string' && { doc: description }),
       ...(parameters !== undefined && { parameters: { ...base.parameters, ...parameters } })
@@ -224,11 +257,7 @@ class SchemaReader {
     if (typeof $ref === 'string') return inner(this.#model.resolve(node))
     if (Array.isArray(node.allOf)) return this.#merged(node, node.allOf)
     const { title: _, default: __, ...rest } = node
-    const choices = (Array.isArray(type) ? type.map((one) => ({ ...rest, type: one })) : (node.oneOf ?? node.anyOf)) as
-      | Node[]
-      | undefined
-    if (choices !== undefined && !Array.isArray(type) && node.properties !== undefined)
-      throw unsupported('A JSON Schema with properties beside oneOf or anyOf')
+    const choices = Array.isArray(type) ? type.map((one): Node => ({ ...rest, type: one })) : this.#branches(node)
     if (choices !== undefined) {
       const others = choices.filter((one) => one.type !== 'null')
       const optional = others.length < choices.length
@@ -242,7 +271,8 @@ class SchemaReader {
         )
       }
     }
-    const symbols = (node.enum ?? (node.const === undefined ? undefined : [node.const])) as unknown[] | undefined
+    const isConstant = node.const !== undefined && !(this.#options.matchesConfluent && type === 'string')
+    const symbols = (node.enum ?? (isConstant ? [node.const] : undefined)) as unknown[] | undefined
     if (symbols?.every((symbol) => typeof symbol === 'string' || symbol === null)) {
       const entries = symbols.map((symbol) => [`${ENUM}.${symbol ?? NULL_SYMBOL}`, symbol ?? NULL_SYMBOL])
       return {
@@ -256,37 +286,51 @@ class SchemaReader {
     if (own === 'map') return { type: 'MAP', keys: { type: 'STRING' }, values: inner(node.additionalProperties) }
     if (type === 'array') return { type: 'ARRAY', values: inner(node.items) }
     if (type === 'object' || node.properties !== undefined) {
-      const members = Object.entries(properties).map(([name, one], at) => ({
+      const names = Object.keys(properties)
+      const members = (this.#options.matchesConfluent ? stringsInHashOrder(names) : names).map((name, at) => ({
         name,
-        one,
-        index: Number(one['connect.index'] ?? at)
+        one: properties[name],
+        index: Number(properties[name]['connect.index'] ?? at)
       }))
       const build = () =>
         members
           .sort((a, b) => a.index - b.index)
           .map(({ name, one }) => ({
             name,
-            schema: this.#hasOptionals && !required.includes(name) ? { ...inner(one), optional: true } : inner(one)
+            schema:
+              this.#options.hasOptionals && !required.includes(name) ? { ...inner(one), optional: true } : inner(one)
           }))
       return { type: 'STRUCT', fields: this.#fields(properties, build) }
     }
     const found = /^(?:int(?:8|16|32|64)|float(?:32|64)|bytes)$/.test(String(own))
       ? String(own)
       : { integer: 'int64', number: 'float64', string: 'string', boolean: 'boolean' }[String(type)]
-    return found === undefined ? this.#withoutType() : { type: found.toUpperCase() as SchemaType }
+    return found === undefined ? UNTYPED : { type: found.toUpperCase() as SchemaType }
   }
 
-  #withoutType(): Schema {
-    if (!this.#isExact) throw unsupported('A part of a JSON Schema without a type')
-    return { type: 'STRING', name: JSON_TEXT, optional: true, parameters: { [FREE_FORM]: 'true' } }
+  #hasType(node: Node): boolean {
+    return this.#model.parts(node).some((one) => one.type ?? one.properties ?? one.enum ?? one.const)
+  }
+
+  /** The branches of oneOf or anyOf, unless they only add conditions, such as `required`, to the node's own type. */
+  #branches(node: Node): Node[] | undefined {
+    const branches = (node.oneOf ?? node.anyOf) as Node[] | undefined
+    if (branches === undefined) return undefined
+    if (node.properties !== undefined) {
+      const parts = branches.flatMap((branch) => this.#model.parts(branch))
+      if (parts.some(({ type = 'object', properties }) => type !== 'object' || properties !== undefined))
+        throw unsupported('A JSON Schema with properties beside oneOf or anyOf')
+      return undefined
+    }
+    // Existing Iceberg tables have a column for each untyped branch.
+    const isPrimitive = /^(?:string|integer|number|boolean)$/.test(String(node.type)) && !this.#options.isExact
+    return isPrimitive && !branches.some((branch) => this.#hasType(branch)) ? undefined : branches
   }
 
   /** Resolves allOf: merges the fields of all subschemas, or returns the first subschema if it is not a struct. */
   #merged({ allOf: _, default: __, ...own }: Node, parts: readonly Node[]): Schema {
-    const hasType = (part: Node) =>
-      this.#model.parts(part).some((one) => one.type ?? one.properties ?? one.enum ?? one.const)
-    const schemas = [...parts, own].filter(hasType).map((part) => this.#schema(part))
-    if (schemas.length === 0) return this.#withoutType()
+    const schemas = [...parts, own].filter((part) => this.#hasType(part)).map((part) => this.#schema(part))
+    if (schemas.length === 0) return UNTYPED
     const optional = schemas.every((one) => one.optional)
     if (schemas.length === 1 || schemas[0].type !== 'STRUCT') return { ...schemas[0], optional }
     if (schemas.some(({ type, name }) => type !== 'STRUCT' || name === ONE_OF))
@@ -412,6 +456,7 @@ function matchScore(schema: Schema, json: Json): number {
   }
   const number = json instanceof NumberText ? Number(json.text) : json
   const isText = typeof json === 'string'
+  if (isText && type.startsWith('FLOAT') && /^(?:NaN|-?Infinity)$/.test(json)) return NON_FINITE_MATCH_SCORE
   let fits = type === 'BOOLEAN' ? typeof json === 'boolean' : isText || (name === DECIMAL && typeof number === 'number')
   if (type.startsWith('INT')) fits = Number.isInteger(number)
   else if (type.startsWith('FLOAT')) fits = typeof number === 'number'

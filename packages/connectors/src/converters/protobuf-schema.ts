@@ -17,6 +17,8 @@ export interface ProtobufOptions {
   readonly unwraps: boolean
   /** How to distinguish a null primitive from its zero value. */
   readonly nullables: 'none' | 'optional' | 'wrapper'
+  /** Uses Confluent's spelling of type names and options, and its file for a key or value that is only a primitive. */
+  readonly matchesConfluent?: boolean
   /** Reads times in microseconds, a uint64 as a decimal, and a Struct as JSON. */
   readonly isExact?: boolean
   /**
@@ -56,6 +58,30 @@ export const protobufName = (name: string, { scrubsNames }: ProtobufOptions): st
 
 const capitalized = (name: string): string => name.replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())
 
+const confluentEntryName = (name: string): string => (name.includes('_') ? capitalized(name.toLowerCase()) : name)
+
+/** The messages of google/protobuf/wrappers.proto, in the order of that file. */
+const WRAPPERS = ['Double', 'Float', 'Int64', 'UInt64', 'Int32', 'UInt32', 'Bool', 'String', 'Bytes']
+const WRAPPERS_FILE = [
+  'syntax = "proto3";',
+  'package google.protobuf;',
+  'option java_package = "com.google.protobuf";',
+  'option java_outer_classname = "WrappersProto";',
+  'option java_multiple_files = true;',
+  'option go_package = "google.golang.org/protobuf/types/known/wrapperspb";',
+  'option cc_enable_arenas = true;',
+  'option objc_class_prefix = "GPB";',
+  'option csharp_namespace = "Google.Protobuf.WellKnownTypes";',
+  ...WRAPPERS.map((name) => `message ${name}Value { ${name.toLowerCase()} value = 1 [json_name = "value"]; }`)
+].join('\n')
+
+/** The encoded message indexes that select the message for `schema` in its file. */
+export function messageIndexes({ type }: Schema, { matchesConfluent }: ProtobufOptions): Buffer {
+  const index = matchesConfluent && type !== 'STRUCT' ? WRAPPERS.indexOf(capitalized(SCALARS[type])) : 0
+  // A count and an index as zigzag varints, or a single 0 for the first message.
+  return index === 0 ? Buffer.of(0) : Buffer.of(2, index * 2)
+}
+
 /** Use one instance per schema. */
 export class ProtoFileBuilder {
   readonly #options: ProtobufOptions
@@ -72,10 +98,8 @@ export class ProtoFileBuilder {
       if (scalar === undefined || LOGICAL[schema.name ?? ''])
         throw unsupported(`A whole key or value of the type ${schema.name ?? schema.type}`)
       const name = `${capitalized(scalar)}Value`
-      return {
-        text: `syntax = "proto3";\npackage google.protobuf;\n\nmessage ${name} {\n  ${scalar} value = 1;\n}\n`,
-        name: `google.protobuf.${name}`
-      }
+      const alone = `syntax = "proto3";\npackage google.protobuf;\n\nmessage ${name} {\n  ${scalar} value = 1;\n}\n`
+      return { text: this.#options.matchesConfluent ? WRAPPERS_FILE : alone, name: `google.protobuf.${name}` }
     }
     const parts = this.#nameParts(schema)
     const message = this.#message(parts.at(-1) as string, schema.fields ?? [])
@@ -120,9 +144,11 @@ export class ProtoFileBuilder {
     const { [PRECISION]: precision, scale } =
       schema.name === DECIMAL ? (schema.parameters ?? {}) : ({} as Record<string, string>)
     const small = schema.type === 'INT8' || schema.type === 'INT16' ? schema.type.toLowerCase() : undefined
-    const params = Object.entries({ precision, scale, 'connect.type': small }).flatMap(([key, value]) =>
-      value === undefined ? [] : [`{ key: "${key}", value: ${JSON.stringify(value)} }`]
-    )
+    const params = Object.entries({ precision, scale, 'connect.type': small }).flatMap(([key, value]) => {
+      const members = [`key: "${key}"`, `value: ${JSON.stringify(value)}`]
+      if (this.#options.matchesConfluent && schema.name === DECIMAL) members.reverse()
+      return value === undefined ? [] : [`{ ${members.join(', ')} }`]
+    })
     const meta = params.length === 0 ? '' : ` [(confluent.field_meta) = { params: [${params.join(', ')}] }]`
     return `${label}${this.#type({ name, schema }, nested, nullables === 'wrapper')} ${name} = ${tag}${meta};`
   }
@@ -130,7 +156,7 @@ export class ProtoFileBuilder {
   #type({ name: fieldName, schema }: Field, nested: Map<string, string[]>, isWrapped: boolean): string {
     const imported = (type: string, file: string): string => {
       this.#imports.add(file)
-      return `.${type}`
+      return this.#options.matchesConfluent ? type : `.${type}`
     }
     const define = (name: string, lines: string[]): string => {
       if (String(nested.get(name) ?? lines) !== String(lines))
@@ -142,7 +168,8 @@ export class ProtoFileBuilder {
     if (logical !== undefined) return imported(...logical)
     if (schema.type === 'STRUCT' || schema.type === 'MAP') {
       const own = this.#nameParts(schema).at(-1) as string
-      const name = schema.type === 'MAP' ? `${capitalized(own)}Entry` : own === fieldName ? `${own}Message` : own
+      const entryName = this.#options.matchesConfluent ? confluentEntryName(own) : capitalized(own)
+      const name = schema.type === 'MAP' ? `${entryName}Entry` : own === fieldName ? `${own}Message` : own
       const entry = (): Field[] => [
         { name: 'key', schema: itemSchema(schema.keys) },
         { name: 'value', schema: itemSchema(schema.values) }

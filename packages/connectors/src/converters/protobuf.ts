@@ -42,6 +42,7 @@ import {
   ENUM,
   isUnsigned,
   LOGICAL,
+  messageIndexes,
   type ProtobufOptions,
   ProtoFileBuilder,
   protobufName,
@@ -84,6 +85,7 @@ export function protobufOptions(settings: Settings): ProtobufOptions {
     scrubsNames: protobufSettings.get(settings, 'scrub.invalid.names'),
     usesDefaults: !protobufSettings.get(settings, 'ignore.default.for.nullables'),
     unwraps: isWrapper || protobufSettings.get(settings, 'wrapper.for.raw.primitives'),
+    matchesConfluent: protobufSettings.get(settings, 'match.confluent'),
     isExact: protobufSettings.get(settings, 'odradek.exact.types'),
     nullables: isOptional ? 'optional' : isWrapper ? 'wrapper' : 'none'
   }
@@ -100,10 +102,10 @@ export function protobufFormat(options: ProtobufOptions, parse: (schema: Resolve
       return new ProtoFileBuilder(options).file(schema)
     },
     writer(schema, registered) {
-      const first = Buffer.of(0)
-      const { type } = parse(registered).message(first)
+      const indexes = messageIndexes(itemSchema(schema), options)
+      const { type } = parse(registered).message(indexes)
       return (value) =>
-        Buffer.concat([first, type.encode(toMessage(type, itemSchema(schema), value, options)).finish()])
+        Buffer.concat([indexes, type.encode(toMessage(type, itemSchema(schema), value, options)).finish()])
     },
     reader(registered, version) {
       const file = parse(registered)
@@ -163,7 +165,8 @@ function toField(field: ProtoField, schema: Schema, value: ConnectValue, options
     const whole = BigInt(value as number)
     if (BigInt.asIntN(Number(schema.type.slice(3)), whole) !== whole)
       throw new DataError(`${whole} is too large for ${schema.type}`)
-    return field.long ? String(whole) : Number(whole)
+    // protobufjs omits the number 0 where Java does, but not the string '0'. A key's partition depends on those bytes.
+    return field.long && !(options.matchesConfluent && whole === 0n) ? String(whole) : Number(whole)
   }
   const wanted = schema.type.startsWith('FLOAT') ? 'number' : schema.type.toLowerCase()
   return typeof value === wanted || (wanted === 'bytes' && value instanceof Uint8Array)

@@ -25,6 +25,7 @@ export interface RegistrySettings {
   readonly strategy: 'TopicName' | 'RecordName' | 'TopicRecordName'
   /** Whether the schemas of decoded values carry their version in the subject. */
   readonly hasVersions: boolean
+  readonly matchesConfluent?: boolean
   readonly framing: Framing
   /** Only set for global ids, which the Confluent-compatible API does not know. */
   readonly apicurio?: ApicurioAccess | undefined
@@ -53,6 +54,10 @@ const stores = (names: readonly string[], type?: 'PASSWORD') =>
 
 const DATA = {
   'ignore.default.for.nullables': toggle(false),
+  'match.confluent': {
+    ...toggle(false),
+    doc: "Registers the same schemas and writes the same bytes as Confluent's converter. Set it for a connector that you migrate."
+  },
   ...only('false', ['generalized.sum.type.support']),
   ...only('true', ['flatten.singleton.unions']),
   ...withoutEffect(['schemas.cache.config', 'schemas.cache.size'])
@@ -239,6 +244,7 @@ export function confluentSettings(settings: Settings, isKey: boolean): RegistryS
     normalize: confluent.get(settings, 'normalize.schemas'),
     strategy: strategy as RegistrySettings['strategy'],
     hasVersions: true,
+    matchesConfluent: protobufSettings.get(settings, 'match.confluent'),
     framing: { idBytes: 4, confluentPart: isKey ? 'key' : 'value' }
   }
 }

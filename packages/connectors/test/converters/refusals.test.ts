@@ -287,6 +287,9 @@ test('an incompatible schema is reported with the request that allows it', async
 
   state.refusal = { path: /\/versions$/, errorCode: 409 }
   await assert.rejects(write(), /PUT \/config\/t-value with \{"compatibility":"NONE"\}/)
+  const protobufKey = async (settings = {}) => open('Protobuf', settings).fromConnect(INT, 1, 't')
+  await assert.rejects(protobufKey(), /set match.confluent=true/)
+  await assert.rejects(protobufKey({ 'match.confluent': 'true' }), /t-value\. If the subject's consumers/)
 
   state.refusal = { path: /\/versions$/, errorCode: 403 }
   await assert.rejects(write(), /with 403 no/)
