@@ -9,6 +9,7 @@ import type { Mutant } from './mutant.ts'
 import { pauseMutants } from './pauses.ts'
 import { producerMutants } from './producers.ts'
 import { quorumMutants } from './quorum.ts'
+import { registryHistoryMutants } from './registry-histories.ts'
 import { removalMutants } from './removals.ts'
 import { replayMutants } from './replays.ts'
 import { replicationMutants } from './replication.ts'
@@ -40,6 +41,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...scheduleMutants,
   ...addingAndStoppingMutants,
   ...retryMutants,
+  ...registryHistoryMutants,
   ...removalMutants,
   ...replayMutants,
   ...pauseMutants,

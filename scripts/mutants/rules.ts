@@ -325,7 +325,7 @@ export const ruleMutants: readonly Mutant[] = [
     name: 'an old schema becomes the latest by inheriting metadata',
     breaks: 'a registered schema keeps its version',
     file: 'packages/registry-server/src/registration.ts',
-    edits: [['findMatch(candidate, given, wanted)', 'undefined']],
+    edits: [['[inherited, ...asGiven]', '[inherited]']],
     killedBy: { file: 'packages/registry-server/test/rest.slow.test.ts', title: 'an old schema keeps its version' }
   },
   {

@@ -1,5 +1,6 @@
 // Decides deletions and changes to configs and modes. The functions only read the state, and return the records to
 // write.
+import type { ConfigRequest } from './bodies.ts'
 import { type Config, contextKey, NOOP_KEY, type RegistryRecord, schemaKey, scopeKey, type Version } from './records.ts'
 import { Code, refuse } from './refusal.ts'
 import { requireWritable } from './registration.ts'
@@ -14,15 +15,31 @@ export function requireVersions(state: State, subject: string, { deleted = false
   return versions.length > 0 ? versions : refuse(Code.SUBJECT_NOT_FOUND, `Subject '${subject}' not found.`)
 }
 
-export function requireVersion(state: State, subject: string, name: VersionName, { deleted = false } = {}): Version {
-  const found = requireVersions(state, subject, { deleted }).findLast(
-    (each) => name === 'latest' || each.version === name
-  )
-  return found ?? refuse(Code.VERSION_NOT_FOUND, `Version ${name} not found.`)
+/** In Confluent's registry, `latest` is never a soft-deleted version. */
+export function findVersion(
+  state: State,
+  subject: string,
+  name: VersionName,
+  { deleted = false } = {}
+): Version | undefined {
+  if (name === 'latest') return state.versions(subject, { deleted: deleted && !state.matchConfluent }).at(-1)
+  return state.versions(subject, { deleted }).findLast((each) => each.version === name)
+}
+
+export function requireVersion(
+  state: State,
+  subject: string,
+  name: VersionName,
+  options: { deleted: boolean }
+): Version {
+  requireVersions(state, subject, options)
+  return findVersion(state, subject, name, options) ?? refuse(Code.VERSION_NOT_FOUND, `Version ${name} not found.`)
 }
 
 export function deleteVersion(state: State, subject: string, name: VersionName, permanent: boolean): Decision<number> {
-  const found = requireVersion(state, subject, name, { deleted: permanent || name !== 'latest' })
+  const found = requireVersion(state, subject, name, {
+    deleted: permanent || name !== 'latest' || state.matchConfluent
+  })
   const which = `Subject '${subject}' Version ${found.version}`
   if (found.deleted && !permanent)
     refuse(Code.VERSION_SOFT_DELETED, `${which} was soft deleted. Set permanent=true to delete permanently`)
@@ -77,12 +94,20 @@ function deleteVersions(state: State, versions: readonly Version[], permanent: b
   return permanent ? [{ key: NOOP_KEY, value: state.currentValue(NOOP_KEY) }, ...records] : records
 }
 
-/** Fields that are not given keep their values. */
-export function updateConfig(state: State, scope: string, config: Config): RegistryRecord[] {
+/** Fields that are not given keep their values. So do those that are null, except in Confluent's registry. */
+export function updateConfig(state: State, scope: string, { config, nulls }: ConfigRequest): Decision<Config> {
   checkSubject(scope, { mayBeContext: true })
   requireWritable(state, scope)
   const key = scopeKey('CONFIG', scope)
-  return [{ key, value: { subject: key.subject, ...state.ownConfig(scope), ...config } }]
+  const next = { ...state.ownConfig(scope), ...config }
+  if (!state.matchConfluent) return { records: [{ key, value: { subject: key.subject, ...next } }], response: config }
+  const response: Config = Object.fromEntries(
+    Object.entries(next).filter(([name]) => name in config || !nulls.includes(name))
+  )
+  return {
+    records: [{ key, value: { subject: key.subject, ...response, alias: response.alias || undefined } }],
+    response
+  }
 }
 
 export function setMode(state: State, scope: string, mode: string, force: boolean): RegistryRecord[] {

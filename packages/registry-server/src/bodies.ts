@@ -134,7 +134,13 @@ export function readSchemaRequest(body: unknown): SchemaRequest {
   }
 }
 
-export function readConfig(body: unknown): Config {
+export interface ConfigRequest {
+  readonly config: Config
+  /** The fields that the request sets to null. */
+  readonly nulls: readonly string[]
+}
+
+export function readConfig(body: unknown): ConfigRequest {
   const checks = {
     compatibility: isText,
     compatibilityLevel: isText,
@@ -154,7 +160,7 @@ export function readConfig(body: unknown): Config {
   const level = ((compatibility ?? given.compatibilityLevel) as string | undefined)?.toUpperCase() as Level | undefined
   if (level !== undefined && !LEVELS.includes(level))
     refuse(Code.INVALID_COMPATIBILITY_LEVEL, `Invalid compatibility level. Valid values are ${LEVELS.join(', ')}`)
-  return withoutNulls({
+  const config = withoutNulls({
     ...given,
     compatibilityLevel: level,
     defaultMetadata: readMetadata(given.defaultMetadata),
@@ -162,6 +168,8 @@ export function readConfig(body: unknown): Config {
     defaultRuleSet: readRuleSet(given.defaultRuleSet),
     overrideRuleSet: readRuleSet(given.overrideRuleSet)
   })
+  const nulls = Object.entries(body as JsonObject).flatMap(([name, value]) => (value === null ? name : []))
+  return { config, nulls: nulls.map((name) => (name === 'compatibility' ? 'compatibilityLevel' : name)) }
 }
 
 export function readMode(body: unknown): string {

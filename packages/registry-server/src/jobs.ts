@@ -73,9 +73,9 @@ export class Jobs {
       case 'validate':
         return void parsed.validate(question)
       case 'formatted':
-        return parsed.formatted(question.format)
+        return parsed.formatted(question.format, schemas[0])
       case 'compare':
-        return parsed.reasonsNotToRead(writer)
+        return parsed.reasonsNotToRead(writer, schemas[0])
     }
   }
 

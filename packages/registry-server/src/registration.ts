@@ -44,11 +44,7 @@ export function register(candidate: Candidate): Decision<Version> {
   const given = prepare(candidate)
   const live = state.versions(subject)
   let content = isImport ? given : inherit(state, given)
-  const wanted = (request.version === -1 ? live.slice(-1) : live).filter((each) => isWanted(request, each))
-  // A schema from before the latest version's metadata or rules must not become the latest again by inheriting them.
-  const known =
-    findMatch(candidate, content, wanted) ??
-    (addsMetadataOrRules(state, subject) ? undefined : findMatch(candidate, given, wanted))
+  const known = findKnown(candidate, { given, inherited: content })
   // Serializers register their schema at every startup, even while the registry is read-only.
   if (known !== undefined) return { records: [], response: known }
   requireWritable(state, subject)
@@ -93,6 +89,40 @@ export function register(candidate: Candidate): Decision<Version> {
   return { records, response: added }
 }
 
+/**
+ * Finds the version that a registration repeats. A schema from before the latest version's metadata or rules must not
+ * become the latest again by inheriting them, so it is also matched as it was given.
+ */
+function findKnown(
+  candidate: Candidate,
+  { given, inherited }: Record<'given' | 'inherited', Located>
+): Version | undefined {
+  const { state, subject, request } = candidate
+  const live = state.versions(subject)
+  const wanted = (request.version === -1 ? live.slice(-1) : live).filter((each) => isWanted(request, each))
+  const asGiven = addsMetadataOrRules(state, subject) ? [] : [given]
+  if (!state.matchConfluent || state.mode(subject) === 'IMPORT')
+    return findFirst(candidate, [inherited, ...asGiven], wanted)
+  // Confluent's registry prefers the schema as it was given, and takes a version number as a request for a new version.
+  const own = request.schema.trim() === '' ? [] : asGiven
+  const forms = request.version === undefined ? [...own, inherited] : request.version === -1 ? own : []
+  return findFirst(candidate, forms, wanted)
+}
+
+function findFirst(candidate: Candidate, forms: readonly Located[], versions: readonly Version[]): Version | undefined {
+  for (const form of forms) {
+    // Confluent's registry distinguishes empty metadata from none.
+    const alike = versions.filter(
+      (each) => !candidate.state.matchConfluent || hasEmptyMetadata(each) === hasEmptyMetadata(form)
+    )
+    const found = findMatch(candidate, form, alike)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+const hasEmptyMetadata = ({ metadata }: Content): boolean => metadata != null && Object.keys(metadata).length === 0
+
 const isWanted = ({ id, version = -1 }: SchemaRequest, stored: Version): boolean =>
   (id ?? stored.id) === stored.id && (version === -1 || version === stored.version)
 
@@ -114,7 +144,7 @@ export function lookUp(candidate: Candidate, { deleted }: { deleted: boolean }):
   const versions = state.versions(subject, { deleted })
   const find = (foldsMaps: boolean | undefined) => {
     const content = prepare({ ...candidate, foldsMaps })
-    return findMatch(candidate, content, versions) ?? findMatch(candidate, inherit(state, content), versions)
+    return findFirst(candidate, [content, inherit(state, content)], versions)
   }
   // The other normal form serves every record whose type is not nested after a map.
   return find(candidate.foldsMaps) ?? find(!candidate.foldsMaps)

@@ -1,6 +1,6 @@
 // The routes of Confluent's REST interface, each with the parameters that it accepts.
 import * as administration from './administration.ts'
-import { requireVersion, requireVersions } from './administration.ts'
+import { findVersion, requireVersion, requireVersions, type VersionName } from './administration.ts'
 import { readConfig, readMode, readSchemaRequest } from './bodies.ts'
 import {
   type Call,
@@ -13,12 +13,20 @@ import {
   subjectName,
   versionName
 } from './call.ts'
-import { computeGuid, pickContent, SCHEMA_TYPES, schemaTypeName, scopeKey, type Version } from './records.ts'
+import {
+  type Config,
+  computeGuid,
+  pickContent,
+  SCHEMA_TYPES,
+  schemaTypeName,
+  scopeKey,
+  type Version
+} from './records.ts'
 import { Code, Refusal, refuse } from './refusal.ts'
 import { type Candidate, lookUp, register, requireWritable, testCompatibility } from './registration.ts'
 import { mayDescribe, mayRead, type Operation, requireRight, requireVersionRight } from './rights.ts'
-import type { State } from './state.ts'
-import { DEFAULT_CONTEXT, hasPrefix, qualify, splitSubject } from './subjects.ts'
+import { GLOBAL_SCOPE, type State } from './state.ts'
+import { ANY_CONTEXT, DEFAULT_CONTEXT, hasPrefix, joinSubject, qualify, splitSubject } from './subjects.ts'
 
 export type Route = readonly [method: string, path: string, parameters: string, handle: (call: Call) => unknown]
 
@@ -85,7 +93,34 @@ async function presentContent(call: Call, stored: Version) {
 
 async function present(call: Call, stored: Version) {
   const { subject, version, id, deleted } = stored
-  return { subject, version, id, ...(await presentContent(call, stored)), deleted: deleted || undefined }
+  return {
+    subject,
+    version,
+    id,
+    ...(await presentContent(call, stored)),
+    deleted: call.store.state.matchConfluent ? deleted : deleted || undefined
+  }
+}
+
+/** Confluent's registry omits `deleted` when it responds to a schema. */
+async function presentMatch(call: Call, stored: Version) {
+  const response = await present(call, stored)
+  return call.store.state.matchConfluent ? { ...response, deleted: undefined } : response
+}
+
+/**
+ * The subjects that may answer a read of `subject`, in order. For a subject of the default context, Confluent's registry
+ * also tries the same name in the other contexts.
+ */
+function searchPath(state: State, subject: string): string[] {
+  const { context, name } = splitSubject(subject)
+  const isSearched = state.matchConfluent && (context === DEFAULT_CONTEXT || context === ANY_CONTEXT)
+  return isSearched ? state.contexts().map((each) => joinSubject(each, name)) : [subject]
+}
+
+/** The first subject of the search path that has the version, or else `subject`. */
+function subjectWithVersion(state: State, subject: string, name: VersionName, options: { deleted: boolean }): string {
+  return searchPath(state, subject).find((each) => findVersion(state, each, name, options)) ?? subject
 }
 
 /** The versions with the id. A subject without a context is also looked for in the other contexts. */
@@ -127,7 +162,8 @@ async function getById(call: Call) {
   const versions = readable(call, await findAllById(call, { mayBeStale: !hasMaxId }))
   const stored = versions.findLast(({ subject }) => subject === call.query.get('subject')) ?? versions[0]
   const maxId = hasMaxId ? call.store.state.maxId(splitSubject(stored.subject).context) : undefined
-  return { subject: stored.subject, version: stored.version, ...(await presentContent(call, stored)), maxId }
+  const deleted = call.store.state.matchConfluent ? stored.deleted : undefined
+  return { subject: stored.subject, version: stored.version, ...(await presentContent(call, stored)), deleted, maxId }
 }
 
 async function listUses(call: Call) {
@@ -148,10 +184,15 @@ async function findByGuid(call: Call): Promise<readonly Version[]> {
 /** Includes the subject, which identifies the context of the references. */
 async function getByGuid(call: Call) {
   const [stored] = await findByGuid(call)
-  return { subject: stored.subject, ...(await presentContent(call, stored)) }
+  const content = await presentContent(call, stored)
+  if (!call.store.state.matchConfluent) return { subject: stored.subject, ...content }
+  const needsContext = content.references !== undefined && splitSubject(stored.subject).context !== DEFAULT_CONTEXT
+  return { subject: needsContext ? stored.subject : undefined, ...content, deleted: stored.deleted }
 }
 
 async function listIdsOfGuid(call: Call) {
+  const state = await currentState(call)
+  if (state.matchConfluent && state.byGuid(call.segments[0].toLowerCase()).length === 0) return []
   const ids = new Map((await findByGuid(call)).map(({ subject, id }) => [splitSubject(subject).context, id]))
   return [...ids].map(([context, id]) => ({ context, id }))
 }
@@ -191,17 +232,18 @@ async function listVersions(call: Call) {
 async function getVersion(call: Call) {
   const name = versionName(call)
   const state = await currentState(call)
-  const subject = resolveAlias(call, state)
+  const options = { deleted: flag(call, 'deleted') }
+  const subject = subjectWithVersion(state, resolveAlias(call, state), name, options)
   requireVersionRight(call.rights, state, subject, name)
-  return await present(call, requireVersion(state, subject, name, { deleted: flag(call, 'deleted') }))
+  return await present(call, requireVersion(state, subject, name, options))
 }
 
 async function listReferrers(call: Call) {
   const name = versionName(call)
   const state = await currentState(call)
-  const referrers = state.referrers(
-    requireVersion(state, subjectName(call, state, 'DESCRIBE'), name, { deleted: name !== 'latest' })
-  )
+  const options = { deleted: name !== 'latest' }
+  const subject = subjectWithVersion(state, subjectName(call, state, 'DESCRIBE'), name, options)
+  const referrers = state.referrers(requireVersion(state, subject, name, options))
   const ids = referrers
     .filter((each) => (flag(call, 'deleted') || !each.deleted) && mayDescribe(call.rights, each.subject))
     .map(({ id }) => id)
@@ -249,16 +291,21 @@ async function postVersion(call: Call) {
   readFormat(call)
   const candidate = await readCandidate(call, 'WRITE')
   const version = await call.schemas.decide(() => call.store.write((state) => register(candidate(state))))
-  const { subject: _, ...response } = await present(call, version)
+  const { subject: _, ...response } = await presentMatch(call, version)
   return response
 }
 
 async function postLookUp(call: Call) {
   const candidate = (await readCandidate(call, 'DESCRIBE'))(await currentState(call))
   const options = { deleted: flag(call, 'deleted') }
-  requireVersions(candidate.state, candidate.subject, options)
-  const found = await call.schemas.decide(() => lookUp(candidate, options))
-  return await present(call, found ?? refuse(Code.SCHEMA_NOT_FOUND, 'Schema not found'))
+  const { state } = candidate
+  for (const subject of searchPath(state, candidate.subject)) {
+    if (state.versions(subject, options).length === 0) continue
+    const found = await call.schemas.decide(() => lookUp({ ...candidate, subject }, options))
+    if (found !== undefined) return await presentMatch(call, found)
+  }
+  requireVersions(state, candidate.subject, options)
+  return refuse(Code.SCHEMA_NOT_FOUND, 'Schema not found')
 }
 
 async function postCompatibility(call: Call) {
@@ -289,37 +336,48 @@ function deleteVersion(call: Call) {
   )
 }
 
+/** The config that a scope reports as its own. The widest scopes always have one. */
+function reportedConfig(state: State, scope: string): Config | undefined {
+  const own = state.ownConfig(scope)
+  if (!state.matchConfluent) return scope === '' ? state.config(scope) : own
+  return own !== undefined || scope === '' || scope === GLOBAL_SCOPE ? state.withLevel(own) : undefined
+}
+
 async function getConfig(call: Call) {
   const state = await currentState(call)
   const scope = scopeName(call, 'DESCRIBE')
-  if (scope === '' || flag(call, 'defaultToGlobal')) return state.config(scope)
+  if (flag(call, 'defaultToGlobal')) return state.config(scope)
   const message = `Subject '${scope}' does not have subject-level compatibility configured`
-  return state.ownConfig(scope) ?? refuse(Code.CONFIG_NOT_FOUND, message)
+  return reportedConfig(state, scope) ?? refuse(Code.CONFIG_NOT_FOUND, message)
 }
 
-function putConfig(call: Call) {
-  const config = readConfig(call.body)
-  const { compatibilityLevel: compatibility, ...others } = config
-  return call.store.write((state) => ({
-    records: administration.updateConfig(state, scopeName(call, 'ALTER_CONFIGS'), config),
-    response: { compatibility, ...others }
-  }))
+async function putConfig(call: Call) {
+  const request = readConfig(call.body)
+  const { compatibilityLevel: compatibility, ...others } = await call.store.write((state) =>
+    administration.updateConfig(state, scopeName(call, 'ALTER_CONFIGS'), request)
+  )
+  return { compatibility, ...others }
 }
 
 function deleteConfig(call: Call) {
   const scope = scopeName(call, 'ALTER_CONFIGS')
   return call.store.write((state) => {
     requireWritable(state, scope)
-    const response = scope === '' ? state.config(scope) : state.ownConfig(scope)
-    if (response === undefined) refuse(Code.SUBJECT_NOT_FOUND, `Subject '${scope}' not found.`)
+    const response = reportedConfig(state, scope) ?? refuse(Code.SUBJECT_NOT_FOUND, `Subject '${scope}' not found.`)
     return { records: [{ key: scopeKey('CONFIG', scope), value: null }], response }
   })
+}
+
+/** The mode that a scope reports as its own. */
+function reportedMode(state: State, scope: string): string | undefined {
+  if (!state.matchConfluent) return scope === '' ? state.mode(scope) : state.ownMode(scope)
+  return state.ownMode(scope) ?? (scope === '' || scope === GLOBAL_SCOPE ? 'READWRITE' : undefined)
 }
 
 async function getMode(call: Call) {
   const state = await currentState(call)
   const scope = scopeName(call, 'DESCRIBE')
-  const mode = scope === '' || flag(call, 'defaultToGlobal') ? state.mode(scope) : state.ownMode(scope)
+  const mode = flag(call, 'defaultToGlobal') ? state.mode(scope) : reportedMode(state, scope)
   return { mode: mode ?? refuse(Code.MODE_NOT_FOUND, `Subject '${scope}' does not have subject-level mode configured`) }
 }
 
@@ -336,7 +394,7 @@ function putMode(call: Call) {
 function deleteMode(call: Call) {
   const scope = scopeName(call, 'ALTER_CONFIGS')
   return call.store.write((state) => {
-    const mode = scope === '' ? state.mode(scope) : state.ownMode(scope)
+    const mode = reportedMode(state, scope)
     if (mode === undefined) refuse(Code.SUBJECT_NOT_FOUND, `Subject '${scope}' not found.`)
     return { records: [{ key: scopeKey('MODE', scope), value: null }], response: { mode } }
   })

@@ -13,7 +13,9 @@ import {
 } from './records.ts'
 import { DEFAULT_CONTEXT, joinSubject, qualify, splitSubject } from './subjects.ts'
 
-const GLOBAL_SCOPE = ':.__GLOBAL:'
+export const GLOBAL_SCOPE = ':.__GLOBAL:'
+
+type EffectiveConfig = Config & { readonly compatibilityLevel: Level }
 
 /** Lists of versions by a key. Most keys have one version, which is kept without a list to save memory. */
 class Index<K = string> {
@@ -52,7 +54,10 @@ const idKey = (context: string, id: number): string | number => (context === DEF
 export interface StateOptions {
   /** The compatibility level where no config sets one. Default BACKWARD. */
   readonly defaultLevel?: Level
-  /** Follows Confluent's registry where the default behaviour deliberately differs from it. */
+  /**
+   * Follows Confluent's registry where the default behaviour deliberately differs from it. If it is unset, the registry
+   * warns of migrated subjects whose compatibility level depends on it.
+   */
   readonly matchConfluent?: boolean
 }
 
@@ -64,6 +69,8 @@ export class State {
   readonly #referrers = new Index()
   readonly #maxIds = new Map<string, number>()
   readonly #configs = new Map<string, Config>()
+  /** The scopes whose config another registry wrote. */
+  readonly #foreignConfigs = new Set<string>()
   readonly #modes = new Map<string, string>()
   readonly #contexts = new Set<string>()
   readonly #defaultLevel: Level
@@ -75,7 +82,7 @@ export class State {
   }
 
   /** Returns the reason if the record is skipped. */
-  replay({ key, value }: RegistryRecord, offset: number): string | undefined {
+  replay({ key, value }: RegistryRecord, offset: number, { isForeign = false } = {}): string | undefined {
     const subject = key.subject ?? ''
     if (typeof subject !== 'string' || (value !== null && !isObject(value))) return 'it is malformed'
     if (value !== null && this.#hasLostRace(key, offset)) return 'its writer lost a race'
@@ -85,6 +92,8 @@ export class State {
       case 'CONFIG':
         if (value === null) this.#configs.delete(subject)
         else this.#configs.set(subject, withoutNulls({ ...value, subject: undefined }) as Config)
+        if (value !== null && isForeign) this.#foreignConfigs.add(subject)
+        else this.#foreignConfigs.delete(subject)
         return undefined
       case 'MODE':
         if (value === null) this.#modes.delete(subject)
@@ -241,14 +250,37 @@ export class State {
     return this.#modes.get(scope)
   }
 
-  config(subject: string): Config & { compatibilityLevel: Level } {
-    const configs = widerScopes(subject).map((scope) => this.#configs.get(scope))
-    return Object.assign({ compatibilityLevel: this.#defaultLevel }, ...configs.reverse())
+  /** Each field comes from the nearest scope that sets it. In Confluent's registry, the nearest config is the whole. */
+  config(subject: string): EffectiveConfig {
+    const configs = widerScopes(subject).flatMap((scope) => this.#configs.get(scope) ?? [])
+    return this.withLevel(Object.assign({}, ...(this.matchConfluent ? configs.slice(0, 1) : configs.reverse())))
   }
 
+  withLevel(config: Config | undefined): EffectiveConfig {
+    return { compatibilityLevel: this.#defaultLevel, ...config }
+  }
+
+  /**
+   * The scopes whose level differs from the one that Confluent's registry enforced, with their level here. A config that
+   * this registry wrote, in the scope or in the one that it inherits from, is the user's choice under these rules.
+   */
+  changedLevels(): Map<string, Level> {
+    const changed = new Map<string, Level>()
+    for (const scope of this.#foreignConfigs) {
+      const source = widerScopes(scope).find((each) => this.#configs.get(each)?.compatibilityLevel !== undefined)
+      if (source === undefined || source === scope || !this.#foreignConfigs.has(source)) continue
+      const { compatibilityLevel } = this.config(scope)
+      // An alias has the level of its target.
+      if (compatibilityLevel !== this.#defaultLevel && !this.ownConfig(scope)?.alias)
+        changed.set(scope, compatibilityLevel)
+    }
+    return changed
+  }
+
+  /** The nearest mode applies. READONLY_OVERRIDE also overrides nearer ones, except in Confluent's registry. */
   mode(subject: string): string {
     const modes = widerScopes(subject).flatMap((scope) => this.#modes.get(scope) ?? [])
-    const isOverridden = [...modes, this.#modes.get('')].includes('READONLY_OVERRIDE')
+    const isOverridden = !this.matchConfluent && [...modes, this.#modes.get('')].includes('READONLY_OVERRIDE')
     return isOverridden ? 'READONLY_OVERRIDE' : (modes[0] ?? 'READWRITE')
   }
 }

@@ -38,6 +38,8 @@ const POLL_MS = 5
 const BACKOFF_MS_MAX = 1000
 const FRESH_MS = 1000
 const RECORD_BYTES_MAX = 1_000_000
+/** Marks a config as this registry's even in a restored or mirrored topic, which has no transactions. */
+const OWN_HEADER = 'odradek'
 
 export class Store {
   readonly #options: StoreOptions
@@ -60,6 +62,7 @@ export class Store {
   #nextRead: Promise<void> | undefined
   #writesWaiting = 0
   #isClosed = false
+  #hasNewForeignConfigs = false
 
   constructor(options: StoreOptions) {
     this.#options = options
@@ -233,13 +236,13 @@ export class Store {
     return [...keys].map((text) => JSON.parse(text)).map((key) => ({ key, value: this.#state.currentValue(key) }))
   }
 
-  #encode({ key, value }: RegistryRecord): { key: string; value: string | null }[] {
+  #encode({ key, value }: RegistryRecord): { key: string; value: string | null; headers?: Record<string, string> }[] {
     const keyText = JSON.stringify(key)
     if (value === null) return [...(this.#spellings.get(keyText) ?? []), keyText].map((key) => ({ key, value }))
     const text = JSON.stringify(value)
     if (Buffer.byteLength(text) > RECORD_BYTES_MAX)
       refuse(Code.SCHEMA_TOO_LARGE, `The record would be larger than ${RECORD_BYTES_MAX} bytes`)
-    return [{ key: keyText, value: text }]
+    return [{ key: keyText, value: text, headers: key.keytype === 'CONFIG' ? { [OWN_HEADER]: '' } : undefined }]
   }
 
   async #readToEnd(isolationLevel: 'read_committed' | 'read_uncommitted'): Promise<void> {
@@ -289,6 +292,13 @@ export class Store {
     const { firstOffset } = this.#gaps
     if (firstOffset !== undefined && (await this.#wasCompacted(firstOffset))) await this.#reload()
     this.#gaps.firstOffset = undefined
+    if (this.#hasNewForeignConfigs && this.#options.matchConfluent === undefined) this.#warnOfChangedLevels()
+    this.#hasNewForeignConfigs = false
+  }
+
+  #warnOfChangedLevels(): void {
+    const message = describeChangedLevels(this.#state)
+    if (message !== undefined) this.#options.world.logger.log('WARN', 'schema.registry', message)
   }
 
   /** True if records are missing between `start` and the position, and were not merely aborted. */
@@ -328,13 +338,14 @@ export class Store {
     this.#options.world.logger.log('WARN', 'schema.registry', message)
   }
 
-  #replay(state: State, { key: keyText, value, offset }: RawRecord): string | undefined {
+  #replay(state: State, { key: keyText, value, offset, isForeign }: RawRecord): string | undefined {
     try {
       const key: Key = JSON.parse(keyText)
       const canonical = JSON.stringify(canonicalKey(key))
       if (canonical !== keyText && value !== null)
         this.#spellings.set(canonical, (this.#spellings.get(canonical) ?? new Set<string>()).add(keyText))
-      return state.replay({ key, value: value?.length ? JSON.parse(value.toString()) : null }, offset)
+      if (isForeign && key.keytype === 'CONFIG') this.#hasNewForeignConfigs = true
+      return state.replay({ key, value: value?.length ? JSON.parse(value.toString()) : null }, offset, { isForeign })
     } catch (error) {
       return errorText(error)
     }
@@ -345,8 +356,9 @@ export class Store {
     const { clock } = this.#options.world
     for (let progressAtMs = clock.monotonicMs(); clock.monotonicMs() - progressAtMs < CALL.timeoutMs; ) {
       const timeoutMs = POLL_MS + Math.floor((clock.monotonicMs() - progressAtMs) / 4)
-      for (const { rawKey, rawValue, offset, isTransactional } of await consumer.poll({ timeoutMs })) {
-        onRecord({ key: String(rawKey), value: rawValue, offset, isTransactional })
+      for (const { rawKey, rawValue, offset, isTransactional, headers } of await consumer.poll({ timeoutMs })) {
+        const isForeign = !isTransactional && !headers.some(({ key }) => key === OWN_HEADER)
+        onRecord({ key: String(rawKey), value: rawValue, offset, isTransactional, isForeign })
         progressAtMs = clock.monotonicMs()
       }
       const position = await consumer.position(this.#partition, CALL)
@@ -372,6 +384,18 @@ export class Store {
   }
 }
 
+function describeChangedLevels(state: State): string | undefined {
+  const scopes = [...state.changedLevels()].map(([scope, level]) => `${scope || 'the default context'} (now ${level})`)
+  if (scopes.length === 0) return undefined
+  const level = state.withLevel({}).compatibilityLevel
+  return (
+    `Confluent's registry enforced ${level} where a config has no compatibility level, but these inherit another ` +
+    `level here: ${scopes.sort().join(', ')}. To keep ${level}, set match.confluent=true (on a node, ` +
+    `odradek.schema.registry.match.confluent), or run: odradek schema level SUBJECT ${level}. ` +
+    'To accept the new levels, set match.confluent=false'
+  )
+}
+
 /** The last record of this instance's last transaction. */
 interface Commit {
   readonly offset: number
@@ -383,4 +407,6 @@ interface RawRecord {
   readonly value: Buffer | null
   readonly offset: number
   readonly isTransactional: boolean | undefined
+  /** Another registry wrote it. None of them uses transactions. */
+  readonly isForeign: boolean
 }

@@ -27,7 +27,7 @@ test('changes of Protobuf fields', () => {
   for (const [writer, reader, expected] of [
     ['int32 a = 1;', 'uint64 b = 1; string c = 2;', undefined],
     ['int32 a = 1;', 'sint32 a = 1;', 'FIELD_SCALAR_KIND_CHANGED'],
-    ['int32 a = 1;', 'repeated int32 a = 1;', 'FIELD_NUMERIC_LABEL_CHANGED'],
+    ['repeated int32 a = 1;', 'int32 a = 1;', 'FIELD_NUMERIC_LABEL_CHANGED'],
     ['int32 a = 1;', 'M a = 1;', 'FIELD_KIND_CHANGED'],
     ['map<string, int32> a = 1;', 'map<string, string> b = 1;', 'FIELD_SCALAR_KIND_CHANGED'],
     ['int32 a = 1; int32 b = 2;', 'oneof o { int32 a = 1; int32 b = 2; }', 'MULTIPLE_FIELDS_MOVED_TO_ONEOF'],

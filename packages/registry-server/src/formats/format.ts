@@ -10,6 +10,10 @@ export interface Reason {
   readonly description: string
 }
 
+export interface FormatOptions {
+  readonly matchConfluent?: boolean
+}
+
 export interface Parsed {
   /** The text that is stored. */
   canonical(options: { normalize: boolean; foldsMaps?: boolean }): string
@@ -21,9 +25,9 @@ export interface Parsed {
    */
   validate(options?: { isLenient: boolean }): void
   /** The writer has the same format. */
-  reasonsNotToRead(writer: this): Reason[]
+  reasonsNotToRead(writer: this, options?: FormatOptions): Reason[]
   /** The text for the parameter `format`; undefined if that does not apply. */
-  formatted(format: string): string | undefined
+  formatted(format: string, options?: FormatOptions): string | undefined
 }
 
 /** Throws for a string that is not a schema. */
@@ -40,10 +44,16 @@ export class Pairs<Node> {
   readonly #assumed: [Map<Node, Reason[]>, Node][] = []
   #steps = 0
   #depth = 0
+  readonly #stepsMax: number
+
+  constructor(stepsMax = STEPS_MAX) {
+    this.#stepsMax = stepsMax
+  }
 
   step(count = 1): void {
     this.#steps += count
-    if (this.#steps > STEPS_MAX || this.#depth > DEPTH_MAX) throw new Error('the schemas are too complex to compare')
+    if (this.#steps > this.#stepsMax || this.#depth > DEPTH_MAX)
+      throw new Error('the schemas are too complex to compare')
   }
 
   compare({ reader, writer }: { reader: Node; writer: Node }, find: () => Reason[]): Reason[] {

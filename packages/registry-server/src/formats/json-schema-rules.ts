@@ -1,20 +1,25 @@
 // Checks whether a reader's JSON Schema accepts every value that a writer's schema accepts. There is no general
-// algorithm, so each keyword has a rule, and anything that no rule covers is incompatible. As in Confluent's registry,
-// `oneOf` counts as `anyOf`, `format` is an annotation, and a property with a default may become required.
+// algorithm, so each keyword has a rule, and anything that no rule covers is incompatible. There are three exceptions:
+// `format` is an annotation, a property with a default may become required, and the branches of a `oneOf` count as
+// distinct unless they provably overlap.
 import { RE2JS } from 're2js'
 import { isObject, isSameJson, type JsonObject, sortKeys } from '../json.ts'
-import { Pairs, type Reason } from './format.ts'
+import { type FormatOptions, Pairs, type Reason } from './format.ts'
 
 /** Lookarounds, atomic groups, backreferences and possessive loops. */
 const BEYOND_RE2 = /\(\?(<?[=!]|>)|\\[1-9k]|[*+?]\+/
+const PROOF_STEPS_MAX = 100_000
 const TYPES = ['null', 'boolean', 'string', 'number', 'integer', 'array', 'object']
-/** A reader may drop these keywords, or keep them as they are. */
+/** A reader may drop these keywords, or keep them as they are. It may also widen those in WIDENABLE. */
 const UNCHANGEABLE: Readonly<Record<string, readonly string[]>> = {
   string: ['pattern'],
   array: ['uniqueItems', 'contains'],
   object: ['propertyNames'],
   any: ['if', 'then', 'else', '$dynamicRef', '$recursiveRef']
 }
+const WIDENABLE = ['then', 'else', 'contains', 'propertyNames']
+/** These keywords can reject a value because another keyword matches less or more of it. */
+const ENTANGLED = ['maxContains', 'unevaluatedItems', 'unevaluatedProperties']
 const COUNTS: Readonly<Record<string, readonly string[]>> = {
   string: ['Length'],
   array: ['Items', 'Contains'],
@@ -29,8 +34,16 @@ type Pair<T> = { readonly reader: T; readonly writer: T }
 /** A value fits a schema if it fits all of its parts: the schema's own keywords, and one branch of each list. */
 type Part = JsonObject | unknown[]
 
-export function compareSchemas(pair: Pair<unknown>, resolve: (schema: JsonObject) => unknown): Reason[] {
-  return new Comparison(resolve).schemas(pair.reader, pair.writer, '#')
+interface Options extends FormatOptions {
+  /** The target of the schema's `$ref`. */
+  resolve(schema: JsonObject): unknown
+  draft(schema: JsonObject): number
+  /** Makes no exception for `format` and defaults, and does not look for overlaps. */
+  readonly isProof?: boolean
+}
+
+export function compareSchemas(pair: Pair<unknown>, options: Options): Reason[] {
+  return new Comparison(options).schemas(pair.reader, pair.writer, '#')
 }
 
 const reason = (errorType: string, path: string, text: string): Reason[] => [
@@ -51,19 +64,68 @@ function allowedTypes(schema: JsonObject): string[] {
 }
 
 class Comparison {
-  readonly #pairs = new Pairs<unknown>()
-  readonly #resolve: (schema: JsonObject) => unknown
+  readonly #pairs: Pairs<unknown>
+  readonly #options: Options
   readonly #patterns = new Map<string, RE2JS>()
+  /** Has its own limit on work, so that a search for overlaps cannot make schemas too complex to compare. */
+  #proof: Comparison | undefined
 
-  constructor(resolve: (schema: JsonObject) => unknown) {
-    this.#resolve = resolve
+  constructor(options: Options) {
+    this.#options = options
+    this.#pairs = new Pairs(options.isProof ? PROOF_STEPS_MAX : undefined)
+    this.#proof = options.isProof ? undefined : new Comparison({ ...options, isProof: true })
   }
 
   schemas(reader: unknown, writer: unknown, path: string): Reason[] {
     if (reader === true || writer === false) return []
-    return this.#pairs.compare({ reader, writer }, () =>
-      this.#parts(reader).flatMap((part) => this.#anyWriterPart(part, this.#parts(writer), path))
+    return this.#pairs.compare({ reader, writer }, () => {
+      const reasons = this.#parts(reader).flatMap((part) => this.#anyWriterPart(part, this.#parts(writer), path))
+      return reasons.length === 0 && this.#hasNewOverlap({ reader, writer })
+        ? reason('ONE_OF_OVERLAPS', path, "a value of the writer fits several branches of the reader's oneOf")
+        : reasons
+    })
+  }
+
+  #hasNewOverlap(pair: Pair<unknown>): boolean {
+    if (this.#proof === undefined) return false
+    try {
+      return this.#proof.#provesOverlap(pair)
+    } catch {
+      // An interrupted comparison leaves its assumptions behind, so it cannot prove anything more.
+      this.#proof = undefined
+      return false
+    }
+  }
+
+  /** Looks for values that the writer accepts, and that a `oneOf` of the reader rejects because two branches fit. */
+  #provesOverlap({ reader, writer }: Pair<unknown>): boolean {
+    const fits = (schema: unknown, sample: unknown) => this.schemas(schema, sample, '').length === 0
+    const oneOfs = (schema: unknown) =>
+      this.#parts(schema).flatMap((part) => (isObject(part) && Array.isArray(part.oneOf) ? [part.oneOf] : []))
+    const fitsTwice = (lists: unknown[][], sample: unknown) =>
+      lists.some((branches) => branches.filter((branch) => fits(branch, sample)).length > 1)
+    const read = oneOfs(reader)
+    if (read.length === 0) return false
+    const written = [...this.#samples(writer)].flatMap(oneOfs)
+    return [...this.#samples(reader, this.#samples(writer))].some(
+      (sample) => fitsTwice(read, sample) && fits(writer, sample) && !fitsTwice(written, sample)
     )
+  }
+
+  /** Sets of values to try: the schema, its branches, and each of their types and listed values. */
+  #samples(schema: unknown, found = new Set<unknown>()): Set<unknown> {
+    if (!isObject(schema) || found.has(schema)) return found
+    found.add(schema)
+    for (const part of this.#parts(schema)) {
+      if (Array.isArray(part)) {
+        for (const branch of part) this.#samples(branch, found)
+        continue
+      }
+      const { $ref: _, allOf: __, anyOf: ___, oneOf: ____, ...own } = part
+      const values = allowedValues(part)?.map((value) => ({ const: value }))
+      for (const sample of values ?? asList(part.type).map((type) => ({ ...own, type }))) found.add(sample)
+    }
+    return found
   }
 
   /** A list without branches accepts nothing. */
@@ -71,7 +133,11 @@ class Comparison {
     this.#pairs.step()
     if (!isObject(schema) || seen.has(schema)) return schema === false ? [[]] : []
     seen.add(schema)
-    const included = [...asList(schema.allOf), ...(typeof schema.$ref === 'string' ? [this.#resolve(schema)] : [])]
+    // Drafts before 2019-09 ignore the keywords beside a `$ref`, but Ajv and this project's serde apply them.
+    const { resolve, draft, matchConfluent } = this.#options
+    if (matchConfluent && typeof schema.$ref === 'string' && draft(schema) < 2019)
+      return this.#parts(resolve(schema), seen)
+    const included = [...asList(schema.allOf), ...(typeof schema.$ref === 'string' ? [resolve(schema)] : [])]
     const lists = [schema.anyOf, schema.oneOf].filter((each) => Array.isArray(each))
     return [...included.flatMap((each) => this.#parts(each, seen)), ...lists, schema]
   }
@@ -98,7 +164,8 @@ class Comparison {
           return isRead ? [] : reasons
         })
       )
-    const types = allowedTypes(writer)
+    const isUntypedObject = this.#options.matchConfluent && writer.type === undefined && 'properties' in writer
+    const types = isUntypedObject && allowedValues(writer) === undefined ? ['object'] : allowedTypes(writer)
     if (!Array.isArray(reader)) return this.#keywords({ reader, writer }, types, path)
     return types.flatMap((type) => {
       const canRead = this.#anyBranch(reader, writer, type, path)
@@ -129,11 +196,12 @@ class Comparison {
     )
     if (lost.length > 0) return reason('TYPE_CHANGED', path, `the reader does not accept ${lost.join(', ')}`)
     const reasons = [...this.#values(pair, path)]
-    for (const keyword of [...types, 'any'].flatMap((type) => UNCHANGEABLE[type] ?? [])) {
+    const keywords = [...types, 'any'].flatMap((type) => UNCHANGEABLE[type] ?? [])
+    for (const keyword of this.#options.isProof ? [...keywords, 'format'] : keywords) {
       if (reader[keyword] === undefined || (keyword === 'uniqueItems' && !reader[keyword])) continue
       if (writer[keyword] === undefined)
         reasons.push(...reason(`${upper(keyword)}_ADDED`, path, `only the reader has ${keyword}`))
-      else if (!this.#isEquivalent(reader[keyword], writer[keyword], path))
+      else if (!this.#isKept(pair, keyword, path))
         reasons.push(...reason(`${upper(keyword)}_CHANGED`, path, `the reader has a different ${keyword}`))
     }
     if (reader.not !== undefined && this.schemas(writer.not ?? false, reader.not, `${path}/not`).length > 0)
@@ -146,9 +214,12 @@ class Comparison {
   }
 
   /** The same text is not enough, because a `$ref` in it may lead to a changed schema. */
-  #isEquivalent(a: unknown, b: unknown, path: string): boolean {
-    if (!isObject(a) || !isObject(b)) return isSameJson(a, b)
-    return this.schemas(a, b, path).length === 0 && this.schemas(b, a, path).length === 0
+  #isKept({ reader, writer }: Pair<JsonObject>, keyword: string, path: string): boolean {
+    const [read, written] = [reader[keyword], writer[keyword]]
+    if (WIDENABLE.includes(keyword) && !ENTANGLED.some((each) => each in reader))
+      return this.schemas(read, written, path).length === 0
+    if (!isObject(read) || !isObject(written)) return isSameJson(read, written)
+    return this.schemas(read, written, path).length === 0 && this.schemas(written, read, path).length === 0
   }
 
   #values({ reader, writer }: Pair<JsonObject>, path: string): Reason[] {
@@ -231,7 +302,9 @@ class Comparison {
     const required = new Set(asList(writer.required))
     const properties = asMap(reader.properties)
     const reasons = asList(reader.required)
-      .filter((name) => !required.has(name) && !asMap(properties.get(String(name))).has('default'))
+      .filter(
+        (name) => !required.has(name) && (this.#options.isProof || !asMap(properties.get(String(name))).has('default'))
+      )
       .flatMap((name) =>
         reason('REQUIRED_ATTRIBUTE_ADDED', path, `only the reader requires ${name}, which has no default`)
       )

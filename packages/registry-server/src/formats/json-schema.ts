@@ -6,7 +6,7 @@ import { Ajv2019 } from 'ajv/dist/2019.js'
 import { Ajv2020 } from 'ajv/dist/2020.js'
 import Ajv04 from 'ajv-draft-04'
 import { isObject, type JsonObject, sortKeys } from '../json.ts'
-import type { Import, Parsed, Reason } from './format.ts'
+import type { FormatOptions, Import, Parsed, Reason } from './format.ts'
 import { compareSchemas } from './json-schema-rules.ts'
 
 const OPTIONS = { strict: false, logger: false, validateFormats: false } as const
@@ -54,8 +54,15 @@ class JsonSchema extends JsonSchemaModel implements Parsed {
     }
   }
 
-  reasonsNotToRead(writer: this): Reason[] {
-    const resolve = (schema: JsonObject) => (this.origins.has(schema) ? this : writer).resolve(schema)
-    return compareSchemas({ reader: this.root, writer: writer.root }, resolve)
+  reasonsNotToRead(writer: this, { matchConfluent }: FormatOptions = {}): Reason[] {
+    const model = (schema: JsonObject) => (this.origins.has(schema) ? this : writer)
+    return compareSchemas(
+      { reader: this.root, writer: writer.root },
+      {
+        resolve: (schema) => model(schema).resolve(schema),
+        draft: (schema) => model(schema).draft(schema),
+        matchConfluent
+      }
+    )
   }
 }

@@ -9,14 +9,15 @@ import {
   type ProtobufModel,
   packagePrefix
 } from '@odradek/schema-registry/protobuf-model'
-import { Pairs, type Reason } from './format.ts'
+import { type FormatOptions, Pairs, type Reason } from './format.ts'
 
 /** The types in one group have the same encoding. */
 const SCALAR_GROUPS = [/^(U?INT..|BOOL|ENUM)$/, /^SINT/, /^(STRING|BYTES)$/, /FIXED32/, /FIXED64/, /FLOAT/, /DOUBLE/]
 
 type Pair<T> = { readonly reader: T; readonly writer: T }
 
-export const compareFiles = (pair: Pair<ProtobufModel>): Reason[] => new Comparison(pair).files()
+export const compareFiles = (pair: Pair<ProtobufModel>, options: FormatOptions = {}): Reason[] =>
+  new Comparison(pair).files(options)
 
 class Comparison {
   readonly #pairs = new Pairs<Message>()
@@ -33,15 +34,17 @@ class Comparison {
     }
   }
 
-  files(): Reason[] {
+  files({ matchConfluent }: FormatOptions): Reason[] {
     const writer = this.#writer
     const read = this.#reader.file.package ?? ''
     const written = writer.file.package ?? ''
     if (read !== written)
       return [{ errorType: 'PACKAGE_CHANGED', description: `The package '${written}' is now '${read}'` }]
+    // Confluent's registry does not look for a message in the reader's imports.
+    const symbols = matchConfluent ? new Map(listSymbols(this.#reader.file)) : this.#reader.symbols
     return [...listSymbols(writer.file)].flatMap(([name, old]) => {
       if (!isMessage(old) || hasFlag(old, 'map_entry')) return []
-      const next = this.#reader.symbols.get(name)
+      const next = symbols.get(name)
       if (isMessage(next)) return this.#compare({ reader: next, writer: old })
       return { errorType: 'MESSAGE_REMOVED', description: `The reader lacks the message ${name.slice(1)}` }
     })
@@ -52,8 +55,10 @@ class Comparison {
     return this.#pairs.compare(pair, () => {
       this.#pairs.step(reader.field.length + writer.field.length)
       const [read, written] = [reader, writer].map(({ field }) => new Map(field.map((each) => [each.number, each])))
+      // A reader would take a oneof for unset if it lacks the field. Without the oneof, it only skips that field.
+      const isInOneof = (field: Field | undefined) => field !== undefined && oneofName(reader, field) !== undefined
       const keptOneofs = new Set(
-        writer.field.filter(({ number }) => read.has(number)).map((each) => oneofName(writer, each))
+        writer.field.filter(({ number }) => isInOneof(read.get(number))).map((each) => oneofName(writer, each))
       )
       for (const { name } of reader.oneofDecl) keptOneofs.add(name)
       const reasons: Reason[] = []
@@ -81,6 +86,8 @@ class Comparison {
         if (oneof !== undefined) origins.set(oneof, origin)
         const change = this.#typeChange(field, old)
         if (change !== undefined) add(change, field, `is ${describe(field)}, and the writer's is ${describe(old)}`)
+        else if (field.label === 'LABEL_REQUIRED' && old.label !== field.label)
+          add('REQUIRED_FIELD_ADDED', field, 'is required, and the writer may omit it')
         const next = this.#reader.symbols.get(field.typeName ?? '')
         const previous = this.#writer.symbols.get(old.typeName ?? '')
         if (change === undefined && isMessage(next) && isMessage(previous))
@@ -101,9 +108,9 @@ class Comparison {
       return name(this.#reader, field) === name(this.#writer, old) ? undefined : 'FIELD_NAMED_TYPE_CHANGED'
     }
     if (group !== oldGroup) return 'FIELD_SCALAR_KIND_CHANGED'
-    return field.label === old.label || /STRING|BYTES/.test(field.type ?? '')
-      ? undefined
-      : 'FIELD_NUMERIC_LABEL_CHANGED'
+    // Repeated numbers may be packed, which only a repeated field can read.
+    const mayBePacked = old.label === 'LABEL_REPEATED' && !/STRING|BYTES/.test(field.type ?? '')
+    return mayBePacked && field.label !== old.label ? 'FIELD_NUMERIC_LABEL_CHANGED' : undefined
   }
 }
 

@@ -13,7 +13,8 @@ import {
   printFile,
   protobufIdentity
 } from '@odradek/schema-registry/protobuf-model'
-import { type Import, Pairs, type Parsed, type Reason } from './format.ts'
+import { encodeConfluentDescriptor } from './confluent-descriptor.ts'
+import { type FormatOptions, type Import, Pairs, type Parsed, type Reason } from './format.ts'
 import { compareFiles } from './protobuf-rules.ts'
 
 export const parse = (schema: string, imports: readonly Import[]): Parsed => new ProtobufSchema(schema, imports)
@@ -37,8 +38,9 @@ class ProtobufSchema extends ProtobufModel implements Parsed {
     return this.isPrintable ? protobufIdentity(this.file, this, { isSorted: normalize }) : this.#text
   }
 
-  formatted(format: string): string | undefined {
-    return format !== 'serialized' || isDescriptor(this.#text) ? undefined : encodeFile(this.file, this)
+  formatted(format: string, { matchConfluent }: FormatOptions = {}): string | undefined {
+    if (format !== 'serialized' || isDescriptor(this.#text)) return undefined
+    return matchConfluent ? encodeConfluentDescriptor(this.#text, this) : encodeFile(this.file, this)
   }
 
   validate(): void {
@@ -50,8 +52,8 @@ class ProtobufSchema extends ProtobufModel implements Parsed {
     for (const [name, declaration] of listSymbols(this.file)) validateDeclaration(name.slice(1), declaration, budget)
   }
 
-  reasonsNotToRead(writer: this): Reason[] {
-    return compareFiles({ reader: this, writer })
+  reasonsNotToRead(writer: this, options?: FormatOptions): Reason[] {
+    return compareFiles({ reader: this, writer }, options)
   }
 }
 

@@ -61,7 +61,8 @@ function connect({ client, url, userInfo }: CheckerOptions): SchemaRegistry {
     })
   }
   if (client === undefined) throw new Error('this node has no listener for brokers')
-  const registry = openRegistry(client)
+  // Validation does not depend on compatibility levels, so it must not warn about them.
+  const registry = openRegistry({ ...client, matchConfluent: false })
   const fetch = async (address: string | URL | Request): Promise<Response> => {
     const { pathname, search } = new URL(String(address))
     const { status, body } = await registry.handle({ method: 'GET', url: pathname + search, headers: {} })

@@ -37,6 +37,7 @@ export interface RegistryPlan {
   readonly matchConfluent?: boolean
 }
 
+const MATCH_CONFLUENT = 'odradek.schema.registry.match.confluent'
 const TLS_SETTINGS = [
   'ssl.endpoint.identification.algorithm',
   'ssl.key.password',
@@ -85,7 +86,7 @@ export function planRegistry(server: ServingNode): RegistryPlan {
     listenerTls: secured && tlsSettings(config, secured.listenerName),
     hasAnonymousTls: anonymous !== undefined,
     certificates: certificateLogin(config),
-    matchConfluent: config.get('odradek.schema.registry.match.confluent'),
+    matchConfluent: config.isSet(MATCH_CONFLUENT) ? config.get(MATCH_CONFLUENT) : undefined,
     isAudited: config.get('odradek.audit.log') !== null
   }
 }

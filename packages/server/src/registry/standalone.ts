@@ -134,7 +134,7 @@ export function readRegistryProperties(
     groupId: given['schema.registry.group.id'],
     replicationFactor: given['kafkastore.topic.replication.factor'],
     defaultLevel: given['schema.compatibility.level'],
-    matchConfluent: given['match.confluent'],
+    matchConfluent: properties.has('match.confluent') ? given['match.confluent'] : undefined,
     canChangeMode: given['mode.mutability']
   }
 }
