@@ -37,7 +37,6 @@ export interface RegistryPlan {
   readonly matchConfluent?: boolean
 }
 
-const MATCH_CONFLUENT = 'odradek.schema.registry.match.confluent'
 const TLS_SETTINGS = [
   'ssl.endpoint.identification.algorithm',
   'ssl.key.password',
@@ -86,7 +85,9 @@ export function planRegistry(server: ServingNode): RegistryPlan {
     listenerTls: secured && tlsSettings(config, secured.listenerName),
     hasAnonymousTls: anonymous !== undefined,
     certificates: certificateLogin(config),
-    matchConfluent: config.isSet(MATCH_CONFLUENT) ? config.get(MATCH_CONFLUENT) : undefined,
+    matchConfluent: config.isSet('odradek.schema.registry.match.confluent')
+      ? config.get('odradek.schema.registry.match.confluent')
+      : undefined,
     isAudited: config.get('odradek.audit.log') !== null
   }
 }
