@@ -322,6 +322,64 @@ export const ruleMutants: readonly Mutant[] = [
     }
   },
   {
+    name: "registry: Confluent's text of a request is not tried",
+    breaks: 'a migrated request keeps its id',
+    file: 'packages/registry-server/src/matching.ts',
+    edits: [["['exact', 'own']", "['own']"]],
+    killedBy: {
+      file: 'packages/registry-server/test/matching.test.ts',
+      title: 'a request finds the text that Confluent'
+    }
+  },
+  {
+    name: 'registry: match.confluent loses the texts that were stored without it',
+    breaks: 'a registered schema keeps its id',
+    file: 'packages/registry-server/src/matching.ts',
+    edits: [["['exact', 'own']", "['exact']"]],
+    killedBy: { file: 'packages/registry-server/test/matching.test.ts', title: 'a valid file is stored as in 0.8' }
+  },
+  {
+    name: "registry: a registration ignores a descriptor's first custom option",
+    breaks: 'the default behaviour of registrations',
+    file: 'packages/registry-server/src/matching.ts',
+    edits: [[": ['lossless']\n", ": ['stored']\n"]],
+    killedBy: {
+      file: 'packages/registry-server/test/matching.test.ts',
+      title: 'the first custom option of a descriptor'
+    }
+  },
+  {
+    name: 'registry: a request without references misses a version that has some',
+    breaks: 'a migrated request keeps its id',
+    file: 'packages/registry-server/src/matching.ts',
+    edits: [['state.matchConfluent || isLoose ? find', 'isLoose ? find']],
+    killedBy: {
+      file: 'packages/registry-server/test/matching.test.ts',
+      title: 'a request may omit unneeded references'
+    }
+  },
+  {
+    name: 'registry: the order of Avro properties matters with match.confluent',
+    breaks: 'a migrated request keeps its id',
+    file: 'packages/registry-server/src/formats/avro.ts',
+    edits: [['normalize || this.#matchConfluent', 'normalize']],
+    killedBy: { file: 'packages/registry-server/test/matching.test.ts', title: 'the order of Avro properties' }
+  },
+  {
+    name: 'registry: match.confluent stores a text that has lost a default',
+    breaks: 'the meaning of a stored schema',
+    file: 'packages/registry-server/src/jobs.ts',
+    edits: [["? 'stored'", "? 'exact'"]],
+    killedBy: { file: 'packages/registry-server/test/matching.test.ts', title: 'the stored text is Confluent' }
+  },
+  {
+    name: 'registry: an Avro definition is repeated with other content',
+    breaks: 'the meaning of a stored schema',
+    file: 'packages/schema-registry/src/avro/model.ts',
+    edits: [[' || ownText(earlier, BARE) !== ownText(named, BARE)', '']],
+    killedBy: { file: 'packages/registry-server/test/matching.test.ts', title: 'a definition may not be repeated' }
+  },
+  {
     name: 'an old schema becomes the latest by inheriting metadata',
     breaks: 'a registered schema keeps its version',
     file: 'packages/registry-server/src/registration.ts',

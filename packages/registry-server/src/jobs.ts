@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { errorText } from '@odradek/base'
-import type { Import, Parse, Parsed, Reason } from './formats/format.ts'
+import type { Import, Parse, Parsed, Reason, TextOptions } from './formats/format.ts'
 
 const LOADERS: Readonly<Record<string, () => Promise<{ parse: Parse }>>> = {
   AVRO: () => import('./formats/avro.ts'),
@@ -19,7 +19,8 @@ export interface Texts {
 }
 
 export type Question =
-  | { readonly kind: 'canonical' | 'identity'; readonly normalize: boolean; readonly foldsMaps?: boolean }
+  | ({ readonly kind: 'canonical' } & TextOptions)
+  | { readonly kind: 'identity'; readonly normalize: boolean }
   | { readonly kind: 'validate'; readonly isLenient: boolean }
   | { readonly kind: 'formatted'; readonly format: string }
   | { readonly kind: 'compare' }
@@ -67,7 +68,7 @@ export class Jobs {
     const [parsed, writer] = schemas.map((texts) => this.#parse(texts))
     switch (question.kind) {
       case 'canonical':
-        return parsed.canonical(question)
+        return parsed.canonical({ form: schemas[0].matchConfluent ? 'stored' : 'own', ...question })
       case 'identity':
         return hash('sha256', parsed.identity(question))
       case 'validate':

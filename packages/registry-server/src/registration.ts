@@ -3,7 +3,7 @@
 import { assert } from '@odradek/base'
 import { INT_MAX, type SchemaRequest } from './bodies.ts'
 import { compareTexts, isSameJson, sortKeys } from './json.ts'
-import { findMatch, VERSION_PROPERTY } from './matching.ts'
+import { findMatch, type Search, VERSION_PROPERTY } from './matching.ts'
 import {
   type Content,
   contextKey,
@@ -142,12 +142,14 @@ function imported({ state, schemas, subject, request, normalize }: Candidate, co
 export function lookUp(candidate: Candidate, { deleted }: { deleted: boolean }): Version | undefined {
   const { state, subject } = candidate
   const versions = state.versions(subject, { deleted })
-  const find = (foldsMaps: boolean | undefined) => {
-    const content = prepare({ ...candidate, foldsMaps })
-    return findFirst(candidate, [content, inherit(state, content)], versions)
+  const find = (search: Search) => {
+    const content = prepare(search)
+    return findFirst(search, [content, inherit(state, content)], versions)
   }
   // The other normal form serves every record whose type is not nested after a map.
-  return find(candidate.foldsMaps) ?? find(!candidate.foldsMaps)
+  return (
+    find(candidate) ?? find({ ...candidate, foldsMaps: !candidate.foldsMaps }) ?? find({ ...candidate, isLoose: true })
+  )
 }
 
 /** Returns the reasons why the schema is incompatible with the `previous` versions. */

@@ -46,7 +46,6 @@ test('a .proto file and its descriptor have one normal form, and custom options 
   assert.equal(normal(protobuf.parse(text, []).formatted('serialized') ?? ''), normal(text))
   const tagged = proto('string a = 1 [(confluent.field_meta).tags = "PII"];')
   assert.ok(normal(tagged).includes('a = 1 [(confluent.field_meta).tags = "PII"];'))
-  assert.throws(() => protobuf.parse('import "other.proto";', []).validate(), /not among its references/)
 })
 
 test('changes of JSON Schemas', () => {

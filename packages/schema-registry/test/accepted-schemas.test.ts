@@ -205,3 +205,54 @@ test('JSON Schema: a $ref may be `#/`, or lead into a meta-schema', async () => 
     await assert.rejects(read(jsonSchema, schema, Buffer.from('[-1]')), /must be/)
   }
 })
+
+test('Avro: a type may be used before its definition, and a definition may be repeated', async () => {
+  const inner = (doc: string) => ({ type: 'record', name: 'I', doc, fields: [{ name: 'n', type: 'int' }] })
+  for (const types of [
+    ['I', inner('a')],
+    [inner('a'), inner('b')]
+  ]) {
+    const fields = types.map((type, at) => ({ name: `f${at}`, type }))
+    const schema = { type: 'record', name: 'R', namespace: 'shop', fields }
+    assert.deepEqual(await read(avro, schema, [2, 4]), { f0: { n: 1 }, f1: { n: 2 } })
+  }
+})
+
+test('Protobuf: a file of options may be missing, and a built-in type needs no import', async () => {
+  const schema = `syntax = "proto3"; import "validate/validate.proto";
+    message M { int32 a = 1 [(validate.rules).int32.gt = 0]; google.type.Interval b = 2; google.protobuf.BoolValue c = 3; }`
+  assert.deepEqual(await read(protobuf, schema, [0, 8, 7, 18, 4, 10, 2, 8, 5, 26, 2, 8, 1]), {
+    a: 7,
+    b: { startTime: { seconds: 5n, nanos: 0 }, endTime: null },
+    c: { value: true }
+  })
+})
+
+test('Protobuf: references may have other names than their imports', async () => {
+  const money = { schemaType: 'PROTOBUF', schema: 'syntax = "proto3"; message Money { int32 cents = 1; }' }
+  const { registry } = registryWith({
+    '/schemas/ids/1': {
+      schemaType: 'PROTOBUF',
+      schema: 'syntax = "proto3"; import "shop/money.proto"; message Bill { Money sum = 1; }',
+      references: ['Money', 'money.proto'].map((name) => ({ name, subject: 'money', version: 1 }))
+    },
+    '/subjects/money/versions/1?deleted=true': { ...money, subject: 'money', version: 1, id: 2 }
+  })
+  const serde = await protobuf({ registry, readOnly: true })
+  const bytes = Buffer.of(0, 0, 0, 0, 1, 0, 10, 2, 8, 3)
+  await serde.load(bytes)
+  assert.deepEqual(serde.deserialize(bytes, 'orders'), { sum: { cents: 3 } })
+})
+
+test('JSON Schema: an unknown draft, odd annotations and repeated values do not prevent validation', async () => {
+  for (const more of [
+    { $schema: 'http://json-schema.org/draft-03/schema#' },
+    { $schema: 'https://example.com/meta' },
+    { examples: { id: 'a' }, $comment: 1 },
+    { type: ['string', 'string'] }
+  ]) {
+    const schema = { enum: ['a', 'a'], ...more }
+    assert.equal(await read(jsonSchema, schema, Buffer.from('"a"')), 'a')
+    await assert.rejects(read(jsonSchema, schema, Buffer.from('"b"')), /must be/)
+  }
+})

@@ -96,11 +96,7 @@ test('each draft is checked by its own rules, and an unknown one is an error', a
   await tuple('http://json-schema.org/draft-07/schema#', { items })
   await tuple('https://json-schema.org/draft/2019-09/schema', { items })
   await tuple('https://json-schema.org/draft/2020-12/schema', { prefixItems: items })
-  const old = { $schema: 'http://json-schema.org/draft-03/schema#' }
-  await assert.rejects(jsonSchema({ registry, schema: old, topic: 't' }), {
-    code: 'SCHEMA_INVALID',
-    message: /draft-03/
-  })
+  await tuple('http://json-schema.org/draft-03/schema#', { items })
   await assert.rejects(jsonSchema({ registry, schema: 'no json', topic: 't' }), { code: 'SCHEMA_INVALID' })
 })
 

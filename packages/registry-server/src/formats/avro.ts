@@ -7,12 +7,13 @@ import {
   isDefault,
   LibrarySchema,
   printAvro,
+  printConfluentAvro,
   shortName,
   strings
 } from '@odradek/schema-registry/avro-model'
 import avsc from 'avsc'
 import { sortKeys } from '../json.ts'
-import { type Import, Pairs, type Parsed, type Reason } from './format.ts'
+import { type Import, Pairs, type Parse, type Parsed, type Reason, type TextOptions } from './format.ts'
 
 const PROMOTIONS: Readonly<Record<string, readonly string[]>> = {
   long: ['int'],
@@ -22,15 +23,24 @@ const PROMOTIONS: Readonly<Record<string, readonly string[]>> = {
   string: ['bytes']
 }
 
-export const parse = (schema: string, imports: readonly Import[]): Parsed => new AvroSchema({ schema, imports })
+export const parse: Parse = (schema, imports, options) => new AvroSchema(schema, imports, options)
 
 class AvroSchema extends AvroModel implements Parsed {
-  canonical({ normalize }: { normalize: boolean }): string {
-    return printAvro(this.root, this.imported, normalize ? sortKeys : undefined)
+  readonly #matchConfluent: boolean
+
+  constructor(schema: string, imports: readonly Import[], { matchConfluent = false } = {}) {
+    super({ schema, imports })
+    this.#matchConfluent = matchConfluent
   }
 
+  canonical({ normalize, form = 'own' }: TextOptions): string {
+    const sort = normalize ? sortKeys : undefined
+    return form === 'own' ? printAvro(this.root, this.imported, sort) : printConfluentAvro(this, form, sort)
+  }
+
+  /** In Confluent's registry, the order of properties never matters. */
   identity({ normalize }: { normalize: boolean }): string {
-    return avroIdentity(this.root, normalize ? sortKeys : undefined)
+    return avroIdentity(this.root, normalize || this.#matchConfluent ? sortKeys : undefined)
   }
 
   formatted(format: string): string | undefined {

@@ -1,3 +1,15 @@
+import type { Fidelity } from '@odradek/schema-registry/confluent-form'
+
+/** This registry's own text of a schema, or Confluent's. */
+export type Form = 'own' | Fidelity
+
+export interface TextOptions {
+  readonly normalize: boolean
+  readonly foldsMaps?: boolean
+  /** Default: `own`. */
+  readonly form?: Form
+}
+
 /** A referenced schema. It is listed after its dependencies. */
 export interface Import {
   readonly name: string
@@ -16,7 +28,7 @@ export interface FormatOptions {
 
 export interface Parsed {
   /** The text that is stored. */
-  canonical(options: { normalize: boolean; foldsMaps?: boolean }): string
+  canonical(options: TextOptions): string
   /** A canonical string that equivalent schemas share. */
   identity(options: { normalize: boolean }): string
   /**

@@ -1,4 +1,5 @@
 // Protobuf schemas: their stored text, their identity, and what makes a new one valid.
+import type { Fidelity } from '@odradek/schema-registry/confluent-form'
 import {
   type Enum,
   encodeFile,
@@ -10,11 +11,12 @@ import {
   type Message,
   ProtobufModel,
   parseFile,
+  printConfluentFile,
   printFile,
   protobufIdentity
 } from '@odradek/schema-registry/protobuf-model'
 import { encodeConfluentDescriptor } from './confluent-descriptor.ts'
-import { type FormatOptions, type Import, Pairs, type Parsed, type Reason } from './format.ts'
+import { type FormatOptions, type Import, Pairs, type Parsed, type Reason, type TextOptions } from './format.ts'
 import { compareFiles } from './protobuf-rules.ts'
 
 export const parse = (schema: string, imports: readonly Import[]): Parsed => new ProtobufSchema(schema, imports)
@@ -27,10 +29,21 @@ class ProtobufSchema extends ProtobufModel implements Parsed {
     this.#text = schema
   }
 
-  canonical({ normalize, foldsMaps }: { normalize: boolean; foldsMaps?: boolean }): string {
-    if (!this.isPrintable) return this.#text
-    const file = normalize || isDescriptor(this.#text) ? this.file : parseFile(this.#text)
-    return printFile(file, { isSorted: normalize, foldsAllMaps: normalize && foldsMaps })
+  canonical({ normalize, foldsMaps, form = 'own' }: TextOptions): string {
+    const isDescribed = isDescriptor(this.#text)
+    const file = normalize || isDescribed ? this.file : parseFile(this.#text)
+    const foldsAllMaps = normalize && foldsMaps
+    if (form !== 'own' && this.#hasConfluentText(form))
+      return printConfluentFile(file, this, { fidelity: form, isDescriptor: isDescribed, normalize, foldsAllMaps })
+    return this.isPrintable ? printFile(file, { isSorted: normalize, foldsAllMaps }) : this.#text
+  }
+
+  /** Confluent refuses editions. From a descriptor it drops undeclared options, and turns groups into messages. */
+  #hasConfluentText(fidelity: Fidelity): boolean {
+    if (this.file.syntax === 'editions' || this.file.isPartial) return false
+    if (this.isPrintable || fidelity === 'exact') return true
+    const fields = listSymbols(this.file).flatMap(([, each]) => (isMessage(each) ? [each.field, each.extension] : []))
+    return fidelity === 'stored' && ![this.file.extension, ...fields].flat().some(({ type }) => type === 'TYPE_GROUP')
   }
 
   /** Files whose messages have other indexes are never the same. */
@@ -44,8 +57,6 @@ class ProtobufSchema extends ProtobufModel implements Parsed {
   }
 
   validate(): void {
-    const [missing] = this.missingImports
-    if (missing !== undefined) throw new Error(`its import ${missing} is not among its references`)
     const { messageType, enumType, service, extension } = this.file
     requireUnique('the file', [...messageType, ...enumType, ...service, ...extension], 'name')
     const budget = new Pairs()

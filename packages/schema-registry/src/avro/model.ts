@@ -1,7 +1,9 @@
 // An Avro schema as a graph with its names resolved, and its text as Apache Avro's Java library prints it. The
 // registry, the serdes, the commands and Connect all read schemas through this file.
 
-import { isJsonObject, type JsonObject, numberDigits } from '@odradek/base'
+import { isJsonObject, type JsonObject, numberDigits, rawJson } from '@odradek/base'
+import { doubleToString, floatToString } from '@odradek/java'
+import { type Fidelity, withJavaDoubles } from '../confluent-form.ts'
 import { inReference } from '../errors.ts'
 import { parseSchemaJson, withCanonicalNumbers } from '../schema-json.ts'
 import type { SchemaTexts } from '../types.ts'
@@ -26,6 +28,8 @@ export interface AvroField {
 const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string']
 const TYPE_KEYS = ['type', 'name', 'namespace', 'doc', 'fields', 'items', 'values', 'symbols', 'size', 'aliases']
 const FIELD_KEYS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
+const NAMED_KINDS = ['record', 'error', 'enum', 'fixed']
+const NESTING_MAX = 200
 const DEFAULT_STEPS_MAX = 1_000_000
 /** Each alternative matches to the end of the input if it is unterminated, so matching takes linear time. */
 const STRING_OR_COMMENT = /"[^"\\]*(?:\\.[^"\\]*)*"?|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)/g
@@ -45,6 +49,45 @@ const parseWithComments = (text: string, isLenient: boolean): unknown => {
   return parseSchemaJson(isLenient ? json.replace(STRING_OR_ZERO_FRACTION, '$1') : json)
 }
 
+interface Definition {
+  readonly json: JsonObject
+  /** The enclosing namespace. */
+  readonly namespace: string
+}
+
+/** One schema text that is being read. */
+interface Source {
+  readonly isImport: boolean
+  /** The first definition of each full name, because a name may be used before it. */
+  readonly definitions: ReadonlyMap<string, Definition>
+  readonly types: Map<JsonObject, AvroType>
+  /** The types whose fields are being read. */
+  readonly open: Set<AvroType>
+}
+
+/** A type without a name passes its own namespace on to its fields. */
+function definedName({ json, namespace }: Definition): { fullName?: string; space: string } {
+  const space = typeof json.namespace === 'string' ? json.namespace : namespace
+  if (typeof json.name !== 'string') return { space }
+  const fullName = qualify(json.name, { namespace: space })
+  return { fullName, space: namespacePart(fullName) }
+}
+
+function findDefinitions(root: unknown): Map<string, Definition> {
+  const definitions = new Map<string, Definition>()
+  const visit = (json: unknown, namespace: string): void => {
+    for (const branch of Array.isArray(json) ? json : []) visit(branch, namespace)
+    if (!isJsonObject(json)) return
+    if (json.type === 'array' || json.type === 'map') visit(json.type === 'map' ? json.values : json.items, namespace)
+    if (!NAMED_KINDS.includes(json.type as string)) return
+    const { fullName, space } = definedName({ json, namespace })
+    if (fullName !== undefined && !definitions.has(fullName)) definitions.set(fullName, { json, namespace })
+    for (const field of Array.isArray(json.fields) ? json.fields : []) visit(field?.type, space)
+  }
+  visit(root, '')
+  return definitions
+}
+
 export class AvroModel {
   readonly root: AvroType
   readonly named = new Map<string, AvroType>()
@@ -58,49 +101,74 @@ export class AvroModel {
   constructor({ schema, imports }: SchemaTexts, { isLenient = false } = {}) {
     this.#isLenient = isLenient
     for (const [text, name] of new Map(imports.map((each) => [each.schema, each.name])))
-      inReference(name, () => this.#read(parseWithComments(text, isLenient), '', true))
+      inReference(name, () => this.#readText(text, { isImport: true }))
     this.imported = new Set(this.named.values())
-    this.root = this.#read(parseWithComments(schema, isLenient), '', false)
+    this.root = this.#readText(schema, { isImport: false })
   }
 
-  #read(json: unknown, namespace: string, isImport: boolean): AvroType {
-    const read = (child: unknown, space = namespace): AvroType => this.#read(child, space, isImport)
-    if (Array.isArray(json)) return { kind: 'union', properties: {}, fields: [], inner: json.map((each) => read(each)) }
+  #readText(text: string, { isImport }: { isImport: boolean }): AvroType {
+    const json = parseWithComments(text, this.#isLenient)
+    return this.#read(json, '', { isImport, definitions: findDefinitions(json), types: new Map(), open: new Set() })
+  }
+
+  #read(json: unknown, namespace: string, source: Source): AvroType {
+    const read = (child: unknown): AvroType => this.#read(child, namespace, source)
+    if (Array.isArray(json)) {
+      const inner = json.map(read)
+      const seen = new Set<AvroType>()
+      for (const [at, branch] of inner.entries()) {
+        if (seen.has(branch) && NAMED_KINDS.includes(json[at].type) && !source.isImport)
+          throw new Error(`${branch.fullName} is defined twice in a union`)
+        seen.add(branch)
+      }
+      return { kind: 'union', properties: {}, fields: [], inner }
+    }
     const kind = isJsonObject(json) ? json.type : json
     if (typeof kind !== 'string') throw new Error(`${JSON.stringify(json)?.slice(0, 100)} has no type`)
     const type: AvroType = { kind, properties: isJsonObject(json) ? json : {}, fields: [], inner: [] }
     if (PRIMITIVES.includes(kind)) return type
     if (isJsonObject(json) && kind === 'array') return { ...type, inner: [read(json.items)] }
     if (isJsonObject(json) && kind === 'map') return { ...type, inner: [read(json.values)] }
-    if (!isJsonObject(json) || !['record', 'error', 'enum', 'fixed'].includes(kind)) {
-      const named = this.named.get(qualify(kind, { namespace })) ?? this.named.get(kind)
-      if (named === undefined) throw new Error(`the type ${kind} is not defined`)
-      return named
-    }
-    const space = typeof json.namespace === 'string' ? json.namespace : namespace
-    const fullName = typeof json.name === 'string' ? qualify(json.name, { namespace: space }) : undefined
-    if (fullName === undefined && !this.#isLenient) throw new Error(`a ${kind} has no name`)
+    if (isJsonObject(json) && NAMED_KINDS.includes(kind))
+      return source.types.get(json) ?? this.#define({ json, namespace }, source)
+    const qualified = qualify(kind, { namespace })
+    const named = this.named.get(qualified) ?? this.named.get(kind)
+    if (named !== undefined) return named
+    const later = source.definitions.get(qualified) ?? source.definitions.get(kind)
+    if (later === undefined) throw new Error(`the type ${kind} is not defined`)
+    return this.#define(later, source)
+  }
+
+  #define(definition: Definition, source: Source): AvroType {
+    const { json } = definition
+    const { fullName, space } = definedName(definition)
+    if (fullName === undefined && !this.#isLenient) throw new Error(`a ${json.type} has no name`)
+    if (source.open.size >= NESTING_MAX) throw new Error(`its types are nested deeper than ${NESTING_MAX} levels`)
     const earlier = fullName === undefined ? undefined : this.named.get(fullName)
-    if (earlier !== undefined && !isImport && !this.imported.has(earlier))
-      throw new Error(`${fullName} is defined twice`)
-    const named = { ...type, fullName, kind: kind === 'error' ? 'record' : kind }
+    const kind = json.type === 'error' ? 'record' : String(json.type)
+    const named: AvroType = { kind, fullName, properties: json, fields: [], inner: [] }
     if (fullName !== undefined) this.named.set(fullName, named)
-    const fields = named.kind === 'record' ? json.fields : []
+    const fields = kind === 'record' ? json.fields : []
     if (!Array.isArray(fields)) throw new Error(`the record ${fullName ?? 'without a name'} has no fields`)
+    source.types.set(json, named)
+    source.open.add(named)
     for (const field of fields) {
       if (!isJsonObject(field) || typeof field.name !== 'string')
         throw new Error(`a field of ${fullName ?? 'a record'} has no name`)
-      named.fields.push({
-        name: field.name,
-        properties: field,
-        type: read(field.type, fullName ? namespacePart(fullName) : space)
-      })
+      named.fields.push({ name: field.name, properties: field, type: this.#read(field.type, space, source) })
     }
+    source.open.delete(named)
     if (fullName === undefined || earlier === undefined) return named
-    // Files that are made from IDL each contain the types that they share.
-    this.#hasConflict ||= ownText(earlier) !== ownText(named)
-    if (this.#hasConflict) return named
+
+    if (source.isImport || this.imported.has(earlier)) {
+      // Files that are made from IDL each contain the types that they share.
+      this.#hasConflict ||= ownText(earlier) !== ownText(named)
+      if (this.#hasConflict) return named
+    } else if (source.open.has(earlier) || ownText(earlier, BARE) !== ownText(named, BARE)) {
+      throw new Error(`${fullName} is defined twice, with different content`)
+    }
     this.named.set(fullName, earlier)
+    source.types.set(json, earlier)
     return earlier
   }
 }
@@ -112,12 +180,56 @@ interface Printing {
   readonly sortKeys?: (properties: JsonObject) => JsonObject
   /** Normalizes each default value. */
   readonly spellDefault?: (type: AvroType, value: unknown) => unknown
+  /** Omits docs and aliases. */
+  readonly isBare?: boolean
+  /** Prints Confluent's text. Its normal form orders aliases by their full names, and omits a type's empty doc. */
+  readonly fidelity?: Fidelity
 }
+
+const sortEntries = (object: JsonObject): JsonObject =>
+  Object.fromEntries(Object.entries(object).sort(([a], [b]) => (a < b ? -1 : 1)))
+
+/** What a repeated definition must share with the first one. */
+const BARE = { isBare: true, sortKeys: sortEntries }
 
 /** The types in `known` are printed as their names. */
 export function printAvro(root: AvroType, known: Iterable<AvroType>, sortKeys?: Printing['sortKeys']): string {
   const seen = new Set(known)
   return JSON.stringify(print(root, '', { isKnown: (type) => seen.has(type) || !seen.add(type), sortKeys }))
+}
+
+/** The text that Confluent's registry stores. With `sortKeys`, it is the normal form. */
+export function printConfluentAvro(model: AvroModel, fidelity: Fidelity, sortKeys?: Printing['sortKeys']): string {
+  const seen = new Set(model.imported)
+  const isKnown = (type: AvroType) => seen.has(type) || !seen.add(type)
+  const budget = { steps: 0 }
+  const spellDefault = (type: AvroType, value: unknown) => {
+    if (sortKeys === undefined)
+      return isFloating(type) && typeof value === 'string' ? javaDefault(DOUBLE, value) : value
+    const isDropped = type.kind === 'union' && value !== null && !isFirstBranch(type, value, budget)
+    return isDropped && fidelity === 'exact' ? undefined : javaDefault(type, value)
+  }
+  const printing = { isKnown, sortKeys, spellDefault, fidelity }
+  return withJavaDoubles(JSON.stringify(print(model.root, '', printing)))
+}
+
+const DOUBLE: AvroType = { kind: 'double', properties: {}, fields: [], inner: [] }
+const isFloating = (type: AvroType | undefined): boolean => type?.kind === 'float' || type?.kind === 'double'
+const isFirstBranch = ({ inner: [first] }: AvroType, value: unknown, budget: { steps: number }): boolean =>
+  first !== undefined && !(isFloating(first) && typeof value === 'string') && isDefault(first, value, budget)
+
+/** Spells numbers as Java does for their types, and sorts the entries of objects. */
+function javaDefault(type: AvroType | undefined, value: unknown): unknown {
+  if (type?.kind === 'union') return typeof value === 'string' ? value : javaDefault(type.inner[0], value)
+  if (type !== undefined && isFloating(type) && isDefault(type, value)) {
+    const text = (type.kind === 'float' ? floatToString : doubleToString)(Number(numberDigits(value) ?? value))
+    return Number.isFinite(Number(text)) ? rawJson(text) : value
+  }
+  if (Array.isArray(value)) return value.map((item) => javaDefault(type?.inner[0], item))
+  if (!isJsonObject(value)) return value
+  const fieldTypes = new Map(type?.fields.map((field) => [field.name, field.type]))
+  const keys = Object.keys(value).sort()
+  return Object.fromEntries(keys.map((key) => [key, javaDefault(fieldTypes.get(key) ?? type?.inner[0], value[key])]))
 }
 
 /**
@@ -129,9 +241,9 @@ export function avroIdentity(root: AvroType, sortKeys?: Printing['sortKeys']): s
 }
 
 /** The definition of one type, with nested named types printed as their names. */
-function ownText(type: AvroType): string {
+function ownText(type: AvroType, printing: Partial<Printing> = {}): string {
   let count = 0
-  return printIdentity(type, { isKnown: () => count++ > 0 })
+  return printIdentity(type, { ...printing, isKnown: () => count++ > 0 })
 }
 
 /** As in Java, a number with a fraction or an exponent is a double. */
@@ -166,12 +278,15 @@ function canonicalDefault(type: AvroType | undefined, value: unknown, budget: { 
 
 function print(type: AvroType, namespace: string, printing: Printing): unknown {
   const { kind, properties, fullName } = type
-  const { isKnown, sortKeys, spellDefault } = printing
+  const { isKnown, sortKeys, spellDefault, isBare, fidelity } = printing
   const others = (object: JsonObject, keys: readonly string[]): JsonObject => {
     const rest = Object.fromEntries(Object.entries(object).filter(([key]) => !keys.includes(key)))
     return sortKeys?.(rest) ?? rest
   }
-  const list = (names: string[]) => (names.length === 0 ? undefined : sortKeys ? names.sort() : names)
+  const list = (given: string[]) => {
+    const names = fidelity ? [...new Set(given)] : given
+    return names.length === 0 || isBare ? undefined : sortKeys ? names.sort() : names
+  }
   const inner = type.inner.map((child) => print(child, namespace, printing))
   if (kind === 'union') return inner
   if (fullName === undefined) {
@@ -182,10 +297,11 @@ function print(type: AvroType, namespace: string, printing: Printing): unknown {
   const space = namespacePart(fullName)
   const relative = (full: string, to: string) => (namespacePart(full) === to ? shortName(full) : full)
   if (isKnown(type)) return relative(fullName, namespace)
+  const relativeAlias = (alias: string) => relative(alias.includes('.') || !space ? alias : `.${alias}`, space || '.')
   const fields = type.fields.map(({ name, type, properties: given }) => ({
     name,
     type: print(type, space, printing),
-    doc: given.doc ?? undefined,
+    doc: isBare ? undefined : (given.doc ?? undefined),
     default: spellDefault && 'default' in given ? spellDefault(type, given.default) : given.default,
     order:
       String(given.order ?? '')
@@ -197,15 +313,13 @@ function print(type: AvroType, namespace: string, printing: Printing): unknown {
   return {
     type: properties.type,
     name: shortName(fullName),
-    namespace: space === namespace ? undefined : space,
-    doc: properties.doc ?? undefined,
+    namespace: space === namespace || (fidelity === 'exact' && sortKeys && space === '') ? undefined : space,
+    doc: isBare || (fidelity && sortKeys && properties.doc === '') ? undefined : (properties.doc ?? undefined),
     ...(kind === 'record' && { fields }),
     ...(kind === 'enum' && { symbols: properties.symbols, default: properties.default }),
     ...(kind === 'fixed' && { size: properties.size }),
     ...others(properties, TYPE_KEYS),
-    aliases: list(
-      aliases(type).map((alias) => relative(alias.includes('.') || !space ? alias : `.${alias}`, space || '.'))
-    )
+    aliases: fidelity ? list(aliases(type))?.map(relativeAlias) : list(aliases(type).map(relativeAlias))
   }
 }
 

@@ -58,14 +58,16 @@ export class JsonSchemaModel {
     return withCanonicalNumbers(sortsSets ? sort(this.exact) : this.exact)
   }
 
-  /** 4, 6, 7, 2019 or 2020. A referenced schema without a known draft uses the root's draft. */
+  /**
+   * 4, 6, 7, 2019 or 2020. A referenced schema without a known draft uses the root's draft. Any other `$schema`, such
+   * as draft-03, is read as draft-07, as in Confluent's registry.
+   */
   draft(schema: JsonObject): number {
-    const [own, outer = 'draft-07'] = [this.origins.get(schema)?.document, this.root].map((each) =>
+    const [own, outer] = [this.origins.get(schema)?.document, this.root].map((each) =>
       isJsonObject(each) ? each.$schema : undefined
     )
     const found = DRAFT.exec(String(own)) ?? DRAFT.exec(String(outer))
-    if (found === null) throw new Error(`${outer} is not supported: draft-04, 06, 07, 2019-09 and 2020-12 are`)
-    return Number(found[1] ?? found[2] ?? found[3] ?? 7)
+    return Number(found?.[1] ?? found?.[2] ?? found?.[3] ?? 7)
   }
 
   /** The target of the `$ref` of a part. */

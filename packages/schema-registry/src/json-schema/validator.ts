@@ -6,7 +6,7 @@ import formats from 'ajv-formats'
 import { readScaled } from '../json-values.ts'
 import { type JsonSchemaModel, mapSubschemas } from './model.ts'
 
-const LEFT_OUT = /^(\$(async|schema|id|anchor|defs)|id|definitions|nullable)$/
+const LEFT_OUT = /^(\$(async|schema|id|anchor|defs|comment)|id|examples|definitions|nullable)$/
 const SINCE_2019 = /^(unevaluated|dependent|\$recursive|\$dynamic|m..Contains$)/
 
 /** The returned function throws for an invalid value. `followsNullable` enables OpenAPI's nonstandard `nullable`. */

@@ -23,6 +23,10 @@ export interface Field extends Named {
   extendee?: string
   oneofIndex?: number
   proto3Optional?: boolean
+  /** The source declares it as `map<…>`. */
+  isMap?: boolean
+  /** The source declares this extension in the same block as the previous one. */
+  sharesStatement?: boolean
 }
 
 /** The end is exclusive in a message, and inclusive in an enum. */
@@ -35,6 +39,8 @@ export interface Declaration extends Named {
   visibility?: string
   reservedRange: Range[]
   reservedName: string[]
+  /** The list of each `reserved` statement in the source. */
+  reservedLists?: string[]
 }
 
 export interface Enum extends Declaration {
@@ -48,7 +54,7 @@ export interface Message extends Declaration {
   enumType: Enum[]
   oneofDecl: Named[]
   extension: Field[]
-  extensionRange: (Range & { options: Option[] })[]
+  extensionRange: (Range & { options: Option[]; sharesStatement?: boolean })[]
 }
 
 export interface Method extends Named {

@@ -1,4 +1,5 @@
 // Protobuf for the registry.
+export { printConfluentFile } from './confluent-printer.ts'
 export { encodeFile, isDescriptor } from './descriptor.ts'
 export {
   type Enum,

@@ -90,6 +90,13 @@ const SEPARATE = new Map(
   )
 )
 
+export const knownFileNames = (): string[] => [
+  ...Object.keys(protobufjs.common).filter((name) => name.endsWith('.proto')),
+  // api.proto includes the types of type.proto, so it comes last.
+  ...[...SEPARATE.keys()].reverse(),
+  ...TEXTS.keys()
+]
+
 /** The text of a file that is not part of Protobuf itself. */
 export function knownText(name: string): string | undefined {
   const text = TEXTS.get(name)

@@ -16,7 +16,7 @@ import {
   type Method,
   type Option
 } from './file.ts'
-import { knownText, wellKnownOutline } from './known-files.ts'
+import { knownFileNames, knownText, wellKnownOutline } from './known-files.ts'
 import { parseFile } from './parser.ts'
 
 /** Their options may be used without an import. */
@@ -24,19 +24,33 @@ const OPTION_FILES = ['google/protobuf/descriptor.proto', 'confluent/meta.proto'
   parseFile(knownText(name) ?? wellKnownOutline(name) ?? '')
 )
 
+/** The built-in file of each type, by the type's full name. */
+let knownTypes: Map<string, string> | undefined
+
+function findKnownFile(fullName: string): string | undefined {
+  knownTypes ??= new Map(
+    knownFileNames()
+      .toReversed()
+      .flatMap((name) =>
+        listSymbols(parseFile(knownText(name) ?? wellKnownOutline(name) ?? '')).map(([type]) => [type, name] as const)
+      )
+  )
+  return knownTypes.get(fullName)
+}
+
 export class ProtobufModel implements Declarations {
   readonly file: File
   /** Keyed by import name. The root schema has the empty name. */
   readonly files = new Map<string, File>()
   /** Imported `google/protobuf` files that are not registry references. The model has only their outline. */
   readonly wellKnown = new Set<string>()
-  /** Confluent's registry stores a file without an import that only its options need. */
-  readonly missingImports: string[] = []
   readonly symbols = new Map<string, Message | Enum>()
   /** False if printing the schema as .proto source would lose information. */
   readonly isPrintable: boolean
   /** Keyed both by message and field name, and by message and field number. */
   readonly #fields = new Map<string, Field>()
+  /** An import may be absent if no field or method needs its types, as with a file of options. */
+  readonly #missingImports: string[] = []
   readonly #isLenient: boolean
   #byShortName: Map<string | undefined, string[]> | undefined
 
@@ -51,9 +65,8 @@ export class ProtobufModel implements Declarations {
       return source
     })
     this.file = sources[imports.length].file
-    // The loop also visits the files that it adds.
-    for (const { dependency } of this.files.values()) {
-      for (const name of dependency) this.#import(name)
+    for (const { file } of sources) {
+      for (const name of file.dependency) this.#import(name)
     }
     const files = [...this.files.values()]
     this.#link(files)
@@ -72,13 +85,19 @@ export class ProtobufModel implements Declarations {
     return found === undefined || isMessage(found) ? [] : found.value
   }
 
-  #import(name: string): void {
-    if (this.files.has(name)) return
+  /** Adds a built-in file with its own imports, and returns the files that are new. */
+  #import(name: string): File[] {
+    if (this.files.has(name)) return []
     const outline = wellKnownOutline(name)
     const text = outline ?? knownText(name)
     if (outline !== undefined) this.wellKnown.add(name)
-    if (text === undefined) this.missingImports.push(name)
-    else this.files.set(name, parseFile(text))
+    if (text === undefined) {
+      this.#missingImports.push(name)
+      return []
+    }
+    const file = parseFile(text)
+    this.files.set(name, file)
+    return [file, ...file.dependency.flatMap((each) => this.#import(each))]
   }
 
   /** The schema's own declaration of a name wins. */
@@ -121,7 +140,7 @@ export class ProtobufModel implements Declarations {
   #requireType(name: string, within: { scope: string }): string {
     const found = candidates(name, within).find((each) => this.symbols.has(each))
     if (found !== undefined) return found
-    const [missing] = this.missingImports
+    const [missing] = this.#missingImports
     if (this.#isLenient && missing === undefined) {
       this.#byShortName ??= Map.groupBy(this.symbols.keys(), (each) => each.split('.').at(-1))
       const others = this.#byShortName
@@ -129,6 +148,11 @@ export class ProtobufModel implements Declarations {
         ?.filter((each) => each.endsWith(name.replace(/^\.?/, '.')))
       if (others?.length === 1) return others[0]
     }
+    // As in Confluent's registry, a built-in type may be used without its import.
+    const fullName = name.replace(/^\.?/, '.')
+    const builtIn = findKnownFile(fullName)
+    if (builtIn !== undefined) this.#link(this.#import(builtIn))
+    if (this.symbols.has(fullName)) return fullName
     const hint = missing === undefined ? '' : `: it imports ${missing}, which is not among its references`
     throw new Error(`the type ${name} is not defined${hint}`)
   }

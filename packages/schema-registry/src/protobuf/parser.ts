@@ -102,7 +102,10 @@ class Parser {
     else if (this.#skip('enum')) scope.enumType.push({ ...this.#enum(), visibility })
     else if (this.#skip('extend')) {
       const extendee = this.#path()
-      this.#block(undefined, () => scope.extension.push({ ...this.#field(generated), extendee }))
+      const first = scope.extension.length
+      this.#block(undefined, () =>
+        scope.extension.push({ ...this.#field(generated), extendee, sharesStatement: scope.extension.length > first })
+      )
     } else return false
     return true
   }
@@ -116,7 +119,8 @@ class Parser {
         const ranges = this.#list(() => this.#range(1))
         const options = this.#brackets()
         this.#expect(';')
-        for (const range of ranges) message.extensionRange.push({ ...range, options })
+        for (const [at, range] of ranges.entries())
+          message.extensionRange.push({ ...range, options, sharesStatement: at > 0 })
       } else if (this.#skip('oneof')) {
         const oneof = { name: this.#name(), options: [] }
         const oneofIndex = message.oneofDecl.push(oneof) - 1
@@ -169,7 +173,7 @@ class Parser {
       ...describeType(type)
     }))
     generated.push({ ...newMessage(entryName(map.name)), field, options: [{ name: 'map_entry', value: 'true' }] })
-    return { ...map, label: 'LABEL_REPEATED', typeName: entryName(map.name) }
+    return { ...map, label: 'LABEL_REPEATED', typeName: entryName(map.name), isMap: true }
   }
 
   #enum(): Enum {
@@ -215,7 +219,9 @@ class Parser {
     return { name, number: this.#integer(), options: this.#brackets() }
   }
 
-  #reserved({ reservedName, reservedRange }: Declaration, beyond: number): void {
+  #reserved(declaration: Declaration, beyond: number): void {
+    const { reservedName, reservedRange } = declaration
+    const from = this.#at
     this.#list(() =>
       /^[\d-]/.test(this.#peek())
         ? reservedRange.push(this.#range(beyond))
@@ -223,6 +229,9 @@ class Parser {
             this.#syntax === 'editions' && NAME.test(this.#peek()) ? this.#name() : String(unquote(this.#string()))
           )
     )
+    const words = this.#tokens.slice(from, this.#at).map(([word]) => (STRING.test(word) ? quote(unquote(word)) : word))
+    declaration.reservedLists ??= []
+    declaration.reservedLists.push(words.map((word, at) => (at === 0 || word === ',' ? word : ` ${word}`)).join(''))
     this.#isPartial ||= this.#peek() !== ';'
     this.#end(this.#brackets())
   }

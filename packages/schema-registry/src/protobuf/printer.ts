@@ -32,7 +32,7 @@ type Inlined = ReadonlyMap<Field, Message>
 export const printFile = (file: File, layout: Layout): string => new Printer(file.syntax || 'proto2', layout).file(file)
 
 /** Groups of lines, with an empty line between them. */
-const spaced = (groups: string[][]): string[] =>
+export const spaced = (groups: string[][]): string[] =>
   groups.filter((lines) => lines.length > 0).flatMap((lines, at) => (at === 0 ? lines : ['', ...lines]))
 
 function block(head: string, groups: string[][]): string[] {
@@ -129,11 +129,7 @@ class Printer {
 
   #field(field: Field, inlined: Inlined): string[] {
     const inner = inlined.get(field)
-    const hasLabel =
-      field.label !== 'LABEL_OPTIONAL' ||
-      field.proto3Optional ||
-      (this.#syntax === 'proto2' && field.oneofIndex === undefined)
-    const label = hasLabel ? `${field.label.slice(6).toLowerCase()} ` : ''
+    const label = fieldLabel(field, this.#syntax)
     const options = field.options.filter(
       ({ name, value }) => name !== 'json_name' || value !== `"${jsonName(field.name)}"`
     )
@@ -175,8 +171,13 @@ class Printer {
   }
 }
 
+export function fieldLabel({ label, proto3Optional, oneofIndex }: Field, syntax: string): string {
+  const hasLabel = label !== 'LABEL_OPTIONAL' || proto3Optional || (syntax === 'proto2' && oneofIndex === undefined)
+  return hasLabel ? `${label.slice(6).toLowerCase()} ` : ''
+}
+
 const byNumber = (a: { number: number }, b: { number: number }): number => a.number - b.number
-const rangeText = ({ start, end }: Range, beyond: number): string =>
+export const rangeText = ({ start, end }: Range, beyond: number): string =>
   end - beyond === start ? `${start}` : `${start} to ${end - beyond}`
 
 function valueText({ value }: Option): string {

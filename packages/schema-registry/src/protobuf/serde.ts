@@ -76,13 +76,15 @@ export class CompiledFile implements ProtobufFile {
   constructor(schema: SchemaTexts, { keepCase = false } = {}) {
     parsing('a Protobuf schema', () => {
       const { file, files, wellKnown } = new ProtobufModel(schema, { isLenient: true })
+      // Two references may give one file different names.
+      const texts = new Set<string>()
       for (const [name, each] of files) {
         if (wellKnown.has(name)) continue
         // The declarations of options change no bytes, and may lack their import.
         const extension = each.extension.filter(({ extendee }) => !extendee?.startsWith('.google.protobuf.'))
-        const text = printFile({ ...each, extension }, { foldsAllMaps: true, mergesOptions: true })
-        protobufjs.parse(text, this.#root, { keepCase })
+        texts.add(printFile({ ...each, extension }, { foldsAllMaps: true, mergesOptions: true }))
       }
+      for (const text of texts) protobufjs.parse(text, this.#root, { keepCase })
       for (const name of wellKnown) addWellKnown(this.#root, name)
       this.#root.resolveAll()
       // A file that only re-exports another file (`import public`) uses that file's messages.
