@@ -387,6 +387,56 @@ export const ruleMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/registry-server/test/rest.slow.test.ts', title: 'an old schema keeps its version' }
   },
   {
+    name: 'REST proxy: every service prints JSON as Jackson does',
+    breaks: 'the partitions of existing keys',
+    file: 'packages/rest-server/src/confluent/api.ts',
+    edits: [['matchConfluent ? JACKSON_STYLE : EXACT_STYLE', 'JACKSON_STYLE']],
+    killedBy: {
+      file: 'test/rest/match-confluent.slow.test.ts',
+      title: 'only match.confluent moves keys'
+    }
+  },
+  {
+    name: 'REST proxy: a branch that does not fit adds its defaults',
+    breaks: "the bytes and partitions of Confluent's proxy",
+    file: 'packages/schema-registry/src/json-schema/confluent-json.ts',
+    edits: [[' || (isBranch && !this.#fits(schema, value))', '']],
+    killedBy: {
+      file: 'packages/rest-server/test/confluent/stored-bytes.test.ts',
+      title: 'match.confluent stores the bytes that Confluent stored'
+    }
+  },
+  {
+    name: 'REST proxy: integer names lose their order',
+    breaks: "the bytes and partitions of Confluent's proxy",
+    file: 'packages/schema-registry/src/ordered-json.ts',
+    edits: [['new Proxy(object, { ownKeys: () => names })', 'object']],
+    killedBy: {
+      file: 'packages/rest-server/test/confluent/stored-bytes.test.ts',
+      title: 'match.confluent stores the bytes that Confluent stored'
+    }
+  },
+  {
+    name: 'REST proxy: an Avro map starts with 16 buckets',
+    breaks: "the bytes and partitions of Confluent's proxy",
+    file: 'packages/schema-registry/src/avro/confluent-json.ts',
+    edits: [['hashTableSize(entries.length, 1)', 'hashTableSize(entries.length)']],
+    killedBy: {
+      file: 'packages/rest-server/test/confluent/stored-bytes.test.ts',
+      title: 'match.confluent stores the bytes that Confluent stored'
+    }
+  },
+  {
+    name: 'REST proxy: the connection closes before a large body is sent',
+    breaks: 'a clear error at a limit',
+    file: 'packages/world/src/node/http-server.ts',
+    edits: [['await discardRest(request)', '']],
+    killedBy: {
+      file: 'packages/world/test/node/http-server.test.ts',
+      title: 'a client that sends a whole body before it reads gets the status 413'
+    }
+  },
+  {
     name: 'a REST instance that has not read commits the end offsets',
     breaks: 'R2',
     file: 'packages/rest-server/src/confluent/consumer-instance.ts',

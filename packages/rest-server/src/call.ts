@@ -22,9 +22,10 @@ export interface Call {
   /** Counts a further record of a streamed body as a request. Throws status 429. */
   chargeRequest(): void
   /**
-   * Reads the whole body, up to `request.max.bytes`. It counts against the request memory budget until the response.
+   * Reads the whole body, by default up to `request.max.bytes`. It counts against the request memory budget until the
+   * response.
    */
-  readText(): Promise<string>
+  readText(bytesMax?: number): Promise<string>
   /** Throws if the credentials are no longer valid. Long-running responses call it periodically. */
   checkAgain(): Promise<unknown>
 }

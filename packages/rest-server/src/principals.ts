@@ -19,6 +19,7 @@ export interface EncodingJob {
   readonly schema: ResolvedSchema
   readonly id: number
   readonly json: string
+  readonly matchConfluent: boolean
 }
 
 export type EncodingResult = { readonly bytes: Uint8Array } | { readonly error: string }

@@ -173,7 +173,7 @@ export class RestService {
     const principal = this.#principals.open(caller.client)
     const release = principal.hold()
     const body = new Body(request, this.#bodyMemory, owner)
-    const readText = () => body.readText(settings['request.max.bytes'], chargeBytes)
+    const readText = (bytesMax = settings['request.max.bytes']) => body.readText(bytesMax, chargeBytes)
     let isStreamed = false
     try {
       const call: Call = {

@@ -4,6 +4,7 @@ import { isLoopback, OdradekError } from '@odradek/base'
 import { defineSettings, type Setting, setting } from '@odradek/config/define'
 
 const MIB = 1 << 20
+const REQUEST_BYTES_MAX = 16 * MIB
 const LOGINS = ['BASIC', 'OAUTH', 'NONE']
 const ORIGIN = /^(\*|[a-z][a-z\d+.-]*:\/\/(\*\.)?[^\s/*?#@]+)$/
 const TOKEN_KEY = /^token\.key\.([\w-]+)(?:\.(username|password|location))?$/
@@ -39,7 +40,8 @@ export const restSettings = defineSettings(
     'rate.limit.burst.seconds': setting.wholeNumber(10, { min: 1, max: 86_400 }),
     'send.ids.max.bytes': setting.wholeNumber(32 * MIB, { min: 4 * MIB }),
     'send.id.header.enable': setting.boolean(true),
-    'request.max.bytes': setting.wholeNumber(4 * MIB, { min: 1024, max: 16 * MIB }),
+    'match.confluent': setting.boolean(false),
+    'request.max.bytes': setting.wholeNumber(4 * MIB, { min: 1024, max: REQUEST_BYTES_MAX }),
     'send.timeout.ms': setting.wholeNumber(15_000, { min: 1000, max: 600_000 }),
     'consumer.instance.timeout.ms': setting.wholeNumber(300_000, { min: 1, max: 86_400_000 }),
     'consumer.request.timeout.ms': setting.wholeNumber(1000, { max: 60_000 }),
@@ -69,6 +71,8 @@ export type RestSettings = ReturnType<typeof restSettings.read> & {
   readonly tokenKeys: readonly TokenKey[]
   /** A request without credentials has the permissions of the service's own client. */
   readonly takesAnonymous: boolean
+  /** `request.max.bytes` on Confluent's routes. Confluent has no limit, so `match.confluent` raises the default. */
+  readonly proxyRequestBytesMax: number
 }
 
 export const isRestSetting = (name: string): boolean => restSettings.has(name) || TOKEN_KEY.test(name)
@@ -90,7 +94,10 @@ export function readRestSettings(source: Readonly<Record<string, unknown>>): Res
     if (given['access.control.allow.origin'].includes('*'))
       throw invalid(`Every web page could read and write without a login: list the origins, or ${remedy}`)
   }
-  return { ...given, address, tokenKeys, takesAnonymous: !hasLogin || given['allow.anonymous'] }
+
+  const isRaised = given['match.confluent'] && (source['request.max.bytes'] ?? undefined) === undefined
+  const proxyRequestBytesMax = isRaised ? REQUEST_BYTES_MAX : given['request.max.bytes']
+  return { ...given, address, tokenKeys, takesAnonymous: !hasLogin || given['allow.anonymous'], proxyRequestBytesMax }
 }
 
 function parseListener(listeners: string): RestSettings['address'] {

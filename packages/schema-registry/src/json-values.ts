@@ -15,6 +15,11 @@ export interface MappingOptions {
   readonly message?: string | undefined
   /** Prints Protobuf fields with their names from the .proto file. */
   readonly keepsNames?: boolean
+  /**
+   * With the form `java`: converts exactly as Confluent's REST proxy does, even if that discards data. The input must
+   * be JSON as Jackson writes it.
+   */
+  readonly matchConfluent?: boolean
 }
 
 /** A value that a search path selected in a record. */

@@ -4,6 +4,7 @@ import type { KafkaOptions } from '@odradek/client'
 import { HttpError, Router, readHeader } from '@odradek/http'
 import type { RegistryAuth } from '@odradek/schema-registry'
 import type { Api, Call } from '../call.ts'
+import { EXACT_STYLE, JACKSON_STYLE } from '../json/values.ts'
 import type { ClientOptions, Principal } from '../principals.ts'
 import type { ProxyCall, ProxyRoute } from './call.ts'
 import { Consumers } from './consumers.ts'
@@ -28,6 +29,7 @@ const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
 
 export function createConfluentApi(options: ClientOptions): Api {
   const { settings, world } = options
+  const matchConfluent = settings['match.confluent']
   const consumers = new Consumers({
     world,
     idleMs: settings['consumer.instance.timeout.ms'],
@@ -60,16 +62,23 @@ export function createConfluentApi(options: ClientOptions): Api {
       const { route, params } = router.find(method, segments) ?? refuse(router, method, segments)
       const extend = (call: Call): ProxyCall => ({
         ...call,
+        matchConfluent,
+        style: matchConfluent ? JACKSON_STYLE : EXACT_STYLE,
         signal: call.request.signal,
         get baseUrl() {
           return findBaseUrl(call) + (isBelowKafka ? '/kafka' : '')
         },
         schemas: () => findSchemas(call)
       })
-      return { route: { ...route, handle: (call) => route.handle(extend(call)) }, params }
+      const handle = (call: Call) => {
+        if (matchConfluent && !/^\/(v3|consumers)\//.test(route.path)) requireV2Accepted(call)
+        return route.handle(extend(call))
+      }
+      return { route: { ...route, handle }, params }
     },
     toResponse(failure, error, { url }) {
-      const known = failure.code === 'UNEXPECTED' ? new ProxyError(500, failure.message) : toProxyError(error)
+      const own = failure.code === 'UNEXPECTED' ? new ProxyError(500, failure.message) : toProxyError(error)
+      const known = matchConfluent ? own.asConfluent() : own
       const type = /^(\/kafka)?\/v3\//.test(url) ? 'application/json' : V2_JSON
       return { status: known.status, headers: { 'content-type': type }, body: JSON.stringify(known) }
     },
@@ -90,6 +99,11 @@ function refuse(router: Router<ProxyRoute>, method: string, segments: readonly s
   throw new HttpError(405, `HTTP 405 Method Not Allowed: use ${methods.join(' or ')}`, router.allowHeader(segments))
 }
 
+function requireV2Accepted({ request }: Call): void {
+  if (/(\*|application)\/(\*|vnd\.kafka\.v2\+json)/i.test(readHeader(request, 'accept') || '*/*')) return
+  throw new ProxyError(ProxyCode.NOT_ACCEPTABLE, `Accept must include ${V2_JSON}`)
+}
+
 /** Without advertised.listeners, links use the address from the client's request. */
 function findBaseUrl({ settings, request }: Call): string {
   const [advertised] = settings['advertised.listeners'].split(',')
@@ -97,14 +111,15 @@ function findBaseUrl({ settings, request }: Call): string {
   return `${settings.address.hasTls ? 'https' : 'http'}://${readHeader(request, 'host') ?? 'localhost'}`
 }
 
-async function openSchemas({ registry, world, encodeInThread }: ClientOptions, client: KafkaOptions): Promise<Schemas> {
+async function openSchemas(options: ClientOptions, client: KafkaOptions): Promise<Schemas> {
+  const { registry, world } = options
   if (registry === undefined)
     throw new ProxyError(ProxyCode.SERIALIZATION_FAILED, 'This service has no schema registry: set schema.registry.url')
 
   const { inheritsLogin, ...access } = registry
   const auth = (inheritsLogin ? await readLogin(client) : undefined) ?? access.auth
   const { Schemas } = await import('./schemas.ts')
-  return new Schemas({ ...access, auth, world }, world.clock, encodeInThread)
+  return new Schemas({ ...access, auth, world }, options)
 }
 
 async function readLogin({ sasl }: KafkaOptions): Promise<RegistryAuth | undefined> {

@@ -3,12 +3,16 @@
 import { readHeader } from '@odradek/http'
 import type { ServedResponse } from '@odradek/world'
 import { type Call, jsonResponse } from '../call.ts'
+import type { JsonStyle } from '../json/values.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { Fields, INT_MAX } from './fields.ts'
 import { V2_JSON } from './formats.ts'
 import type { Schemas } from './schemas.ts'
 
 export interface ProxyCall extends Call {
+  /** The setting match.confluent. */
+  readonly matchConfluent: boolean
+  readonly style: JsonStyle
   /** Aborted when the response is sent or the client has disconnected. */
   readonly signal: AbortSignal
   /** The URL prefix for links in a response. */
@@ -37,18 +41,20 @@ export function requireJson({ request }: Call): void {
 }
 
 /** Undefined for a request without a body. */
-export async function readOptionalFields(call: Call, names: readonly string[]): Promise<Fields | undefined> {
-  const text = await call.readText()
+export async function readOptionalFields(call: ProxyCall, names: readonly string[]): Promise<Fields | undefined> {
+  const text = (await call.readText(call.settings.proxyRequestBytesMax)).replace(/^\ufeff/, '')
   if (text.trim() === '') return undefined
-  requireJson(call)
-  return new Fields(await call.work.parse(text, ['key', 'value']), 'The request', names)
+  if (readHeader(call.request, 'content-type') !== undefined) requireJson(call)
+  return new Fields(await call.work.parse(text, ['key', 'value'], call.style), 'The request', names)
 }
 
-export async function readFields(call: Call, names: readonly string[]): Promise<Fields> {
+export async function readFields(call: ProxyCall, names: readonly string[]): Promise<Fields> {
   return (await readOptionalFields(call, names)) ?? new Fields(undefined, 'The request', names)
 }
 
 export function readPartition({ params: { partition } }: Call): number {
   if (/^\d+$/.test(partition) && Number(partition) <= INT_MAX) return Number(partition)
-  throw new ProxyError(ProxyCode.PARTITION_NOT_FOUND, `Partition ${partition} not found`)
+  throw new ProxyError(ProxyCode.PARTITION_NOT_FOUND, `Partition ${partition} not found`, {
+    confluent: ProxyCode.NOT_FOUND
+  })
 }

@@ -78,6 +78,10 @@ export class ConsumerInstance {
     this.#world = world
   }
 
+  get hasSubscription(): boolean {
+    return this.#subscription !== undefined
+  }
+
   subscribe(to: Subscription): Promise<void> {
     return this.#change(async () => {
       const subscription = JSON.stringify(to)

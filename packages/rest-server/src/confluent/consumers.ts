@@ -65,9 +65,10 @@ export class Consumers {
       { method: 'POST', path: '/consumers/{group}', handle: (call) => this.#create(call) },
       route('DELETE', '', (_, call) => this.#end(instanceKey(call, call.params.instance)).then(() => NO_CONTENT)),
       route('POST', '/subscription', subscribe),
-      route('GET', '/subscription', async ({ consumer }) => {
-        const names = consumer.subscription()
-        return respondV2({ topics: names.length > 0 ? names : topicNames(consumer.assignment()) })
+      route('GET', '/subscription', async (instance, { matchConfluent }) => {
+        const names = instance.consumer.subscription()
+        const listsAssigned = names.length === 0 && (instance.hasSubscription || !matchConfluent)
+        return respondV2({ topics: listsAssigned ? topicNames(instance.consumer.assignment()) : names })
       }),
       route('DELETE', '/subscription', (instance) => instance.unsubscribe().then(() => NO_CONTENT)),
       route('POST', '/assignments', async (instance, call) => {
@@ -91,7 +92,7 @@ export class Consumers {
   async #create(call: ProxyCall): Promise<ServedResponse> {
     const { world, waitMs } = this.#options
     const { caller, principal, params } = call
-    const fields = (await readOptionalFields(call, INSTANCE_FIELDS)) ?? new Fields({}, 'The request', [])
+    const fields = (await readOptionalFields(call, INSTANCE_FIELDS)) ?? new Fields(new Map(), 'The request', [])
     const name = fields.text('id') || fields.text('name') || `rest-consumer-${world.random.bytes(16).toString('hex')}`
     const settings = readSettings(fields, waitMs)
     // The Kafka client validates the value.
@@ -162,11 +163,12 @@ function readSettings(fields: Fields, defaultWaitMs: number): InstanceSettings {
     throw new ProxyError(ProxyCode.INVALID_CONSUMER_CONFIG, 'auto.commit.enable must be true or false')
 
   const bytesMin = fields.integer('fetch.min.bytes', { min: -1 }) ?? -1
+  const waitMs = fields.integer('consumer.request.timeout.ms', { min: -1 }) ?? -1
   return {
     format: V2_FORMATS.find((each) => each === named) ?? fields.refuse('format', `one of ${V2_FORMATS.join(', ')}`),
     commitsAutomatically: commits === 'true',
     bytesMin: bytesMin < 0 ? Number.POSITIVE_INFINITY : bytesMin,
-    waitMs: Math.min(fields.integer('consumer.request.timeout.ms') ?? defaultWaitMs, WAIT_MS_MAX)
+    waitMs: Math.min(waitMs < 0 ? defaultWaitMs : waitMs, WAIT_MS_MAX)
   }
 }
 
@@ -203,7 +205,8 @@ async function boundByCluster<T extends TopicPartition>({ work, principal }: Pro
 const subscribe: Handler = async (instance, call) => {
   const request = await readFields(call, ['topics', 'topic_pattern'])
   const [topics, regex] = [request.list('topics'), request.text('topic_pattern')]
-  if (topics !== undefined && regex !== undefined)
+  // A client may send the zero value of the field that it does not use.
+  if (topics !== undefined && topics.length > 0 && regex)
     throw new ProxyError(ProxyCode.ILLEGAL_STATE, 'Give topics or topic_pattern, not both')
 
   // The coordinator matches a pattern in linear time, which a RegExp here would not.
@@ -293,6 +296,7 @@ async function seekToEdge(instance: ConsumerInstance, call: ProxyCall, to: 'begi
 const readRecords: Handler = async (instance, call) => {
   const { format, waitMs } = instance.settings
   const accepted = namedFormats(call.request.headers.accept)
+  if (accepted.length === 0 && call.matchConfluent) accepted.push('binary')
   const fits = (each: V2Format) => each === format || (hasSchema(each) && hasSchema(format))
   if (accepted.length > 0 && !accepted.some(fits))
     throw new ProxyError(
@@ -336,16 +340,19 @@ async function printRecord(record: ConsumerRecord, format: V2Format, call: Proxy
   const print = async (part: Part, bytes: Buffer | null): Promise<string> => {
     if (bytes === null) return 'null'
     try {
-      return hasSchema(format) ? await (await call.schemas()).print(bytes, record, part) : printPlain(format, bytes)
+      return await (hasSchema(format)
+        ? (await call.schemas()).print(bytes, record, part)
+        : printPlain(format, bytes, call))
     } catch (error) {
       const message = `The ${part} at offset ${offset} of partition ${partition} of ${topic} cannot be read as ${format}: ${errorText(error)}. Read again if the cause is temporary, or skip the record by posting the offset ${offset + 1} to positions`
-      throw new ProxyError(ProxyCode.KAFKA_ERROR, message)
+      throw new ProxyError(ProxyCode.KAFKA_ERROR, message, { confluent: ProxyCode.DESERIALIZATION_FAILED })
     }
   }
 
   const [key, value] = [await print('key', record.rawKey), await print('value', record.rawValue)]
   // A client with a strict parser would fail on a headers field that no sender has asked for.
-  const shown = call.query.get('send_ids') === 'true' ? record.headers : splitSendId(record.headers).headers
+  const usual = call.matchConfluent ? [] : splitSendId(record.headers).headers
+  const shown = call.query.get('send_ids') === 'true' ? record.headers : usual
   const headers = shown.map((each) => ({ name: each.key, value: each.value?.toString('base64') ?? null }))
   const rest = headers.length === 0 ? '' : `,"headers":${JSON.stringify(headers)}`
   return `{"topic":${JSON.stringify(topic)},"key":${key},"value":${value},"partition":${partition},"offset":${offset}${rest}}`

@@ -4,11 +4,17 @@ import { HttpError } from '@odradek/http'
 
 export class ProxyError extends HttpError {
   readonly errorCode: number
+  readonly #confluentCode: number
 
-  /** `errorCode` is a status, or a status and two more digits. */
-  constructor(errorCode: number, message: string) {
+  /** A code is a status, or a status and two more digits. `confluent` is the code with match.confluent. */
+  constructor(errorCode: number, message: string, { confluent = errorCode } = {}) {
     super(Number(String(errorCode).slice(0, 3)), message)
     this.errorCode = errorCode
+    this.#confluentCode = confluent
+  }
+
+  asConfluent(): ProxyError {
+    return new ProxyError(this.#confluentCode, this.message)
   }
 
   toJSON(): object {
@@ -19,6 +25,7 @@ export class ProxyError extends HttpError {
 export const ProxyCode = {
   BAD_REQUEST: 400,
   NOT_FOUND: 404,
+  NOT_ACCEPTABLE: 406,
   UNSUPPORTED_MEDIA_TYPE: 415,
   UNPROCESSABLE: 422,
   KAFKA_BAD_REQUEST: 40002,
@@ -29,6 +36,7 @@ export const ProxyCode = {
   INSTANCE_NOT_FOUND: 40403,
   UNKNOWN_TOPIC_OR_PARTITION: 40403,
   FORMAT_MISMATCH: 40601,
+  DESERIALIZATION_FAILED: 40801,
   INSTANCE_EXISTS: 40902,
   ILLEGAL_STATE: 40903,
   KEY_SCHEMA_MISSING: 42201,

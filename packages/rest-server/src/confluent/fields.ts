@@ -10,6 +10,10 @@ const strictUtf8 = new TextDecoder('utf-8', { fatal: true })
 
 export const unprocessable = (message: string): ProxyError => new ProxyError(ProxyCode.UNPROCESSABLE, message)
 
+/** For a value of the wrong JSON type. */
+const mistyped = (message: string): ProxyError =>
+  new ProxyError(ProxyCode.UNPROCESSABLE, message, { confluent: ProxyCode.BAD_REQUEST })
+
 /** Throws for bytes that a lenient decoder would replace. */
 export const decodeUtf8 = (bytes: Buffer): string => strictUtf8.decode(bytes)
 
@@ -17,7 +21,8 @@ export class Fields {
   readonly #object: JsonMembers
 
   constructor(value: unknown, what: string, names: readonly string[]) {
-    if (!isMembers(value)) throw unprocessable(`${what} must be an object with ${names.join(', ')}`)
+    if (!isMembers(value))
+      throw (value === undefined ? unprocessable : mistyped)(`${what} must be an object with ${names.join(', ')}`)
     const unknown = value.keys().find((name) => !names.includes(name))
     if (unknown !== undefined) throw unprocessable(`Unrecognized field: ${unknown}. ${what} has ${names.join(', ')}`)
     this.#object = value
@@ -33,19 +38,24 @@ export class Fields {
       this.refuse(name, 'a string without half of a surrogate pair')
     if (value === undefined || typeof value === 'string') return value
     if (typeof value === 'boolean') return String(value)
-    return readDigits(value) ?? this.refuse(name, 'a string')
+    const digits = readDigits(value)
+    if (digits === undefined) throw mistyped(`${name} must be a string`)
+    return digits
   }
 
   integer(name: string, { min = 0, max = INT_MAX } = {}): number | undefined {
-    const text = this.text(name)
-    if (text === undefined) return undefined
-    const isValid = /^-?\d+$/.test(text) && Number(text) >= min && Number(text) <= max
-    return isValid ? Number(text) : this.refuse(name, `a whole number from ${min} to ${max}`)
+    const text = this.text(name)?.trim()
+    if (!text) return undefined
+    // Languages without integers write 1.0 for 1.
+    const isWhole = typeof this.get(name) === 'string' ? /^[+-]?\d+$/.test(text) : Number.isInteger(Number(text))
+    if (isWhole && Number(text) >= min && Number(text) <= max) return Number(text) || 0
+    throw (isWhole ? unprocessable : mistyped)(`${name} must be a whole number from ${min} to ${max}`)
   }
 
   list(name: string): readonly unknown[] | undefined {
     const value = this.get(name)
-    return value === undefined || Array.isArray(value) ? value : this.refuse(name, 'a list')
+    if (value === undefined || Array.isArray(value)) return value
+    throw mistyped(`${name} must be a list`)
   }
 
   /** In ms. A number is seconds since 1970, as Java reads an Instant. */
@@ -85,7 +95,7 @@ const isDay = (day: string): boolean => new Date(day).toJSON()?.startsWith(day) 
 
 /** Node's decoder would ignore invalid characters. Padding is optional. */
 export function decodeBase64(data: unknown, what: string): Buffer {
-  const isValid = typeof data === 'string' && /^[A-Za-z0-9+/]*={0,2}$/.test(data)
+  const isValid = typeof data === 'string' && /^[A-Za-z0-9+/]*=*$/.test(data)
   if (isValid && data.replace(/=+$/, '').length % 4 !== 1) return Buffer.from(data, 'base64')
   throw new ProxyError(ProxyCode.BAD_REQUEST, `${what} is not a valid base64 string`)
 }

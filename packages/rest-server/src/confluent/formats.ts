@@ -1,6 +1,9 @@
 // The formats in which keys and values are embedded in JSON, and their media types.
 
-import { printJson } from '../json/values.ts'
+import { limitToUtf8 } from '@odradek/java'
+import { takeFirstJson } from '../json/parse.ts'
+import type { JsonStyle } from '../json/values.ts'
+import type { Work } from '../limits/work.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { decodeBase64, decodeUtf8 } from './fields.ts'
 
@@ -13,6 +16,12 @@ export type SchemaFormat = keyof typeof SCHEMA_TYPES
 export type PlainFormat = 'binary' | 'json' | 'string'
 export type Part = 'key' | 'value'
 
+interface PlainOptions {
+  readonly matchConfluent: boolean
+  readonly style: JsonStyle
+  readonly work: Work
+}
+
 export const hasSchema = (format: string): format is SchemaFormat => Object.hasOwn(SCHEMA_TYPES, format)
 
 export const mediaType = (format: V2Format): string => `application/vnd.kafka.${format}.v2+json`
@@ -24,17 +33,28 @@ export function namedFormats(header: unknown): V2Format[] {
 }
 
 /** `data` is not null. A string keeps its quotes in the format `json`. */
-export function encodePlain(format: PlainFormat, data: unknown, part: Part): Buffer {
+export function encodePlain(
+  format: PlainFormat,
+  data: unknown,
+  part: Part,
+  { style, matchConfluent }: PlainOptions
+): Buffer {
   if (format === 'binary') return decodeBase64(data, `The ${part}`)
-  if (format === 'json') return Buffer.from(printJson(data))
-  if (typeof data === 'string' && data.isWellFormed()) return Buffer.from(data)
+  if (format === 'json') return Buffer.from(style.print(data))
+  if (typeof data === 'string' && (matchConfluent || data.isWellFormed())) return Buffer.from(limitToUtf8(data))
   throw new ProxyError(ProxyCode.BAD_REQUEST, `The ${part} is not a string`)
 }
 
 /** Returns JSON. Stored JSON is validated but not reformatted, so that numbers keep all their digits. */
-export function printPlain(format: 'binary' | 'json', bytes: Buffer): string {
+export async function printPlain(format: 'binary' | 'json', bytes: Buffer, options: PlainOptions): Promise<string> {
   if (format === 'binary') return `"${bytes.toString('base64')}"`
-  const text = decodeUtf8(bytes)
-  JSON.parse(text)
+  // Programs in C may store the terminator of a string.
+  const text = decodeUtf8(bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0) + 1))
+  try {
+    JSON.parse(text)
+  } catch (error) {
+    if (!options.matchConfluent) throw error
+    return await takeFirstJson(text, options.work.pause).catch(() => Promise.reject(error))
+  }
   return text
 }

@@ -26,7 +26,8 @@ export async function* splitObjects(
     let start = 0
     for (let end = scanner.findEnd(piece, start); end >= 0; end = scanner.findEnd(piece, start)) {
       keep(piece.subarray(start, end))
-      yield Buffer.concat(parts)
+      const object = Buffer.concat(parts)
+      yield object.subarray(object.indexOf(OPEN))
       parts = []
       bytes = 0
       start = end
@@ -37,6 +38,8 @@ export async function* splitObjects(
 }
 
 class Scanner {
+  /** The remaining bytes of the mark that may precede the records. */
+  readonly #byteOrderMark = [...Buffer.from('\ufeff')]
   #depth = 0
   #isInString = false
   #isEscaped = false
@@ -55,7 +58,8 @@ class Scanner {
       } else if (byte === OPEN) {
         this.#depth++
       } else if (this.#depth === 0) {
-        if (byte > SPACE)
+        if (byte === this.#byteOrderMark[0]) this.#byteOrderMark.shift()
+        else if (byte > SPACE)
           throw new ProxyError(ProxyCode.BAD_REQUEST, 'Records are JSON objects without commas between them')
       } else if (byte === QUOTE) {
         this.#isInString = true

@@ -11,7 +11,9 @@ const limits = ({ signal }: ProxyCall) => ({ signal, timeoutMs: TIMEOUT_MS })
 const describeCluster = (call: ProxyCall) => call.principal.admin.describeCluster(limits(call))
 
 async function describeTopics(call: ProxyCall, names: readonly string[]): Promise<TopicDescription[]> {
-  const { values, errors } = await call.principal.admin.describeTopics(names, limits(call)).outcomes()
+  const includeAuthorizedOperations = call.matchConfluent && call.query.get('include_authorized_operations') === 'true'
+  const options = { ...limits(call), includeAuthorizedOperations }
+  const { values, errors } = await call.principal.admin.describeTopics(names, options).outcomes()
   for (const error of errors.values()) {
     if (!['UNKNOWN_TOPIC_OR_PARTITION', 'INVALID_TOPIC_EXCEPTION'].includes(error.code)) throw error
   }
@@ -28,7 +30,7 @@ async function findTopic(call: ProxyCall): Promise<TopicDescription> {
   const found = (await describeTopics(call, [topic])).at(0)
   if (found !== undefined) return found
   const code = cluster === undefined ? ProxyCode.TOPIC_NOT_FOUND : ProxyCode.UNKNOWN_TOPIC_OR_PARTITION
-  throw new ProxyError(code, `Topic ${topic} not found`)
+  throw new ProxyError(code, `Topic ${topic} not found`, { confluent: ProxyCode.UNKNOWN_TOPIC_OR_PARTITION })
 }
 
 async function findPartition(call: ProxyCall): Promise<TopicPartitionInfo> {
@@ -79,8 +81,10 @@ const v2 = (path: string, find: (call: ProxyCall) => Promise<unknown>): ProxyRou
 class Resources {
   readonly #id: string
   readonly #url: string
+  readonly #matchConfluent: boolean
 
-  constructor({ baseUrl }: ProxyCall, clusterId: string) {
+  constructor({ baseUrl, matchConfluent }: ProxyCall, clusterId: string) {
+    this.#matchConfluent = matchConfluent
     this.#id = clusterId
     this.#url = `${baseUrl}/v3/clusters/${clusterId}`
   }
@@ -109,13 +113,13 @@ class Resources {
       broker_id: id,
       host,
       port,
-      rack: rack ?? undefined,
+      rack: rack ?? (this.#matchConfluent ? null : undefined),
       configs: this.#link(`${path}/configs`),
       partition_replicas: this.#link(`${path}/partition-replicas`)
     }
   }
 
-  topic({ name, isInternal, partitions }: TopicDescription): object {
+  topic({ name, isInternal, partitions, authorizedOperations = [] }: TopicDescription): object {
     const path = `/topics/${name}`
     return {
       ...this.#head('KafkaTopic', { path, name: `/topic=${name}` }),
@@ -125,7 +129,8 @@ class Resources {
       partitions_count: partitions.length,
       partitions: this.#link(`${path}/partitions`),
       configs: this.#link(`${path}/configs`),
-      partition_reassignments: this.#link(`${path}/partitions/-/reassignment`)
+      partition_reassignments: this.#link(`${path}/partitions/-/reassignment`),
+      authorized_operations: this.#matchConfluent ? authorizedOperations : undefined
     }
   }
 

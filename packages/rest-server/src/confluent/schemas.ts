@@ -12,7 +12,7 @@ import {
 } from '@odradek/schema-registry'
 import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import type { Clock } from '@odradek/world'
-import { printJson } from '../json/values.ts'
+import { EXACT_STYLE, JACKSON_STYLE } from '../json/values.ts'
 import type { ClientOptions, EncodingJob } from '../principals.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { type Part, SCHEMA_TYPES, type SchemaFormat } from './formats.ts'
@@ -30,10 +30,17 @@ export interface SchemaChoice {
 
 export interface SchemaWriter extends Pick<RegisteredSchema, 'subject' | 'id' | 'version'> {
   readonly format: SchemaFormat
+  /** What is stored for a missing or null key or value. */
+  readonly nullBytes: Buffer | null
   encode(data: unknown): Promise<Buffer>
 }
 
 const FORMATS = { AVRO: 'avro', JSON: 'jsonschema', PROTOBUF: 'protobuf' } as const
+/** By the registry's codes for a missing version and an invalid schema. */
+const CONFLUENT_CODES: Readonly<Record<number, number>> = {
+  40402: ProxyCode.BAD_REQUEST,
+  42201: ProxyCode.INVALID_SCHEMA
+}
 /** Encoding more JSON than this would block the event loop noticeably. */
 const INLINE_CHARS_MAX = 16 * 1024
 const CACHED_MAX = 100
@@ -45,17 +52,20 @@ const TIMEOUT_MS = 30_000
 export class Schemas {
   readonly #registry: SchemaRegistry
   readonly #clock: Clock
+  readonly #matchConfluent: boolean
   readonly #writers = new Lru<string, { readonly writer: SchemaWriter; readonly untilMs: number }>(CACHED_MAX)
   readonly #decode: ReturnType<typeof jsonDecoder>
   readonly #encodeInThread: ClientOptions['encodeInThread']
   /** Limits each caller to one job in the encoder thread at a time, so that callers share the thread fairly. */
   readonly #threadJobs = new SerialQueue()
 
-  constructor(options: SchemaRegistryOptions, clock: Clock, encodeInThread: ClientOptions['encodeInThread']) {
+  constructor(registry: SchemaRegistryOptions, { world: { clock }, settings, encodeInThread }: ClientOptions) {
+    const matchConfluent = settings['match.confluent']
+    this.#matchConfluent = matchConfluent
     this.#encodeInThread = encodeInThread
-    this.#registry = new SchemaRegistry({ timeoutMs: TIMEOUT_MS, cacheSize: CACHED_MAX, ...options })
+    this.#registry = new SchemaRegistry({ timeoutMs: TIMEOUT_MS, cacheSize: CACHED_MAX, ...registry })
     this.#clock = clock
-    this.#decode = jsonDecoder(this.#registry, () => clock.monotonicMs(), { form: 'java' })
+    this.#decode = jsonDecoder(this.#registry, () => clock.monotonicMs(), { form: 'java', matchConfluent })
   }
 
   async findWriter(choice: SchemaChoice): Promise<SchemaWriter> {
@@ -70,7 +80,10 @@ export class Schemas {
       this.#writers.set(key, { writer, untilMs: this.#clock.monotonicMs() + CACHED_MS })
       return writer
     } catch (error) {
-      throw error instanceof ProxyError ? error : new ProxyError(codeOfRegistryError(error), errorText(error))
+      if (error instanceof ProxyError) throw error
+      const code = codeOfRegistryError(error)
+      const confluent = error instanceof RegistryError ? CONFLUENT_CODES[error.errorCode] : undefined
+      throw new ProxyError(code, errorText(error), { confluent: confluent ?? code })
     }
   }
 
@@ -83,17 +96,19 @@ export class Schemas {
     const registered = await this.#find(choice)
     const { subject, id, version, schemaType } = registered
     const schema = await this.#registry.resolve(registered)
-    const encode = jsonEncoder(schema, { id, form: 'java' })
+    const matchConfluent = this.#matchConfluent
+    const encode = jsonEncoder(schema, { id, form: 'java', matchConfluent })
     return {
       subject,
       id,
       version,
       format: FORMATS[schemaType],
+      nullBytes: matchConfluent && schemaType === 'JSON' ? encodeNullIfValid(encode) : null,
       encode: async (data) => {
         try {
-          const json = printJson(data)
+          const json = (matchConfluent ? JACKSON_STYLE : EXACT_STYLE).print(data)
           if (json.length <= INLINE_CHARS_MAX) return encode(json)
-          return (await this.#encodeLarge({ schema, id, json })) ?? encode(json)
+          return (await this.#encodeLarge({ schema, id, json, matchConfluent })) ?? encode(json)
         } catch (error) {
           const message = `The ${choice.part} does not fit the schema ${id}: ${errorText(error)}`
           throw new ProxyError(ProxyCode.BAD_REQUEST, message)
@@ -127,6 +142,15 @@ export class Schemas {
       await registry.register(subject, schema)
       return await registry.lookup(subject, schema)
     })
+  }
+}
+
+/** Confluent stores JSON's null if a JSON Schema allows it. It rejects any other null that has a schema. */
+function encodeNullIfValid(encode: (json: string) => Buffer): Buffer | null {
+  try {
+    return encode('null')
+  } catch {
+    return null
   }
 }
 

@@ -8,16 +8,17 @@ import { encodePlain, hasSchema, mediaType, namedFormats, type Part, V2_FORMATS,
 
 interface Encoder {
   readonly id?: number
+  readonly nullBytes?: Buffer | null
   encode(data: unknown): Buffer | Promise<Buffer>
 }
 
 const REQUEST_FIELDS = ['records', 'key_schema', 'key_schema_id', 'value_schema', 'value_schema_id']
 const RECORD_FIELDS = ['key', 'value', 'partition', 'headers']
-const RECORDS_MAX = 10_000
+const RECORDS_MAX = { own: 10_000, matched: 100_000 }
 const REFUSALS: readonly number[] = [ProxyCode.NOT_AUTHENTICATED, ProxyCode.NOT_AUTHORIZED]
 
 export async function sendV2(call: ProxyCall): Promise<ServedResponse> {
-  const [format] = namedFormats(call.request.headers['content-type'])
+  const [format] = namedFormats(call.request.headers['content-type'] ?? mediaType('binary'))
   if (format === undefined) {
     const types = V2_FORMATS.map(mediaType).join(', ')
     throw new ProxyError(ProxyCode.UNSUPPORTED_MEDIA_TYPE, `Content-Type must be one of ${types}`)
@@ -27,12 +28,14 @@ export async function sendV2(call: ProxyCall): Promise<ServedResponse> {
   const request = await readFields(call, REQUEST_FIELDS)
   const given = request.list('records') ?? []
   if (given.length === 0) throw unprocessable('records must not be empty')
-  if (given.length > RECORDS_MAX) throw new ProxyError(413, `A request may have at most ${RECORDS_MAX} records`)
+  const recordsMax = call.matchConfluent ? RECORDS_MAX.matched : RECORDS_MAX.own
+  if (given.length > recordsMax) throw new ProxyError(413, `A request may have at most ${recordsMax} records`)
 
   const fields = await call.work.map(given, (each) => new Fields(each, 'A record', RECORD_FIELDS))
   const keys = await findEncoder(call, { request, format, part: 'key' })
   const values = await findEncoder(call, { request, format, part: 'value' })
-  const encode = (encoder: Encoder, data: unknown) => (data === undefined ? null : encoder.encode(data))
+  const encode = (encoder: Encoder, data: unknown) =>
+    data === undefined ? (encoder.nullBytes ?? null) : encoder.encode(data)
   const records = await call.work.map(fields, async (record) => ({
     partition: record.integer('partition') ?? partition,
     key: await encode(keys, record.get('key')),
@@ -64,7 +67,7 @@ async function findEncoder(
   call: ProxyCall,
   { request, format, part }: { request: Fields; format: V2Format; part: Part }
 ): Promise<Encoder> {
-  if (!hasSchema(format)) return { encode: (data) => encodePlain(format, data, part) }
+  if (!hasSchema(format)) return { encode: (data) => encodePlain(format, data, part, call) }
 
   const id = request.integer(`${part}_schema_id`)
   const text = request.text(`${part}_schema`)

@@ -24,6 +24,7 @@ interface Sending {
 const RECORD_FIELDS = ['partition_id', 'headers', 'key', 'value', 'timestamp']
 const SCHEMA_FIELDS = ['subject', 'subject_name_strategy', 'schema_id', 'schema_version', 'schema']
 const STRATEGIES = ['TOPIC_NAME', 'RECORD_NAME', 'TOPIC_RECORD_NAME']
+const LATEST_VERSION = -1
 /** Reading the stream pauses while this much of it awaits acknowledgement from the brokers. */
 const SENDING_MAX = { records: 1000, bytes: 256 * 1024 }
 
@@ -33,8 +34,9 @@ export async function sendV3(call: ProxyCall, memory: FairShare): Promise<Served
   requireJson(call)
   const records = sendEach(call, memory)
   const first = await records.next()
-  if (first.done) throw new ProxyError(ProxyCode.INVALID_PAYLOAD, 'The request has no record')
-  return { status: 200, headers: { 'content-type': 'application/json' }, body: report(first.value, records) }
+  if (first.done && !call.matchConfluent) throw new ProxyError(ProxyCode.INVALID_PAYLOAD, 'The request has no record')
+  const body = first.done ? '' : report(first.value, records)
+  return { status: 200, headers: { 'content-type': 'application/json' }, body }
 }
 
 /** Yields each report as soon as it is known, whether or not another record has arrived. */
@@ -71,7 +73,7 @@ async function* report(first: Sending, rest: AsyncGenerator<Sending>): AsyncGene
 
 /** An invalid record gets a report, and reading continues. A syntax error between records or a limit ends the stream. */
 async function* sendEach(call: ProxyCall, memory: FairShare): AsyncGenerator<Sending> {
-  const failed = (error: unknown): Sending => ({ report: Promise.resolve(toProxyError(error)), bytes: 0 })
+  const failed = (error: unknown): Sending => ({ report: Promise.resolve(reportError(call, error)), bytes: 0 })
   const owner = call.caller.name
   let reserved = 0
   let isFirst = true
@@ -91,7 +93,7 @@ async function* sendEach(call: ProxyCall, memory: FairShare): AsyncGenerator<Sen
   }
 
   try {
-    for await (const json of splitObjects(call.request.body, call.settings['request.max.bytes'], reserve)) {
+    for await (const json of splitObjects(call.request.body, call.settings.proxyRequestBytesMax, reserve)) {
       await call.work.pause()
       await call.checkAgain()
       const sending = await send(call, json).catch(failed)
@@ -104,9 +106,17 @@ async function* sendEach(call: ProxyCall, memory: FairShare): AsyncGenerator<Sen
   }
 }
 
+/** Confluent reports an invalid record as 400, and a failed request to the registry by its status alone. */
+function reportError({ matchConfluent }: ProxyCall, error: unknown): ProxyError {
+  if (!matchConfluent) return toProxyError(error)
+  const known = toProxyError(error).asConfluent()
+  if (known.errorCode === ProxyCode.UNPROCESSABLE) return badRequest(known.message)
+  return known.status === ProxyCode.UNPROCESSABLE ? new ProxyError(known.status, known.message) : known
+}
+
 async function send(call: ProxyCall, json: Buffer): Promise<Sending> {
   if (!isUtf8(json)) throw badRequest('The record is not UTF-8')
-  const record = new Fields(await call.work.parse(json.toString(), ['data']), 'A record', RECORD_FIELDS)
+  const record = new Fields(await call.work.parse(json.toString(), ['data'], call.style), 'A record', RECORD_FIELDS)
   const partition = record.integer('partition_id')
   const headers = await record.headers(call.work)
   const timestamp = record.instant('timestamp')
@@ -142,24 +152,25 @@ async function encode(call: ProxyCall, given: unknown, part: Part): Promise<Enco
   const fields = new Fields(given, `The ${part}`, ['type', 'data', ...SCHEMA_FIELDS])
   const type = fields.text('type')?.toLowerCase()
   const data = fields.get('data')
+  const nullSize = call.matchConfluent ? -1 : 0
 
   if (type === 'binary' || type === 'json' || type === 'string') {
     const needless = SCHEMA_FIELDS.find((name) => fields.get(name) !== undefined)
     if (needless !== undefined) throw badRequest(`The type ${type.toUpperCase()} takes no ${needless}`)
-    const bytes = data === undefined ? null : encodePlain(type, data, part)
-    return { bytes, report: { type: type.toUpperCase(), size: bytes?.length ?? 0 } }
+    const bytes = data === undefined ? null : encodePlain(type, data, part, call)
+    return { bytes, report: { type: type.toUpperCase(), size: bytes?.length ?? nullSize } }
   }
 
   const choice = { topic: call.params.topic, part, ...readChoice(fields, type) }
-  const { format, subject, id, version, encode: write } = await (await call.schemas()).findWriter(choice)
-  const bytes = data === undefined ? null : await write(data)
-  const size = bytes?.length ?? 0
+  const { format, subject, id, version, nullBytes, encode: write } = await (await call.schemas()).findWriter(choice)
+  const bytes = data === undefined ? nullBytes : await write(data)
+  const size = bytes?.length ?? nullSize
   return { bytes, report: { type: format.toUpperCase(), subject, schema_id: id, schema_version: version, size } }
 }
 
 function readChoice(fields: Fields, format: string | undefined) {
   const [subject, strategy, text] = ['subject', 'subject_name_strategy', 'schema'].map((name) => fields.text(name))
-  const [id, version] = [fields.integer('schema_id'), fields.integer('schema_version')]
+  const [id, version] = [fields.integer('schema_id'), fields.integer('schema_version', { min: LATEST_VERSION })]
   if (format !== undefined && !hasSchema(format))
     throw badRequest('type must be BINARY, JSON, STRING, AVRO, JSONSCHEMA or PROTOBUF')
   if (strategy !== undefined && !STRATEGIES.includes(strategy))
@@ -171,5 +182,5 @@ function readChoice(fields: Fields, format: string | undefined) {
     throw badRequest('schema needs a type; a registered schema is chosen without one')
 
   const given = format === undefined || text === undefined ? undefined : { format, text }
-  return { subject, strategy, id, version, given }
+  return { subject, strategy, id, version: version === LATEST_VERSION ? undefined : version, given }
 }

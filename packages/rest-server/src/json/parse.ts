@@ -1,10 +1,10 @@
 // Parses request bodies in time slices. `JSON.parse` cannot be interrupted, and needs seconds for a few megabytes if
 // it has to keep the digits of numbers. This parser accepts the same grammar, in one pass and without recursion.
-// The value of an embedded field, such as a record's JSON value, is never built as a tree: it becomes the text that
-// `JSON.stringify(JSON.parse(source))` would give, except that numbers keep their digits.
+// The value of an embedded field, such as a record's JSON value, is never built as a tree: it becomes compact JSON. By
+// default that is what `JSON.stringify(JSON.parse(source))` would give, except that numbers keep their digits.
 import { HttpError } from '@odradek/http'
 import type { Pause } from '@odradek/world'
-import { type JsonMembers, JsonText, orderNames, printJson } from './values.ts'
+import { EmbeddedJson, EXACT_STYLE, type JsonMembers, type JsonStyle, JsonText } from './values.ts'
 
 const DEPTH_MAX = 10_000
 /** Reading the clock costs more than a step. */
@@ -26,8 +26,34 @@ interface Frame {
 }
 
 /** Rejects with status 400. `embedded` lists the member names whose arrays and objects become a `JsonText`. */
-export async function parseJson(text: string, embedded: readonly string[], pause: Pause): Promise<unknown> {
+export async function parseJson(
+  text: string,
+  embedded: readonly string[],
+  pause: Pause,
+  style = EXACT_STYLE
+): Promise<unknown> {
   const input = new Scanner(text)
+  const value = await readValue(input, embedded, pause, style)
+  input.expect('')
+  return value
+}
+
+/** The first JSON value of a string, without whatever follows it. Rejects if there is none. */
+export async function takeFirstJson(text: string, pause: Pause): Promise<string> {
+  const input = new Scanner(text)
+  await readValue(input, [], pause, EXACT_STYLE)
+  const first = text.slice(0, input.position)
+  // `123abc` is not a number with something after it.
+  if (!/["}\]]/.test(first.slice(-1)) && /\S/.test(text.charAt(first.length))) input.expect('')
+  return first
+}
+
+async function readValue(
+  input: Scanner,
+  embedded: readonly string[],
+  pause: Pause,
+  style: JsonStyle
+): Promise<unknown> {
   const stack: Frame[] = []
   // Undefined while a value is expected.
   let value: unknown
@@ -42,22 +68,21 @@ export async function parseJson(text: string, embedded: readonly string[], pause
     const frame = stack[stack.length - 1]
     const { items } = frame
     if (items instanceof Map) items.set(frame.name, value)
-    else if (items instanceof CommaList) items.add(printJson(value))
+    else if (items instanceof CommaList) items.add(style.print(value))
     else items.push(value)
 
     if (input.skip(',')) {
       if (items instanceof Map) frame.name = input.readName()
-      else if (items instanceof CommaList) input.copyNumbers(items)
+      else if (items instanceof CommaList && style.keepsDigits) input.copyNumbers(items)
       value = undefined
       continue
     }
 
     input.expect(items instanceof Map ? '}' : ']')
     stack.pop()
-    if (items instanceof CommaList) value = new JsonText(`[${items.join()}]`)
-    else value = items instanceof Map && frame.isEmbedded ? await printMembers(items, pause) : items
+    if (items instanceof CommaList) value = new EmbeddedJson(`[${items.join()}]`)
+    else value = items instanceof Map && frame.isEmbedded ? await printMembers(items, pause, style) : items
   }
-  input.expect('')
   return value
 }
 
@@ -74,23 +99,23 @@ function startValue(input: Scanner, stack: Frame[], embedded: readonly string[])
   const parent = stack.at(-1)
   const isEmbedded = parent !== undefined && (parent.isEmbedded || embedded.includes(parent.name))
   if (first === '[') {
-    if (input.skip(']')) return isEmbedded ? new JsonText('[]') : NO_ITEMS
+    if (input.skip(']')) return isEmbedded ? new EmbeddedJson('[]') : NO_ITEMS
     stack.push({ items: isEmbedded ? new CommaList() : [], isEmbedded, name: '' })
   } else {
-    if (input.skip('}')) return isEmbedded ? new JsonText('{}') : NO_MEMBERS
+    if (input.skip('}')) return isEmbedded ? new EmbeddedJson('{}') : NO_MEMBERS
     stack.push({ items: new Map(), isEmbedded, name: input.readName() })
   }
   return undefined
 }
 
-async function printMembers(members: JsonMembers, pause: Pause): Promise<JsonText> {
+async function printMembers(members: JsonMembers, pause: Pause, style: JsonStyle): Promise<JsonText> {
   const list = new CommaList()
   let steps = 0
-  for (const name of orderNames(members)) {
+  for (const name of style.orderNames(members)) {
     if (++steps % STEPS_PER_CHECK === 0) await pause()
-    list.add(`${JSON.stringify(name)}:${printJson(members.get(name))}`)
+    list.add(`${style.print(name)}:${style.print(members.get(name))}`)
   }
-  return new JsonText(`{${list.join()}}`)
+  return new EmbeddedJson(`{${list.join()}}`)
 }
 
 /** Joins short parts in groups to save memory. Long parts are concatenated, so nesting does not copy them again. */
@@ -122,6 +147,10 @@ class Scanner {
 
   constructor(text: string) {
     this.#text = text
+  }
+
+  get position(): number {
+    return this.#at
   }
 
   /** The next character after white space, or '' at the end. */

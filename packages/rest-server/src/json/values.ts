@@ -1,4 +1,5 @@
-// The values that `parseJson` returns.
+// The values that `parseJson` returns, and the styles in which they are printed.
+import { jacksonNumber, withJacksonEscapes } from '@odradek/java'
 
 /** A number with all its digits, or an embedded array or object, as compact JSON. */
 export class JsonText {
@@ -8,6 +9,9 @@ export class JsonText {
     this.text = text
   }
 }
+
+/** An array or object. Testing its first character instead would copy the string at each level of nesting. */
+export class EmbeddedJson extends JsonText {}
 
 /** A Map, because listing the keys of a very large plain object cannot be interrupted. */
 export type JsonMembers = ReadonlyMap<string, unknown>
@@ -34,4 +38,25 @@ export function* orderNames(members: JsonMembers): Generator<string> {
     for (const integer of new Uint32Array(integers).sort()) yield String(integer)
   }
   yield* others
+}
+
+/** Determines the stored bytes of a JSON value, and so the partition of a key. */
+export interface JsonStyle {
+  readonly keepsDigits: boolean
+  /** The compact JSON of a scalar, or of a value that was embedded in this style. */
+  print(value: unknown): string
+  orderNames(members: JsonMembers): Iterable<string>
+}
+
+export const EXACT_STYLE: JsonStyle = { keepsDigits: true, print: printJson, orderNames }
+
+/** What Confluent's proxy stores. */
+export const JACKSON_STYLE: JsonStyle = {
+  keepsDigits: false,
+  print(value) {
+    if (typeof value === 'string') return withJacksonEscapes(JSON.stringify(value))
+    const isNumber = value instanceof JsonText && !(value instanceof EmbeddedJson)
+    return isNumber ? jacksonNumber(value.text) : printJson(value)
+  },
+  orderNames: (members) => members.keys()
 }

@@ -4,13 +4,14 @@
 import { Semaphore, SerialQueue } from '@odradek/base'
 import { LaneScheduler, type Pause, type Scheduler, type World } from '@odradek/world'
 import { parseJson } from '../json/parse.ts'
+import type { JsonStyle } from '../json/values.ts'
 
 /** The CPU-bound work of one request. */
 export interface Work {
   /** Await it between steps. */
   readonly pause: Pause
   /** See `parseJson`. */
-  parse(text: string, embedded?: readonly string[]): Promise<unknown>
+  parse(text: string, embedded?: readonly string[], style?: JsonStyle): Promise<unknown>
   /** Like `Array.from`, in time slices. */
   map<T, R>(items: Iterable<T>, convert: (item: T, index: number) => R | Promise<R>): Promise<R[]>
 }
@@ -35,8 +36,8 @@ export class WorkShares {
     const pause = this.#scheduler.slices(caller)
     return {
       pause,
-      parse: (text, embedded = []) => {
-        const parse = () => parseJson(text, embedded, pause)
+      parse: (text, embedded = [], style = undefined) => {
+        const parse = () => parseJson(text, embedded, pause, style)
         if (text.length <= SMALL_CHARS) return parse()
         const parseInTurn = () => this.#scheduler.turn(caller).then(parse)
         return this.#byCaller.run(

@@ -12,8 +12,10 @@ import {
   showJavaFloat,
   showScalar
 } from '../json-values.ts'
+import { parseOrderedJson } from '../ordered-json.ts'
 import type { SchemaTexts } from '../types.ts'
 import { AvroInput, encodeFloat, encodeItems, encodeLong, encodeSized } from './binary.ts'
+import { coerceScalar, orderMapEntries } from './confluent-json.ts'
 import { bytesMeaning, integerMeaning } from './logical-types.ts'
 import { AvroModel, type AvroType, strings } from './model.ts'
 
@@ -25,7 +27,9 @@ const branchName = ({ fullName, kind }: AvroType): string => fullName ?? kind
 const nonNull = (type: AvroType): AvroType[] =>
   type.kind === 'union' ? type.inner.filter(({ kind }) => kind !== 'null') : [type]
 
-export function avroMapping(schema: SchemaTexts, { form = 'logical' }: MappingOptions = {}): JsonMapping {
+export function avroMapping(schema: SchemaTexts, options: MappingOptions = {}): JsonMapping {
+  const { form = 'logical', matchConfluent = false } = options
+  const parse = matchConfluent ? parseOrderedJson : parseExactJson
   const { root } = new AvroModel(schema, { isLenient: true })
   // Java's serializer writes bare bytes without their length.
   const isBare = root.kind === 'bytes'
@@ -33,16 +37,18 @@ export function avroMapping(schema: SchemaTexts, { form = 'logical' }: MappingOp
   return {
     print(payload) {
       const input = new AvroInput(isBare ? encodeSized(payload) : payload)
-      const value = new Conversion(payload.length, form).show(root, input)
+      // Confluent's proxy does not name the branch of a union at the top level.
+      const type = matchConfluent && root.kind === 'union' ? input.choice(root.inner) : root
+      const value = new Conversion(payload.length, options).show(type, input)
       if (!input.isAtEnd) throw new Error('trailing data')
       return JSON.stringify(value)
     },
     find(payload, path) {
       const input = new AvroInput(isBare ? encodeSized(payload) : payload)
-      return new Conversion(payload.length, form).find(root, input, path)
+      return new Conversion(payload.length, options).find(root, input, path)
     },
     encode(text) {
-      const bytes = new Conversion(text.length, form).encode(root, parseExactJson(text), { path: '' })
+      const bytes = new Conversion(text.length, options).encode(root, parse(text), { path: '' })
       return [isBare ? new AvroInput(bytes).take() : bytes]
     },
     readCell(field, cell) {
@@ -60,6 +66,8 @@ interface Origin {
   readonly path: string
   /** A default has bytes as Latin-1, and belongs to the first branch that fits. */
   readonly isDefault?: boolean
+  /** The value is in a union whose branch is not named. Only the fields' own names select a branch. */
+  readonly isGuess?: boolean
 }
 
 class Misfit extends Error {}
@@ -67,10 +75,12 @@ class Misfit extends Error {}
 /** One instance for each record. */
 class Conversion {
   readonly #form: JsonForm
+  readonly #matchConfluent: boolean
   #stepsLeft: number
 
-  constructor(size: number, form: JsonForm) {
+  constructor(size: number, { form = 'logical', matchConfluent = false }: MappingOptions) {
     this.#form = form
+    this.#matchConfluent = matchConfluent
     this.#stepsLeft = STEPS.least + STEPS.perByte * size
   }
 
@@ -88,7 +98,7 @@ class Conversion {
       case 'float':
       case 'double': {
         const number = kind === 'float' ? input.take(4).readFloatLE() : input.take(8).readDoubleLE()
-        if (this.#form === 'java') return showJavaFloat(number, kind)
+        if (this.#form === 'java') return showJavaFloat(number, this.#matchConfluent ? 'double' : kind)
         return kind === 'float' ? showFloat(number) : showScalar(number)
       }
       case 'string':
@@ -153,16 +163,18 @@ class Conversion {
     const { kind, inner } = type
     const path = origin.path || 'the value'
     const item = (each: unknown, step: string) => this.encode(inner[0], each, { ...origin, path: path + step })
-    if (kind === 'union') return this.#union(type, value, origin)
+    if (kind === 'union')
+      return this.#matchConfluent ? this.#namedUnion(type, value, origin) : this.#union(type, value, origin)
     if (kind === 'record' && isJsonObject(value)) return this.#record(type, value, origin)
     if (kind === 'array' && Array.isArray(value)) return encodeItems(value.map((each, at) => item(each, `[${at}]`)))
-    if (kind === 'map' && isJsonObject(value))
+    if (kind === 'map' && isJsonObject(value)) {
+      const entries = this.#matchConfluent ? orderMapEntries(type, value) : Object.entries(value)
       return encodeItems(
-        Object.entries(value).map(([key, each]) =>
-          Buffer.concat([encodeSized(Buffer.from(key)), item(each, `.${key}`)])
-        )
+        entries.map(([key, each]) => Buffer.concat([encodeSized(Buffer.from(key)), item(each, `.${key}`)]))
       )
-    const bytes = encodeScalar(type, value, this.#form, origin.isDefault)
+    }
+    const scalar = this.#matchConfluent ? coerceScalar(type, value) : value
+    const bytes = encodeScalar(type, scalar, this.#form, origin.isDefault)
     if (bytes !== undefined) return bytes
     throw new Misfit(
       `${path} is not a valid ${(/int|long/.test(kind) ? integerMeaning : bytesMeaning)(type, this.#form).name}`
@@ -171,25 +183,42 @@ class Conversion {
 
   #record({ fields, fullName }: AvroType, value: JsonObject, origin: Origin): Buffer {
     const prefix = origin.path && `${origin.path}.`
-    const names = new Set(fields.map(({ name }) => name))
+    const readsAliases = this.#form === 'java' && !origin.isGuess && !origin.isDefault
+    const givenNames = fields.map(({ name, properties }) => {
+      if (Object.hasOwn(value, name)) return name
+      const isFree = (alias: string) => Object.hasOwn(value, alias) && !fields.some((each) => each.name === alias)
+      return readsAliases ? strings(properties.aliases).find(isFree) : undefined
+    })
+    const names = new Set(givenNames)
     const unknown = Object.keys(value).find((key) => !names.has(key))
-    if (unknown !== undefined && !origin.isDefault)
+    if (unknown !== undefined && !origin.isDefault && !this.#matchConfluent)
       throw new Misfit(`${prefix}${unknown} is not a field of ${fullName ?? 'its record'}`)
+
     return Buffer.concat(
-      fields.map(({ name, type, properties }) => {
+      fields.map(({ name, type, properties }, index) => {
         const path = prefix + name
-        if (Object.hasOwn(value, name)) return this.encode(type, value[name], { ...origin, path })
-        if (!('default' in properties)) throw new Misfit(`${path} is missing`)
+        const givenName = givenNames[index]
+        if (givenName !== undefined) return this.encode(type, value[givenName], { ...origin, path })
+        if (!('default' in properties) || this.#matchConfluent) throw new Misfit(`${path} is missing`)
         return this.encode(type, properties.default, { path, isDefault: true })
       })
     )
   }
 
+  /** Confluent's proxy requires the name of any branch but null, and ignores further properties. */
+  #namedUnion({ inner }: AvroType, value: unknown, origin: Origin): Buffer {
+    const [name, given] = (isJsonObject(value) && Object.entries(value).at(0)) || [value === null && 'null', null]
+    const index = inner.findIndex((each) => branchName(each) === name)
+    if (index >= 0) return Buffer.concat([encodeLong(index), this.encode(inner[index], given, origin)])
+    const forms = inner.map((each) => (each.kind === 'null' ? 'null' : `{"${branchName(each)}": …}`))
+    throw new Misfit(`${origin.path || 'the value'} must be ${forms.join(' or ')}`)
+  }
+
   #union(union: AvroType, value: unknown, origin: Origin): Buffer {
     let failure: unknown
-    const attempt = (branch: AvroType | undefined, given: unknown): Buffer | undefined => {
+    const attempt = (branch: AvroType | undefined, given: unknown, from = origin): Buffer | undefined => {
       try {
-        return branch && Buffer.concat([encodeLong(union.inner.indexOf(branch)), this.encode(branch, given, origin)])
+        return branch && Buffer.concat([encodeLong(union.inner.indexOf(branch)), this.encode(branch, given, from)])
       } catch (error) {
         if (!(error instanceof Misfit)) throw error
         failure ??= error
@@ -202,7 +231,8 @@ class Conversion {
       if (!(value instanceof Object))
         return attempt(scalarBranch(union, value, this.#form, origin.isDefault) ?? others[0], value)
       const kinds = Array.isArray(value) ? /array/ : /record|map/
-      const fitting = others.flatMap((each) => (kinds.test(each.kind) && attempt(each, value)) || [])
+      const guess = { ...origin, isGuess: true }
+      const fitting = others.flatMap((each) => (kinds.test(each.kind) && attempt(each, value, guess)) || [])
       if (fitting.length < 2 || origin.isDefault) return fitting.at(0)
       const forms = fitting.map((bytes) => `{"${branchName(new AvroInput(bytes).choice(union.inner))}": …}`)
       throw new Error(`${origin.path || 'the value'} fits several types: write ${forms.join(' or ')}`)

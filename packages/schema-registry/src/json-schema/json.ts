@@ -1,22 +1,26 @@
 // A record of a JSON Schema is JSON already, and its numbers keep their digits.
 import { isJsonObject, parseExactJson } from '@odradek/base'
-import { type JsonMapping, parseCell } from '../json-values.ts'
+import { type JsonMapping, type MappingOptions, parseCell } from '../json-values.ts'
 import type { SchemaTexts } from '../types.ts'
+import { createConfluentRewriter } from './confluent-json.ts'
 import { JsonSchemaModel } from './model.ts'
 import { compileValidator } from './validator.ts'
 
-export function jsonSchemaMapping(schema: SchemaTexts): JsonMapping {
+export function jsonSchemaMapping(schema: SchemaTexts, { matchConfluent }: MappingOptions = {}): JsonMapping {
   const model = new JsonSchemaModel(schema)
   const check = compileValidator(model, { followsNullable: true })
+  const rewrite = matchConfluent ? createConfluentRewriter(model, schema) : undefined
   return {
     print(payload) {
       const text = payload.toString()
-      check(JSON.parse(text))
+      // Confluent's proxy stores defaults without checking them, and reads without checking.
+      const value = JSON.parse(text)
+      if (!matchConfluent) check(value)
       return text.includes('\n') ? JSON.stringify(parseExactJson(text)) : text
     },
     encode(text) {
       check(JSON.parse(text))
-      return [Buffer.from(text)]
+      return [Buffer.from(rewrite?.(text) ?? text)]
     },
     readCell(field, cell) {
       const types = model

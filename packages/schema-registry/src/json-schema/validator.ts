@@ -9,9 +9,15 @@ import { type JsonSchemaModel, mapSubschemas } from './model.ts'
 const LEFT_OUT = /^(\$(async|schema|id|anchor|defs|comment)|id|examples|definitions|nullable)$/
 const SINCE_2019 = /^(unevaluated|dependent|\$recursive|\$dynamic|m..Contains$)/
 
-/** The returned function throws for an invalid value. `followsNullable` enables OpenAPI's nonstandard `nullable`. */
-export function compileValidator(model: JsonSchemaModel, { followsNullable = false } = {}): (value: unknown) => void {
-  const targets = new Map<unknown, number>([[model.root, 0]])
+/**
+ * The returned function throws for an invalid value. `followsNullable` enables OpenAPI's nonstandard `nullable`, and
+ * `root` selects a subschema.
+ */
+export function compileValidator(
+  model: JsonSchemaModel,
+  { followsNullable = false, root = model.root } = {}
+): (value: unknown) => void {
+  const targets = new Map<unknown, number>([[root, 0]])
   const translate = (given: unknown): unknown => {
     if (!isJsonObject(given)) return given
     const draft = model.draft(given)
@@ -74,7 +80,7 @@ function multipleTest(step: number): (value: number) => boolean {
 }
 
 /** The drafts specify JavaScript regular expressions, but many schemas use Java's syntax. */
-function compilePattern(pattern: string): RegExp {
+export function compilePattern(pattern: string): RegExp {
   try {
     return new RegExp(pattern, 'u')
   } catch {

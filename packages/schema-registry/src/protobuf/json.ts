@@ -1,6 +1,7 @@
 // Protobuf records in ProtoJSON. protobufjs maps the well-known types. Other messages are mapped here, because users
 // search for fields with default values, and a validation error must include the field's path.
-import { isJsonObject, type JsonObject, parseExactJson } from '@odradek/base'
+import { isJsonObject, type JsonObject, numberDigits, parseExactJson } from '@odradek/base'
+import { limitToUtf8 } from '@odradek/java'
 import protobufjs from 'protobufjs'
 import protojson from 'protobufjs/ext/protojson.js'
 import { messageOf } from '../errors.ts'
@@ -16,6 +17,7 @@ import {
   showJavaFloat,
   showScalar
 } from '../json-values.ts'
+import { orderedObject, parseOrderedJson } from '../ordered-json.ts'
 import type { SchemaTexts } from '../types.ts'
 import { CompiledFile } from './serde.ts'
 
@@ -27,7 +29,7 @@ const NULLABLE = /^\.google\.protobuf\.(Null)?Value$/
 const EXACT = { longs: BigInt }
 
 const mapValues = (value: JsonObject, convert: (each: unknown, key: string) => unknown): JsonObject =>
-  Object.fromEntries(Object.entries(value).map(([key, each]) => [key, convert(each, key)]))
+  orderedObject(Object.entries(value).map(([key, each]) => [key, convert(each, key)]))
 const printedName = ({ declaringField: extension, jsonName }: protobufjs.Field): string =>
   extension ? `[${extension.fullName.slice(1).replace(/\w+$/, extension.protoName ?? '$&')}]` : String(jsonName)
 const findField = ({ fieldsArray }: protobufjs.Type, key: string): protobufjs.Field | undefined =>
@@ -37,6 +39,9 @@ const findField = ({ fieldsArray }: protobufjs.Type, key: string): protobufjs.Fi
 export function protobufMapping(schema: SchemaTexts, options: MappingOptions = {}): JsonMapping {
   const file = new CompiledFile(schema)
   const { type: written, write } = file.writer(options.message)
+  const { form, matchConfluent = false } = options
+  const parse = matchConfluent ? parseOrderedJson : parseExactJson
+  const origin = { path: '', isRaw: form === 'raw', isJava: form === 'java', matchConfluent }
   return {
     print(payload) {
       const { type, bytes } = file.message(payload)
@@ -46,7 +51,7 @@ export function protobufMapping(schema: SchemaTexts, options: MappingOptions = {
       const { type, bytes } = file.message(payload)
       return findInMessage(type, type.toObject(type.decode(bytes), EXACT), path, options)
     },
-    encode: (text) => write(readMessage(written, parseExactJson(text), { path: '', isRaw: options.form === 'raw' })),
+    encode: (text) => write(readMessage(written, parse(text), origin)),
     readCell(name, cell) {
       const field = findField(written, name)
       if (field === undefined || field.repeated || field.map) return parseCell(cell)
@@ -57,14 +62,18 @@ export function protobufMapping(schema: SchemaTexts, options: MappingOptions = {
 }
 
 function showMessage(type: protobufjs.Type, message: JsonObject, options: MappingOptions): unknown {
-  if (FREE_FORM.test(type.fullName)) return protojson.toJson(type, message)
+  if (FREE_FORM.test(type.fullName)) {
+    const json = protojson.toJson(type, message)
+    if (!options.matchConfluent) return json
+    return parseExactJson(JSON.stringify(json), (_, number) => showJavaFloat(number, 'double'))
+  }
   try {
     if (SPECIAL.test(type.fullName)) return protojson.toJson(type, message)
   } catch {
     // An Any of an unknown type and a time beyond the year 9999 are shown by their fields.
   }
   const entries = type.fieldsArray.flatMap((field): [string, unknown][] => {
-    const value = fieldValue(type, message, field)
+    const value = fieldValue(type, message, field, options)
     const show = (each: unknown) => showField(field, each, options)
     const name = options.keepsNames && !field.declaringField ? (field.protoName ?? field.name) : printedName(field)
     if (field.map) return [[name, mapValues(value as JsonObject, show)]]
@@ -75,12 +84,21 @@ function showMessage(type: protobufjs.Type, message: JsonObject, options: Mappin
 }
 
 /** Returns the field's value or its default, or undefined for an unset field that tracks presence. */
-function fieldValue(type: protobufjs.Type, message: JsonObject, field: protobufjs.Field): unknown {
+function fieldValue(
+  type: protobufjs.Type,
+  message: JsonObject,
+  field: protobufjs.Field,
+  options: MappingOptions
+): unknown {
   const value = Object.hasOwn(message, field.name) ? message[field.name] : undefined
   if (field.map || field.repeated) return value ?? (field.map ? {} : [])
-  const hasPresence = field.hasPresence || field.resolvedType instanceof protobufjs.Type
+  // Confluent's proxy also prints the defaults of proto2's optional fields.
+  const isOptional = options.matchConfluent ? Boolean(field.partOf || field.declaringField) : field.hasPresence
+  const hasPresence = isOptional || field.resolvedType instanceof protobufjs.Type
   if (value === undefined && hasPresence && !WRAPPER.test(type.fullName)) return undefined
-  return value ?? (field.long ? 0 : field.bytes ? '' : field.typeDefault)
+  if (value !== undefined && value !== null) return value
+  if (field.bytes) return Buffer.from(field.typeDefault ?? [])
+  return field.long ? BigInt(String(field.typeDefault)) : field.typeDefault
 }
 
 function findInMessage(
@@ -96,7 +114,7 @@ function findInMessage(
   const [step, ...rest] = path
   const named = findField(type, step) ?? type.fieldsArray.find(({ id }) => String(id) === step)
   return (step === '*' ? type.fieldsArray : named ? [named] : []).flatMap((field) => {
-    const value = fieldValue(type, message, field)
+    const value = fieldValue(type, message, field, options)
     if (!field.map && !field.repeated) return value === undefined ? [] : findInField(field, value, rest, options)
 
     const show = (each: unknown) => showField(field, each, options)
@@ -133,12 +151,15 @@ interface Origin {
   readonly path: string
   /** Each message is given by its fields, and null leaves a field unset. */
   readonly isRaw: boolean
+  readonly isJava: boolean
+  readonly matchConfluent: boolean
 }
 
 /** Only converts; the writer validates. A time or a wrapper may also be given as an object of its fields. */
 function readMessage(type: protobufjs.Type, value: unknown, origin: Origin): unknown {
   const { path, isRaw } = origin
   const isFreeForm = FREE_FORM.test(type.fullName)
+  if (isFreeForm && origin.matchConfluent) return readFreeForm(type.name, value, path)
   if (!isRaw && (isFreeForm || (SPECIAL.test(type.fullName) && (!isJsonObject(value) || '@type' in value)))) {
     const keepLong = (digits: string, number: number) =>
       isFreeForm || digits === String(number) || !/^-?\d{16,}$/.test(digits) ? number : digits
@@ -160,7 +181,7 @@ function readMessage(type: protobufjs.Type, value: unknown, origin: Origin): unk
       throw new Error(`${at} is not a field of ${type.name}`)
     }
     if (message.has(field.name)) throw new Error(`${at} is given twice`)
-    const read = (one: unknown, step: string | number) => readField(field, one, { path: `${at}[${step}]`, isRaw })
+    const read = (one: unknown, step: string | number) => readField(field, one, { ...origin, path: `${at}[${step}]` })
     const isList = field.map || field.repeated
     if (each === null && (isRaw || isList || !NULLABLE.test(field.resolvedType?.fullName ?? ''))) continue
     // The serde would write a long of 0, which other writers omit. A key's bytes must not change.
@@ -169,18 +190,50 @@ function readMessage(type: protobufjs.Type, value: unknown, origin: Origin): unk
     else
       message.set(
         field.name,
-        isList ? Array.isArray(each) && each.map(read) : readField(field, each, { path: at, isRaw })
+        isList ? Array.isArray(each) && each.map(read) : readField(field, each, { ...origin, path: at })
       )
   }
   return Object.fromEntries(message)
 }
 
-function readField({ resolvedType, type }: protobufjs.Field, value: unknown, origin: Origin): unknown {
-  if (resolvedType instanceof protobufjs.Type) return readMessage(resolvedType, value, origin)
+/** Unlike protobufjs, this keeps the order of a Struct's properties. */
+function readFreeForm(typeName: string, value: unknown, path: string): unknown {
+  const read = (each: unknown): JsonObject => {
+    if (Array.isArray(each)) return { listValue: { values: each.map(read) } }
+    if (isJsonObject(each)) return { structValue: { fields: mapValues(each, read) } }
+    if (typeof each === 'string') return { stringValue: limitToUtf8(each) }
+    if (typeof each === 'boolean') return { boolValue: each }
+    return each === null ? { nullValue: 0 } : { numberValue: Number(numberDigits(each)) }
+  }
+  const message = typeName === 'Value' ? read(value) : read(value)[typeName === 'Struct' ? 'structValue' : 'listValue']
+  if (message === undefined) throw new Error(`${path || 'the value'} is not a valid ${typeName}`)
+  return message
+}
+
+/** Java's parser reads a scalar by its text, whatever its JSON type, and also from a list of one. */
+function coerceScalar({ resolvedType, type }: protobufjs.Field, given: unknown, { matchConfluent }: Origin): unknown {
+  const value = Array.isArray(given) && given.length === 1 ? given[0] : given
+  const text = typeof value === 'string' || typeof value === 'boolean' ? String(value) : numberDigits(value)
+  if (text === undefined) return given
+  if (type === 'string' || type === 'bytes') return matchConfluent ? limitToUtf8(text) : text
+  if (type === 'bool') return text === 'true' || text === 'false' ? text === 'true' : value
+  if (resolvedType !== null) return readScaled(text) === undefined ? text : Number(readScaled(text))
+  // A double passes through a decimal, which has no negative zero.
+  return matchConfluent && type === 'double' && readFloat(text, type) === 0 ? 0 : value
+}
+
+function readField(field: protobufjs.Field, given: unknown, origin: Origin): unknown {
+  const { resolvedType, type } = field
+  if (resolvedType instanceof protobufjs.Type) return readMessage(resolvedType, given, origin)
+  const value = origin.isJava ? coerceScalar(field, given, origin) : given
   if (resolvedType !== null) return value === null && NULLABLE.test(resolvedType.fullName) ? 0 : value
   if (type.endsWith('64')) return readScaled(value) ?? value
   if (type.endsWith('32')) return Number(readScaled(value))
-  if (type === 'float' || type === 'double') return readFloat(value, type) ?? false
+  if (type === 'float' || type === 'double') {
+    const number = readFloat(value, type)
+    // A number that is rounded to zero is omitted like a zero.
+    return number !== undefined && type === 'float' && origin.matchConfluent ? Math.fround(number) : (number ?? false)
+  }
   if (type !== 'bytes' || typeof value !== 'string') return value
   return (
     readBase64(

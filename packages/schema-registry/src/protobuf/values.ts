@@ -2,6 +2,7 @@
 // too large, and write 0 for texts that are not numbers.
 import protobuf from 'protobufjs'
 import { isFields } from '../fields.ts'
+import { orderedObject } from '../ordered-json.ts'
 
 type Message = Record<string, unknown>
 
@@ -54,9 +55,7 @@ function encodableField(field: protobuf.Field, given: unknown, path: string): un
     if (!isFields(given)) throw new Error(`${path} must be an object with the entries of a map`)
     const invalid = Object.keys(given).find((key) => !isMapKey(key, field.keyType))
     if (invalid !== undefined) throw new Error(`the key ${invalid} of ${path} is not a valid ${field.keyType}`)
-    return Object.fromEntries(
-      Object.entries(given).map(([key, each]) => [key, encodableOne(field, each, `${path}.${key}`)])
-    )
+    return orderedObject(Object.entries(given).map(([key, each]) => [key, encodableOne(field, each, `${path}.${key}`)]))
   }
   if (!field.repeated) return encodableOne(field, given, path)
   if (!Array.isArray(given)) throw new Error(`${path} must be a list`)

@@ -7,10 +7,10 @@ import { jsonEncoder } from '@odradek/schema-registry/json'
 const ENCODERS_MAX = 16
 const encoders = new Lru<string, (json: string) => Buffer>(ENCODERS_MAX)
 
-function encode({ schema, id, json }: EncodingJob): EncodingResult {
+function encode({ schema, id, json, matchConfluent }: EncodingJob): EncodingResult {
   try {
-    const key = JSON.stringify([id, schema])
-    const encoder = encoders.get(key) ?? jsonEncoder(schema, { id, form: 'java' })
+    const key = JSON.stringify([id, schema, matchConfluent])
+    const encoder = encoders.get(key) ?? jsonEncoder(schema, { id, form: 'java', matchConfluent })
     encoders.set(key, encoder)
     return { bytes: encoder(json) }
   } catch (error) {

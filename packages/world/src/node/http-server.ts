@@ -37,6 +37,8 @@ interface HttpServer extends ConnectionTaker {
 const DRAIN_MS = 3000
 /** The maximum number of pipelined requests that may wait on one connection. */
 const PIPELINED_MAX = 16
+/** The limits for the rest of a body that is too large. The request's timeout also applies. */
+const DISCARDED = { bytesMax: 256 * 2 ** 20, idleMs: 1000 }
 const PARSER_STOPS = 2
 /** The buffer limit with `unreadMs`. Such a server has thousands of streams, so it buffers little for each. */
 const UNREAD_BYTES_MAX = 4096
@@ -235,6 +237,14 @@ async function respond(
   const { body = '' } = served
   response.statusCode = served.status
   for (const [name, value] of Object.entries(served.headers ?? {})) response.setHeader(name, value)
+  if (typeof body === 'string' && served.status === 413 && !request.complete) {
+    pending.remove(response)
+    response.setHeader('content-length', Buffer.byteLength(body)).flushHeaders()
+    response.write(body)
+    await discardRest(request)
+    response.end()
+    return
+  }
   if (typeof body === 'string') {
     response.end(method === 'HEAD' ? undefined : body)
     if (response.writableLength > 0) closeUnlessRead(response, unreadMs)
@@ -255,6 +265,28 @@ async function respond(
   }
   response.end()
   if (response.writableLength > 0) closeUnlessRead(response, unreadMs)
+}
+
+/**
+ * Many clients read the response only after they have sent the whole body. Closing the connection before that would
+ * give them a broken pipe instead of the status.
+ */
+function discardRest(request: IncomingMessage): Promise<void> {
+  return new Promise((resolve) => {
+    const finish = (): void => {
+      clearTimeout(idle)
+      request.off('data', count)
+      resolve()
+    }
+    let bytes = 0
+    const count = (chunk: Buffer): void => {
+      bytes += chunk.length
+      if (bytes > DISCARDED.bytesMax) finish()
+      else idle.refresh()
+    }
+    const idle = setTimeout(finish, DISCARDED.idleMs).unref()
+    request.on('data', count).once('close', finish).resume()
+  })
 }
 
 class ReceivedRequest implements ServedRequest {

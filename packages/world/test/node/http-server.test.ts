@@ -182,6 +182,14 @@ test('each address has its own limit under both of its spellings, and a closed c
   assert.deepEqual(refusals('127.0.0.2', '127.0.0.2'), [false, true])
 })
 
+test('a client that sends a whole body before it reads gets the status 413', async (t) => {
+  const open = await serve(t, {}, async () => ({ status: 413, headers: { connection: 'close' }, body: 'too large' }))
+  const body = Buffer.alloc(20 * 2 ** 20)
+  const socket = await open(`POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${body.length}\r\n\r\n`)
+  assert.ifError(await new Promise((resolve) => socket.write(body, resolve)))
+  assert.match(await text(socket), /^HTTP\/1.1 413 .*\r\n\r\ntoo large$/s)
+})
+
 test('the rest of a body that is not read does not block the next request', async (t) => {
   const open = await serve(t, {}, async (request) => {
     for await (const _ of request.body) return { status: 413 }
