@@ -14,6 +14,11 @@ function linkMutant(name: string, edit: Mutant['edits'][number], title: string, 
   return { ...mutant(name, file, edit, title), killedBy: { file: LINK_TESTS, title } }
 }
 
+function watchMutant(name: string, edit: Mutant['edits'][number], title: string): Mutant {
+  const killedBy = { file: 'packages/broker/test/lifecycle/link-watch.test.ts', title }
+  return { ...mutant(name, 'packages/broker/src/lifecycle/link-watch.ts', edit, title), killedBy }
+}
+
 export const failoverMutants: MutantsBySimulation = {
   'test/cluster/shapes/shapes.sim.ts': [
     mutant(
@@ -94,6 +99,17 @@ export const failoverMutants: MutantsBySimulation = {
       'packages/metadata/src/host-watch.ts',
       [' && areOtherLinksSteady(idsOn(host), collectLinks(state))', ''],
       'stays while the link of its successors flaps'
+    ),
+    watchMutant('a link stays unsteady for ever', ['unsteadyMs - CHECK_MS', 'unsteadyMs'], 'a repaired link'),
+    watchMutant(
+      'an unsteady link is reported only beside a broken one',
+      [' && this.#unsteadyMs.size === 0', ''],
+      'a repaired link'
+    ),
+    watchMutant(
+      'a request to probe all peers never expires',
+      ['this.#requestedMs - CHECK_MS', 'this.#requestedMs'],
+      'probes only while the controller asks'
     ),
     linkMutant(
       'a second broken link does not end a fencing',
