@@ -91,7 +91,7 @@ export const failoverMutants: MutantsBySimulation = {
     mutant(
       'a late probe is forgotten',
       'packages/broker/src/lifecycle/link-watch.ts',
-      ['this.#probing.has(id) || this.#brokenMs.has(id)', 'false'],
+      ['if (isLate && hasFailed)', 'if (false)'],
       'leadership does not move onto a link that flaps'
     ),
     mutant(
@@ -110,6 +110,11 @@ export const failoverMutants: MutantsBySimulation = {
       'a request to probe all peers never expires',
       ['this.#requestedMs - CHECK_MS', 'this.#requestedMs'],
       'probes only while the controller asks'
+    ),
+    linkMutant(
+      'leadership moves to a paused broker',
+      ['!areOtherReportsCurrent(brokerId, facts) || ', ''],
+      'a successor whose heartbeat is overdue'
     ),
     linkMutant(
       'a second broken link does not end a fencing',

@@ -102,7 +102,11 @@ export class LinkWatch {
   #startRound(sessionTimeoutMs: number): void {
     this.#untilRoundMs = ROUND_MS
     for (const id of this.#peers) {
-      if (this.#probing.has(id) || this.#brokenMs.has(id)) this.#unsteadyMs.set(id, sessionTimeoutMs)
+      const [isLate, hasFailed] = [this.#probing.has(id), this.#brokenMs.has(id)]
+      // One lost packet fails one probe, so only a second one in a row is remembered for long.
+      if (isLate && hasFailed) this.#unsteadyMs.set(id, sessionTimeoutMs)
+      else if (isLate || hasFailed)
+        this.#unsteadyMs.set(id, Math.max(this.#unsteadyMs.get(id) ?? 0, ROUND_MS + CHECK_MS))
     }
 
     const probesAll = this.#requestedMs > 0 || this.#brokenMs.size > 0

@@ -68,3 +68,15 @@ test('a broker with healthy links probes only while the controller asks for it',
   assert.equal(state.probeCount, probeCount)
   assert.equal(links.report(), undefined)
 })
+
+test('a single lost probe is soon forgotten', async () => {
+  const { links, state, pass } = start()
+  state.broken.add(3)
+  links.probeAllSoon()
+  await pass(CHECK_MS)
+  state.broken.clear()
+  await pass(2 * CHECK_MS)
+  assert.deepEqual(links.report()?.unsteady, [3])
+  await pass(2000)
+  assert.equal(links.report(), undefined)
+})

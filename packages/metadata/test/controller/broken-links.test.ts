@@ -12,9 +12,11 @@ type Links = Record<number, number[]>
 interface Setup extends Partial<LinkReport> {
   readonly active?: Iterable<number>
   readonly partitions?: PartitionFacts[]
+  /** The broker whose last heartbeat was three seconds ago. */
+  readonly overdue?: number
 }
 
-function toFacts(links: Links, { active = [1, 2, 3, 4], partitions = [], ...fields }: Setup = {}): LinkFacts {
+function toFacts(links: Links, { active = [1, 2, 3, 4], partitions = [], overdue, ...fields }: Setup = {}): LinkFacts {
   const report = (unreachable: number[]) => ({
     unreachable,
     unsteady: unreachable,
@@ -26,6 +28,7 @@ function toFacts(links: Links, { active = [1, 2, 3, 4], partitions = [], ...fiel
     activeIds: new Set(active),
     reports: new Map(Object.entries(links).map(([id, unreachable]) => [Number(id), report(unreachable)])),
     sessionTimeoutMs: SESSION_MS,
+    reportAgeMs: (id) => (id === overdue ? 3000 : 2000),
     partitions: () => partitions
   }
 }
@@ -51,6 +54,9 @@ const linkCases: [string, Links, boolean, Setup?][] = [
   ['a link of this broker that has just flapped', { ...ONE_LINK, 3: [] }, true, { unsteady: [1] }],
   ['a link to a fenced broker that has just flapped', { ...ONE_LINK, 3: [] }, true, { unsteady: [9] }],
   ['fenced, and a link between two others flaps', { 1: [2], 3: [] }, true, { ...FENCED, unsteady: [4] }],
+  ['a successor whose heartbeat is overdue', ONE_LINK, false, { overdue: 3 }],
+  ['a broker whose own heartbeat was overdue', ONE_LINK, true, { overdue: 1 }],
+  ['fenced, and another heartbeat is overdue', ONE_LINK, true, { ...FENCED, overdue: 3 }],
   ['a report that still lists a fenced broker', { 1: [2], 2: [1, 9] }, true],
   ['a peer for whose link another broker is fenced', { ...ONE_LINK, 5: [2] }, false],
   ['another broker is fenced, and reaches nobody', { ...ONE_LINK, 5: [1, 2, 3, 4] }, true],

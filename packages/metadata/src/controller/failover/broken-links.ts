@@ -26,6 +26,8 @@ interface Links {
 
 export interface LinkFacts extends Links {
   readonly sessionTimeoutMs: number
+  /** The time since the last heartbeat of an active broker. */
+  reportAgeMs(brokerId: number): number
   /** The partitions with a replica on the broker. */
   partitions(brokerId: number): Iterable<PartitionFacts>
 }
@@ -44,7 +46,8 @@ export function isFencedForLinks(brokerId: number, facts: LinkFacts): boolean {
   // Only an active broker is probed by its peers, and has leaderships to lose.
   if (activeIds.has(brokerId)) {
     const isConfirmed = unreachable.some((id) => listUnreachable(id, facts).includes(brokerId))
-    if (!isConfirmed || report.hasUnreplicatedAcks || !areOtherLinksSteady([brokerId], facts)) return false
+    if (!isConfirmed || report.hasUnreplicatedAcks) return false
+    if (!areOtherReportsCurrent(brokerId, facts) || !areOtherLinksSteady([brokerId], facts)) return false
   }
 
   const isEndOfEveryLink = reports
@@ -54,6 +57,11 @@ export function isFencedForLinks(brokerId: number, facts: LinkFacts): boolean {
   if (!isEndOfEveryLink && !isCutOff(brokerId, facts)) return false
 
   return Iterator.from(facts.partitions(brokerId)).every((partition) => canSpare(partition, brokerId, unreachable))
+}
+
+/** A broker whose heartbeat is overdue may be paused, and probes cannot show that. By default, four fit into a session. */
+function areOtherReportsCurrent(brokerId: number, { activeIds, reportAgeMs, sessionTimeoutMs }: LinkFacts): boolean {
+  return activeIds.values().every((id) => id === brokerId || reportAgeMs(id) <= sessionTimeoutMs / 4)
 }
 
 /** Leadership moves onto the links between the other active brokers, and does not return if one of them flaps. */
@@ -98,6 +106,7 @@ export function collectLinkFacts(state: ControllerState, brokerId: number, repor
     activeIds,
     reports: new Map(reports).set(brokerId, report),
     sessionTimeoutMs: state.options.brokerSessionTimeoutMs,
+    reportAgeMs: (id) => state.sessions.msSinceHeartbeat(id, state.now),
     partitions: (id) =>
       hostedPartitions(state.image, id).map((at) => {
         const { leader, isr, elr, replicas } = at.partition

@@ -10,7 +10,7 @@ import {
 export interface LinkReport {
   /** All active brokers whose inter-broker port the sender cannot connect to. */
   readonly unreachable: readonly number[]
-  /** The active brokers for which a connection has been late or has failed within the last session. */
+  /** The active brokers whose current probe is late, or that have missed two probes in a row within the last session. */
   readonly unsteady: readonly number[]
   /** The longest time for which an unreachable broker has neither accepted a connection nor fetched from the sender. */
   readonly brokenMs: number
@@ -43,7 +43,9 @@ export function decodeLinkReport(request: BrokerHeartbeatRequest): LinkReport | 
   // A broker of 0.8 that is fenced for a link asks to stay fenced, so the controller could not end its own decision.
   // With a duration of 0, its report counts only as evidence about other brokers.
   const unreachable = readIds(readExtension(request, ExtensionTag.BROKEN_LINKS)?.subarray(1))
-  return unreachable.length === 0 ? undefined : { unreachable, unsteady: [], brokenMs: 0, hasUnreplicatedAcks: false }
+  return unreachable.length === 0
+    ? undefined
+    : { unreachable, unsteady: unreachable, brokenMs: 0, hasUnreplicatedAcks: false }
 }
 
 function readIds(data: Buffer = Buffer.alloc(0)): number[] {
