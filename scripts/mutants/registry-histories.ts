@@ -81,5 +81,19 @@ export const registryHistoryMutants: readonly Mutant[] = [
     file: `${SOURCE}/formats/protobuf-rules.ts`,
     edits: [["field.label === 'LABEL_REQUIRED' && old.label !== field.label", 'false']],
     killedBy: { file: `${TESTS}/compatibility.test.ts`, title: 'a Protobuf label may change' }
+  },
+  {
+    name: 'registry: the route of associations is missing',
+    breaks: 'a migration changes nothing silently',
+    file: `${SOURCE}/routes.ts`,
+    edits: [["'associations/resources/*/*'", "'associations/resources/*'"]],
+    killedBy: { file: `${TESTS}/confluent.sim.ts`, title: 'the associations of a topic' }
+  },
+  {
+    name: 'registry: a Protobuf package may not have a dash',
+    breaks: 'a migration changes nothing silently',
+    file: 'packages/schema-registry/src/protobuf/parser.ts',
+    edits: [["/^[\\w.-]+$/, 'a name'", "/^[\\w.]+$/, 'a name'"]],
+    killedBy: { file: `${TESTS}/confluent.sim.ts`, title: 'a package with a dash' }
   }
 ]

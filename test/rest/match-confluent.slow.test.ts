@@ -138,14 +138,15 @@ test('match.confluent changes the codes of errors, and the limits of a send', as
       await sendV3('codes', '{"x":1}'),
       await sendV3('codes', '{"key":{"data":1}}'),
       await sendV3('codes', '{"value":{"schema_version":9,"data":1}}'),
+      await sendV3('codes', '{"value":{"subject":"missing","schema_version":1,"data":1}}'),
       // The invalid record is found only if the number of records is allowed.
       await send('codes', 'binary', undefined, Array(10_001).fill('1')),
       await proxy.send('codes', 'json', `{"records":[{}]}${' '.repeat(5 * 2 ** 20)}`)
     ]
     return responses.map(({ status, json }) => json.error_code ?? status)
   }
-  assert.deepEqual(await codes(own), [40401, 200, 422, 200, 200, 422, 42207, 42207, 413, 413])
-  assert.deepEqual(await codes(matched), [40403, 406, 400, 400, 400, 400, 422, 400, 400, 200])
+  assert.deepEqual(await codes(own), [40401, 200, 422, 200, 200, 422, 42207, 42207, 42207, 413, 413])
+  assert.deepEqual(await codes(matched), [40403, 406, 400, 400, 400, 400, 422, 400, 400, 400, 200])
 })
 
 test('match.confluent changes how records are read', async () => {

@@ -70,6 +70,8 @@ export const routes: readonly Route[] = [
   ]),
   ['GET', 'contexts', `contextPrefix ${PAGED}`, listContexts],
   ['DELETE', 'contexts/*', '', deleteContext],
+  // Confluent's Java serializers ask for a topic's associations, and log a warning if the route is missing.
+  ['GET', 'associations/resources/*/*', `resourceType associationType lifecycle ${PAGED}`, () => []],
   ['GET', 'v1/metadata/id', '', getClusterId]
 ]
 

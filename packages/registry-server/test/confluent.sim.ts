@@ -127,3 +127,21 @@ scenario(
     }
   }
 )
+
+scenario("a Java serializer's request for the associations of a topic finds none", async (newTopic) => {
+  const line = 'GET /associations/resources/-/orders?resourceType=topic&associationType=value'
+  assert.deepEqual(await call(newTopic().open(), line), [])
+})
+
+scenario("a package with a dash gets Confluent's GUID, and can evolve", async (newTopic) => {
+  const file = (fields: string) => ({
+    schemaType: 'PROTOBUF',
+    schema: `syntax = "proto3"; package a-b.c; message K { ${fields} }`
+  })
+  await expect(newTopic().open({ matchConfluent: true }), [
+    ['POST /subjects/s/versions', { guid: 'c63c9d9f-e4f1-0759-631c-e37d52859539' }, file('int32 id = 1;')],
+    ['POST /subjects/s/versions?normalize=true', { id: 2 }, file('int32 id = 1; a-b.c.K next = 2;')],
+    ['POST /subjects/s/versions', 40901, file('string id = 1;')],
+    ['POST /subjects/s/versions', 42201, file('int32 id = 1; a-b next = 2;')]
+  ])
+})

@@ -256,3 +256,20 @@ test('JSON Schema: an unknown draft, odd annotations and repeated values do not 
     await assert.rejects(read(jsonSchema, schema, Buffer.from('"b"')), /must be/)
   }
 })
+
+test('Protobuf: a package may have a dash', async () => {
+  const schema = 'syntax = "proto3"; package my-shop.public; message M { int32 a = 1; .my-shop.public.M next = 2; }'
+  assert.deepEqual(await read(protobuf, schema, [0, 18, 2, 8, 7]), { a: 0, next: { a: 7, next: null } })
+
+  const defaults = `syntax = "proto2"; package a-b; message First {}
+    message M { optional string s = 1 [default = "x-y"]; optional double d = 2 [default = 1e-3]; }`
+  const options = { schema: defaults, message: 'a-b.M' }
+  assert.deepEqual(await read(protobuf, defaults, [2, 2], options), { s: 'x-y', d: 0.001 })
+  await assert.rejects(read(protobuf, defaults, [0], options), /is a a-b\.First, not a a-b\.M/)
+})
+
+test("Avro: a record that Java wrote with the schema of a union's branch is tagged if the reader has the union", async () => {
+  const record = (name: string) => ({ type: 'record', name, fields: [{ name: 'n', type: 'int' }] })
+  assert.deepEqual(await read(avro, record('B'), [2]), { n: 1 })
+  assert.deepEqual(await read(avro, record('B'), [2], { schema: [record('A'), record('B')] }), { B: { n: 1 } })
+})

@@ -116,9 +116,12 @@ export class ProtoFileBuilder {
   }
 
   #nameParts({ name }: Schema): string[] {
-    return (name || `ConnectDefault${++this.#defaultNames}`)
-      .split('.')
-      .map((part) => checkName(protobufName(part, this.#options)))
+    return (name || `ConnectDefault${++this.#defaultNames}`).split('.').map((given, at, all) => {
+      const part = protobufName(given, this.#options)
+      // Confluent's converter keeps a dash in a package, although protoc cannot compile such a file.
+      const mayHaveDashes = this.#options.matchesConfluent && at < all.length - 1
+      return mayHaveDashes && /^[A-Za-z_][\w-]*$/.test(part) ? part : checkName(part)
+    })
   }
 
   #message(name: string, fields: readonly Field[]): string[] {

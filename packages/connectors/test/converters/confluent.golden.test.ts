@@ -66,9 +66,7 @@ test("records of Confluent's converters and serializers are read as Confluent re
       Object.entries({ day: '0001-01-03', last: '1582-10-04', next: '1582-10-15', leap: '1500-03-01' }).map(
         ([name, day]) => [name, `ms:${Date.parse(day)}`]
       )
-    ),
-    // The package name is not valid Protobuf.
-    'PROTOBUF dash in a namespace': FAILS
+    )
   }
   assert.deepEqual(compare(matched), expected)
   assert.deepEqual(compare(readAll()), { ...expected, 'AVRO only total': FAILS })
@@ -140,8 +138,7 @@ test("with match.confluent, a source registers Confluent's schema and writes its
     // Confluent's schema cannot hold the null.
     'PROTOBUF null in a map, optional.for.nullables': 'schema',
     'PROTOBUF old times': 'bytes',
-    'PROTOBUF first day': 'bytes',
-    'PROTOBUF dash in a namespace': FAILS
+    'PROTOBUF first day': 'bytes'
   })
 })
 

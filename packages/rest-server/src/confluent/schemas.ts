@@ -36,11 +36,6 @@ export interface SchemaWriter extends Pick<RegisteredSchema, 'subject' | 'id' | 
 }
 
 const FORMATS = { AVRO: 'avro', JSON: 'jsonschema', PROTOBUF: 'protobuf' } as const
-/** By the registry's codes for a missing version and an invalid schema. */
-const CONFLUENT_CODES: Readonly<Record<number, number>> = {
-  40402: ProxyCode.BAD_REQUEST,
-  42201: ProxyCode.INVALID_SCHEMA
-}
 /** Encoding more JSON than this would block the event loop noticeably. */
 const INLINE_CHARS_MAX = 16 * 1024
 const CACHED_MAX = 100
@@ -82,8 +77,7 @@ export class Schemas {
     } catch (error) {
       if (error instanceof ProxyError) throw error
       const code = codeOfRegistryError(error)
-      const confluent = error instanceof RegistryError ? CONFLUENT_CODES[error.errorCode] : undefined
-      throw new ProxyError(code, errorText(error), { confluent: confluent ?? code })
+      throw new ProxyError(code, errorText(error), { confluent: confluentCode(error, choice) ?? code })
     }
   }
 
@@ -143,6 +137,14 @@ export class Schemas {
       return await registry.lookup(subject, schema)
     })
   }
+}
+
+/** Confluent has its own codes for an invalid schema, and for a numbered version that is missing or has no subject. */
+function confluentCode(error: unknown, { version }: SchemaChoice): number | undefined {
+  if (!(error instanceof RegistryError)) return undefined
+  if (error.errorCode === 42201) return ProxyCode.INVALID_SCHEMA
+  const isMissing = error.errorCode === 40402 || (error.errorCode === 40401 && version !== undefined)
+  return isMissing ? ProxyCode.BAD_REQUEST : undefined
 }
 
 /** Confluent stores JSON's null if a JSON Schema allows it. It rejects any other null that has a schema. */

@@ -21,7 +21,8 @@ import {
 const TOKEN = /\/\/[^\r\n]*|\/\*[\s\S]*?(?:\*\/|$)|"(?:[^"\\]|\\.)*"?|'(?:[^'\\]|\\.)*'?|[\w.+-]+|\S/g
 const STRING = /^(?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')$/
 const NAME = /^[A-Za-z_]\w*$/
-const PATH = /^\.?[A-Za-z_]\w*(\.[A-Za-z_]\w*)*$/
+/** Unlike protoc, registries accept a dash in a package, such as a topic prefix that a connector put there. */
+const PATH = /^\.?[A-Za-z_][\w-]*(\.[A-Za-z_][\w-]*)*$/
 const MAP_KEY = /^(bool|string|[us]?int(32|64)|s?fixed(32|64))$/
 /** The work to resolve a name grows with the square of the length of its package. */
 const NAME_LENGTH_MAX = 1024
@@ -332,7 +333,7 @@ class Parser {
   /** A long name may be broken at its dots. */
   #path(): string {
     const parts: string[] = []
-    do parts.push(this.#take(/^[\w.]+$/, 'a name'))
+    do parts.push(this.#take(/^[\w.-]+$/, 'a name'))
     while (parts.at(-1)?.endsWith('.') || this.#peek().startsWith('.'))
     const path = parts.join('')
     return path.length <= NAME_LENGTH_MAX && PATH.test(path) ? path : this.#fail('a valid name before it')

@@ -67,6 +67,23 @@ export function parseProtobufFile(schema: ResolvedSchema): ProtobufFile {
 
 const typeName = (type: protobufjs.Type): string => type.fullName.slice(1)
 
+const DASH = '_0x2d_'
+
+/** protobufjs cannot parse a name with a dash. Strings and numbers stay as they are. */
+const escapeDashes = (text: string): string =>
+  text.replace(/"(?:[^"\\]|\\.)*"|[\w.+-]+/g, (token) =>
+    /^\.?[A-Za-z_]/.test(token) ? token.replaceAll('-', DASH) : token
+  )
+
+/** Gives types their real full names. Lookups still need the escaped ones. */
+function restoreDashes(namespace: protobufjs.Namespace): void {
+  for (const nested of namespace.nestedArray) {
+    if (nested instanceof protobufjs.Type || !(nested instanceof protobufjs.Namespace)) continue
+    nested.name = nested.name.replaceAll(DASH, '-')
+    restoreDashes(nested)
+  }
+}
+
 /** The protobufjs codecs for a model. protobufjs parses normalized source, and the model supplies message indexes. */
 export class CompiledFile implements ProtobufFile {
   readonly #root = new protobufjs.Root()
@@ -84,12 +101,14 @@ export class CompiledFile implements ProtobufFile {
         const extension = each.extension.filter(({ extendee }) => !extendee?.startsWith('.google.protobuf.'))
         texts.add(printFile({ ...each, extension }, { foldsAllMaps: true, mergesOptions: true }))
       }
-      for (const text of texts) protobufjs.parse(text, this.#root, { keepCase })
+      const hasDashes = [...files.values()].some((each) => each.package?.includes('-'))
+      for (const text of texts) protobufjs.parse(hasDashes ? escapeDashes(text) : text, this.#root, { keepCase })
       for (const name of wellKnown) addWellKnown(this.#root, name)
       this.#root.resolveAll()
       // A file that only re-exports another file (`import public`) uses that file's messages.
       const main = (listSymbols(file).length === 0 && files.get(file.dependency[file.publicDependency[0]])) || file
-      this.#index(main.messageType, packagePrefix(main), [])
+      this.#index(main.messageType, escapeDashes(packagePrefix(main)), [])
+      if (hasDashes) restoreDashes(this.#root)
     })
   }
 
@@ -103,7 +122,7 @@ export class CompiledFile implements ProtobufFile {
   /** For the message with the name, or the first one. */
   writer(name: string | undefined): { type: protobufjs.Type; write: (value: unknown) => readonly Uint8Array[] } {
     const first = this.#types.get('0')
-    const wanted = name === undefined ? first : first?.parent?.lookup(name, [protobufjs.Type])
+    const wanted = name === undefined ? first : first?.parent?.lookup(escapeDashes(name), [protobufjs.Type])
     const found = [...this.#types].find(([, type]) => type === wanted)
     if (found === undefined) throw schemaInvalid(`The Protobuf schema has no message ${name ?? ''}`.trim())
     const [path, type] = found
