@@ -95,5 +95,12 @@ export const registryHistoryMutants: readonly Mutant[] = [
     file: 'packages/schema-registry/src/protobuf/parser.ts',
     edits: [["/^[\\w.-]+$/, 'a name'", "/^[\\w.]+$/, 'a name'"]],
     killedBy: { file: `${TESTS}/confluent.sim.ts`, title: 'a package with a dash' }
+  },
+  {
+    name: 'registry: a request gets the oldest equivalent version',
+    breaks: 'a migration changes nothing silently',
+    file: `${SOURCE}/matching.ts`,
+    edits: [['alike.findLast((each) => identity(each)', 'alike.find((each) => identity(each)']],
+    killedBy: { file: `${TESTS}/matching.test.ts`, title: 'without its own text gets the latest' }
   }
 ]

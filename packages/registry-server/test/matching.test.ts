@@ -116,6 +116,13 @@ test('among equivalent versions, a request gets the one with its own text', () =
     assert.deepEqual(subject.ids({ schemaType: 'PROTOBUF', schema: schema.replaceAll('\n', ' ') }), both(101 + at))
 })
 
+test('among equivalent versions, a request without its own text gets the latest', () => {
+  const [first, second, third] = ['xyz', 'yzx', 'zxy'].map((order) => ({
+    schema: record([int('a', Object.fromEntries([...order].map((name) => [name, 1])))])
+  }))
+  assert.deepEqual(open([first, second], { matchConfluent: true }).ids(third), both(102))
+})
+
 test('with match.confluent, the order of Avro properties and aliases does not matter', () => {
   const [first, second] = [
     { x: 1, y: { a: 1, b: 2 }, aliases: ['p', 'q'] },
