@@ -67,6 +67,21 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
     assert.throws(() => render('metrics.podMonitor.enabled=true,metrics.enabled=false'), /needs metrics.enabled/)
   })
 
+  test('starts the runbook_url of each alert with the configured base', () => {
+    const enabled = 'metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true'
+    for (const [value, base] of [
+      ['', 'file:///usr/local/lib/node_modules/odradek/'],
+      ['https://example.com/odradek', 'https://example.com/odradek/'],
+      ['https://example.com/odradek/', 'https://example.com/odradek/']
+    ]) {
+      const objects = renderObjects(`${enabled},metrics.prometheusRule.runbookBaseUrl=${value}`)
+      const { groups } = objects.find(({ kind }) => kind === 'PrometheusRule').spec
+      for (const { annotations } of groups.flatMap((group: { rules: unknown[] }) => group.rules)) {
+        assert.equal(annotations.runbook_url, base + annotations.runbook)
+      }
+    }
+  })
+
   test('rejects unknown values that ask for security or storage', () => {
     const values = [
       'sasl.enabled=true',

@@ -7,37 +7,16 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { eventually } from '@odradek/testkit'
+import { FIRING, WAIT_MS, watchAlerts } from './prometheus-alerts.ts'
 import { RULES, skipWithout } from './prometheus-server.ts'
-import { startTargets, type Targets, WAIT_MS } from './prometheus-targets.ts'
+import { startTargets, type Targets } from './prometheus-targets.ts'
 
 const run = promisify(execFile)
 const ODRADEK = join(import.meta.dirname, '../../packages/odradek/bin/odradek.mjs')
-const FIRING = 'ALERTS{alertstate="firing"}'
 
 let targets: Targets
 
-/** Waits until each query returns its values. */
-function expectValues(expected: Readonly<Record<string, readonly number[]>>): Promise<void> {
-  return eventually(async () => {
-    for (const [expr, values] of Object.entries(expected)) {
-      const found = (await targets.prometheus.query(expr)).map(({ value }) => value)
-      assert.deepEqual(found, values, `${expr} returned [${found}]`)
-    }
-  }, WAIT_MS)
-}
-
-/** Waits until all alerts fire, applies the remedy, and waits until none is firing or pending. */
-async function expectAlerts(alerts: Readonly<Record<string, string>>, remedy: () => Promise<unknown>): Promise<void> {
-  const selectors = Object.entries(alerts).map(([name, labels]) => `alertname="${name}",${labels}`)
-  await expectValues(Object.fromEntries(selectors.map((one) => [`max(ALERTS{alertstate="firing",${one}})`, [1]])))
-  await remedy()
-  await expectValues(Object.fromEntries(selectors.map((one) => [`ALERTS{${one}}`, []])))
-}
-
-async function listFiredAlerts(): Promise<string[]> {
-  const fired = await targets.prometheus.query(`count by (alertname) (max_over_time(${FIRING}[1h]))`)
-  return fired.map(({ labels }) => labels.alertname).sort()
-}
+const { expectValues, expectAlerts, listFiredAlerts } = watchAlerts(() => targets.prometheus)
 
 const onNode = (id: number): string => `instance="${targets.addresses.nodes[id - 1]}"`
 

@@ -9,7 +9,6 @@ import { parse, stringify } from 'yaml'
 
 interface Rule {
   readonly alert: string
-  readonly annotations: { readonly runbook: string }
 }
 
 export interface Series {

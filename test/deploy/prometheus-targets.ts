@@ -11,9 +11,9 @@ import { eventually } from '@odradek/testkit'
 import { freePorts } from '@odradek/testkit/ports'
 import { startKafka } from 'odradek'
 import { ProcessCluster } from '../interop/support/cluster.ts'
+import { WAIT_MS } from './prometheus-alerts.ts'
 import { startPrometheus } from './prometheus-server.ts'
 
-export const WAIT_MS = 150_000
 const HEAP_MEGABYTES = 256
 
 /** A source that needs the file in `license` to start, and that fills the heap until it stops if `leaks` is set. */

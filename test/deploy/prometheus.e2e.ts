@@ -1,14 +1,13 @@
 // promtool runs each shipped alert on given series, with its real durations. prometheus-faults.e2e.ts causes real faults.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { stringify } from 'yaml'
 import { FILES, RULES, skipWithout } from './prometheus-server.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
 const folder = mkdtempSync(join(tmpdir(), 'odradek-prometheus-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
 
@@ -73,14 +72,6 @@ const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string,
     }
   ]
 ]
-
-test('each alert links to a section of the manual', () => {
-  for (const { annotations } of RULES) {
-    const [page, anchor] = annotations.runbook.split('#')
-    const heading = new RegExp(`^#+ ${anchor.replaceAll('-', '[- ]')}$`, 'im')
-    assert.ok(heading.test(readFileSync(join(ROOT, page), 'utf8')), annotations.runbook)
-  }
-})
 
 test('each alert ignores a brief fault, fires during a lasting one, and resolves', {
   skip: skipWithout('promtool')

@@ -5,6 +5,7 @@ import { dirname, join, normalize } from 'node:path'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { freePort } from '@odradek/server/free-port'
+import { parse } from 'yaml'
 
 const root = join(import.meta.dirname, '../..')
 const read = (file: string): string => readFileSync(join(root, file), 'utf8')
@@ -60,6 +61,15 @@ test('the installed package has the pages for users, and all that they link to',
     .flatMap((page) => links(page).map(({ file }) => ({ page, file })))
     .filter(({ file }) => !shipped.includes(file))
   assert.deepEqual(outside, [])
+})
+
+test('every alert links to a section of the installed manual', () => {
+  const { groups } = parse(read('deploy/helm/odradek/prometheus/alerts.yml'))
+  for (const { alert, annotations } of groups.flatMap((group: { rules: unknown[] }) => group.rules)) {
+    const [file, anchor] = annotations.runbook.split('#')
+    assert.ok(shipped.includes(file) && anchors(file).includes(anchor), `${alert}: ${annotations.runbook}`)
+    assert.equal(annotations.runbook_url, `file:///usr/local/lib/node_modules/odradek/${annotations.runbook}`)
+  }
 })
 
 test('the index has every page for users', () => {

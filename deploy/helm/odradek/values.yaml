@@ -117,6 +117,9 @@ metrics:
     enabled: false
   prometheusRule:
     enabled: false
+    # The URL of a copy of the package or repository, which contains docs/. Each alert's runbook_url starts with it.
+    # By default, runbook_url is a file: URL of the manual in the image.
+    runbookBaseUrl: ""
   # The labels by which your Prometheus selects both objects, such as { release: kube-prometheus-stack }.
   labels: {}
 

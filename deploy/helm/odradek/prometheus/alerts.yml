@@ -1,5 +1,6 @@
 # Alert rules for Odradek. They cover the targets that have the label kafka_cluster, which prometheus.yml sets.
-# The annotation "runbook" is the section of the manual that explains what to do.
+# The annotation "runbook" is the section of the manual that explains what to do. "runbook_url" is that section in the
+# globally installed package. If you host a copy of the manual, replace the part before "docs/" with its URL.
 # The Helm chart narrows each rule to its own cluster by replacing the selector on kafka_cluster.
 groups:
   - name: odradek-cluster
@@ -16,6 +17,7 @@ groups:
         annotations:
           summary: "Partitions of {{ $labels.kafka_cluster }} have no leader."
           runbook: docs/runbook.md#partitions-without-leader
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#partitions-without-leader
 
       - alert: KafkaPartitionsUnderMinIsr
         expr: sum by (namespace, kafka_cluster) (kafka_server_replicamanager_underminisrpartitioncount{kafka_cluster!=""}) > 0
@@ -24,6 +26,7 @@ groups:
         annotations:
           summary: "Partitions of {{ $labels.kafka_cluster }} reject writes with acks=all, because too few replicas are in sync."
           runbook: docs/runbook.md#partitions-under-min-isr
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#partitions-under-min-isr
 
       # The second operand covers a cluster in which only brokers are left.
       - alert: KafkaNoSingleActiveController
@@ -37,6 +40,7 @@ groups:
         annotations:
           summary: "{{ $labels.kafka_cluster }} has {{ $value }} active controllers instead of one."
           runbook: docs/runbook.md#voters-lost
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#voters-lost
 
       - alert: KafkaLogDirectoryOffline
         expr: kafka_log_logmanager_offlinelogdirectorycount{kafka_cluster!=""} > 0
@@ -45,6 +49,7 @@ groups:
         annotations:
           summary: "A log directory of {{ $labels.instance }} is offline."
           runbook: docs/runbook.md#log-directories-offline
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#log-directories-offline
 
       # Evaluated for each leader, so that the restarts of a rolling upgrade do not add up.
       - alert: KafkaPartitionsUnderReplicated
@@ -54,6 +59,7 @@ groups:
         annotations:
           summary: "Partitions that {{ $labels.instance }} leads have replicas that are out of sync."
           runbook: docs/runbook.md#partitions-under-replicated
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#partitions-under-replicated
 
       - alert: KafkaTransactionsHanging
         expr: kafka_server_replicamanager_partitionswithlatetransactionscount{kafka_cluster!=""} > 0
@@ -62,6 +68,7 @@ groups:
         annotations:
           summary: "A hanging transaction blocks read_committed consumers on {{ $labels.instance }}."
           runbook: docs/runbook.md#transactions-hanging
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#transactions-hanging
 
       # The lowest recent lag must exceed the highest earlier lag, so a lag that only fluctuates raises no alert.
       - alert: KafkaConsumerLagGrowing
@@ -73,6 +80,7 @@ groups:
         annotations:
           summary: "The lag of the group {{ $labels.consumergroup }} keeps growing."
           runbook: docs/runbook.md#groups-stuck
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#groups-stuck
 
       # Such a job is not stored as failed, so even a single one raises the alert.
       - alert: KafkaQueueFailuresSuperseded
@@ -82,6 +90,7 @@ groups:
         annotations:
           summary: "Jobs of the queue {{ $labels.queue }} failed, and newer jobs with their ids superseded the retries."
           runbook: docs/reference/queues.md#superseded-failures
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/reference/queues.md#superseded-failures
 
       - alert: KafkaBackupOverdue
         expr: max by (namespace, kafka_cluster) (odradek_backup_age_seconds{kafka_cluster!=""} > odradek_backup_max_age_seconds{kafka_cluster!=""})
@@ -90,6 +99,7 @@ groups:
         annotations:
           summary: "The last complete backup of {{ $labels.kafka_cluster }} is too old."
           runbook: docs/runbook.md#backup-overdue
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#backup-overdue
 
   - name: odradek-processes
     rules:
@@ -100,6 +110,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}, or one of its brokers, does not respond."
           runbook: docs/runbook.md#brokers-away
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#brokers-away
 
       # Without --max-old-space-size, the limit includes the young generation, so a heap can be full at 91%.
       - alert: KafkaHeapNearlyFull
@@ -109,6 +120,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses over 85% of its heap. Raise --max-old-space-size."
           runbook: docs/production.md#sizing
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/production.md#sizing
 
       - alert: KafkaFileDescriptorsNearlyExhausted
         expr: process_open_fds{kafka_cluster!=""} / process_max_fds{kafka_cluster!=""} > 0.8
@@ -117,6 +129,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses over 80% of its file descriptors. Raise the limit."
           runbook: docs/production.md#checklist
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/production.md#checklist
 
   - name: odradek-connect
     rules:
@@ -127,6 +140,7 @@ groups:
         annotations:
           summary: "The connector {{ $labels.connector }} has failed."
           runbook: docs/guides/connect.md#manage-connectors
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect.md#manage-connectors
 
       - alert: KafkaConnectorTaskFailed
         expr: kafka_connect_worker_connector_failed_task_count{kafka_cluster!=""} > 0
@@ -135,6 +149,7 @@ groups:
         annotations:
           summary: "A task of the connector {{ $labels.connector }} has failed."
           runbook: docs/guides/connect.md#manage-connectors
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect.md#manage-connectors
 
       # A record that the target rejects stops its partition, but does not fail the task.
       - alert: KafkaMirrorLagGrowing
@@ -146,3 +161,4 @@ groups:
         annotations:
           summary: "The flow {{ $labels.flow }} keeps falling behind in {{ $labels.topic }}."
           runbook: docs/guides/mirror.md#monitor-a-flow
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/mirror.md#monitor-a-flow

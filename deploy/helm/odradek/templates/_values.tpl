@@ -22,7 +22,7 @@ serviceAccount: { create: false, name: "", annotations: {} }
 jobs: { resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { cpu: 1, memory: 512Mi } } }
 console: { resources: { requests: { cpu: 50m, memory: 128Mi }, limits: { cpu: 1, memory: 512Mi } } }
 http: { enabled: false, config: {}, secretName: "" }
-metrics: { podMonitor: { enabled: false }, prometheusRule: { enabled: false }, labels: {} }
+metrics: { podMonitor: { enabled: false }, prometheusRule: { enabled: false, runbookBaseUrl: "" }, labels: {} }
 {{- /*
 Helm also removes a key that the user sets to null, which is how a security context is turned off. So only the values of
 chart 0.2 get the security contexts. They lack keys without which later charts did not render.

@@ -29,6 +29,13 @@ spec:
 {{- if not $metrics.podMonitor.enabled }}{{ fail "metrics.prometheusRule.enabled needs metrics.podMonitor.enabled, which adds the labels that the rules select." }}{{ end }}
 {{- $selector := printf "namespace=%q,kafka_cluster=%q" .Release.Namespace $name }}
 {{- $alerts := .Files.Get "prometheus/alerts.yml" | replace "kafka_cluster!=\"\"" $selector | fromYaml }}
+{{- with $base := $metrics.prometheusRule.runbookBaseUrl }}
+{{- range $alerts.groups }}
+{{- range .rules }}
+{{- $_ := set .annotations "runbook_url" (printf "%s/%s" (trimSuffix "/" $base) .annotations.runbook) }}
+{{- end }}
+{{- end }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
