@@ -27,7 +27,7 @@ export class StallWatch implements Stalls {
   #warnedMs = -Infinity
   #unreported = 0
 
-  /** `cpuMs` returns the CPU time that the main thread has used. */
+  /** `cpuMs` returns the CPU time that the main thread has used, or else that of the whole process. */
   constructor(world: World, cpuMs: () => number) {
     const { timers, scheduler } = world
     this.#base = world
@@ -58,8 +58,10 @@ export class StallWatch implements Stalls {
     this.begin(UNNAMED)
     this.#durations.clear()
     const cpuBeforeMs = this.#cpuMs()
+    const beforeMs = this.#beganMs
     this.#timer = this.#base.timers.schedule(CHECK_MS, () => {
-      const usedMs = this.#cpuMs() - cpuBeforeMs
+      // The CPU time of several threads can exceed the elapsed time.
+      const usedMs = Math.min(this.#cpuMs() - cpuBeforeMs, this.#base.clock.monotonicMs() - beforeMs)
       if (usedMs > STALL_MS) this.#report(usedMs)
       this.start()
     })

@@ -55,6 +55,8 @@ test('startup, a paused or starved process, and a busy node with short turns are
     [60_000, 0],
     [5000, 150],
     [950, 950],
+    // Other threads count too if Node cannot measure the main thread.
+    [200, 1600],
     [200, 200]
   ]) {
     work('ProduceRequest', ms, cpuMs)

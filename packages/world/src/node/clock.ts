@@ -13,9 +13,9 @@ export const nodeClock: Clock = {
   monotonicMs: () => performance.now()
 }
 
-/** Zero on releases of Node that cannot measure a thread. */
+/** Before 22.19 and 23.9, Node cannot measure a thread, so this is the CPU time of the whole process. */
 export function threadCpuMs(): number {
-  const { user = 0, system = 0 } = process.threadCpuUsage?.() ?? {}
+  const { user, system } = process.threadCpuUsage?.() ?? process.cpuUsage()
   return (user + system) / 1000
 }
 
