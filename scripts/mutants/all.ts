@@ -16,6 +16,7 @@ import { replicationMutants } from './replication.ts'
 import { retryMutants } from './retries.ts'
 import { ruleMutants } from './rules.ts'
 import { scheduleMutants } from './schedules.ts'
+import { stallMutants } from './stalls.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
 import { tieredMutants } from './tiered.ts'
@@ -45,6 +46,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...removalMutants,
   ...replayMutants,
   ...pauseMutants,
+  ...stallMutants,
   ...producerMutants,
   ...loadMutants
 ]

@@ -1,6 +1,7 @@
 // A real Prometheus with the shipped files watches real processes, in which each alert's condition is caused.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
@@ -8,7 +9,7 @@ import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { eventually } from '@odradek/testkit'
 import { FIRING, WAIT_MS, watchAlerts } from './prometheus-alerts.ts'
-import { RULES, skipWithout } from './prometheus-server.ts'
+import { skipWithout } from './prometheus-server.ts'
 import { startTargets, type Targets } from './prometheus-targets.ts'
 
 const run = promisify(execFile)
@@ -54,6 +55,12 @@ const TOTALS = {
   [`count(kafka_connect_mirror_mirrorsourceconnector_replication_latency_ms{${MIRROR}})`]: [6]
 }
 
+async function throttleReplication(bytesPerSecond: number): Promise<void> {
+  const value = String(bytesPerSecond)
+  const ops = ['leader', 'follower'].map((side) => ({ name: `${side}.replication.throttled.rate`, value }))
+  await targets.kafka.admin().incrementalAlterConfigs(['1', '2', '3'].map((name) => ({ type: 'BROKER', name, ops })))
+}
+
 async function failDisk(): Promise<void> {
   const admin = targets.kafka.admin()
   // Node 3 spreads these replicas over both of its disks.
@@ -92,13 +99,18 @@ async function pauseConsumer(): Promise<void> {
 const backUp = () =>
   run(process.execPath, [ODRADEK, 'backup', join(targets.folder, 'backups'), '-b', targets.cluster.bootstrapServers])
 
-/** A backup is complete only once `repair` has brought all partitions back. */
-async function missBackup(repair: Promise<void>): Promise<void> {
-  const ops = [{ name: 'odradek.backup.max.age.ms', value: '30000' }]
-  await targets.kafka.admin().incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }])
-  await expectAlerts({ KafkaBackupOverdue: 'kafka_cluster="main"' }, () => repair.then(backUp))
-  ops[0].value = '3600000'
-  await targets.kafka.admin().incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }])
+function limitBackupAge(ageMs: number) {
+  const ops = [{ name: 'odradek.backup.max.age.ms', value: String(ageMs) }]
+  return targets.kafka.admin().incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }])
+}
+
+/** The first backup never runs, and then the second is late. A backup is complete only after `repair`. */
+async function missBackups(repair: Promise<void>): Promise<void> {
+  const alert = { KafkaBackupOverdue: 'kafka_cluster="main"' }
+  await limitBackupAge(30_000)
+  await expectAlerts(alert, () => repair.then(backUp))
+  await expectAlerts(alert, backUp)
+  await limitBackupAge(3_600_000)
 }
 
 async function hangTransaction(): Promise<void> {
@@ -155,7 +167,8 @@ async function failTask(): Promise<void> {
 
 async function rejectMirroredRecord(): Promise<void> {
   await targets.west.send('clicks', { value: JSON.stringify('x'.repeat(20_000)) })
-  await expectAlerts({ KafkaMirrorLagGrowing: 'flow="west->east"' }, () => targets.restartMirror({}))
+  const flow = 'flow="west->east"'
+  await expectAlerts({ KafkaMirrorLagGrowing: flow, KafkaMirrorStalled: flow }, () => targets.restartMirror({}))
   await expectValues({ [`count(kafka_connect_mirror_mirrorsourceconnector_record_count{${MIRROR}} > 0)`]: [6] })
 }
 
@@ -172,7 +185,6 @@ describe('Prometheus with the shipped files', { skip: skipWithout('prometheus') 
     await targets.kafka.producer().sendBatch('orders', records)
     const offsets = Array.from({ length: 6 }, (_, partition) => ({ topic: 'orders', partition, offset: 1 }))
     await admin.alterConsumerGroupOffsets('billing', offsets)
-    await backUp()
     await expectValues({
       ...TOTALS,
       [`sum(kafka_server_brokertopicmetrics_messagesin_total{${PODS},topic="orders"})`]: [12]
@@ -189,9 +201,31 @@ describe('Prometheus with the shipped files', { skip: skipWithout('prometheus') 
     assert.deepEqual(await listFiredAlerts(), [])
   })
 
+  test('a throttled reassignment and a paused connector fire no alert', async () => {
+    const admin = targets.kafka.admin()
+    await targets.connectors('PUT', 'resting/config', { 'connector.class': 'faulty', topic: 'orders' })
+    await targets.connectors('PUT', 'resting/pause')
+    const configs = { 'leader.replication.throttled.replicas': '*', 'follower.replication.throttled.replicas': '*' }
+    await admin.createTopics([{ name: 'moving', replicasAssignments: { 0: [1, 2] }, configs }])
+    const producer = targets.kafka.producer()
+    for (let sent = 0; sent < 8; sent++) await producer.send('moving', { value: randomBytes(900_000) })
+
+    await throttleReplication(1000)
+    await admin.alterPartitionReassignments([{ topic: 'moving', partition: 0, targetReplicas: [1, 3] }])
+    // KafkaPartitionsUnderReplicated would fire after 50 s.
+    await expectValues({
+      'min_over_time(kafka_topic_partition_replicas{topic="moving"}[65s])': [3],
+      'count_over_time(kafka_connect_connector_status{connector="resting",status="paused"}[1h]) > bool 32': [1]
+    })
+    await throttleReplication(1e9)
+    await expectValues({ 'kafka_topic_partition_replicas{topic="moving"}': [2] })
+    await targets.connectors('DELETE', 'resting')
+    assert.deepEqual(await listFiredAlerts(), [])
+  })
+
   test('independent faults fire their alerts, which resolve after the remedy', { concurrency: true }, async (t) => {
     const repair = failDisk()
-    const faults = { failDisk: () => repair, missBackup: () => missBackup(repair) }
+    const faults = { failDisk: () => repair, missBackups: () => missBackups(repair) }
     const others = [
       pauseConsumer,
       hangTransaction,
@@ -203,9 +237,21 @@ describe('Prometheus with the shipped files', { skip: skipWithout('prometheus') 
     ]
     await Promise.all([...Object.values(faults), ...others].map((fault) => t.test(fault.name, fault)))
 
-    const notCaused = ['KafkaNoSingleActiveController', 'KafkaProcessDown', 'KafkaQueueFailuresSuperseded']
-    const caused = RULES.map(({ alert }) => alert).filter((alert) => !notCaused.includes(alert))
-    assert.deepEqual(await listFiredAlerts(), caused.sort())
+    assert.deepEqual(await listFiredAlerts(), [
+      'KafkaBackupOverdue',
+      'KafkaConnectorFailed',
+      'KafkaConnectorTaskFailed',
+      'KafkaConsumerLagGrowing',
+      'KafkaFileDescriptorsNearlyExhausted',
+      'KafkaHeapNearlyFull',
+      'KafkaLogDirectoryOffline',
+      'KafkaMirrorLagGrowing',
+      'KafkaMirrorStalled',
+      'KafkaPartitionsOffline',
+      'KafkaPartitionsUnderMinIsr',
+      'KafkaPartitionsUnderReplicated',
+      'KafkaTransactionsHanging'
+    ])
     // A lag that stays constant raises no alert.
     await expectValues({ 'max_over_time(ALERTS{alertstate="firing",consumergroup="billing"}[1h])': [] })
   })

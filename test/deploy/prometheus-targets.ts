@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
 import { freePorts } from '@odradek/testkit/ports'
-import { startKafka } from 'odradek'
+import { startKafka } from '../../packages/odradek/src/index.ts'
 import { ProcessCluster } from '../interop/support/cluster.ts'
 import { WAIT_MS } from './prometheus-alerts.ts'
 import { startPrometheus } from './prometheus-server.ts'
@@ -40,7 +40,7 @@ export default {
 
 type Properties = Readonly<Record<string, string | number | boolean>>
 
-function startCommand(folder: string, command: string, properties: Properties) {
+export function startCommand(folder: string, command: string, properties: Properties) {
   const file = join(folder, `${command}.properties`)
   const lines = Object.entries(properties).map(([name, value]) => `${name}=${value}\n`)
   writeFileSync(file, lines.join(''))
@@ -75,7 +75,7 @@ function startNodes(folder: string, listeners: readonly string[]): Promise<Proce
   )
 }
 
-function workerProperties(folder: string, bootstrapServers: string): Properties {
+export function workerProperties(folder: string, bootstrapServers: string): Properties {
   writeFileSync(join(folder, 'faulty.mjs'), PLUGIN)
   return {
     'bootstrap.servers': bootstrapServers,
@@ -92,6 +92,16 @@ function workerProperties(folder: string, bootstrapServers: string): Properties 
     'odradek.task.isolation': 'none',
     'odradek.file.connectors.allowed.paths': folder
   }
+}
+
+/** Returns a function that sends a request to a worker, and repeats it while the worker rebalances. */
+export function connectorRequests(rest: string) {
+  return (method: string, path: string, body?: Properties) =>
+    eventually(async () => {
+      const request = { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+      const response = await fetch(`http://${rest}/connectors/${path}`, request)
+      assert.ok(response.ok, await response.text())
+    })
 }
 
 export async function startTargets() {
@@ -128,13 +138,7 @@ export async function startTargets() {
   )
   await Promise.all([mirror.ready(), worker.ready()])
 
-  /** Repeats the request while the worker rebalances. */
-  const connectors = (method: string, path: string, body?: Properties) =>
-    eventually(async () => {
-      const request = { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
-      const response = await fetch(`http://${rest}/connectors/${path}`, request)
-      assert.ok(response.ok, await response.text())
-    })
+  const connectors = connectorRequests(rest)
   await eventually(async () => assert.ok((await kafka.admin().listTopics()).has('west.clicks')), WAIT_MS)
   const archive = { 'connector.class': 'FileStreamSink', topics: 'west.clicks', file: join(folder, 'archive') }
   await connectors('PUT', 'archive/config', archive)

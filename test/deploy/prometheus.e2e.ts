@@ -52,6 +52,7 @@ const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string,
     }
   ],
   ['KafkaBackupOverdue', { odradek_backup_age_seconds: fault(99, 101), odradek_backup_max_age_seconds: steady(100) }],
+  ['KafkaBackupOverdue', { odradek_backup_missing: fault(0, 1) }],
   ['KafkaProcessDown', { up: fault(1, 0) }],
   ['KafkaProcessDown', { up: steady(1), 'odradek_broker_up broker_id="2"': fault(1, 0) }],
   ['KafkaHeapNearlyFull', { nodejs_heap_size_used_bytes: fault(84, 86), nodejs_heap_size_limit_bytes: steady(100) }],
@@ -64,6 +65,20 @@ const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string,
     }
   ],
   ['KafkaConnectorTaskFailed', { 'kafka_connect_worker_connector_failed_task_count connector="a"': fault(0, 1) }],
+  ['KafkaConnectWorkerCutOff', { odradek_connect_heartbeat_age_seconds: fault(29, 31) }],
+  ['KafkaConnectWorkerCutOff', { odradek_connect_write_wait_seconds: fault(29, 31) }],
+  // The outage of a cluster does not page again for its workers.
+  ['KafkaNoSingleActiveController', { [ACTIVE]: fault(1, 0), odradek_connect_heartbeat_age_seconds: fault(0, 99) }],
+  ['KafkaMirrorStalled', { 'odradek_connect_heartbeat_age_seconds flow="a->b"': fault(29, 31) }],
+  ['KafkaMirrorStalled', { 'odradek_connect_write_wait_seconds flow="a->b"': fault(29, 31) }],
+  [
+    'KafkaMirrorStalled',
+    {
+      'odradek_mirror_stalled_seconds connector="a"': fault(29, 31),
+      'odradek_mirror_stalled_seconds connector="b"': steady(99),
+      'kafka_connect_connector_task_status connector="b",status="paused"': steady(1)
+    }
+  ],
   [
     'KafkaMirrorLagGrowing',
     {
@@ -94,5 +109,25 @@ test('each alert ignores a brief fault, fires during a lasting one, and resolves
   }))
   const file = join(folder, 'tests.yml')
   writeFileSync(file, stringify({ rule_files: [join(FILES, 'alerts.yml')], evaluation_interval: '1m', tests }))
+  promtool('test', 'rules', file)
+})
+
+test('backups are overdue two days after their series has disappeared, unless the cluster never had any', {
+  skip: skipWithout('promtool')
+}, () => {
+  // The values are 5 minutes apart, so 288 are a day.
+  const input_series = [
+    { series: 'odradek_backup_age_seconds{kafka_cluster="lost"}', values: '1x12 stale _x700 1x50' },
+    { series: 'odradek_backup_max_age_seconds{kafka_cluster="lost"}', values: '9x800' },
+    { series: 'odradek_backup_max_age_seconds{kafka_cluster="never"}', values: '9x800' }
+  ]
+  const promql_expr_test = [47, 51, 62].map((hour) => ({
+    expr: 'count by (alertname, kafka_cluster) (ALERTS{alertstate="firing"})',
+    eval_time: `${hour}h`,
+    exp_samples: hour === 51 ? [{ labels: '{alertname="KafkaBackupOverdue",kafka_cluster="lost"}', value: 1 }] : []
+  }))
+  const tests = [{ interval: '5m', input_series, promql_expr_test }]
+  const file = join(folder, 'backups.yml')
+  writeFileSync(file, stringify({ rule_files: [join(FILES, 'alerts.yml')], evaluation_interval: '5m', tests }))
   promtool('test', 'rules', file)
 })

@@ -89,6 +89,7 @@ export {
 export { TimeOrder } from './keyed/time-order.ts'
 export { hasOwnTimestamp } from './keyed/truncates.ts'
 export { lagMetrics, type Metric, withLabels } from './metrics/task-metrics.ts'
+export { heartbeatAgeMetric } from './metrics/worker-metrics.ts'
 export { FileBacking } from './offsets/file-backing.ts'
 export { type ConnectorOffset, formatOffset, OffsetStore, parseOffset } from './offsets/offset-store.ts'
 export type { ConverterPlugin, PartContext, PredicatePlugin, TransformPlugin } from './parts.ts'

@@ -21,10 +21,11 @@ import {
   toGroupRef
 } from './group-offsets.ts'
 import { LogReader } from './log-reader.ts'
+import { stallMetric } from './metrics/stall.ts'
 import { OffsetSyncs } from './offset-syncs.ts'
 import { ClusterPair, checkPair, unmatchedPatterns } from './pair.ts'
 import { Poller } from './poller.ts'
-import { isScheduled, retryStartup, Schedule } from './schedule.ts'
+import { isScheduled, readIntervalMs, retryStartup, Schedule } from './schedule.ts'
 import { mirrorSettings } from './settings.ts'
 import { isOtherTopic, parseTopicId, topicIdFromHeaders, topicIdHeaders, type WithTopicId } from './topic-ids.ts'
 
@@ -44,7 +45,7 @@ export function mirrorCheckpoints(world: World, version: string): SourceConnecto
     aliases: ['MirrorCheckpointConnector', 'MirrorCheckpoint'],
     version,
     check: checkPair,
-    async *read({ settings, signal, log }) {
+    async *read({ settings, signal, onMetrics, log }) {
       if (!mirrorSettings.get(settings, 'enabled') || !isScheduled(settings, 'emit.checkpoints')) return
       const pair = new ClusterPair(world, settings)
       const groups = new Groups(world, pair, log)
@@ -54,6 +55,7 @@ export function mirrorCheckpoints(world: World, version: string): SourceConnecto
         await schedule.runIfDue('refresh.groups', () => groups.find())
         return await groups.translate()
       }
+      onMetrics?.(() => [stallMetric([groups.overdueMs])])
       const ended = new AbortController()
       const standingBy = syncWithoutSource(world, groups, { settings, log, signal: ended.signal })
       try {
@@ -146,6 +148,10 @@ export class Groups {
    * still include deleted groups.
    */
   #latest: readonly Checkpoint[] | undefined
+  /** False while the search for groups fails. */
+  #hasAllGroups = false
+  /** One interval after the last translation that covered every group. */
+  #dueMs: number
 
   constructor(world: World, pair: ClusterPair, log: SourceContext['log']) {
     this.#world = world
@@ -154,6 +160,11 @@ export class Groups {
     this.#isCopied = pair.topicFilter()
     this.#source = pair.admin(pair.sourceKafka)
     this.#target = pair.admin(pair.targetKafka)
+    this.#dueMs = world.clock.monotonicMs()
+  }
+
+  get overdueMs(): number {
+    return this.#world.clock.monotonicMs() - this.#dueMs
   }
 
   /** Reads the checkpoints and offset-syncs topics to their ends first, or outdated offsets would be published. */
@@ -203,7 +214,9 @@ export class Groups {
 
   async find(): Promise<void> {
     const { settings, source } = this.#pair
+    this.#hasAllGroups = false
     const groups = (await this.#source.listGroups()).map(toGroupRef)
+    this.#hasAllGroups = true
     const names = groups.map(({ group }) => group)
     const isWanted = this.#pair.groupFilter()
     this.#groups = groups.filter(({ group }) => isWanted(group))
@@ -216,7 +229,10 @@ export class Groups {
   /** The translated offsets of each group. */
   async translate(): Promise<Checkpoint[]> {
     if (this.#groups === undefined) return []
-    const checkpoints = this.#groups.length === 0 ? [] : await this.#translate(this.#groups)
+    const { checkpoints, isComplete } =
+      this.#groups.length === 0 ? { checkpoints: [], isComplete: true } : await this.#translate(this.#groups)
+    if (isComplete && this.#hasAllGroups)
+      this.#dueMs = this.#world.clock.monotonicMs() + readIntervalMs(this.#pair.settings, 'emit.checkpoints')
     this.#latest = checkpoints
     this.waitingSinceMs = undefined
     return checkpoints
@@ -232,7 +248,7 @@ export class Groups {
     return this.#latest ?? [...this.#known.values()].filter(({ group }) => isWanted(group))
   }
 
-  async #translate(groups: readonly GroupRef[]): Promise<Checkpoint[]> {
+  async #translate(groups: readonly GroupRef[]): Promise<{ checkpoints: Checkpoint[]; isComplete: boolean }> {
     const { values, errors } = await readGroupProgress(this.#source, groups, this.#isCopied)
     // The topic ids are read after the offsets, so that an offset in a recreated topic is never paired with the id of
     // the deleted topic.
@@ -252,7 +268,8 @@ export class Groups {
 
     // Keep the last checkpoints of a group whose coordinator is temporarily unavailable in the source.
     const kept = this.#lastCheckpoints().filter(({ group }) => errors.get(group)?.retriable)
-    return await this.#withinTargetLogs([...checkpoints, ...kept])
+    const isComplete = ![...errors.values()].some(({ retriable }) => retriable)
+    return { checkpoints: await this.#withinTargetLogs([...checkpoints, ...kept]), isComplete }
   }
 
   /**

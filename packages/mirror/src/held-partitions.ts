@@ -31,6 +31,8 @@ interface Hold extends TopicPartition {
   incident?: Incident
   reportedOffset?: number
   readonly resume: () => void
+  /** The time of the first rejection. */
+  readonly sinceMs: number
 }
 
 const sourceOf = ({ partition }: SourceRecord): TopicPartition => ({
@@ -51,7 +53,7 @@ export class HeldPartitions {
   onRefused({ record, error, resume }: Refusal): void {
     const offset = Number(record.offset.offset)
     const fresh = { ...sourceOf(record), next: offset, last: -1, count: 1, dueMs: 0, isRefused: false, resume }
-    const hold: Hold = this.#find(record) ?? fresh
+    const hold: Hold = this.#find(record) ?? { ...fresh, sinceMs: this.#clock.monotonicMs() }
     this.#holds.set(topicPartitionKey(hold), hold)
     hold.next = Math.min(hold.next, offset)
     if (!hold.isRefused) hold.dueMs = 0
@@ -118,6 +120,12 @@ export class HeldPartitions {
       const { next = 0, readEnd = next } = this.#holds.get(topicPartitionKey(each)) ?? {}
       return each.lag === undefined ? each : { ...each, lag: each.lag + Math.max(0, readEnd - next) }
     })
+  }
+
+  /** How long each assigned partition has been held. */
+  agesMs(assigned: ReadonlySet<string>): number[] {
+    const nowMs = this.#clock.monotonicMs()
+    return [...this.#holds].flatMap(([name, { sinceMs }]) => (assigned.has(name) ? [nowMs - sinceMs] : []))
   }
 
   /** Drops the hold of a partition whose offsets belong to a deleted topic. */

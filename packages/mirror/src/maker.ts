@@ -14,6 +14,7 @@ import {
   type Connector,
   DistributedHerder,
   flag,
+  heartbeatAgeMetric,
   list,
   type Metric,
   Plugins,
@@ -158,6 +159,8 @@ export class MirrorMaker {
   readonly #open = new Set<Kafka | Lease>()
   /** The flows that a failover has stopped, each with the shutdown of its worker. */
   readonly #takenOver = new Map<Route, Promise<void> | undefined>()
+  /** The flows that have not started yet, each with the monotonic time of its first attempt. */
+  readonly #starting = new Map<Route, number>()
   readonly #stopping = new AbortController()
   readonly #failed = Promise.withResolvers<Error | undefined>()
 
@@ -189,11 +192,13 @@ export class MirrorMaker {
   /** Returns the error if the target is unavailable, after closing what the attempt has opened. */
   async #tryRoute(route: Route): Promise<Error | undefined> {
     const opened: (Kafka | Lease)[] = []
+    if (!this.#starting.has(route)) this.#starting.set(route, this.#world.clock.monotonicMs())
     try {
       await this.#startRoute(route, (each) => {
         opened.push(each)
         this.#open.add(each)
       })
+      this.#starting.delete(route)
       return undefined
     } catch (error) {
       if (!isUnavailable(error)) throw error
@@ -241,10 +246,21 @@ export class MirrorMaker {
 
   /** Each flow has its own worker with the same connector names, so the label `flow` tells them apart. */
   async metrics(): Promise<Metric[]> {
-    const flows = this.#activeWorkers().map(async ({ route: { source, target }, herder }) =>
-      withLabels(await herder.metrics(), { flow: `${source}->${target}` })
-    )
+    const flows = this.#routes.map(async (route) => {
+      // A flow that carries only heartbeats endangers no data, and its outage is also that of the opposite flow.
+      const metrics = (await this.#flowMetrics(route)).filter(
+        ({ name }) => route.isEnabled || !name.startsWith('odradek_')
+      )
+      return withLabels(metrics, { flow: `${route.source}->${route.target}` })
+    })
     return (await Promise.all(flows)).flat()
+  }
+
+  async #flowMetrics(route: Route): Promise<Metric[]> {
+    const sinceMs = this.#starting.get(route)
+    if (sinceMs !== undefined) return [heartbeatAgeMetric(this.#world.clock.monotonicMs() - sinceMs)]
+    const worker = this.#activeWorkers().find((each) => each.route === route)
+    return (await worker?.herder.metrics()) ?? []
   }
 
   #activeWorkers(): FlowWorker[] {

@@ -17,6 +17,7 @@ import { formatOffsetSync } from './formats.ts'
 import { HeldPartitions } from './held-partitions.ts'
 import { describeIncident, type Incident, incidentRecord } from './incidents.ts'
 import { CopyMetrics } from './metrics/copy-metrics.ts'
+import { stallMetric } from './metrics/stall.ts'
 import { SyncPlan } from './offset-syncs.ts'
 import { ClusterPair, checkPair, resolveClientSettings } from './pair.ts'
 import { Poller } from './poller.ts'
@@ -110,6 +111,8 @@ class Replicator {
   readonly #recreations: SourceRecord[] = []
   readonly #plans = new Map<string, SyncPlan>()
   #assigned = new Set<string>()
+  /** By partition, the monotonic time at which it was assigned. */
+  #assignedMs = new Map<string, number>()
   /** By topic, its id in the last refresh. */
   #refreshedIds: ReadonlyMap<string, string | undefined> = new Map()
   /** By partition, the id of the topic that the consumer's position belongs to. */
@@ -158,7 +161,17 @@ class Replicator {
     // Strimzi's dashboard selects the lag by the end of Apache Kafka's client id, including the quote that JMX adds.
     const clientId = `"${source}->${target}|${settings.name}-${task}|replication-consumer"`
     const lag = () => this.#held.addWaiting(this.#consumer.lag())
-    return [...this.#copied.list(this.#pair), ...lagMetrics({ lag }, clientId)]
+    const stall = stallMetric([this.#refresher.overdueMs, ...this.#held.agesMs(this.#assigned), ...this.#fetchAgesMs()])
+    return [...this.#copied.list(this.#pair), ...lagMetrics({ lag }, clientId), stall]
+  }
+
+  /** A deleted topic stays assigned until the next refresh, but has nothing to copy. */
+  #fetchAgesMs(): number[] {
+    const nowMs = this.#world.clock.monotonicMs()
+    return this.#consumer.assignment().map((each) => {
+      const assignedMs = this.#assignedMs.get(topicPartitionKey(each)) ?? nowMs
+      return Math.min(this.#consumer.fetchedAgoMs(each) ?? 0, nowMs - assignedMs)
+    })
   }
 
   /** Applies the last topic refresh. Returns offset-only records that add the topic id to stored offsets. */
@@ -200,7 +213,9 @@ class Replicator {
     const names = new Set(topicPartitions.map(topicPartitionKey))
     if (names.size === this.#assigned.size && [...names].every((name) => this.#assigned.has(name))) return []
     const before = this.#assigned
+    const nowMs = this.#world.clock.monotonicMs()
     this.#assigned = names
+    this.#assignedMs = new Map(Array.from(names, (name) => [name, this.#assignedMs.get(name) ?? nowMs]))
     this.#copied.retain(names)
     this.#consumer.assign(topicPartitions)
     const resumed = new Map<TopicPartition, ConnectObject>()

@@ -9,7 +9,7 @@ import { LogReader } from './log-reader.ts'
 import { NewCopies } from './new-copies.ts'
 import type { ClusterPair } from './pair.ts'
 import { HEARTBEATS } from './policy.ts'
-import { isScheduled, Schedule } from './schedule.ts'
+import { isScheduled, readIntervalMs, Schedule } from './schedule.ts'
 import type { Work } from './settings.ts'
 import { Topics } from './topics.ts'
 import { findUncopiedJobs } from './uncopied-jobs.ts'
@@ -36,6 +36,8 @@ export class TopicRefresher {
   #found: ReadonlyMap<string, number> | undefined
   #nextStallCheckMs = 0
   #refreshCount = 0
+  /** One interval after the last successful refresh. */
+  #dueMs: number
   #running: Promise<unknown> | undefined
   #failure: Error | undefined
 
@@ -47,6 +49,11 @@ export class TopicRefresher {
     this.#topics = new Topics(pair, this.#log)
     this.#newCopies = new NewCopies(pair, this.#topics)
     this.#schedule = new Schedule(world, { settings: pair.settings, log: this.#log })
+    this.#dueMs = world.clock.monotonicMs()
+  }
+
+  get overdueMs(): number {
+    return this.#world.clock.monotonicMs() - this.#dueMs
   }
 
   get topicIds(): ReadonlyMap<string, string | undefined> {
@@ -134,6 +141,7 @@ export class TopicRefresher {
         this.#schedule.repeatNow('sync.topic.configs')
       }
       this.#refreshCount++
+      this.#dueMs = this.#world.clock.monotonicMs() + readIntervalMs(this.#pair.settings, 'refresh.topics')
       if (!found.has(HEARTBEATS) && this.#expectsHeartbeats()) this.#topics.isIncomplete = true
       if (this.#pair.task === 0) this.#reportUnmatched()
     })

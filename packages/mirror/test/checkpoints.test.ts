@@ -122,3 +122,30 @@ test('a stored checkpoint stands in for a group that is away, but not beyond a k
   delete ends['west.orders-0']
   assert.deepEqual(await groups.translate(), [])
 })
+
+test('checkpoints are overdue while a group, or the list of groups, is unavailable', async () => {
+  let nowMs = 0
+  let errors = {}
+  let listGroups = async () => [{ groupId: 'g' }]
+  const source = {
+    listTopics: topics(),
+    listGroups: () => listGroups(),
+    listConsumerGroupOffsets: () => outcomes({}, errors)
+  }
+  const clock = { now: () => nowMs, monotonicMs: () => nowMs }
+  const groups = new Groups({ ...world, clock }, createPair({}, source), () => undefined)
+  const overdueAfterTranslation = async () => {
+    nowMs += 100_000
+    await groups.find().catch(() => undefined)
+    await groups.translate()
+    return groups.overdueMs
+  }
+
+  assert.equal(await overdueAfterTranslation(), -60_000)
+  errors = { g: failure('AWAY', true) }
+  assert.equal(await overdueAfterTranslation(), 40_000)
+  errors = { g: failure('DENIED', false) }
+  assert.equal(await overdueAfterTranslation(), -60_000)
+  listGroups = () => Promise.reject(failure('AWAY', true))
+  assert.equal(await overdueAfterTranslation(), 40_000)
+})

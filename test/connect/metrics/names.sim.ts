@@ -18,7 +18,7 @@ const recorded = new Goldens(import.meta.dirname).lines<Recorded>('apache.ndjson
 const OWNER_LABELS = ['flow', 'connector', 'task']
 
 function assertRecorded(metrics: readonly Metric[], familyCount: number): void {
-  const families = toFamilies(metrics)
+  const families = toFamilies(metrics).filter(({ name }) => !name.startsWith('odradek_'))
   assert.equal(families.length, familyCount)
   for (const { name, type } of families) {
     const expected = recorded.find((family) => family.name === name) ?? assert.fail(`Apache Kafka has no ${name}`)

@@ -92,8 +92,16 @@ groups:
           runbook: docs/reference/queues.md#superseded-failures
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/reference/queues.md#superseded-failures
 
+      # The last operand covers a cluster that has lost the record of its backups, for example with its cluster-wide defaults.
       - alert: KafkaBackupOverdue
-        expr: max by (namespace, kafka_cluster) (odradek_backup_age_seconds{kafka_cluster!=""} > odradek_backup_max_age_seconds{kafka_cluster!=""})
+        expr: |-
+          max by (namespace, kafka_cluster) (odradek_backup_age_seconds{kafka_cluster!=""} > odradek_backup_max_age_seconds{kafka_cluster!=""})
+          or max by (namespace, kafka_cluster) (odradek_backup_missing{kafka_cluster!=""} > 0)
+          or (
+            max by (namespace, kafka_cluster) (odradek_backup_max_age_seconds{kafka_cluster!=""})
+            and on (namespace, kafka_cluster) last_over_time(odradek_backup_age_seconds{kafka_cluster!=""}[10d])
+            unless on (namespace, kafka_cluster) last_over_time(odradek_backup_age_seconds{kafka_cluster!=""}[2d])
+          )
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -150,6 +158,40 @@ groups:
           summary: "A task of the connector {{ $labels.connector }} has failed."
           runbook: docs/guides/connect.md#manage-connectors
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect.md#manage-connectors
+
+      # An outage of the cluster itself has already paged.
+      - alert: KafkaConnectWorkerCutOff
+        expr: |-
+          max by (namespace, kafka_cluster, instance) (
+            odradek_connect_heartbeat_age_seconds{kafka_cluster!="",flow=""} > 30
+            or odradek_connect_write_wait_seconds{kafka_cluster!="",flow=""} > 30
+          )
+          unless on (namespace, kafka_cluster)
+          ALERTS{alertstate="firing",alertname=~"Kafka(NoSingleActiveController|PartitionsOffline|PartitionsUnderMinIsr|DiskFull|DiskHanging)"}
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The Connect worker {{ $labels.instance }} cannot reach its cluster, or cannot write to it."
+          runbook: docs/symptoms.md#a-connect-worker-is-cut-off
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#a-connect-worker-is-cut-off
+
+      # Mirror connectors that run in a Connect worker have no flow label, and can be paused.
+      - alert: KafkaMirrorStalled
+        expr: |-
+          max by (namespace, kafka_cluster, instance, flow) (
+            odradek_connect_heartbeat_age_seconds{kafka_cluster!="",flow!=""} > 30
+            or odradek_connect_write_wait_seconds{kafka_cluster!="",flow!=""} > 30
+            or (
+              odradek_mirror_stalled_seconds{kafka_cluster!=""} > 30
+              unless ignoring (status) kafka_connect_connector_task_status{kafka_cluster!="",status="paused"}
+            )
+          )
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "MirrorMaker on {{ $labels.instance }} has stopped copying records or committed offsets{{ with $labels.flow }} in the flow {{ . }}{{ end }}."
+          runbook: docs/symptoms.md#mirrormaker-has-stalled
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#mirrormaker-has-stalled
 
       # A record that the target rejects stops its partition, but does not fail the task.
       - alert: KafkaMirrorLagGrowing

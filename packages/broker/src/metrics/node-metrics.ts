@@ -197,6 +197,8 @@ export class NodeMetrics {
       ? broker.config.get('odradek.backup.max.age.ms')
       : defaultBackupAgeMsMax(broker.config.get(CommandSetting.BACKUP_INTERVAL))
     if (backupAgeMsMax >= 0) yield gauge('odradek_backup_max_age_seconds', backupAgeMsMax / 1000)
+    const expectsBackups = broker.config.isSet('odradek.backup.max.age.ms') && backupAgeMsMax >= 0
+    yield gauge('odradek_backup_missing', Number(expectsBackups && backupMs <= 0))
     yield* broker.remote?.metrics() ?? []
     if (telemetry !== undefined) yield* telemetryFamilies(telemetry)
     yield* partitionFamilies(replicas, image, isClusterReporter(broker, brokerEpoch))

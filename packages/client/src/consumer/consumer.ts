@@ -3,6 +3,7 @@
 // Records are delivered and listeners are called only inside `poll`, and only one poll runs at a time. A commit never
 // skips an unfinished record, which each partition tracks in `unfinished`.
 import type { ConsumerSettings } from '@odradek/config'
+import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { listConsumerGroupOffsets } from '../admin/group-offsets.ts'
 import { publish } from '../diagnostics.ts'
@@ -452,6 +453,17 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   caughtUpAgoMs(target: Named<TopicPartition>, isolation: Isolation = this.#isolation): number {
     const state = this.#assignment.require(target)
     return state.lag(isolation) === 0 ? this.#now() - this.#fetcher.endSeenAtMs(state) : Number.POSITIVE_INFINITY
+  }
+
+  /**
+   * Returns the time in ms since a broker last answered a fetch of the partition without an error, even with no
+   * records. Returns Infinity before the first such fetch, and undefined if the brokers report that the topic does not
+   * exist.
+   */
+  fetchedAgoMs(target: Named<TopicPartition>): number | undefined {
+    const state = this.#assignment.require(target)
+    const isMissing = this.#cluster.current.topics.get(state.topic)?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    return isMissing ? undefined : this.#now() - this.#fetcher.endSeenAtMs(state)
   }
 
   /** Like `currentLag`, for every assigned partition. */

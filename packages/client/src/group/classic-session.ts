@@ -105,9 +105,14 @@ export class ClassicSession {
     })
   }
 
-  get isSilent(): boolean {
+  /** The time since the coordinator last responded to this member. It is meaningful only after the first join. */
+  get silentMs(): number {
     this.backgroundHeartbeat?.receive()
-    return this.#now() - this.#lastResponseMs > this.#sessionMs
+    return this.#now() - this.#lastResponseMs
+  }
+
+  get isSilent(): boolean {
+    return this.silentMs > this.#sessionMs
   }
 
   /**

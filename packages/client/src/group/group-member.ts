@@ -65,6 +65,11 @@ export class GroupMember {
     return this.#session.member.phase !== 'stable'
   }
 
+  /** The time since the coordinator last responded to this member. It is meaningful only after the first join. */
+  get silentMs(): number {
+    return this.#session.silentMs
+  }
+
   requestJoin(reason: string): void {
     this.#session.member.requestRejoin(reason)
     this.#options.wake()

@@ -20,7 +20,7 @@ import {
 import { type LoggerLevel, Loggers } from '../herder/loggers.ts'
 import { notStopped, patched } from '../herder/standalone.ts'
 import { type Metric, toMetrics, withLabels } from '../metrics/task-metrics.ts'
-import { workerMetrics } from '../metrics/worker-metrics.ts'
+import { heartbeatAgeMetric, workerMetrics } from '../metrics/worker-metrics.ts'
 import type { ConnectorOffset } from '../offsets/offset-store.ts'
 import { alterSinkOffsets, listSinkOffsets } from '../offsets/sink-offsets.ts'
 import { RestError } from '../plugins.ts'
@@ -215,7 +215,12 @@ export class DistributedHerder implements Herder {
       connectors: units.connectors.length,
       tasks: units.tasks.length
     })
-    return [...rebalances, ...withLabels(assigned, { clientid: this.#clientId }), ...(await workerMetrics(units))]
+    return [
+      ...rebalances,
+      ...withLabels(assigned, { clientid: this.#clientId }),
+      heartbeatAgeMetric(this.#group.silentMs),
+      ...(await workerMetrics(units))
+    ]
   }
 
   // ---- ticks

@@ -90,6 +90,10 @@ export class WorkerGroup {
     return this.#member.needsJoin
   }
 
+  get silentMs(): number {
+    return this.#member.silentMs
+  }
+
   requestJoin(reason: string): void {
     this.#member.requestJoin(reason)
   }

@@ -42,6 +42,11 @@ export async function workerMetrics({ connectors, tasks }: LocalUnits): Promise<
   ]
 }
 
+/** A worker that is cut off stops its tasks, so their series cannot report the outage. */
+export function heartbeatAgeMetric(ageMs: number): Metric {
+  return { name: 'odradek_connect_heartbeat_age_seconds', value: ageMs / 1000 }
+}
+
 function connectorMetrics({ connector, state, plugin }: LocalConnector): Metric[] {
   const attributes = {
     status: state.toLowerCase(),

@@ -41,6 +41,8 @@ interface SentGroup {
   readonly offsets: Map<string, SourceOffset>
   /** An empty group counts as one record. */
   readonly size: number
+  /** The monotonic time at which the task began to send the group. */
+  readonly sentMs: number
 }
 
 /**
@@ -68,6 +70,8 @@ export class SourceTask implements RunningTask {
   /** In source order, starting at the first group that is not fully acknowledged. */
   readonly #pendingGroups: SentGroup[] = []
   #pendingSize = 0
+  /** The group that is being sent, which joins `#pendingGroups` afterwards. */
+  #sending: SentGroup | undefined
   /** Offsets of acknowledged records that are not stored yet. */
   #unstoredOffsets = new Map<string, SourceOffset>()
   readonly #commits = new SerialQueue()
@@ -115,7 +119,10 @@ export class SourceTask implements RunningTask {
   }
 
   metrics(): Metric[] {
-    return this.#records.metrics(!this.#abort.signal.aborted)
+    const isRunning = !this.#abort.signal.aborted
+    const oldest = isRunning ? (this.#pendingGroups[0] ?? this.#sending) : undefined
+    const waitMs = oldest === undefined ? 0 : this.#host.world.clock.monotonicMs() - oldest.sentMs
+    return [...this.#records.metrics(isRunning), { name: 'odradek_connect_write_wait_seconds', value: waitMs / 1000 }]
   }
 
   async #run(): Promise<Error | undefined> {
@@ -187,6 +194,7 @@ export class SourceTask implements RunningTask {
       read: () => this.#connector.read(context),
       take: (records) => this.#send(records),
       settle: async () => {
+        this.#sending = undefined
         await this.#awaitAcks(0)
         await this.#commit()
         this.#commitListeners.length = 0
@@ -197,7 +205,9 @@ export class SourceTask implements RunningTask {
 
   /** Sends one group of records. Results arrive by callback, because a promise would cost more than a record. */
   async #send(records: readonly SourceRecord[]): Promise<void> {
-    const group: SentGroup = { pendingCount: 1, offsets: new Map(), size: Math.max(records.length, 1) }
+    const sentMs = this.#host.world.clock.monotonicMs()
+    const group: SentGroup = { pendingCount: 1, offsets: new Map(), size: Math.max(records.length, 1), sentMs }
+    this.#sending = group
     const finish = (): void => {
       group.pendingCount--
       if (group.pendingCount === 0) this.#takeAcknowledgedOffsets()
@@ -240,6 +250,7 @@ export class SourceTask implements RunningTask {
     // Skipped records advance the offsets too, except in partitions that are blocked by a rejected record.
     recordOffsets(group.offsets, records)
     for (const key of this.#refusals.partitions) group.offsets.delete(key)
+    this.#sending = undefined
     this.#pendingGroups.push(group)
     this.#pendingSize += group.size
     finish()

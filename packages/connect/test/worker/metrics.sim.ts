@@ -84,3 +84,41 @@ scenario("a source's faulty metrics are left out, with one warning, and the othe
   assert.match(warnings.join('\n'), /no connection.*"queue size".*"queue-name"/s)
   await herder.stop()
 })
+
+for (const [name, count] of Object.entries({ 'after its records are sent': 1, 'while its producer is full': 100 })) {
+  scenario(`a source reports how long it has waited for Kafka, ${name}`, async (bench, cluster) => {
+    const outage = Promise.withResolvers<void>()
+    const record = { topic: 'out', value: 'x'.repeat(1000), partition: { file: 'a' }, offset: { at: 1 } }
+    bench.host.plugins.add({
+      type: 'source',
+      name: 'Twice',
+      version: '1',
+      async *read({ signal }) {
+        yield record
+        await outage.promise
+        yield Array.from({ length: count }, () => record)
+        await once(signal, 'abort')
+      }
+    })
+    const herder = new StandaloneHerder({
+      ...bench.host,
+      worker: { ...bench.host.worker, 'producer.buffer.memory': '20000', 'producer.batch.size': '2000' }
+    })
+    await herder.start()
+    await herder.create({ name: 'source', 'connector.class': 'Twice' }, 'RUNNING')
+    const waitSeconds = async () => {
+      await cluster.sleep(40_000)
+      const metrics = await herder.metrics()
+      return Math.round(metrics.find(({ name }) => name === 'odradek_connect_write_wait_seconds')?.value ?? -1)
+    }
+
+    assert.equal(await waitSeconds(), 0)
+    {
+      using _ = cluster.cutOff(cluster.brokers[0].split(':')[0])
+      outage.resolve()
+      assert.equal(await waitSeconds(), 40)
+    }
+    assert.equal(await waitSeconds(), 0)
+    await herder.stop()
+  })
+}
