@@ -116,6 +116,12 @@ export const failoverMutants: MutantsBySimulation = {
       ['!areOtherReportsCurrent(brokerId, facts) || ', ''],
       'a successor whose heartbeat is overdue'
     ),
+    mutant(
+      'a broker on a flapping network disconnects its clients',
+      'packages/broker/src/lifecycle/isolation.ts',
+      ['this.#sinceReturnMs = 0', 'void 0'],
+      'a coordinator whose host flaps keeps its clients'
+    ),
     linkMutant(
       'a second broken link does not end a fencing',
       ['!isEndOfEveryLink && !isCutOff(brokerId, facts)', '!isEndOfEveryLink && activeIds.has(brokerId)'],

@@ -202,6 +202,28 @@ const BOUNDS: Record<string, Row> = {
     later: [{ atMs: 12_300, kind: 'replication', victims: [3], others: [5], durationMs: 8000 }],
     boundMs: 24_000
   },
+  'a coordinator whose host flaps keeps its clients': {
+    seed: 851,
+    voters: COMBINED,
+    topics: [
+      topic(
+        [
+          [1, 2, 3],
+          [2, 3, 1],
+          [3, 2, 1]
+        ],
+        { minIsr: 1, client: 'odradek' }
+      )
+    ],
+    application: 'group',
+    fault: { kind: 'link', victims: [1], others: [3] },
+    later: [
+      { atMs: 4253, kind: 'replication', victims: [3], others: [1] },
+      { atMs: 13_430, kind: 'vanish', victims: [2], flap: { downMs: 3000, upMs: 500 }, durationMs: 26_000 }
+    ],
+    flows: ['group'],
+    boundMs: 25_000
+  },
   'a client leaves two brokers that are cut off together': {
     seed: 68,
     brokers: 4,

@@ -11,6 +11,8 @@ export const GRACE_MS = 1500
 export interface RedirectFacts {
   /** How long `MetadataNode.isIsolated` has been true while the other voters may have had a quorum. */
   readonly isolatedMs: number
+  /** The time since a silent follower last began to fetch again. */
+  readonly sinceReturnMs: number
   readonly hasOtherBrokers: boolean
   readonly hearsFollower: boolean
   /** Whether this broker leads a partition that cannot commit records. */
@@ -22,9 +24,12 @@ export interface RedirectFacts {
  * must release its clients within 3 s (X4).
  */
 const REDIRECT_AFTER_MS = 3000
+/** A network that has worked for a moment gets as long as after its first failure, which took a second to notice. */
+const AFTER_RETURN_MS = REDIRECT_AFTER_MS + 1000
 
 export function shouldRedirect(facts: RedirectFacts): boolean {
   if (facts.isolatedMs < REDIRECT_AFTER_MS || !facts.hasOtherBrokers) return false
+  if (facts.sinceReturnMs < AFTER_RETURN_MS) return false
   return !facts.hearsFollower || facts.leadsBlockedPartition()
 }
 

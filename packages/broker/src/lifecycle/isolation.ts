@@ -46,6 +46,7 @@ export class Isolation {
   /** The connections that fetch while clients are redirected. */
   readonly #consumers = new Map<string, { readonly needsDisconnect: boolean; emptySinceMs?: number }>()
   #isolatedMs = 0
+  #sinceReturnMs = Number.POSITIVE_INFINITY
   #isRedirecting = false
   #isConfirming = false
   #timer: TimerHandle | undefined
@@ -66,6 +67,7 @@ export class Isolation {
   }
 
   onFollowerFetch(brokerId: number, maxWaitMs: number): void {
+    if (this.#isSilent(brokerId)) this.#sinceReturnMs = 0
     if (this.#silenceMs.has(brokerId)) this.#silenceMs.set(brokerId, -Math.max(0, maxWaitMs))
   }
 
@@ -148,6 +150,7 @@ export class Isolation {
     const { isIsolated, isQuorumDown } = this.#options.metadata
     const peers = [...image.brokers.values()].filter((broker) => broker.id !== nodeId && isActive(broker))
     this.#silenceMs = new Map(peers.map(({ id }) => [id, (this.#silenceMs.get(id) ?? -this.#fetchWaitMs) + CHECK_MS]))
+    this.#sinceReturnMs += CHECK_MS
     // Without a quorum, clients have nowhere else to go, and some exit when their last connection closes.
     this.#isolatedMs = isIsolated && !isQuorumDown ? this.#isolatedMs + CHECK_MS : 0
   }
@@ -175,6 +178,7 @@ export class Isolation {
     const blocked = () => [...replicas.partitions()].filter((partition) => this.isBlocked(partition))
     const isRedirecting = shouldRedirect({
       isolatedMs: this.#isolatedMs,
+      sinceReturnMs: this.#sinceReturnMs,
       hasOtherBrokers: this.#silenceMs.size > 0,
       hearsFollower: this.#silenceMs.keys().some((id) => !this.#isSilent(id)),
       leadsBlockedPartition: () => blocked().length > 0

@@ -37,7 +37,13 @@ test('an isolated broker redirects its clients once an election would be over, u
     ['one partition is blocked', { hearsFollower: true, leadsBlockedPartition: () => true }, true]
   ]
   for (const [title, fields, expected] of rows) {
-    const facts = { isolatedMs: 4000, hasOtherBrokers: true, hearsFollower: false, leadsBlockedPartition: () => false }
+    const facts = {
+      isolatedMs: 4000,
+      sinceReturnMs: 4000,
+      hasOtherBrokers: true,
+      hearsFollower: false,
+      leadsBlockedPartition: () => false
+    }
     assert.equal(shouldRedirect({ ...facts, ...fields }), expected, title)
   }
 })
