@@ -16,6 +16,8 @@ interface Waiting<Entry, Response> {
 }
 
 export class RequestBatches<Entry, Response> {
+  /** The brokers that did not answer their last request. */
+  readonly unanswered = new Set<number>()
   readonly #options: RequestBatchesOptions<Entry, Response>
   /** The queued entries by broker id. A broker has a queue only while a request to it is in flight. */
   readonly #queues = new Map<number, Waiting<Entry, Response>[]>()
@@ -46,6 +48,8 @@ export class RequestBatches<Entry, Response> {
       this.#queues.set(nodeId, queue)
       const entries = Array.from(batch.values(), ({ entry }) => entry)
       const response = await send(nodeId, entries).catch(() => undefined)
+      if (response === undefined) this.unanswered.add(nodeId)
+      else this.unanswered.delete(nodeId)
       for (const { resolve } of batch.values()) resolve(response)
       // Fail the queued entries too, so that their callers look up the leader again instead of waiting for another
       // timeout.

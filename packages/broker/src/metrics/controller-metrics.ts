@@ -71,6 +71,21 @@ export function* controllerFamilies({ image, world, metadata }: Sources, electio
   yield gauge(`${prefix}_timedoutbrokerheartbeatcount`, timedOutHeartbeats)
 }
 
+/**
+ * A controller with a new disk is an observer, while the voters still include its id. Once that entry is removed from a
+ * quorum of three, the quorum survives no failure either, until the controller is added again.
+ */
+export function voteFamily({ config, metadata }: Sources): Family {
+  const { voters } = metadata.membership
+  const isNeeded = voters.length === 2 || voters.some(({ id }) => id === config.nodeId)
+  return gauge('odradek_controller_vote_missing', Number(isNeeded && metadata.quorumMetrics.role === 'observer'))
+}
+
+export function* uncleanElectionFamilies({ world }: Sources, { lastUncleanMs }: Elections): Generator<Family> {
+  if (lastUncleanMs === undefined) return
+  yield gauge('odradek_unclean_election_age_seconds', Math.max(0, world.clock.now() - lastUncleanMs) / 1000)
+}
+
 export class MetadataMetrics {
   readonly #operationTimes = new Histogram()
   readonly #publishTimes = new Histogram()

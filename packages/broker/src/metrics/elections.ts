@@ -1,5 +1,5 @@
 // Counts partitions that got a leader which was not in sync. Only the active controller counts, so that the sum over
-// all nodes is right.
+// all nodes is right. Every node remembers the time of the last one, so that an alert outlives that controller.
 import { type MetadataDelta, type MetadataImage, RECOVERING } from '@odradek/metadata'
 
 export class Elections {
@@ -8,6 +8,8 @@ export class Elections {
   unclean = 0
   /** Elections of an eligible leader replica, which has all committed records (KIP-966). */
   ofEligible = 0
+  /** The time of the last unclean election of a partition with several replicas. */
+  lastUncleanMs: number | undefined
   readonly #isActive: () => boolean
 
   constructor(isActive: () => boolean) {
@@ -15,7 +17,7 @@ export class Elections {
   }
 
   onImage(delta: MetadataDelta, image: MetadataImage): void {
-    if (!this.#isActive()) return
+    const count = Number(this.#isActive())
     for (const { id, before, changedPartitions } of delta.changedTopics.values()) {
       const partitions = image.topicsById.get(id)?.partitions
       for (const index of changedPartitions) {
@@ -23,8 +25,11 @@ export class Elections {
         const now = partitions?.get(index)
         if (old === undefined || now === undefined) continue
         const isNew = old.leader !== now.leader
-        if (now.leaderRecoveryState === RECOVERING && (isNew || old.leaderRecoveryState !== RECOVERING)) this.unclean++
-        else if (isNew && old.elr.includes(now.leader)) this.ofEligible++
+        if (now.leaderRecoveryState === RECOVERING && (isNew || old.leaderRecoveryState !== RECOVERING)) {
+          this.unclean += count
+          // A sole replica is elected in this way after every crash, and no other replica has more records.
+          if (old.replicas.length > 1) this.lastUncleanMs = image.provenance.timestampMs
+        } else if (isNew && old.elr.includes(now.leader)) this.ofEligible += count
       }
     }
   }

@@ -31,6 +31,11 @@ export function* networkFamilies(listeners: MeasuredListeners, authentication: A
     expiries.slice(0, 1).map(({ expiresAtMs }) => ({ labels: { listener }, value: expiresAtMs / 1000 }))
   )
   if (samples.length > 0) yield { name: 'odradek_certificate_expiry_timestamp_seconds', type: 'gauge', samples }
+  const expiring = Array.from(authentication.listeners.certificates, ([listener, { expiring }]) => ({
+    labels: { listener },
+    value: Number(expiring !== undefined)
+  }))
+  yield { name: 'odradek_certificate_expiring', type: 'gauge', samples: expiring }
 }
 
 const listenerLabels = ({ listenerName }: SocketServer) => ({ listener: listenerName, networkProcessor: '0' })

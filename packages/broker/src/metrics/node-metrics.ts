@@ -15,6 +15,7 @@ import type { ClusterView } from '../cluster/cluster-view.ts'
 import { nodeClientId } from '../cluster/node-client-id.ts'
 import type { FetchSessionCache } from '../fetch/fetch-session.ts'
 import type { DirectoryAssignments } from '../lifecycle/directory-assignments.ts'
+import type { Isolation } from '../lifecycle/isolation.ts'
 import { describeReadiness, type Readiness } from '../lifecycle/readiness.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
@@ -22,11 +23,20 @@ import type { Replication } from '../replica/replication.ts'
 import type { Sharing } from '../share/sharing.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import type { Transactions } from '../transactions/transactions.ts'
-import { controllerFamilies, imageLagMs, MetadataMetrics } from './controller-metrics.ts'
+import {
+  controllerFamilies,
+  imageLagMs,
+  MetadataMetrics,
+  uncleanElectionFamilies,
+  voteFamily
+} from './controller-metrics.ts'
+import { DiskMetrics } from './disk-metrics.ts'
+import { DiskRead } from './disk-read.ts'
 import { Elections } from './elections.ts'
 import { groupFamilies } from './group-metrics.ts'
 import { Histogram } from './histogram.ts'
 import { lagFamilies } from './lag-metrics.ts'
+import { collectBrokenLinks } from './link-metrics.ts'
 import { cleanerFamilies, logFamilies } from './log-metrics.ts'
 import { serveMetrics } from './metrics-endpoint.ts'
 import { type MeasuredListeners, networkFamilies } from './network-metrics.ts'
@@ -58,6 +68,7 @@ interface MeasuredParts extends ClusterView {
   readonly sharing: Sharing
   readonly telemetry: ClientTelemetry | undefined
   readonly readiness: Readiness
+  readonly isolation: Isolation | undefined
 }
 
 export interface MetricSources {
@@ -80,6 +91,9 @@ interface CollectedMetrics {
   /** The state of each transactional id; undefined while the coordinator loads. */
   readonly transactionStates: readonly string[] | undefined
 }
+
+/** Longer than the count's own timeout, which does not interrupt a read. */
+const FAILED_JOBS_WAIT_MS = 2500
 
 const STARTING = 1
 const RECOVERY = 2
@@ -112,13 +126,18 @@ export class NodeMetrics {
     metadata.addPublisher(elections)
     const peers = new BrokerPeers(broker, nodeClientId(broker.nodeId, 'metrics'))
     this.#peers = peers
+    const disks = new DiskMetrics(broker)
+    const snapshotRead = new DiskRead(world, () => metadata.statSnapshot())
+    const failedJobsRead = new DiskRead(world, () => failedJobSamples(broker), FAILED_JOBS_WAIT_MS)
     const text = async (): Promise<Iterable<string>> => {
       const detail = broker.config.get('odradek.metrics.group.detail')
-      const [ends, shareLags, failedJobs, snapshot] = await Promise.all([
+      const [ends, shareLags, failedJobs = [], snapshot, ofDisks, brokenLinks] = await Promise.all([
         remoteEnds(broker, peers),
         shareLagSamples(broker, detail),
-        failedJobSamples(broker),
-        metadata.statSnapshot()
+        failedJobsRead.get(),
+        snapshotRead.get(),
+        disks.collect(),
+        collectBrokenLinks(broker)
       ])
       const asked = { ends, detail, shareLags, failedJobs, transactionStates: await listTransactionStates(broker) }
       const ofNode = this.#ofNode(sources)
@@ -126,8 +145,12 @@ export class NodeMetrics {
       // A node has only the metrics of its roles, because dashboards count the brokers by their series.
       function* families(): Generator<Family> {
         yield* ofNode
+        yield* ofDisks
+        yield brokenLinks
+        yield* uncleanElectionFamilies(broker, elections)
         yield* metadataMetrics.families(broker, snapshot)
         if (config.isController) yield* controllerFamilies(broker, elections)
+        if (config.isController) yield voteFamily(broker)
         if (config.isBroker) yield* ofBroker
       }
       return formatFamilies(families())

@@ -38,6 +38,11 @@ export class MarkerSender implements MarkerWriter {
     })
   }
 
+  /** The brokers that did not answer their last request. */
+  get unanswered(): ReadonlySet<number> {
+    return this.#batches.unanswered
+  }
+
   async write(marker: TransactionMarker, partitions: TransactionPartitions, isWanted: () => boolean): Promise<void> {
     let missing = Array.from(partitions, ([topic, indexes]) =>
       indexes.map((partition) => ({ topic, partition }))

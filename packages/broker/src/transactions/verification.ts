@@ -69,6 +69,11 @@ export class TransactionVerification {
     })
   }
 
+  /** The brokers that did not answer their last request. */
+  get unanswered(): ReadonlySet<number> {
+    return this.#batches.unanswered
+  }
+
   /** False while the producer's transaction is open in the partition: it has been verified. */
   isNeeded(partition: Partition, { producerId, producerEpoch, adds }: GuardedProducer): boolean {
     // The setting disables only the verification. A partition that is not added would never get its marker.
