@@ -3,7 +3,61 @@ import type { Mutant } from './mutant.ts'
 
 const CONFLUENT_CONVERTERS = 'packages/connectors/test/converters/confluent.golden.test.ts'
 
+function metricMutant(name: string, file: string, edit: Mutant['edits'][number], title: string): Mutant {
+  const killedBy = { file: 'packages/broker/test/metrics/incidents.test.ts', title }
+  const breaks = 'every incident has a series, and a healthy node has none'
+  return { name: `metrics: ${name}`, breaks, file: `packages/broker/src/${file}`, edits: [edit], killedBy }
+}
+
 export const ruleMutants: readonly Mutant[] = [
+  metricMutant(
+    'a scrape waits for a hanging disk',
+    'metrics/node-metrics.ts',
+    ['snapshotRead.get(),', 'metadata.statSnapshot(),'],
+    'a node serves its metrics while its disk answers nothing'
+  ),
+  metricMutant(
+    'each scrape sends another request to a hanging disk',
+    'metrics/disk-read.ts',
+    ['this.#running ??=', 'this.#running ='],
+    'a hanging disk gets one request'
+  ),
+  metricMutant(
+    'the metadata directory is not measured',
+    'metrics/disk-metrics.ts',
+    ['metadataDirectory ? [metadataDirectory] : []', '[]'],
+    'each directory reports its space'
+  ),
+  metricMutant(
+    'the replica of a fenced broker counts as withdrawn',
+    'metrics/replica-metrics.ts',
+    [' && isActive(image.brokers.get(id))', ''],
+    'counts as withdrawn only if running brokers'
+  ),
+  metricMutant(
+    'a quorum of two does not miss its observer',
+    'metrics/controller-metrics.ts',
+    ['voters.length === 2 || ', ''],
+    'an observer misses its vote'
+  ),
+  metricMutant(
+    'the crash of a sole replica counts as an unclean election',
+    'metrics/elections.ts',
+    ['if (old.replicas.length > 1) ', ''],
+    'every node reports the age of an unclean election'
+  ),
+  metricMutant(
+    'a broker that answers again stays a suspect',
+    'cluster/request-batches.ts',
+    ['else this.unanswered.delete(nodeId)', ''],
+    'a scrape probes only the active brokers'
+  ),
+  metricMutant(
+    'a fenced broker counts as a broken link',
+    'metrics/link-metrics.ts',
+    ['isActive(peer) ?', 'peer ?'],
+    'a scrape probes only the active brokers'
+  ),
   {
     name: 'the JSON Schema converter rejects the NaN that it wrote',
     breaks: "records that Confluent's converters and ours exchange",

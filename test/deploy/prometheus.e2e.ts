@@ -20,6 +20,12 @@ function promtool(...args: string[]): void {
 const fault = (good: number, bad: number): string => `${good}x4 ${bad} ${good}x13 ${bad}x40 ${good}x40`
 const steady = (value: number): string => `${value}x100`
 const ACTIVE = 'kafka_controller_kafkacontroller_activecontrollercount'
+const LAG = 'kafka_controller_kafkacontroller_lastappliedrecordlagms'
+const BROKER_STATE = 'kafka_server_kafkaserver_brokerstate'
+const UNDER_MIN_ISR = 'kafka_server_replicamanager_underminisrpartitioncount'
+const WITHDRAWN = 'odradek_under_min_isr_withdrawn_partitions'
+const FULL = 'odradek_log_directory_full'
+const FREE = 'odradek_log_directory_free_bytes'
 
 /** An alert, and series that make it fire at minute 55 only. A series name may be followed by labels. */
 const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string, string>>])[] = [
@@ -35,6 +41,34 @@ const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string,
     { [ACTIVE]: '1x19 stale _x40 1x40', kafka_server_kafkaserver_brokerstate: steady(3) }
   ],
   ['KafkaLogDirectoryOffline', { kafka_log_logmanager_offlinelogdirectorycount: fault(0, 1) }],
+  ['KafkaDiskFull', { [FULL]: fault(0, 1), [UNDER_MIN_ISR]: fault(0, 2), [WITHDRAWN]: fault(0, 2) }],
+  // Without a full or hanging disk, nothing explains the withdrawn replicas.
+  ['KafkaPartitionsUnderMinIsr', { [FULL]: steady(0), [UNDER_MIN_ISR]: fault(0, 2), [WITHDRAWN]: fault(0, 2) }],
+  [
+    'KafkaDiskHanging',
+    { odradek_log_directory_stalled: fault(0, 1), [ACTIVE]: steady(1), [BROKER_STATE]: fault(3, 2) }
+  ],
+  ['KafkaDiskHanging', { odradek_log_directory_space_age_seconds: fault(29, 31) }],
+  ['KafkaDiskNearlyFull', { [FREE]: fault(11, 9), odradek_log_directory_size_bytes: steady(100) }],
+  ['KafkaDiskNearlyFull', { [FREE]: fault(22e9, 21e9), odradek_log_directory_size_bytes: steady(1e12) }],
+  ['KafkaRecordsWithoutCopy', { 'odradek_offsets_without_copy topic="a"': '_x20 1x40 stale' }],
+  ['KafkaRecordsWithoutCopy', { 'odradek_remote_offsets_without_copy topic="a"': '_x20 1x40 stale' }],
+  ['KafkaUncleanLeaderElection', { odradek_unclean_election_age_seconds: '9000+60x49 0+60x50' }],
+  ['KafkaControllerVoteMissing', { odradek_controller_vote_missing: fault(0, 1) }],
+  [
+    'KafkaControllerBehind',
+    { [ACTIVE]: steady(1), [LAG]: steady(90_000), [`${LAG} broker_id="2"`]: fault(90_000, 130_000) }
+  ],
+  [
+    'KafkaBrokerFenced',
+    { [ACTIVE]: steady(1), [BROKER_STATE]: fault(3, 2), 'odradek_peer_unreachable peer="2"': fault(0, 1) }
+  ],
+  [
+    'KafkaBrokerLinkBroken',
+    { [ACTIVE]: steady(1), [BROKER_STATE]: steady(3), 'odradek_peer_unreachable peer="2"': fault(0, 1) }
+  ],
+  ['KafkaTieredStorageHeldUp', { odradek_remote_held_up_partitions: fault(0, 1) }],
+  ['KafkaCertificateExpiring', { odradek_certificate_expiring: fault(0, 1) }],
   ['KafkaPartitionsUnderReplicated', { kafka_server_replicamanager_underreplicatedpartitions: fault(0, 1) }],
   ['KafkaTransactionsHanging', { kafka_server_replicamanager_partitionswithlatetransactionscount: fault(0, 1) }],
   [

@@ -19,8 +19,17 @@ groups:
           runbook: docs/runbook.md#partitions-without-leader
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#partitions-without-leader
 
+      # Partitions that lack only the replicas on full or hanging disks are left to the alerts on those disks.
       - alert: KafkaPartitionsUnderMinIsr
-        expr: sum by (namespace, kafka_cluster) (kafka_server_replicamanager_underminisrpartitioncount{kafka_cluster!=""}) > 0
+        expr: |-
+          sum by (namespace, kafka_cluster) (
+            kafka_server_replicamanager_underminisrpartitioncount{kafka_cluster!=""}
+            unless kafka_server_replicamanager_underminisrpartitioncount{kafka_cluster!=""} <= (
+              odradek_under_min_isr_withdrawn_partitions{kafka_cluster!=""}
+              and on (namespace, kafka_cluster)
+              (odradek_log_directory_full{kafka_cluster!=""} == 1 or odradek_log_directory_stalled{kafka_cluster!=""} == 1)
+            )
+          ) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -39,8 +48,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.kafka_cluster }} has {{ $value }} active controllers instead of one."
-          runbook: docs/runbook.md#voters-lost
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#voters-lost
+          runbook: docs/runbook.md#voters-without-majority
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#voters-without-majority
 
       - alert: KafkaLogDirectoryOffline
         expr: kafka_log_logmanager_offlinelogdirectorycount{kafka_cluster!=""} > 0
@@ -50,6 +59,141 @@ groups:
           summary: "A log directory of {{ $labels.instance }} is offline."
           runbook: docs/runbook.md#log-directories-offline
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#log-directories-offline
+
+      # The brokers of a node with several cores share its disks, so these alerts are aggregated by node.
+      - alert: KafkaDiskFull
+        expr: max without (broker_id, logDirectory) (odradek_log_directory_full{kafka_cluster!=""}) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A disk of {{ $labels.instance }} is full, and accepts no records."
+          runbook: docs/runbook.md#disks-full
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#disks-full
+
+      - alert: KafkaDiskHanging
+        expr: |-
+          max without (broker_id, logDirectory) (
+            odradek_log_directory_stalled{kafka_cluster!=""} == 1 or odradek_log_directory_space_age_seconds{kafka_cluster!=""} > 30
+          )
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A disk of {{ $labels.instance }} does not respond."
+          runbook: docs/runbook.md#log-directories-hanging
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#log-directories-hanging
+
+      - alert: KafkaDiskNearlyFull
+        expr: |-
+          min without (broker_id, logDirectory) (
+            odradek_log_directory_free_bytes{kafka_cluster!=""} < 20 * 2^30 < odradek_log_directory_size_bytes{kafka_cluster!=""} / 10
+            unless odradek_log_directory_full{kafka_cluster!=""} == 1
+          )
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B of free space."
+          runbook: docs/runbook.md#disks-nearly-full
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#disks-nearly-full
+
+      # If the leader reports the records, its followers' reports are left out. Only a leader has a replica count.
+      - alert: KafkaRecordsWithoutCopy
+        expr: |-
+          sum without (broker_id, topic, partition, offsets) (
+            (odradek_offsets_without_copy{kafka_cluster!=""} and ignoring (offsets) kafka_cluster_partition_replicascount{kafka_cluster!=""} > 0)
+            or on (namespace, kafka_cluster, topic, partition) odradek_offsets_without_copy{kafka_cluster!=""}
+            or odradek_remote_offsets_without_copy{kafka_cluster!=""}
+          )
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} offsets on {{ $labels.instance }} are corrupt or missing, and have no intact copy."
+          runbook: docs/runbook.md#records-without-copy
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#records-without-copy
+
+      # Every node reports the election. The alert ends ten minutes after Prometheus has first seen it.
+      - alert: KafkaUncleanLeaderElection
+        expr: |-
+          min by (namespace, kafka_cluster) (odradek_unclean_election_age_seconds{kafka_cluster!=""}) < 3600
+          unless min by (namespace, kafka_cluster) (odradek_unclean_election_age_seconds{kafka_cluster!=""})
+          > min by (namespace, kafka_cluster) (odradek_unclean_election_age_seconds{kafka_cluster!=""} offset 10m)
+        labels: { severity: critical }
+        annotations:
+          summary: "An unclean leader election in {{ $labels.kafka_cluster }} may have lost records."
+          runbook: docs/symptoms.md#an-unclean-election-may-have-lost-records
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#an-unclean-election-may-have-lost-records
+
+      - alert: KafkaControllerVoteMissing
+        expr: odradek_controller_vote_missing{kafka_cluster!=""} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The controller {{ $labels.instance }} cannot vote, so the quorum tolerates one failure fewer."
+          runbook: docs/runbook.md#voters-replaced
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#voters-replaced
+
+      # Compared with the active controller, because the log of an idle cluster may be old on all nodes.
+      - alert: KafkaControllerBehind
+        expr: |-
+          kafka_controller_kafkacontroller_lastappliedrecordlagms{kafka_cluster!=""}
+          - on (namespace, kafka_cluster) group_left () min by (namespace, kafka_cluster) (
+            kafka_controller_kafkacontroller_lastappliedrecordlagms{kafka_cluster!=""}
+            and kafka_controller_kafkacontroller_activecontrollercount{kafka_cluster!=""} == 1
+          ) > 30000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The controller {{ $labels.instance }} does not keep up with the metadata log."
+          runbook: docs/runbook.md#voters-behind
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#voters-behind
+
+      # A broker that is cut off does not learn that it is fenced, so the active controller's view counts too.
+      - alert: KafkaBrokerFenced
+        expr: |-
+          max without (id, address) (
+            kafka_server_kafkaserver_brokerstate{kafka_cluster!=""} < 3
+            or kafka_broker_info{kafka_cluster!=""} and on (namespace, kafka_cluster, id) label_replace(
+              kafka_controller_kafkacontroller_brokerregistrationstate{kafka_cluster!=""} == 10
+              and ignoring (broker) kafka_controller_kafkacontroller_activecontrollercount{kafka_cluster!=""} == 1,
+              "id", "$1", "broker", "(.+)"
+            )
+          )
+          unless on (namespace, kafka_cluster, instance) odradek_log_directory_stalled{kafka_cluster!=""} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A broker of {{ $labels.instance }} is running, but is fenced."
+          runbook: docs/runbook.md#brokers-fenced
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#brokers-fenced
+
+      - alert: KafkaBrokerLinkBroken
+        expr: |-
+          odradek_peer_unreachable{kafka_cluster!=""} == 1
+          unless ignoring (peer) kafka_server_kafkaserver_brokerstate{kafka_cluster!=""} < 3
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot connect to broker {{ $labels.peer }}, which blocks replication and transactions between them."
+          runbook: docs/symptoms.md#a-link-between-brokers-is-broken
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#a-link-between-brokers-is-broken
+
+      - alert: KafkaTieredStorageHeldUp
+        expr: sum without (broker_id) (odradek_remote_held_up_partitions{kafka_cluster!=""}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot upload to the remote store or delete from it, so its disks fill up."
+          runbook: docs/runbook.md#tiered-storage-held-up
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#tiered-storage-held-up
+
+      # The node decides, because the warning period depends on the lifetime of the certificate.
+      - alert: KafkaCertificateExpiring
+        expr: max without (broker_id, listener) (odradek_certificate_expiring{kafka_cluster!=""}) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} has expired or expires soon."
+          runbook: docs/runbook.md#certificate-expiry
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#certificate-expiry
 
       # Evaluated for each leader, so that the restarts of a rolling upgrade do not add up.
       - alert: KafkaPartitionsUnderReplicated

@@ -153,6 +153,9 @@ test('a listener reports whether a certificate is due for renewal', () => {
     ['OLD', { expiries: [], expiring: {} }],
     ['NEW', { expiries: [], expiring: undefined }]
   ])
-  const families = networkFamilies(partial({ servers: [], requestMemory: {} }), partial({ listeners: { certificates } }))
+  const families = networkFamilies(
+    partial({ servers: [], requestMemory: {} }),
+    partial({ listeners: { certificates } })
+  )
   assert.deepEqual(format(families, 'odradek_certificate_expiring'), ['{listener="OLD"} 1', '{listener="NEW"} 0'])
 })
