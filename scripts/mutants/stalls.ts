@@ -77,5 +77,12 @@ export const stallMutants: readonly Mutant[] = [
       file: 'packages/world/test/stall-watch.test.ts',
       title: 'a busy node with short turns are not reported'
     }
+  },
+  {
+    name: 'stalls: a mirror that waits for its transaction is healthy',
+    breaks: 'an outage fires its alert, and a healthy system none',
+    file: 'packages/mirror/src/source.ts',
+    edits: [['nowMs - (this.yieldedMs ?? nowMs)', '0']],
+    killedBy: { file: 'packages/mirror/test/stalls.sim.ts', title: 'an exactly-once task stalls while the target' }
   }
 ]

@@ -116,11 +116,7 @@ describe('Prometheus during outages', { skip: skipWithout('prometheus') }, () =>
     await Promise.all([proxies.lost.stopNode(1), proxies.far.stopNode(1)])
     proxies.ofWorker.stall()
     proxies.groups.fault = ({ apiKey }) => (apiKey === ApiKey.OFFSET_FETCH ? 'cut before' : undefined)
-    // A paused task holds the first record, and stops fetching when it has buffered the second.
-    const producer = west.kafka.producer()
-    await producer.send('orders', { value: 'first' })
-    await expectCopy('idle')
-    await producer.send('orders', { value: 'second' })
+    await west.kafka.producer().send('orders', { value: 'order' })
 
     const repairs = {
       'lost->east': 'lost',
@@ -149,7 +145,7 @@ describe('Prometheus during outages', { skip: skipWithout('prometheus') }, () =>
       })
     ])
 
-    // The idle flow and the paused connector have fired nothing, although the paused one has not fetched for long.
+    // The idle flow and the paused connector have fired nothing, although the paused one has held its record for long.
     await expectValues({ 'odradek_mirror_stalled_seconds{connector="paused"} > bool 60': [1] })
     const fired = await prometheus.query(`max_over_time(${FIRING}[1h])`)
     assert.deepEqual(

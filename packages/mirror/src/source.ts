@@ -82,8 +82,12 @@ export function mirrorSource(world: World, version: string): SourceConnector {
           const completed = await replicator.refresh(offsetOf)
           if (completed.length > 0) yield completed
           const batches = await replicator.poll(signal)
-          if (batches.length > 0) yield* batches
-          else replicator.emitPendingSyncs()
+          if (batches.length === 0) replicator.emitPendingSyncs()
+          for (const batch of batches) {
+            replicator.yieldedMs = world.clock.monotonicMs()
+            yield batch
+            replicator.yieldedMs = undefined
+          }
         }
       } finally {
         onMetrics?.(() => [])
@@ -97,6 +101,8 @@ type LogRange = { start: number; end: number }
 type OffsetOf = SourceContext['offsetOf']
 
 class Replicator {
+  /** Set while the worker holds a batch, as during its transaction. The consumer keeps prefetching meanwhile. */
+  yieldedMs: number | undefined
   readonly #world: World
   readonly #pair: ClusterPair
   readonly #log: SourceContext['log']
@@ -161,7 +167,13 @@ class Replicator {
     // Strimzi's dashboard selects the lag by the end of Apache Kafka's client id, including the quote that JMX adds.
     const clientId = `"${source}->${target}|${settings.name}-${task}|replication-consumer"`
     const lag = () => this.#held.addWaiting(this.#consumer.lag())
-    const stall = stallMetric([this.#refresher.overdueMs, ...this.#held.agesMs(this.#assigned), ...this.#fetchAgesMs()])
+    const nowMs = this.#world.clock.monotonicMs()
+    const stall = stallMetric([
+      this.#refresher.overdueMs,
+      nowMs - (this.yieldedMs ?? nowMs),
+      ...this.#held.agesMs(this.#assigned),
+      ...this.#fetchAgesMs()
+    ])
     return [...this.#copied.list(this.#pair), ...lagMetrics({ lag }, clientId), stall]
   }
 

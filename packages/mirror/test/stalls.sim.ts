@@ -7,22 +7,26 @@ import { EXACTLY_ONCE, type Flow, scenario, TIMESTAMP } from './flow.ts'
 const CHECKPOINTS = { 'emit.checkpoints.enabled': 'true', 'emit.checkpoints.interval.seconds': '5' }
 const COPIES = 'west->east MirrorSourceConnector stalled'
 const TRANSLATIONS = 'west->east MirrorCheckpointConnector stalled'
-/** Above the 30 s at which the alerts begin. */
-const FAULT_MS = 40_000
+/** Longer than a worker's session. */
+const FAULT_MS = 15_000
 
-/** Waits, and compares the series that are above `seconds`. */
-async function expectHigh(flow: Flow, maker: MirrorMaker, expected: readonly string[], seconds = 30): Promise<void> {
-  await flow.east.sleep(FAULT_MS)
-  const high = (await maker.metrics())
+async function listHigh(maker: MirrorMaker, seconds: number): Promise<string[]> {
+  return (await maker.metrics())
     .filter(({ name, value }) => name.startsWith('odradek_') && value > seconds)
     .map(({ name, labels = {}, value }) => {
       assert.ok(value < 200, `${name} is ${value}`)
       return `${labels.flow} ${labels.connector ?? 'worker'} ${name.split('_')[2]}`
     })
-  assert.deepEqual(high.sort(), expected.toSorted())
 }
 
-const expectHealthy = (flow: Flow, maker: MirrorMaker) => expectHigh(flow, maker, [], 5)
+/** Waits, and compares the series that are above `seconds`. */
+async function expectHigh(flow: Flow, maker: MirrorMaker, expected: readonly string[], seconds = 8): Promise<void> {
+  await flow.east.sleep(FAULT_MS)
+  assert.deepEqual((await listHigh(maker, seconds)).sort(), expected.toSorted())
+}
+
+const expectRecovery = (flow: Flow, maker: MirrorMaker) =>
+  flow.east.until(async () => (await listHigh(maker, 3)).length === 0, 60_000)
 
 scenario(
   'an idle flow is healthy, also with a deleted topic, a task without partitions and rare checkpoints',
@@ -32,25 +36,37 @@ scenario(
     const maker = await flow.start({ ...CHECKPOINTS, 'emit.checkpoints.interval.seconds': '3600', 'tasks.max': '3' })
     await flow.expectCopy('deleted', 'abc')
     await flow.west.admin.deleteTopics(['deleted'])
-    await expectHealthy(flow, maker)
+    await expectHigh(flow, maker, [], 3)
     assert.equal((await maker.metrics()).filter(({ name }) => name === 'odradek_mirror_stalled_seconds').length, 4)
     await maker.stop()
   }
 )
 
-for (const [name, settings] of Object.entries({ 'at least once': {}, 'exactly once': EXACTLY_ONCE })) {
-  scenario(`a flow that loses its source stalls until the source returns, ${name}`, async (flow) => {
-    await flow.createTopic('orders', 'abc')
-    const maker = await flow.start({ ...settings, ...CHECKPOINTS, 'emit.heartbeats.enabled': 'true' })
-    await flow.expectCopy('orders', 'abc')
-    {
-      using _ = flow.west.cutOff('west-1')
-      await expectHigh(flow, maker, [COPIES, TRANSLATIONS])
-    }
-    await expectHealthy(flow, maker)
-    await maker.stop()
-  })
-}
+scenario('a flow that loses its source stalls until the source returns', async (flow) => {
+  await flow.createTopic('orders', 'abc')
+  const maker = await flow.start({ ...CHECKPOINTS, 'emit.heartbeats.enabled': 'true' })
+  await flow.expectCopy('orders', 'abc')
+  {
+    using _ = flow.west.cutOff('west-1')
+    await expectHigh(flow, maker, [COPIES, TRANSLATIONS])
+  }
+  await expectRecovery(flow, maker)
+  await maker.stop()
+})
+
+scenario('an exactly-once task stalls while the target does not acknowledge its records', async (flow) => {
+  await flow.createTopic('orders', 'abc')
+  const maker = await flow.start(EXACTLY_ONCE)
+  await flow.expectCopy('orders', 'abc')
+  await flow.east.sleep(2000)
+  const released = Promise.withResolvers<void>()
+  void flow.east.before('Produce', () => released.promise)
+  await flow.send('orders', 'd')
+  await expectHigh(flow, maker, [COPIES])
+  released.resolve()
+  await expectRecovery(flow, maker)
+  await maker.stop()
+})
 
 scenario('a flow that has never reached its source is stalled from its start', async (flow) => {
   await flow.createTopic('orders', 'abc')
@@ -58,7 +74,7 @@ scenario('a flow that has never reached its source is stalled from its start', a
   const maker = await flow.start(CHECKPOINTS)
   await expectHigh(flow, maker, [COPIES, TRANSLATIONS])
   cut[Symbol.dispose]()
-  await expectHealthy(flow, maker)
+  await expectRecovery(flow, maker)
   await maker.stop()
 })
 
@@ -70,7 +86,7 @@ scenario('an idle flow that loses its target reports the age of its last heartbe
     using _ = flow.east.cutOff('east-1')
     await expectHigh(flow, maker, ['west->east worker heartbeat'])
   }
-  await expectHealthy(flow, maker)
+  await expectRecovery(flow, maker)
   await maker.stop()
 })
 
@@ -82,9 +98,10 @@ scenario('a flow that has never reached its target reports the time since its fi
     'north.bootstrap.servers': 'north-1:9092',
     'west->north.enabled': 'true'
   })
-  await expectHigh(flow, maker, ['west->north worker heartbeat'])
+  // The startup has already waited for the first attempt.
+  await expectHigh(flow, maker, ['west->north worker heartbeat'], 60)
   cut[Symbol.dispose]()
-  await expectHealthy(flow, maker)
+  await expectRecovery(flow, maker)
   await maker.stop()
 })
 
@@ -100,6 +117,6 @@ scenario('a rejected record stalls its task, even if no record follows it', asyn
   await flow.west.kafka.producer().send('orders', { partition: 0, value: 'x'.repeat(1000), timestamp: TIMESTAMP })
   await expectHigh(flow, maker, [COPIES])
   await limit('5000')
-  await expectHealthy(flow, maker)
+  await expectRecovery(flow, maker)
   await maker.stop()
 })
