@@ -55,7 +55,8 @@ export const ExtensionTag = {
   BROKEN_LINKS: 20_304,
   /**
    * BrokerHeartbeat request: how long a link has been broken (int32, ms), whether the sender has acknowledged records
-   * that are not committed (int8), and the brokers that it cannot connect to (int32 each).
+   * that are not committed (int8), the number of brokers that it cannot connect to (uint16), their ids, and then the ids
+   * of the brokers with an unsteady link (int32 each).
    * Writer: a broker. Reader: the controller.
    * Without it: that broker is not fenced because of a broken link, and confirms none.
    */
