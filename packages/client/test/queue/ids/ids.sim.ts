@@ -199,7 +199,7 @@ scenario('full names of days and months are stored as every leader reads them', 
 })
 
 scenario('with strict, an ambiguous schedule is refused with a form that works', async ({ queue }) => {
-  const refuses = (options, message: RegExp) =>
+  const refuses = (options: object, message: RegExp) =>
     assert.rejects(queue.schedule('a', 'v', { strict: true, ...options }), { code: 'INVALID_CONFIG', message })
   await refuses({ cron: '0 10 * * ? *' }, /Write "0 10 \* \* \*"/)
   await refuses({ cron: '0 9 * * *', timeZone: 'BST' }, /Europe\/London/)
@@ -216,7 +216,7 @@ test('by default, an ambiguous schedule keeps the meaning of 0.8, and gets a war
     await queue.schedule('zone', 'v', { cron: '0 9 * * *', timeZone: 'BST' })
     await queue.schedule('aws', 'v', { cron: '0 10 * * ? *' })
     assert.match(warnings.join(), /Asia\/Dhaka.*Write "0 10 \* \* \*"/)
-    assert.equal(new Date((await queue.getSchedule('zone')).nextRunAt).getUTCHours(), 3)
+    assert.equal(new Date(Number((await queue.getSchedule('zone'))?.nextRunAt)).getUTCHours(), 3)
   }))
 
 scenario('one schedule is looked up, and pages follow the ids while schedules run', async ({ queue, sleep }) => {
