@@ -27,8 +27,8 @@ const WITHDRAWN = 'odradek_under_min_isr_withdrawn_partitions'
 const FULL = 'odradek_log_directory_full'
 const FREE = 'odradek_log_directory_free_bytes'
 
-/** An alert, and series that make it fire at minute 55 only. A series name may be followed by labels. */
-const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string, string>>])[] = [
+/** Alerts, separated by spaces, and series that make them fire at minute 55 only. A series name may be followed by labels. */
+const FAULTS: readonly (readonly [alerts: string, series: Readonly<Record<string, string>>])[] = [
   [
     'KafkaPartitionsOffline',
     { kafka_controller_kafkacontroller_offlinepartitionscount: fault(0, 1), [ACTIVE]: steady(1) }
@@ -42,6 +42,12 @@ const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string,
   ],
   ['KafkaLogDirectoryOffline', { kafka_log_logmanager_offlinelogdirectorycount: fault(0, 1) }],
   ['KafkaDiskFull', { [FULL]: fault(0, 1), [UNDER_MIN_ISR]: fault(0, 2), [WITHDRAWN]: fault(0, 2) }],
+  // The full disk explains only some of the partitions.
+  [
+    'KafkaDiskFull KafkaPartitionsUnderMinIsr',
+    { [FULL]: fault(0, 1), [UNDER_MIN_ISR]: fault(0, 3), [WITHDRAWN]: fault(0, 2) }
+  ],
+  ['KafkaDiskFull', { [FULL]: fault(0, 1), [FREE]: fault(11, 1), odradek_log_directory_size_bytes: steady(100) }],
   // Without a full or hanging disk, nothing explains the withdrawn replicas.
   ['KafkaPartitionsUnderMinIsr', { [FULL]: steady(0), [UNDER_MIN_ISR]: fault(0, 2), [WITHDRAWN]: fault(0, 2) }],
   [
@@ -103,6 +109,12 @@ const FAULTS: readonly (readonly [alert: string, series: Readonly<Record<string,
   ['KafkaConnectWorkerCutOff', { odradek_connect_write_wait_seconds: fault(29, 31) }],
   // The outage of a cluster does not page again for its workers.
   ['KafkaNoSingleActiveController', { [ACTIVE]: fault(1, 0), odradek_connect_heartbeat_age_seconds: fault(0, 99) }],
+  ['KafkaDiskFull', { [FULL]: fault(0, 1), odradek_connect_write_wait_seconds: fault(0, 99) }],
+  // A full disk does not stop heartbeats.
+  [
+    'KafkaDiskFull KafkaConnectWorkerCutOff',
+    { [FULL]: fault(0, 1), odradek_connect_heartbeat_age_seconds: fault(0, 99) }
+  ],
   ['KafkaMirrorStalled', { 'odradek_connect_heartbeat_age_seconds flow="a->b"': fault(29, 31) }],
   ['KafkaMirrorStalled', { 'odradek_connect_write_wait_seconds flow="a->b"': fault(29, 31) }],
   [
@@ -126,10 +138,10 @@ test('each alert ignores a brief fault, fires during a lasting one, and resolves
   skip: skipWithout('promtool')
 }, () => {
   promtool('check', 'config', '--lint-fatal', join(FILES, 'prometheus.yml'))
-  assert.deepEqual(new Set(FAULTS.map(([alert]) => alert)), new Set(RULES.map(({ alert }) => alert)))
+  assert.deepEqual(new Set(FAULTS.flatMap(([alerts]) => alerts.split(' '))), new Set(RULES.map(({ alert }) => alert)))
 
   const expr = 'count by (alertname) (ALERTS{alertstate="firing"})'
-  const tests = FAULTS.map(([alert, series]) => ({
+  const tests = FAULTS.map(([alerts, series]) => ({
     interval: '1m',
     input_series: Object.entries(series).map(([key, values]) => {
       const [name, labels = ''] = key.split(' ')
@@ -138,7 +150,8 @@ test('each alert ignores a brief fault, fires during a lasting one, and resolves
     promql_expr_test: [5, 6, 19, 55, 90].map((minute) => ({
       expr,
       eval_time: `${minute}m`,
-      exp_samples: minute === 55 ? [{ labels: `{alertname="${alert}"}`, value: 1 }] : []
+      exp_samples:
+        minute === 55 ? alerts.split(' ').map((alert) => ({ labels: `{alertname="${alert}"}`, value: 1 })) : []
     }))
   }))
   const file = join(folder, 'tests.yml')

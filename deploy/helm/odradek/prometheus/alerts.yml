@@ -303,15 +303,17 @@ groups:
           runbook: docs/guides/connect.md#manage-connectors
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect.md#manage-connectors
 
-      # An outage of the cluster itself has already paged.
+      # An outage of the cluster itself has already paged. Disks and missing replicas explain only failed writes.
       - alert: KafkaConnectWorkerCutOff
         expr: |-
           max by (namespace, kafka_cluster, instance) (
             odradek_connect_heartbeat_age_seconds{kafka_cluster!="",flow=""} > 30
-            or odradek_connect_write_wait_seconds{kafka_cluster!="",flow=""} > 30
+            or (
+              odradek_connect_write_wait_seconds{kafka_cluster!="",flow=""} > 30
+              unless on (namespace, kafka_cluster) ALERTS{alertstate="firing",alertname=~"Kafka(PartitionsUnderMinIsr|DiskFull|DiskHanging)"}
+            )
           )
-          unless on (namespace, kafka_cluster)
-          ALERTS{alertstate="firing",alertname=~"Kafka(NoSingleActiveController|PartitionsOffline|PartitionsUnderMinIsr|DiskFull|DiskHanging)"}
+          unless on (namespace, kafka_cluster) ALERTS{alertstate="firing",alertname=~"Kafka(NoSingleActiveController|PartitionsOffline)"}
         for: 5m
         labels: { severity: critical }
         annotations:
