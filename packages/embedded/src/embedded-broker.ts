@@ -18,6 +18,7 @@ import {
   realNextTick,
   type TestClock
 } from '@odradek/world/node'
+import { bracketHost } from './addresses.ts'
 import { type ActiveFault, type ApiName, injectInto, type RequestFault, RequestFaults } from './request-faults.ts'
 
 export interface EmbeddedBroker {
@@ -52,8 +53,11 @@ export interface EmbeddedBroker {
 }
 
 export interface EmbeddedBrokerOptions {
+  /** The broker's position in its cluster, from 1. It is also the `node.id`, unless `config` sets that. */
   readonly id: number
+  /** The address to listen on. */
   readonly host: string
+  readonly clientHost: string
   readonly port: number
   readonly clock: TestClock
   /** An absolute path, or undefined to keep the data in memory. */
@@ -76,6 +80,7 @@ export class BrokerInProcess implements EmbeddedBroker {
   readonly #options: EmbeddedBrokerOptions
   readonly #memory: MemoryDisk | undefined
   readonly faults: RequestFaults
+  #id: number
   #port: number
   /** The listeners that were bound at first startup. Restarts reuse their ports. */
   #listeners: string | undefined
@@ -89,17 +94,18 @@ export class BrokerInProcess implements EmbeddedBroker {
 
   constructor(options: EmbeddedBrokerOptions) {
     this.#options = options
+    this.#id = options.id
     this.#port = options.port
     this.#memory = options.dataDir === undefined ? createMemoryDisk() : undefined
     this.faults = new RequestFaults(options.clock)
   }
 
   get id(): number {
-    return this.#options.id
+    return this.#id
   }
 
   get host(): string {
-    return this.#options.host
+    return this.#options.clientHost
   }
 
   get port(): number {
@@ -215,11 +221,14 @@ export class BrokerInProcess implements EmbeddedBroker {
       declared
     })
     this.#listeners = server.listeners.map((bound) => `${bound.name}://${bracketHost(bound.host)}:${bound.port}`).join()
+    this.#id = config.nodeId
     this.#port = server.listeners.find(({ isController }) => !isController)?.port ?? 0
     try {
       // One console shows the whole cluster.
-      if (this.id === 1) this.#registry ??= await this.#serveRegistry(server)
-      if (this.id === 1) this.#console = await serveNodeConsole(planConsole(server), undefined, this.#registry?.access)
+      if (this.#options.id === 1) {
+        this.#registry ??= await this.#serveRegistry(server)
+        this.#console = await serveNodeConsole(planConsole(server), undefined, this.#registry?.access)
+      }
     } catch (error) {
       await Promise.all([this.#console?.close?.(), server.shutdown()])
       throw error
@@ -236,10 +245,6 @@ export class BrokerInProcess implements EmbeddedBroker {
       )
     )
   }
-}
-
-export function bracketHost(host: string): string {
-  return host.includes(':') ? `[${host}]` : host
 }
 
 function makeDataDir(path: string): void {

@@ -2,7 +2,7 @@
 // Many instances can run concurrently, because each has a separate `World`.
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
-import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
+import { isWildcard, OdradekError, randomUuid, SerialQueue } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
 import type { TopicConfigs, TopicCreation } from '@odradek/client'
 import {
@@ -18,8 +18,9 @@ import { type Declared, readDeclared } from '@odradek/server/declared'
 import { type NodeConsole, planConsole } from '@odradek/server/node-console'
 import type { Logger, LogLevel } from '@odradek/world'
 import { TestClock } from '@odradek/world/node'
+import { bracketHost, DEFAULT_HOST, hostForClients, openToAll, urlForClients } from './addresses.ts'
 import { checkNames } from './check-names.ts'
-import { BrokerInProcess, bracketHost, type EmbeddedBroker } from './embedded-broker.ts'
+import { BrokerInProcess, type EmbeddedBroker } from './embedded-broker.ts'
 import { type ActiveFault, type ApiName, injectInto, type RequestFault } from './request-faults.ts'
 import { type Reservation, reservePorts } from './reserve-ports.ts'
 
@@ -48,7 +49,10 @@ export interface StartKafkaOptions {
   readonly brokers?: number
   /** The port of the first broker. The other brokers use the following ports. Default 0, which picks free ports. */
   readonly port?: number
-  /** The address to listen on. Default 127.0.0.1. */
+  /**
+   * The address to listen on. Default 127.0.0.1. With 0.0.0.0, containers can connect too, and the cluster's addresses
+   * have this machine's first network address.
+   */
   readonly host?: string
   /** The data directory, which is formatted if it is new. Default: all data is kept in memory. */
   readonly dataDir?: string
@@ -155,7 +159,6 @@ const BROKERS_MAX = 32
 const SHUTDOWN_TIMEOUT_MS = 500
 /** The highest clock speed at which nodes can still communicate: 50 s per real second. */
 const CLUSTER_SPEED_MAX = 50
-const DEFAULT_HOST = '127.0.0.1'
 /** Nodes of one process reach each other immediately, so short timeouts start a cluster in a fraction of a second. */
 const QUICK_ELECTIONS = {
   'controller.quorum.election.timeout.ms': '200',
@@ -221,9 +224,16 @@ function checkOptions(options: StartKafkaOptions): void {
   )
 }
 
-function httpProperties({ http = false, host = DEFAULT_HOST }: StartKafkaOptions): StartKafkaOptions['config'] {
+function httpProperties({
+  http = false,
+  host = DEFAULT_HOST,
+  config = {}
+}: StartKafkaOptions): StartKafkaOptions['config'] {
   if (http === false) return {}
-  const settings = Object.entries({ listener: `${bracketHost(host)}:0`, ...(http === true ? {} : http) })
+  // Without settings that could restrict access, the service allows no more than the broker beside it.
+  const isRestricted = Object.keys(config).some((name) => /^(listener|authorizer\.|odradek\.http\.)/.test(name))
+  const defaults = isWildcard(host) && !isRestricted ? { 'allow.anonymous': true } : {}
+  const settings = Object.entries({ listener: `${bracketHost(host)}:0`, ...(http === true ? defaults : http) })
   return Object.fromEntries(settings.map(([name, value]) => [`odradek.http.${name}`, value]))
 }
 
@@ -237,11 +247,17 @@ class Embedded implements EmbeddedKafka {
   /** The declared resources. The first broker to start reads them for all brokers. */
   #reading: Promise<Declared | undefined> | undefined
   readonly #reserved: Reservation | undefined
+  /** Whether a service is on all interfaces because of `host`. A listener in the settings takes precedence. */
+  readonly #isOpen: Readonly<Record<'registry' | 'http', boolean>>
 
   constructor(options: StartKafkaOptions, port: number, reserved: Reservation | undefined) {
     this.#reserved = reserved
     const { brokers = 1, host = DEFAULT_HOST, clock = new TestClock({ ignoresFakeTimers: true }) } = options
     this.clock = clock
+    const clientHost = hostForClients(host)
+    const nodeHost = isWildcard(host) ? DEFAULT_HOST : host
+    const open = (properties: Record<string, string>) =>
+      isWildcard(host) ? openToAll(properties, brokers > 1 ? clientHost : undefined) : properties
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir)
     const alone = {
       ...options,
@@ -252,6 +268,7 @@ class Embedded implements EmbeddedKafka {
       },
       id: 1,
       host,
+      clientHost,
       port,
       clock,
       dataDir,
@@ -260,11 +277,22 @@ class Embedded implements EmbeddedKafka {
         return this.#reading
       },
       propertiesFor: (place: { port: number; dataDir: string }) =>
-        developmentProperties({ ...place, host, controllerPort: options.port === undefined ? 0 : undefined })
+        open(
+          developmentProperties({
+            ...place,
+            host: nodeHost,
+            controllerPort: options.port === undefined ? 0 : undefined
+          })
+        )
     }
+    const isOpen = (setting: string): boolean => {
+      const listener = (alone.config as StartKafkaOptions['config'])?.[setting]
+      return isWildcard(host) && (listener === undefined || /^[[\]0.:]*:\d+$/.test(String(listener)))
+    }
+    this.#isOpen = { registry: isOpen('odradek.schema.registry.listener'), http: isOpen('odradek.http.listener') }
     if (brokers === 1) this.brokers = [new BrokerInProcess(alone)]
     else {
-      const cluster = { host, brokers, port, controllers: controllersFor(brokers) }
+      const cluster = { host: nodeHost, brokers, port, controllers: controllersFor(brokers) }
       const newClusterId = randomUuid(randomBytes)
       clock.limitSpeed(CLUSTER_SPEED_MAX)
       this.brokers = Array.from({ length: brokers }, (_, index) => {
@@ -275,7 +303,7 @@ class Embedded implements EmbeddedKafka {
           port: port + index,
           newClusterId,
           dataDir: dataDir === undefined ? undefined : join(dataDir, `node-${id}`),
-          propertiesFor: (place) => ({ ...clusterNodeProperties(cluster, id, place.dataDir), ...QUICK_ELECTIONS })
+          propertiesFor: (place) => open({ ...clusterNodeProperties(cluster, id, place.dataDir), ...QUICK_ELECTIONS })
         })
       })
     }
@@ -296,12 +324,12 @@ class Embedded implements EmbeddedKafka {
   get schemaRegistryUrl(): string {
     const { url, text = 'none, unless startKafka gets schemaRegistry: true' } = this.brokers[0].schemaRegistry ?? {}
     if (url === undefined) throw new OdradekError('CONFIG_INVALID', `Schema registry: ${text}`)
-    return url
+    return this.#isOpen.registry ? urlForClients(url, this.host) : url
   }
 
   get httpUrl(): string {
     const url = this.#http?.url
-    if (url !== undefined) return url
+    if (url !== undefined) return this.#isOpen.http ? urlForClients(url, this.host) : url
     throw new OdradekError('CONFIG_INVALID', 'There is no HTTP service: pass http: true to startKafka() to enable it')
   }
 

@@ -114,7 +114,8 @@ function control(kafka: EmbeddedKafka, faults: ActiveFault[], { method, params }
 }
 
 function findBroker({ brokers }: EmbeddedKafka, id: number): EmbeddedBroker {
-  const broker = brokers.find((each) => each.id === id)
+  // The position differs from the id only if `config` sets `node.id`.
+  const broker = brokers.find((each) => each.id === id) ?? brokers[id - 1]
   if (broker !== undefined) return broker
   throw new OdradekError('CONFIG_INVALID', `There is no broker ${id}: the ids are 1 to ${brokers.length}`)
 }
