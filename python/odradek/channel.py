@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import os
 import subprocess
 import sys
 import threading
@@ -18,11 +19,14 @@ _GREETING_ID = 0
 _OUTPUT_LINES_KEPT = 50
 _EXIT_TIMEOUT_S = 10
 
+_open_channels: set["Channel"] = set()
+
 
 class Channel:
-    """Several threads may call at the same time."""
+    """Several threads may call at the same time. A fork cannot, because it lacks the threads that read the replies."""
 
     def __init__(self, command: Sequence[str], timeout_s: float) -> None:
+        self.is_inherited = False
         self._timeout_s = timeout_s
         self._ids = itertools.count(_GREETING_ID + 1)
         self._output: deque[str] = deque(maxlen=_OUTPUT_LINES_KEPT)
@@ -37,6 +41,7 @@ class Channel:
         self._process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True)
         assert self._process.stdin is not None
         self._input = self._process.stdin
+        _open_channels.add(self)
         readers = [
             _start_thread(_read_lines, self._process.stdout, self._on_reply),
             _start_thread(_read_lines, self._process.stderr, self._on_output),
@@ -56,10 +61,14 @@ class Channel:
         return self._process.pid
 
     @property
-    def is_running(self) -> bool:
-        return self._failure is None
+    def failure(self) -> str | None:
+        """How the host has ended, or None while it runs."""
+        return self._failure
 
     def call(self, method: str, params: Mapping[str, object], extra_time_s: float = 0) -> Any:
+        if self.is_inherited:
+            raise HostError("A forked process cannot control its parent's broker: start a broker after the fork.")
+
         request_id = next(self._ids)
         line = json.dumps({"id": request_id, "method": method, "params": params}, allow_nan=False).encode()
         # The host's reply to a longer line could not carry the request's id.
@@ -77,11 +86,21 @@ class Channel:
         return reply["result"]
 
     def close(self) -> None:
+        if self.is_inherited:
+            return
+        _open_channels.discard(self)
         with suppress(OSError):
             self._input.close()
         self._watcher.join(_EXIT_TIMEOUT_S)
         self._process.kill()
         self._watcher.join()
+
+    def disown(self) -> None:
+        """Releases a fork's copy of the host's input, so that the input ends when the parent closes it."""
+        self.is_inherited = True
+        # Closing the stream would take its lock, which a thread of the parent may have held during the fork.
+        with suppress(OSError, ValueError), open(os.devnull, "wb") as nowhere:
+            os.dup2(nowhere.fileno(), self._input.fileno(), inheritable=False)
 
     def _wait(self, request_id: int, what: str, timeout_s: float) -> dict[str, Any]:
         with self._changed:
@@ -132,6 +151,15 @@ class Channel:
             output = f" Its last output:\n{''.join(self._output)}" if self._output else ""
             self._failure = self._failure or f"Odradek's test host {what}.{output}"
             self._changed.notify_all()
+
+
+def _disown_channels() -> None:
+    for channel in _open_channels:
+        channel.disown()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_disown_channels)
 
 
 def _read_lines(stream: IO[bytes], on_line: Callable[[str], None]) -> None:

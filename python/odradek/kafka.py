@@ -164,7 +164,9 @@ class Kafka(_Controls):
         self._channel.call("advanceClock", {**self._target, "ms": ms}, extra_time_s)
 
     def close(self) -> None:
-        self._call("close")
+        # A fork that tears down its inherited fixtures must leave the parent's broker running.
+        if not self._channel.is_inherited:
+            self._call("close")
 
     def __enter__(self) -> Kafka:
         return self
@@ -174,7 +176,7 @@ class Kafka(_Controls):
 
 
 class Host:
-    """A Node process that runs brokers. It starts on first use, and again if it has died."""
+    """A Node process that runs brokers. It starts on first use, and again if it has died, or in a fork."""
 
     def __init__(self, *, timeout_s: float = 60) -> None:
         self._timeout_s = timeout_s
@@ -187,7 +189,7 @@ class Host:
 
     def _connect(self) -> Channel:
         with self._starting:
-            if self._channel is None or not self._channel.is_running:
+            if self._channel is None or self._channel.failure or self._channel.is_inherited:
                 self.close()
                 self._channel = Channel(host_command(), self._timeout_s)
             return self._channel

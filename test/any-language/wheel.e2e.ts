@@ -62,6 +62,18 @@ test("the plugin's own tests pass in two pytest-xdist workers", (t) => {
   assert.match(shell(`'${python}' -m pytest -q -n 2 --strict-markers tests`, withWheel), /^\d+ passed/m)
 })
 
+test("with an old Node on the PATH, pip alone sets up the guide's example, also for the oldest pytest", (t) => {
+  const python = toolchain(t, 'Python', findPython)
+  if (python === undefined) return
+  const old = temporaryDir('old-node')
+  writeFileSync(join(old, 'node'), '#!/bin/sh\necho v20.19.0\n', { mode: 0o755 })
+  const environment = temporaryDir('environment')
+  shell(`'${python}' -m venv '${environment}'`, {})
+  const pins = 'pytest==7.0.0 confluent-kafka==2.16.1 aiokafka==0.14.0'
+  shell(`'${environment}/bin/pip' install --quiet '${builtWheel()}[node,pytest]' ${pins}`, {})
+  followGuide('pytest', { ODRADEK_NODE: '' }, `PATH='${old}' '${environment}/bin/python' -m `)
+})
+
 test('ruff and mypy accept the plugin', (t) => {
   const python = toolchain(t, 'Python', findPython)
   if (python === undefined) return
