@@ -10,6 +10,23 @@ function metricMutant(name: string, file: string, edit: Mutant['edits'][number],
 }
 
 export const ruleMutants: readonly Mutant[] = [
+  {
+    name: 'a wildcard host opens the controller listener too',
+    breaks: 'the controllers of an embedded cluster stay on loopback',
+    file: 'packages/embedded/src/addresses.ts',
+    edits: [['properties.listeners.replace(', 'properties.listeners.replaceAll(']],
+    killedBy: {
+      file: 'packages/embedded/test/addresses.test.ts',
+      title: 'a wildcard host opens only the client listener'
+    }
+  },
+  {
+    name: 'an embedded broker reports its position as its id',
+    breaks: "an embedded broker's id is its node.id",
+    file: 'packages/embedded/src/embedded-broker.ts',
+    edits: [['this.#id = config.nodeId', '']],
+    killedBy: { file: 'packages/embedded/test/addresses.test.ts', title: 'a broker with its own node.id reports it' }
+  },
   metricMutant(
     'a scrape waits for a hanging disk',
     'metrics/node-metrics.ts',
