@@ -75,7 +75,10 @@ function readEntries() {
   for (const folder of readdirSync(join(root, 'packages'))) {
     const { name, exports } = readJson(root, 'packages', folder, 'package.json')
     for (const [entry, source] of Object.entries(exports))
-      entries.set(join(name, entry).replaceAll(sep, '/'), moduleOf(folder, source))
+      entries.set(
+        join(name, entry).replaceAll(sep, '/'),
+        source.startsWith('./bin/') ? source.slice(2) : moduleOf(folder, source)
+      )
   }
   return entries
 }
@@ -98,7 +101,8 @@ function writeModules(emitted, lib, modules) {
       if (target === undefined) return whole
       // tsc leaves `./x.ts` in declarations
       const imported = target.replace(/\.ts$/, '.js')
-      found.add(file.endsWith('.d.ts') ? declarationsOf(imported) : imported)
+      // writeCommands copies the modules in bin.
+      if (!imported.startsWith('bin/')) found.add(file.endsWith('.d.ts') ? declarationsOf(imported) : imported)
       const path = relative(dirname(file), imported).replaceAll(sep, '/')
       return `${before}${path.startsWith('.') ? path : `./${path}`}${after}`
     }
@@ -116,6 +120,7 @@ function writeCommands(lib, folders) {
   mkdirSync(join(lib, 'bin'), { recursive: true })
   for (const folder of folders)
     for (const name of readdirSync(join(root, 'packages', folder, 'bin'))) {
+      if (name.endsWith('.d.mts')) continue
       const text = readFileSync(join(root, 'packages', folder, 'bin', name), 'utf8')
         .replace('@odradek/cli/launch', './launch.mjs')
         .replace(/const oldestNode = '.*'/, `const oldestNode = '${oldestNode}'`)

@@ -30,7 +30,6 @@ export async function launch(entry, { isServer = false } = {}) {
   // programs left in it.
   else if (module.getCompileCacheDir() === undefined)
     process.getBuiltinModule('node:v8').setFlagsFromString('--semi-space-growth-factor=16')
-  endWithLauncher()
   const cache = join(dirname(fileURLToPath(import.meta.url)), '../../../node_modules/.cache/odradek')
   module.enableCompileCache(existsSync(dirname(dirname(cache))) ? cache : undefined)
   if (String(entry).endsWith('.ts')) resolveSourcesQuickly()
@@ -94,7 +93,6 @@ function isOld(version) {
 
 /** Starts a newer Node, if there is one, as a child: it gets the signals of this process, and ends with it. */
 async function handOver() {
-  const { spawn } = await import('node:child_process')
   const node = findNode()
   if (node === undefined) {
     const name = packageOfNode()
@@ -104,28 +102,10 @@ async function handOver() {
     process.exitCode = 1
     return
   }
-  const env = { ...process.env, ODRADEK_LAUNCHER: String(process.pid) }
-  const child = spawn(node, process.argv.slice(1), {
-    stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
-    env
-  })
-  for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])) {
-    process.on(signal, () => {
-      // The console of Windows signals the child itself, and `kill` would end it at once.
-      if (process.platform === 'win32') return
-      if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal)
-    })
-  }
-  child.on('exit', (code, signal) => process.exit(code ?? (signal === 'SIGINT' ? 130 : 143)))
-}
-
-/** Runs in the child of handOver(), and ends it when the launcher has been killed. */
-function endWithLauncher() {
-  const launcher = process.env.ODRADEK_LAUNCHER
-  delete process.env.ODRADEK_LAUNCHER
-  if (launcher !== String(process.ppid) || process.channel === undefined) return
-  process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
-  process.channel.unref()
+  const { exitLike, isUnderNohup, runProgram } = await import('./run-program.mjs')
+  // The child cannot see this process's parent, so it gets the trace of `nohup` that a shell would leave.
+  const env = isUnderNohup() ? { ...process.env, _: 'nohup' } : process.env
+  exitLike(await runProgram([node, ...process.argv.slice(1)], { env }))
 }
 
 /** Searches this folder and its parents for a Node that was installed as a dependency or with a checkout. */

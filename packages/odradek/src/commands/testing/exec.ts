@@ -1,5 +1,6 @@
 // odradek exec: runs a command with an in-memory broker. The broker runs in this process, so it cannot outlive it.
 import { errorText } from '@odradek/base'
+import { type Ending, exitLike, isUnderNohup } from '@odradek/cli/run-program'
 import type { StartKafkaOptions } from '@odradek/embedded/start-kafka'
 import { LOG_LEVELS, startOptions } from '../../start-options.ts'
 import { type Arguments, type CommandSpec, readArguments, usageError } from '../support/arguments.ts'
@@ -23,6 +24,10 @@ export const spec: CommandSpec = {
     port: {
       value: 'N',
       help: 'the port of the first broker; other brokers and the controllers use the following ports (default: free ports)'
+    },
+    host: {
+      value: 'ADDRESS',
+      help: 'the address to listen on; 0.0.0.0 also admits containers and other machines (default: 127.0.0.1)'
     },
     console: { value: 'PORT', help: 'serve the web console at this local port' },
     'log-level': { value: 'LEVEL', choices: logLevels, help: `${logLevels.join(', ')} (default: WARN)` }
@@ -56,6 +61,7 @@ function kafkaOptions(args: Arguments): StartKafkaOptions {
   const consolePort = readPort(args, 'console', 1)
   return {
     brokers: args.number('brokers', 1),
+    host: args.text('host'),
     port: readPort(args, 'port', 0) || undefined,
     apply: args.has('apply') ? args.texts('apply') : undefined,
     schemaRegistry: true,
@@ -74,8 +80,13 @@ export async function exec(argv: readonly string[], io: CommandIo): Promise<numb
     if (args === undefined) return 0
     if (!command[0]) throw usageError('Specify a command to run, as in: odradek exec -- go test ./...')
 
+    const options = kafkaOptions(args)
+    // Node cannot pass an ignored signal on to a child, so the command gets its own `nohup`.
+    const prefix = isUnderNohup() ? ['nohup'] : []
+    if (prefix.length > 0) process.on('SIGHUP', () => {})
+
     // All data is in memory, so a clean shutdown would only cost time.
-    return process.exit(await runWithKafka(command, kafkaOptions(args), io))
+    return exitLike(await runWithKafka([...prefix, ...command], options, io))
   } catch (error) {
     if (io.env.ODRADEK_STACK !== undefined) throw error
     io.err(`${errorText(error)}\n`)
@@ -83,7 +94,7 @@ export async function exec(argv: readonly string[], io: CommandIo): Promise<numb
   }
 }
 
-async function runWithKafka(command: readonly string[], options: StartKafkaOptions, io: CommandIo): Promise<number> {
+async function runWithKafka(command: readonly string[], options: StartKafkaOptions, io: CommandIo): Promise<Ending> {
   const halted = new AbortController()
   const onFault = (error: Error): void => {
     io.err(`${error.message}\n`)
@@ -101,8 +112,8 @@ async function runWithKafka(command: readonly string[], options: StartKafkaOptio
       ODRADEK_BROKERS: bootstrapServers,
       ODRADEK_SCHEMA_REGISTRY: schemaRegistryUrl
     }
-    const code = await runChild(command, { env, signal: halted.signal, report: io.err })
-    return halted.signal.aborted ? OWN_FAILURE : code
+    const ending = await runChild(command, { env, signal: halted.signal, report: io.err })
+    return halted.signal.aborted ? { code: OWN_FAILURE } : ending
   } catch (error) {
     await kafka.close()
     throw error
