@@ -3,6 +3,20 @@ import type { Mutant } from './mutant.ts'
 
 export const addingAndStoppingMutants: readonly Mutant[] = [
   {
+    name: 'a real-time signal gives exit code 0',
+    breaks: 'exec reports a killed command',
+    file: 'packages/cli/bin/run-program.mjs',
+    edits: [['?? waitStatus & 0x7f', '?? 0']],
+    killedBy: { file: 'packages/cli/test/run-program.test.ts', title: 'a killed program is never a success' }
+  },
+  {
+    name: 'a command that died of SIGINT is an ordinary failure',
+    breaks: 'Ctrl-C ends a script that calls exec',
+    file: 'packages/cli/bin/run-program.mjs',
+    edits: [["isInterrupted: signal === 'SIGINT'", 'isInterrupted: false']],
+    killedBy: { file: 'packages/cli/test/run-program.test.ts', title: 'a killed program is never a success' }
+  },
+  {
     name: 'adding: a broker hides the delay setting',
     breaks: 'a queue works on an existing topic',
     file: 'packages/config/src/describe-config.ts',

@@ -37,7 +37,8 @@ export async function runProgram([program, ...args], { env, signal: abort }) {
 
   // Listen first, because the program may send a signal at once.
   const early = new Set(abort?.aborted ? ['SIGTERM'] : [])
-  let forward = (signal) => void early.add(signal)
+  /** @type {(signal: string) => unknown} */
+  let forward = (signal) => early.add(signal)
   // The console of Windows signals the program itself, and `kill` would end it at once.
   for (const signal of SIGNALS) process.on(signal, () => isWindows || forward(signal))
   abort?.addEventListener('abort', () => forward('SIGTERM'))

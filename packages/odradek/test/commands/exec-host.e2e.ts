@@ -1,7 +1,7 @@
 // `odradek exec --host`, with a client in a second network namespace, as in a container.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { configure, createNamespace, enter, missingForHosts } from '../../../testkit/src/hosts/namespace.ts'
+import { configure, createNamespace, enter, missingForHosts } from '@odradek/testkit/hosts'
 import { odradek, spawnCommand } from '../support/spawn-command.ts'
 
 const options = { skip: missingForHosts(), timeout: 180_000 }
