@@ -27,6 +27,13 @@ export const ruleMutants: readonly Mutant[] = [
     edits: [['this.#id = config.nodeId', '']],
     killedBy: { file: 'packages/embedded/test/addresses.test.ts', title: 'a broker with its own node.id reports it' }
   },
+  {
+    name: 'a built-in service uses up an injected fault',
+    breaks: "a fault without a client id reaches only the test's clients",
+    file: 'packages/embedded/src/request-faults.ts',
+    edits: [[' && !isServiceConnection(request)', '']],
+    killedBy: { file: 'packages/embedded/test/service-faults.slow.test.ts', title: 'only by name' }
+  },
   metricMutant(
     'a scrape waits for a hanging disk',
     'metrics/node-metrics.ts',

@@ -19,7 +19,14 @@ import {
   type TestClock
 } from '@odradek/world/node'
 import { bracketHost } from './addresses.ts'
-import { type ActiveFault, type ApiName, injectInto, type RequestFault, RequestFaults } from './request-faults.ts'
+import {
+  type ActiveFault,
+  type ApiName,
+  CONSOLE_CLIENT_ID,
+  injectInto,
+  type RequestFault,
+  RequestFaults
+} from './request-faults.ts'
 
 export interface EmbeddedBroker {
   /** The broker's `node.id`. */
@@ -227,7 +234,7 @@ export class BrokerInProcess implements EmbeddedBroker {
       // One console shows the whole cluster.
       if (this.#options.id === 1) {
         this.#registry ??= await this.#serveRegistry(server)
-        this.#console = await serveNodeConsole(planConsole(server), undefined, this.#registry?.access)
+        this.#console = await this.#serveConsole(server)
       }
     } catch (error) {
       await Promise.all([this.#console?.close?.(), server.shutdown()])
@@ -235,6 +242,15 @@ export class BrokerInProcess implements EmbeddedBroker {
     }
     if (this.#console !== undefined) logger.log('INFO', 'kafka.server.Console', `Console: ${this.#console.text}`)
     return server
+  }
+
+  #serveConsole(server: BrokerServer): Promise<NodeConsole | undefined> {
+    const { access, ...plan } = planConsole(server)
+    const named =
+      typeof access === 'string'
+        ? access
+        : { ...access, settings: { ...access.settings, 'client.id': CONSOLE_CLIENT_ID } }
+    return serveNodeConsole({ ...plan, access: named }, undefined, this.#registry?.access)
   }
 
   #serveRegistry(server: BrokerServer): Promise<NodeRegistry | undefined> {

@@ -4,6 +4,7 @@ import { closest, OdradekError } from '@odradek/base'
 import { type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
 import { ApiKey, apiKeys, ErrorCode, type ErrorName } from '@odradek/protocol'
 import type { TimerHandle, Timers } from '@odradek/world'
+import { isServiceConnection } from '@odradek/world/node'
 import { checkNames } from './check-names.ts'
 import { MetadataDelay } from './metadata-delay.ts'
 
@@ -28,7 +29,7 @@ export interface RequestFault {
   readonly close?: 'before' | 'after'
   /** The number of requests to affect. Default: all requests, until the fault is removed. */
   readonly times?: number
-  /** Affects only requests with this client id. Default: all clients, but not requests between brokers. */
+  /** Affects only requests with this client id. Default: all clients except brokers and built-in services. */
   readonly clientId?: string
 }
 
@@ -43,6 +44,9 @@ interface Rule extends RequestFault {
   readonly apiKey: number
   count: number
 }
+
+/** The console runs in a child process, so only its client id identifies its connections. */
+export const CONSOLE_CLIENT_ID = 'odradek-console'
 
 const faultNames: readonly (keyof RequestFault)[] = ['error', 'delayMs', 'close', 'times', 'clientId']
 
@@ -145,13 +149,9 @@ export class RequestFaults implements RequestInterceptor {
       })
   }
 
-  #take({ apiKey, clientId }: InterceptedRequest): Rule | undefined {
+  #take(request: InterceptedRequest): Rule | undefined {
     for (const rule of this.#rules) {
-      if (
-        rule.apiKey !== apiKey ||
-        (rule.clientId === undefined ? isNodeClientId(clientId) : rule.clientId !== clientId)
-      )
-        continue
+      if (!appliesTo(rule, request)) continue
       const isOver = rule.count === rule.times
       if (!isOver) rule.count++
       if (rule.count === rule.times) this.#rules.delete(rule)
@@ -185,6 +185,13 @@ export class RequestFaults implements RequestInterceptor {
       this.#waits.set(timer, resolve)
     })
   }
+}
+
+function appliesTo(rule: Rule, request: InterceptedRequest): boolean {
+  if (rule.apiKey !== request.apiKey) return false
+  const { clientId } = request
+  if (rule.clientId !== undefined) return rule.clientId === clientId
+  return !isNodeClientId(clientId) && clientId !== CONSOLE_CLIENT_ID && !isServiceConnection(request)
 }
 
 /** Releases the buffers of the response without sending it. */

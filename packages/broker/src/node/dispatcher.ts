@@ -248,7 +248,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   }
 
   #intercept(handler: Handler<B>, request: unknown, context: RequestContext): FrameResult | Promise<FrameResult> {
-    const { apiKey, apiVersion, clientId } = context
+    const { apiKey, apiVersion, clientId, clientAddress, clientPort, localPort } = context
     let hasRun = false
     const run = () => {
       assert(!hasRun, 'an interceptor calls the handler of a request at most once')
@@ -257,7 +257,8 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     }
     const proceed = () => (context.parking === undefined ? run() : context.parking.untilResponse(run))
     const fail = (errorCode: number) => this.#failure(handler, request, errorCode, context)
-    return (this.#interceptor as RequestInterceptor).intercept({ apiKey, apiVersion, clientId, proceed, fail })
+    const intercepted = { apiKey, apiVersion, clientId, clientAddress, clientPort, localPort, proceed, fail }
+    return (this.#interceptor as RequestInterceptor).intercept(intercepted)
   }
 
   #timed(

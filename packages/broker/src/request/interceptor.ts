@@ -5,6 +5,9 @@ export interface InterceptedRequest {
   readonly apiKey: number
   readonly apiVersion: number
   readonly clientId: string
+  readonly clientAddress: string
+  readonly clientPort: number
+  readonly localPort: number
   /** Calls the handler and returns its response. At most once. */
   proceed(): FrameResult | Promise<FrameResult>
   /** A response in which the whole request failed; closes the connection when the response has no field for that. */

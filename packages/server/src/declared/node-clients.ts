@@ -22,7 +22,7 @@ interface NodeClientsOptions {
 export async function openNodeClients(options: NodeClientsOptions): Promise<NodeClients> {
   const { client, advertised, needsRegistry, matchConfluent } = options
   const world = withLocalRoute(
-    createNodeWorld({ logLevel: 'OFF', onHalt: () => {}, ignoresFakeTimers: true }),
+    createNodeWorld({ logLevel: 'OFF', onHalt: () => {}, ignoresFakeTimers: true, isService: true }),
     client,
     advertised
   )

@@ -13,7 +13,7 @@ export function openRegistry(options: OpenOptions): Pick<Registry, 'handle' | 'l
   // No client logging: being fenced by another instance is normal, and other failures appear in the responses.
   const logger = { isEnabled: () => false, log: () => {} }
   const { brokers, settings } = options
-  const world = createNodeWorld({ logger, onHalt: () => {}, ignoresFakeTimers: true })
+  const world = createNodeWorld({ logger, onHalt: () => {}, ignoresFakeTimers: true, isService: true })
   const kafka = new Kafka({ 'client.id': 'schema-registry', ...settings, brokers, world } as KafkaOptions)
   const registry = new Registry({
     ...options,

@@ -20,6 +20,7 @@ export { makeFolder } from './disk.ts'
 export { type ConnectionTaker, listenLazily } from './lazy-listener.ts'
 export { createNodeLogger, type LoggerLevels, type NodeLoggerOptions } from './logger.ts'
 export { LoopWatch } from './loop-watch.ts'
+export { isServiceConnection } from './network.ts'
 export { createNodeProviderSources } from './provider-sources.ts'
 export { realNextTick } from './real-time.ts'
 export { createRuntimeMetrics } from './runtime-metrics.ts'
@@ -62,6 +63,8 @@ export interface NodeWorldOptions {
   clock?: Clock & Timers
   /** Keeps the default clock running under a test's fake timers, for the services of an embedded broker. */
   ignoresFakeTimers?: boolean
+  /** The world of a built-in service's clients. An embedded broker exempts their connections from injected faults. */
+  isService?: boolean
   /**
    * Called after the halt was logged. Default: the process exits with code 1. An embedding program passes its own
    * function.
@@ -80,7 +83,7 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
     random: nodeRandom,
     disk: options.disk ?? createNodeDisk(logger, { zeroCopy: options.zeroCopy, watch }),
     machineDisk: options.usesMachineFiles === true ? createNodeDisk() : undefined,
-    network: createNodeNetwork(logger),
+    network: createNodeNetwork(logger, { isService: options.isService }),
     codecThreads,
     kerberos,
     kerberosPrincipal: environmentProperties(process.env).get('sun.security.krb5.principal'),

@@ -7,14 +7,46 @@ import { hostToBind, listenLazily } from './lazy-listener.ts'
 import { adopt, NodeSocket, ReadBuffers, SCRATCH_BYTES, SOCKET_OPTIONS, securedSocket } from './socket.ts'
 import { readInto } from './tls/tls-streams.ts'
 
-export function createNodeNetwork(logger: Logger): Network {
+/** The open connections of this process's built-in services, by `connectionKey`. */
+const serviceConnections = new Map<string, Socket>()
+
+/** A connection as its server sees it. */
+interface AcceptedConnection {
+  readonly clientAddress: string
+  readonly clientPort: number
+  readonly localPort: number
+}
+
+const connectionKey = ({ clientAddress, clientPort, localPort }: AcceptedConnection): string =>
+  `${clientAddress} ${clientPort} ${localPort}`
+
+/** Whether a world of this process with `isService` has opened the connection. */
+export function isServiceConnection(connection: AcceptedConnection): boolean {
+  return serviceConnections.has(connectionKey(connection))
+}
+
+function recordServiceConnection(socket: NodeSocket): Socket {
+  const { localAddress, localPort, remotePort } = socket
+  const key = connectionKey({ clientAddress: localAddress, clientPort: localPort, localPort: remotePort })
+  serviceConnections.set(key, socket)
+  socket.whenClosed(() => {
+    // A new connection may already use the same port.
+    if (serviceConnections.get(key) === socket) serviceConnections.delete(key)
+  })
+  return socket
+}
+
+export function createNodeNetwork(logger: Logger, { isService = false } = {}): Network {
   const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES)
   const resolver = new Resolver()
   // The HTTP modules need megabytes, and most processes never use them.
   let http: Promise<Pick<Network, 'request'>> | undefined
   return {
     listen: (options, onConnection) => listen(options, onConnection, { logger, scratch }),
-    connect: (options) => connect(options, { scratch, resolver }),
+    connect(options) {
+      const connecting = connect(options, { scratch, resolver })
+      return isService ? connecting.then(recordServiceConnection) : connecting
+    },
     checkTls: async (options) => void (await import('./tls/tls-server.ts')).serverContext(options),
     machine: describeMachine,
     canonicalNames,
@@ -87,13 +119,17 @@ interface Shared {
   readonly resolver: Resolver
 }
 
-async function connect(options: ConnectOptions, shared: Shared): Promise<Socket> {
+async function connect(options: ConnectOptions, shared: Shared): Promise<NodeSocket> {
   const secure = options.tls === undefined ? undefined : (await import('./tls/tls.ts')).secure
   const setBuffers = options.socketBuffers && (await import('./socket-buffers.ts')).setSocketBuffers
   return await open(options, shared, { secure, setBuffers })
 }
 
-function open(options: ConnectOptions, { scratch, resolver }: Shared, { secure, setBuffers }: Loaded): Promise<Socket> {
+function open(
+  options: ConnectOptions,
+  { scratch, resolver }: Shared,
+  { secure, setBuffers }: Loaded
+): Promise<NodeSocket> {
   const { host, port, timeoutMs, tls, socketBuffers, signal } = options
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted()

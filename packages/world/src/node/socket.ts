@@ -125,6 +125,12 @@ export class NodeSocket implements Socket {
     })
   }
 
+  /** Unlike the handlers, this listener does not change with the socket's owner. */
+  whenClosed(listener: () => void): void {
+    if (this.#isClosed) listener()
+    else this.#socket.once('close', listener)
+  }
+
   get bufferedBytes(): number {
     return this.#socket.writableLength + (this.#sender?.queuedBytes ?? 0)
   }
