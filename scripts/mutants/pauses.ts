@@ -3,6 +3,13 @@ import type { Mutant } from './mutant.ts'
 
 export const pauseMutants: readonly Mutant[] = [
   {
+    name: 'pauses: a skip of simulateKafka leaves the timers behind',
+    breaks: 'timers and clocks agree after a skip',
+    file: 'packages/embedded/src/simulate-kafka.ts',
+    edits: [['this.#sim.skip(', 'this.#sim.jumpWallClocks(']],
+    killedBy: { file: 'packages/embedded/test/skip.sim.ts', title: 'a sleep that becomes due in a skip ends once' }
+  },
+  {
     name: 'pauses: a registry ignores missed tombstones',
     breaks: 'O3',
     file: 'packages/registry-server/src/store.ts',

@@ -1,11 +1,13 @@
 // Runs a cluster in virtual time. The real brokers and the real client each run on a simulated machine, with optional
 // fault injection. A simulated minute takes a fraction of a second, and the same seed reproduces the same run.
+import { inspect } from 'node:util'
 import { createPrng, errorText, OdradekError } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import { Kafka, type KafkaOptions } from '@odradek/client'
 import { worldOf } from '@odradek/client/world'
 import { loadBrokerConfig } from '@odradek/config'
 import { formatStorage } from '@odradek/metadata'
+import { sleep } from '@odradek/world'
 import { createSimulation, type SimNode, type Simulation } from '@odradek/world/sim'
 import { checkNames } from './check-names.ts'
 import { createTopics, type WantedTopic } from './start-kafka.ts'
@@ -35,6 +37,22 @@ export interface SimulateKafkaOptions {
   readonly seeds?: number | readonly number[]
   /** The kinds of fault to inject at random while the scenario runs, into one broker at a time. Default: none. */
   readonly faults?: readonly SimulatedFault[]
+  /** The virtual time in ms after which a run fails. Skipped time does not count. Default: one hour. */
+  readonly maxVirtualMs?: number
+}
+
+type ClientOptions = Omit<KafkaOptions, 'brokers' | 'world'>
+
+/** An application process on a separate machine. */
+export interface SimulatedProcess {
+  readonly kafka: Kafka
+  /** Sleeps in virtual time, and never resolves once the process is killed. */
+  readonly sleep: (ms: number) => Promise<void>
+  /**
+   * Ends the process, as `kill -9` does. Its connections close, it commits and sends nothing more, and its pending
+   * calls never settle. Idempotent.
+   */
+  readonly kill: () => void
 }
 
 export interface SimulatedBroker {
@@ -53,9 +71,16 @@ export interface SimulatedKafka {
   readonly seed: number
   readonly brokers: readonly SimulatedBroker[]
   /** Creates a client on a separate machine. */
-  readonly kafka: (options?: Omit<KafkaOptions, 'brokers' | 'world'>) => Kafka
-  /** Sleeps in virtual time. A scenario may take up to one virtual hour. */
+  readonly kafka: (options?: ClientOptions) => Kafka
+  /** Like `kafka`, but returns a process that the scenario can kill. */
+  readonly spawn: (options?: ClientOptions) => SimulatedProcess
+  /** Sleeps in virtual time, while all machines run. */
   readonly sleep: (ms: number) => Promise<void>
+  /**
+   * Moves all clocks and timers forward by `ms`, at a cost that does not depend on `ms`. All machines are frozen until
+   * the last second, in which overdue timers fire once. Sessions, locks and pending calls can therefore time out.
+   */
+  readonly skip: (ms: number) => Promise<void>
   /**
    * Returns the clients' virtual time, in ms since the epoch. Using `Date.now()` or real timers during a scenario is an
    * error.
@@ -63,7 +88,14 @@ export interface SimulatedKafka {
   readonly now: () => number
 }
 
-const optionNames: readonly (keyof SimulateKafkaOptions)[] = ['brokers', 'topics', 'config', 'seeds', 'faults']
+const optionNames: readonly (keyof SimulateKafkaOptions)[] = [
+  'brokers',
+  'topics',
+  'config',
+  'seeds',
+  'faults',
+  'maxVirtualMs'
+]
 const FAULTS: readonly SimulatedFault[] = ['kill', 'pause', 'partition', 'slow', 'reset']
 const PORT = 9092
 const CONTROLLER_PORT = 9093
@@ -73,6 +105,14 @@ const START_MAX_MS = 60_000
 /** The longest time between two faults, and the longest duration of a fault. */
 const FAULT_INTERVAL_MAX_MS = 8_000
 const FAULT_MAX_MS = 6_000
+const HOUR_MS = 3_600_000
+/** Ends a loop in which no virtual time passes. */
+const EVENTS_PER_HOUR_MAX = 10_000_000
+/** The end of a skip, in which the machines run and do their overdue work. */
+const CATCH_UP_MS = 1_000
+/** Virtual time is a float, which must still resolve microseconds. */
+const YEARS_MAX = 100
+const ELAPSED_MAX_MS = YEARS_MAX * 366 * 24 * HOUR_MS
 
 /** Runs the scenario once for each seed. Rejects with the first failing seed and its error. */
 export async function simulateKafka(
@@ -80,7 +120,8 @@ export async function simulateKafka(
   scenario: (cluster: SimulatedKafka) => Promise<void>
 ): Promise<void> {
   checkOptions(options)
-  const { seeds = 1, topics = [], faults = [] } = options
+  const { seeds = 1, topics = [], faults = [], maxVirtualMs = HOUR_MS } = options
+  const maxEvents = EVENTS_PER_HOUR_MAX * Math.ceil(maxVirtualMs / HOUR_MS)
   for (const seed of typeof seeds === 'number' ? Array.from({ length: seeds }, (_, index) => index + 1) : seeds) {
     const sim = createSimulation({ seed, logLevel: 'ERROR' })
     try {
@@ -88,7 +129,8 @@ export async function simulateKafka(
       await cluster.start(topics)
       const done = scenario(cluster)
       if (faults.length > 0) cluster.injectRandomFaults(faults)
-      await sim.complete(done)
+      const timeLimitHint = 'skip() long waits, or raise maxVirtualMs'
+      await sim.complete(done, { maxVirtualMs, maxEvents, timeLimitHint })
     } catch (error) {
       const reason = errorText(error)
       throw new Error(`Seed ${seed} failed (\`seeds: [${seed}]\` runs it again): ${reason}`, { cause: error })
@@ -99,7 +141,7 @@ export async function simulateKafka(
 /** A scenario that never runs, or runs without its faults, would pass without having tested anything. */
 function checkOptions(options: SimulateKafkaOptions): void {
   checkNames('simulateKafka', options, optionNames)
-  const { brokers = 3, seeds = 1, faults = [] } = options
+  const { brokers = 3, seeds = 1, faults = [], maxVirtualMs = HOUR_MS } = options
   const refuse = (name: keyof SimulateKafkaOptions, wanted: string): never => {
     throw new OdradekError(
       'CONFIG_INVALID',
@@ -112,6 +154,7 @@ function checkOptions(options: SimulateKafkaOptions): void {
     refuse('seeds', 'a positive integer, or a list of seeds such as [17]')
   if (!Array.isArray(faults) || !faults.every((fault) => FAULTS.includes(fault)))
     refuse('faults', `a list with some of ${FAULTS.join(', ')}`)
+  if (!isCount(maxVirtualMs)) refuse('maxVirtualMs', 'a positive integer')
 }
 
 class Cluster implements SimulatedKafka {
@@ -159,13 +202,31 @@ class Cluster implements SimulatedKafka {
     await this.#sim.complete(createTopics(servers, topics))
   }
 
-  readonly kafka = ({ logger, ...options }: Omit<KafkaOptions, 'brokers' | 'world'> = {}): Kafka => {
-    const machine = this.#sim.node(`client-${++this.#clients}`).world
-    const world = logger === undefined ? machine : { ...machine, logger: worldOf({ logger }).logger }
-    return new Kafka({ ...options, brokers: this.brokers.map(({ id }) => `${brokerHost(id)}:${PORT}`), world })
+  readonly kafka = (options?: ClientOptions): Kafka => this.spawn(options).kafka
+
+  readonly spawn = ({ logger, ...options }: ClientOptions = {}): SimulatedProcess => {
+    const node = this.#sim.node(`client-${++this.#clients}`)
+    const world = logger === undefined ? node.world : { ...node.world, logger: worldOf({ logger }).logger }
+    const brokers = this.brokers.map(({ id }) => `${brokerHost(id)}:${PORT}`)
+    return {
+      kafka: new Kafka({ ...options, brokers, world }),
+      sleep: (ms) => sleep(world, ms),
+      kill: () => node.kill()
+    }
   }
 
   readonly sleep = (ms: number): Promise<void> => new Promise((resolve) => void this.#sim.at(ms, 'sleep', resolve))
+
+  /** Not async, so that an invalid call fails the scenario even without `await`. */
+  readonly skip = (ms: number): Promise<void> => {
+    if (!(typeof ms === 'number' && ms >= 0 && this.#sim.nowMs + ms <= ELAPSED_MAX_MS)) {
+      const wanted = `a number of ms from 0 up to a total of ${YEARS_MAX} years`
+      throw new OdradekError('CONFIG_INVALID', `simulateKafka: skip takes ${wanted}, not ${inspect(ms)}`)
+    }
+    const runningMs = Math.min(ms, CATCH_UP_MS)
+    this.#sim.skip(ms - runningMs)
+    return this.sleep(runningMs)
+  }
 
   readonly now = (): number => Math.floor(this.#sim.startMs + this.#sim.nowMs)
 

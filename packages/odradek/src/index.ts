@@ -9,6 +9,7 @@ export type {
   SimulatedBroker,
   SimulatedFault,
   SimulatedKafka,
+  SimulatedProcess,
   SimulateKafkaOptions
 } from '@odradek/embedded/simulate-kafka'
 export type { EmbeddedKafka, StartKafkaOptions, TopicOfClient, TopicOptions } from '@odradek/embedded/start-kafka'

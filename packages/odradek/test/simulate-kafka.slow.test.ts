@@ -1,5 +1,9 @@
 import assert from 'node:assert/strict'
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { type SimulateKafkaOptions, simulateKafka, string, topic } from '../src/index.ts'
 
 const orders = topic('orders', { value: string() })
@@ -47,4 +51,26 @@ test('options with which a scenario would not run, or run without its faults, ar
       { code: 'CONFIG_INVALID', message }
     )
   }
+})
+
+test("the seed reproduces a failure of the guide's month, if its handler is not idempotent", async () => {
+  const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/testing.md'), 'utf8')
+  const [, example] = /as `month.test.mts`:\n\n```ts\n(.*?)```/s.exec(guide) ?? assert.fail('the example is missing')
+  const source = example
+    .replace("import { test } from 'node:test'", 'export let run\nconst test = (_, body) => { run = body }')
+    .replace("'odradek'", JSON.stringify(import.meta.resolve('../src/index.ts')))
+    .replace('() =>\n  simulateKafka({', '(seeds) =>\n  simulateKafka({ seeds,')
+    .replace('length: 31', 'length: 7')
+    .replace('if (!invoices.includes(day)) ', '')
+    .replace('(invoices, days)', "(invoices, days, invoices + ' at ' + now())")
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'month-'))
+  const file = join(folder.path, 'month.mts')
+  writeFileSync(file, source)
+  const { run } = await import(pathToFileURL(file).href)
+  const failure = (seeds: number[]): Promise<string> => run(seeds).then(assert.fail, String)
+
+  const first = await failure([3, 4])
+  assert.match(first, /Seed 3 failed \(`seeds: \[3\]` runs it again\): 1,2,3,4,4,5,6,7 at \d+/)
+  assert.match(await failure([4]), /1,2,3,3,4,5,6,7 at/)
+  assert.equal(await failure([3]), first)
 })

@@ -39,6 +39,8 @@ export interface RunOptions {
   maxVirtualMs?: number
   /** Default 10 million. */
   maxEvents?: number
+  /** Advice that is added to the failure if the virtual time is over. */
+  timeLimitHint?: string
 }
 
 /** A failed seed. The message names the seed, the virtual time and the cause; the last trace entries follow. */
@@ -226,7 +228,7 @@ export class Simulation {
   }
 
   /** Runs until the promise settles, and returns its value or throws its error. */
-  async complete<T>(promise: Promise<T>, options: { maxVirtualMs?: number; maxEvents?: number } = {}): Promise<T> {
+  async complete<T>(promise: Promise<T>, options: Omit<RunOptions, 'until'> = {}): Promise<T> {
     let isSettled = false
     const settle = (): void => {
       isSettled = true
@@ -282,7 +284,7 @@ export class Simulation {
         next === undefined
           ? 'nothing is left to do'
           : next.timeMs > deadline
-            ? 'the virtual time is over'
+            ? `the virtual time is over${options.timeLimitHint ? `: ${options.timeLimitHint}` : ''}`
             : 'too many events'
       this.fail(new Error(options.until === undefined ? why : `the condition was not reached: ${why}`))
     } else if (deadline !== Infinity) {
