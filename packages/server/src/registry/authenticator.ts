@@ -2,8 +2,7 @@
 import { type JsonObject, tryParseJson } from '@odradek/base'
 import { Logins } from '@odradek/operations/logins'
 import { ANONYMOUS, distinguishedName, Identity, type Proof, principalMapper } from '@odradek/security'
-import type { ServedRequest } from '@odradek/world'
-import { createNodeWorld } from '@odradek/world/node'
+import type { ServedRequest, World } from '@odradek/world'
 import type { NodeClient, TokenListener } from './node-client.ts'
 
 export interface AuthenticatorOptions {
@@ -29,9 +28,8 @@ export class RequestAuthenticator {
   readonly #tokens: readonly { readonly logins: Logins<object>; readonly subjectClaim: string }[]
   readonly #mapper: ReturnType<typeof principalMapper> | undefined
 
-  constructor({ login, tokens = [], certificateRules, needsName = false }: AuthenticatorOptions) {
-    const world = createNodeWorld({ logLevel: 'OFF', onHalt: () => {}, isService: true })
-    const common = { clientsOf: () => ({}), visitsMax: USERS_MAX, client: { world } }
+  constructor({ login, tokens = [], certificateRules, needsName = false }: AuthenticatorOptions, world?: World) {
+    const common = { clientsOf: () => ({}), visitsMax: USERS_MAX, client: world && { world } }
     this.#needsName = needsName || login !== undefined
     this.#passwords = login && new Logins({ ...login, ...common })
     this.#tokens = tokens.map((each) => ({ ...each, logins: new Logins({ ...each, ...common, takesTokens: true }) }))

@@ -5,6 +5,7 @@ import type { Admin, Kafka } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
 import type { Registry, Rights } from '@odradek/registry-server'
 import { anonymous, CLUSTER_NAME, type Identity, StandardAuthorizer } from '@odradek/security'
+import { createNodeWorld } from '@odradek/world/node'
 import type { Audit } from './audit.ts'
 import { type AuthenticatorOptions, type IncomingRequest, RequestAuthenticator } from './authenticator.ts'
 
@@ -50,7 +51,8 @@ export class Guard {
     this.#options = options
     this.#registry = registry
     this.#admin = registry.kafka.admin()
-    this.#authenticator = new RequestAuthenticator(options)
+    const world = createNodeWorld({ logLevel: 'OFF', onHalt: () => {}, isService: true })
+    this.#authenticator = new RequestAuthenticator(options, world)
     this.#audit = audit
   }
 
