@@ -14,27 +14,24 @@ async function post(url: string, body: object): Promise<boolean> {
   return response.ok
 }
 
-test('a fault reaches the registry or the HTTP service only by name, and a client with the same id always', async () => {
+test('a fault reaches the registry only by name, but always your clients and records', async () => {
   await using broker = await startKafka({ topics: ['a'], schemaRegistry: true, http: true, logLevel: 'OFF' })
-  const writes = {
-    'schema-registry': (name: string) =>
-      post(`${broker.schemaRegistryUrl}/subjects/${name}/versions`, { schema: '"string"' }),
-    'kafka-rest': (value: string) => post(`${broker.httpUrl}/api/topics/a/records`, { value })
-  }
+  const clientId = 'schema-registry'
+  const register = (name: string) =>
+    post(`${broker.schemaRegistryUrl}/subjects/${name}/versions`, { schema: '"string"' })
 
-  for (const [clientId, write] of Object.entries(writes)) {
-    const unnamed = broker.inject('Produce', { error })
-    assert.equal(await write('first'), true, clientId)
-    assert.equal(unnamed.count, 0)
+  const unnamed = broker.inject('Produce', { error })
+  assert.equal(await register('first'), true)
+  assert.equal(unnamed.count, 0)
 
-    await using namesake = new Kafka({ brokers: broker.bootstrapServers, clientId })
-    await assert.rejects(namesake.producer().send('a', { value: 'no' }), { code: error })
-    unnamed.remove()
+  await using namesake = new Kafka({ brokers: broker.bootstrapServers, clientId })
+  await assert.rejects(namesake.producer().send('a', { value: 'no' }), { code: error })
+  assert.equal(await post(`${broker.httpUrl}/api/topics/a/records`, { value: 'no' }), false)
+  unnamed.remove()
 
-    using named = broker.inject('Produce', { error, clientId })
-    assert.equal(await write('second'), false, clientId)
-    assert.ok(named.count > 0)
-  }
+  using named = broker.inject('Produce', { error, clientId })
+  assert.equal(await register('second'), false)
+  assert.ok(named.count > 0)
 })
 
 test('a fault reaches neither the console nor the clients of apply', async () => {

@@ -39,7 +39,7 @@ export async function createRestServer({ properties, registry, brokerClock }: Re
 
   // At WARN, anyone could fill the log with wrong passwords or failed handshakes.
   const logger = createNodeLogger({ level: 'ERROR', write: (lines) => process.stderr.write(lines) })
-  const world = createNodeWorld({ logger, ignoresFakeTimers: true, isService: true })
+  const world = createNodeWorld({ logger, ignoresFakeTimers: true })
   const service = new RestService({ ...options, registry: options.registry ?? registry, world, brokerClock })
   const server = createHttpServer({ ...service.serverOptions, ...tls, logger }, service.handle)
   const { connectionsMax } = service.serverOptions
