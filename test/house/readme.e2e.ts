@@ -79,7 +79,7 @@ for (const [what, isMeant, printed] of [
       blocks.find((block) => isMeant.test(block.text))?.text.replaceAll('localhost:9092', broker.bootstrapServers) ?? ''
     const bin = mkdtempSync(join(folder, 'bin-'))
     for (const room of ['odradek', 'cli'])
-      for (const file of readdirSync(join(root, 'packages', room, 'bin')))
+      for (const file of readdirSync(join(root, 'packages', room, 'bin')).filter((name) => name.endsWith('.mjs')))
         for (const suffix of ['', '.sh'])
           symlinkSync(join(root, 'packages', room, 'bin', file), join(bin, file.replace('.mjs', suffix)))
     // Below the checkout, from where a program finds the client.
