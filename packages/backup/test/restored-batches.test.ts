@@ -42,6 +42,12 @@ test('a tombstone loses its delete horizon, so that it outlasts the values that 
   assert.equal(decodeRecords(batch)[0].timestamp, 7)
 })
 
+test('a batch is truncated just before the first omitted offset', async () => {
+  const saved = encodeBatch({ timestamp: 1, records: ['a', 'b', 'c', 'd'].map((value) => ({ value })) })
+  const [batch] = await restored([saved], { keptBelow: 2 })
+  assert.deepEqual(values(batch), ['61', '62'])
+})
+
 const link = (crc: number) => `0000${int64(crc)}`
 const next = encodeBatch({
   baseOffset: 3,

@@ -23,6 +23,12 @@ scenario('any instance resumes at a cursor, including in a partition that was ad
   // An EventSource repeats its first address.
   const again = await second.ask(`${RECORDS}?from=earliest`, { headers: { 'last-event-id': cursor } })
   assert.deepEqual(again.body.events.map(summarize), ['added'])
+
+  // The header also overrides a cursor in that address.
+  await second.client().send('news', { partition: 1, value: 'later' })
+  const headers = { 'last-event-id': again.body.cursor }
+  const resumed = await second.ask(`${RECORDS}?cursor=${encodeURIComponent(cursor)}`, { headers })
+  assert.deepEqual(resumed.body.events.map(summarize), ['later'])
 })
 
 scenario('deleted records and a recreated topic are gaps, for a cursor and for an open stream', async (cluster) => {

@@ -59,3 +59,9 @@ scenario('no further record is accepted after an interrupt or a closed output', 
   const closed = memoryIo({ drained: async () => false })
   assert.deepEqual(await consume(cluster, { formatter: fillOutput }, closed), onlyFirst)
 })
+
+scenario('a partition is read from its end, or from a given offset', async (cluster) => {
+  const read = async (from: ConsumeTask['from']) => (await consume(cluster, { from, timeoutMs: 1000 })).accepted
+  assert.deepEqual(await read('latest'), [])
+  assert.deepEqual(await read(2), [2, 3])
+})

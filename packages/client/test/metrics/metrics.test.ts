@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { partial } from '@odradek/testkit/partial'
+import { ConsumerMetrics } from '../../src/consumer/consumer-metrics.ts'
 import { ClientMetrics } from '../../src/metrics/client-metrics.ts'
+import { NetworkMetrics } from '../../src/metrics/network-metrics.ts'
 import { Sensor } from '../../src/metrics/sensor.ts'
 import { encodeMetrics, telemetryName } from '../../src/telemetry/otlp.ts'
 
@@ -101,4 +104,15 @@ describe('the metrics of a client', () => {
     ]
     assert.equal(bytes.toString('hex'), expected.join(''))
   })
+})
+
+test("a consumer's records-lag-max is the largest known lag of its partitions", () => {
+  const metrics = new ClientMetrics({ kind: 'consumer', clientId: 'c', now: () => 0 })
+  const consumer = new ConsumerMetrics(metrics, new NetworkMetrics(partial({}), metrics))
+  let lags = [3, 70, undefined, 0]
+  consumer.watch(() => lags.map((lag, partition) => ({ topic: 't', partition, lag })))
+  assert.equal(metrics.snapshot().get('records-lag-max'), 70)
+
+  lags = [undefined]
+  assert.equal(metrics.snapshot().get('records-lag-max'), Number.NaN)
 })
