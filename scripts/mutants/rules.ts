@@ -21,6 +21,13 @@ export const ruleMutants: readonly Mutant[] = [
     }
   },
   {
+    name: "listeners in the settings get the machine's address",
+    breaks: 'an embedded broker on loopback is reachable at its reported address',
+    file: 'packages/embedded/src/start-kafka.ts',
+    edits: [['options.config?.listeners === undefined ? hostForClients(host) : host', 'hostForClients(host)']],
+    killedBy: { file: 'packages/embedded/test/addresses.test.ts', title: 'listeners in the settings do not get' }
+  },
+  {
     name: 'an embedded broker reports its position as its id',
     breaks: "an embedded broker's id is its node.id",
     file: 'packages/embedded/src/embedded-broker.ts',

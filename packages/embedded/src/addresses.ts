@@ -25,7 +25,7 @@ export function openToAll(properties: Record<string, string>, advertised?: strin
   return { ...properties, listeners, 'advertised.listeners': client.replace(DEFAULT_HOST, bracketHost(advertised)) }
 }
 
-/** A service on all interfaces reports a loopback URL. This replaces its host. */
+/** A service on all interfaces reports a loopback URL. This replaces its host, unless a certificate must match it. */
 export function urlForClients(url: string, host: string): string {
-  return url.replace(/\/\/(127\.0\.0\.1|\[::1\]):/, `//${bracketHost(host)}:`)
+  return url.replace(/^http:\/\/(127\.0\.0\.1|\[::1\]):/, `http://${bracketHost(host)}:`)
 }

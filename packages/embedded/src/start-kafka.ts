@@ -231,7 +231,9 @@ function httpProperties({
 }: StartKafkaOptions): StartKafkaOptions['config'] {
   if (http === false) return {}
   // Without settings that could restrict access, the service allows no more than the broker beside it.
-  const isRestricted = Object.keys(config).some((name) => /^(listener|authorizer\.|odradek\.http\.)/.test(name))
+  const isRestricted = Object.keys(config).some((name) =>
+    /^(listener|authorizer\.|odradek\.(http|schema\.registry)\.)/.test(name)
+  )
   const defaults = isWildcard(host) && !isRestricted ? { 'allow.anonymous': true } : {}
   const settings = Object.entries({ listener: `${bracketHost(host)}:0`, ...(http === true ? defaults : http) })
   return Object.fromEntries(settings.map(([name, value]) => [`odradek.http.${name}`, value]))
@@ -254,7 +256,8 @@ class Embedded implements EmbeddedKafka {
     this.#reserved = reserved
     const { brokers = 1, host = DEFAULT_HOST, clock = new TestClock({ ignoresFakeTimers: true }) } = options
     this.clock = clock
-    const clientHost = hostForClients(host)
+    // Listeners in `config` may be on loopback, or have a certificate without the machine's address.
+    const clientHost = options.config?.listeners === undefined ? hostForClients(host) : host
     const nodeHost = isWildcard(host) ? DEFAULT_HOST : host
     const open = (properties: Record<string, string>) =>
       isWildcard(host) ? openToAll(properties, brokers > 1 ? clientHost : undefined) : properties
@@ -287,7 +290,7 @@ class Embedded implements EmbeddedKafka {
     }
     const isOpen = (setting: string): boolean => {
       const listener = (alone.config as StartKafkaOptions['config'])?.[setting]
-      return isWildcard(host) && (listener === undefined || /^[[\]0.:]*:\d+$/.test(String(listener)))
+      return clientHost !== host && (listener === undefined || /^[[\]0.:]*:\d+$/.test(String(listener)))
     }
     this.#isOpen = { registry: isOpen('odradek.schema.registry.listener'), http: isOpen('odradek.http.listener') }
     if (brokers === 1) this.brokers = [new BrokerInProcess(alone)]
