@@ -10,6 +10,13 @@ export const pauseMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/embedded/test/skip.sim.ts', title: 'a sleep that becomes due in a skip ends once' }
   },
   {
+    name: 'pauses: a consumer fails if its group has expired',
+    breaks: 'a consumer rejoins after a pause',
+    file: 'packages/client/src/consumer/group/consumer-member.ts',
+    edits: [['GROUP_ID_NOT_FOUND && memberEpoch > 0', 'GROUP_ID_NOT_FOUND && memberEpoch < 0']],
+    killedBy: { file: 'packages/embedded/test/skip.sim.ts', title: 'a consumer rejoins a group that has expired' }
+  },
+  {
     name: 'pauses: a registry ignores missed tombstones',
     breaks: 'O3',
     file: 'packages/registry-server/src/store.ts',

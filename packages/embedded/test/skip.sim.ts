@@ -78,6 +78,40 @@ for (const brokers of [1, 3]) {
     }))
 }
 
+test('a consumer rejoins a group that has expired during a skip', () =>
+  simulate({ brokers: 1 }, async ({ kafka, skip, sleep }) => {
+    const seen: string[] = []
+    const producer = kafka().producer()
+    const consumer = kafka().consumer({ groupId: 'g', autoOffsetReset: 'earliest' })
+    consumer.run('a', ({ value }) => void seen.push(String(value))).catch((error) => seen.push(error.message))
+    await sleep(3000)
+    for (const value of ['first', 'second']) {
+      await skip(10 * DAY)
+      await producer.send('a', { value })
+      await sleep(20_000)
+    }
+    assert.deepEqual(seen, ['first', 'second'])
+  }))
+
+test('a record in progress is repeated if its group expires before the first commit', () =>
+  simulate({ brokers: 1 }, async ({ kafka, skip, sleep }) => {
+    const seen: string[] = []
+    await kafka()
+      .admin()
+      .createTopics([{ name: 'kept', numPartitions: 1, configs: { 'retention.ms': '-1' } }])
+    await kafka().producer().send('kept', { value: 'slow' })
+    const consumer = kafka().consumer({ groupId: 'g', autoOffsetReset: 'earliest' })
+    consumer
+      .run('kept', async ({ value }) => {
+        if (seen.push(String(value)) === 1) await skip(DAY)
+      })
+      .catch((error) => seen.push(error.message))
+    while (seen.length === 0) await sleep(100)
+    await sleep(1000)
+    await sleep(30_000)
+    assert.deepEqual(seen, ['slow', 'slow'])
+  }))
+
 test('a broker that is stopped during a skip returns with the records', () =>
   simulate({}, async ({ kafka, brokers, skip, sleep }) => {
     const producer = kafka().producer()

@@ -118,7 +118,7 @@ export class ConsumerMember {
     const mayRepeatAssignment = this.#isResponseLost || this.#resyncHeartbeats > 0
     this.#isResponseLost = false
 
-    switch (response.errorCode) {
+    switch (heartbeatError(response.errorCode, this.memberEpoch)) {
       case ErrorCode.NONE:
         this.memberEpoch = response.memberEpoch
         if (this.#sentTopics === this.#topics) this.#isSubscriptionSent = true
@@ -179,4 +179,9 @@ export class ConsumerMember {
     this.#isOwnedSent = true
     this.#isSubscriptionSent = false
   }
+}
+
+/** A group that has expired or been deleted during a pause no longer knows its member, which rejoins and recreates it. */
+export function heartbeatError(errorCode: number, memberEpoch: number): number {
+  return errorCode === ErrorCode.GROUP_ID_NOT_FOUND && memberEpoch > 0 ? ErrorCode.UNKNOWN_MEMBER_ID : errorCode
 }

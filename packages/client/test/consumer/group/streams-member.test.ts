@@ -94,3 +94,14 @@ test('tasks arrive even when they went to a heartbeat that the member had given 
   assert.deepEqual(member.owned.active[0].partitions, [0, 1])
   assert.equal(joins, 3)
 })
+
+test('a member rejoins a group that no longer exists, and fails if that is refused too', () => {
+  const member = new StreamsMember()
+  const notFound = StreamsGroupHeartbeatResponse.create({ errorCode: ErrorCode.GROUP_ID_NOT_FOUND })
+  member.next()
+  member.onResponse(respond(1, [0]))
+  member.next()
+  assert.equal(member.onResponse(notFound).kind, 'fenced')
+  assert.equal(member.next().isJoining, true)
+  assert.equal(member.onResponse(notFound).kind, 'fatal')
+})
