@@ -2,7 +2,7 @@
 // this process. The hand-over from an old Node uses it too, so it is plain JavaScript.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, readlinkSync } from 'node:fs'
+import { accessSync, constants as fileConstants, readFileSync, readlinkSync } from 'node:fs'
 import { constants } from 'node:os'
 import { basename } from 'node:path'
 import { isatty } from 'node:tty'
@@ -122,9 +122,8 @@ function startRelay(pid) {
  * killed, the shell kills the program.
  */
 function startWitness(pid) {
-  // The trap avoids a core dump.
-  const script = 'trap "exit 3" QUIT; read line || kill -KILL $0'
-  const shell = spawn('/bin/sh', ['-c', script, String(pid)], { env: {}, stdio: ['pipe', 'ignore', 'ignore'] })
+  const [program, ...args] = witnessCommand()
+  const shell = spawn(program, [...args, String(pid)], { env: {}, stdio: ['pipe', 'ignore', 'ignore'] })
   shell.stdin?.on('error', () => {})
   const ended = once(shell, 'exit').then(
     ([code, signal]) => (code === 3 ? 'SIGQUIT' : signal),
@@ -136,6 +135,17 @@ function startWitness(pid) {
       return ended
     }
   }
+}
+
+/** Node stands in where there is no shell, as in a distroless image. Windows needs no witness. */
+function witnessCommand() {
+  const hasShell = attempt(() => accessSync('/bin/sh', fileConstants.X_OK) ?? true)
+  // The trap avoids a core dump.
+  if (hasShell || isWindows) return ['/bin/sh', '-c', 'trap "exit 3" QUIT; read line || kill -KILL $0']
+  // Removing the last listener restores the default action of SIGUSR1, which would otherwise open the inspector.
+  const script = `process.on('SIGUSR1', () => {}).removeAllListeners('SIGUSR1')
+    if (require('node:fs').readSync(0, Buffer.alloc(1)) === 0) process.kill(Number(process.argv[1]), 'SIGKILL')`
+  return [process.execPath, '-e', script]
 }
 
 /** Node's own descriptors begin with its event loop's, and include no regular files. Only Linux lists them. */

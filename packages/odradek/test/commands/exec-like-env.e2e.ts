@@ -92,3 +92,31 @@ for (const [name, runner, skip] of runners) {
     assert.deepEqual((await ended).errors.match(/^\d$/gm), ['0', '1', '2', '3', '9'])
   })
 }
+
+const hideShell = ['unshare', '-rm', 'bash', '-c', 'mount --bind /dev/null /bin/sh && exec "$@"', 'bash']
+const canHideShell = spawnSync(hideShell[0], [...hideShell.slice(1), 'true']).status === 0
+
+test('without /bin/sh, a signal arrives once, and SIGKILL leaves no command', { skip: !canHideShell }, async (t) => {
+  const command = [...hideShell, ...odradek, 'exec', '--', process.execPath, '-e', REPORTER]
+  const { child, nextLine, ended, signalGroup } = bash(t, 'exec "$@"', command)
+  assert.equal(await nextLine(), 'ready')
+  signalGroup('SIGINT')
+  assert.equal(await nextLine(), 'INT')
+  child.kill('SIGTERM')
+  assert.equal(await nextLine(), 'TERM')
+  const killedMs = performance.now()
+  child.kill('SIGKILL')
+  await ended
+  assert.equal(await nextLine(), '')
+  assert.ok(performance.now() - killedMs < 30_000, 'the command kept the output open until its own end')
+})
+
+test('a signal to the group is forwarded to a command that has left the group', {
+  skip: process.platform !== 'linux'
+}, async (t) => {
+  const command = [...odradek, 'exec', '--', 'setsid', 'sh', '-c', 'echo ready; exec sleep 10']
+  const { nextLine, ended, signalGroup } = bash(t, 'exec "$@"', command)
+  assert.equal(await nextLine(), 'ready')
+  signalGroup('SIGTERM')
+  assert.equal((await ended).code, 143)
+})
