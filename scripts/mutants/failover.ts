@@ -64,11 +64,10 @@ export const failoverMutants: MutantsBySimulation = {
       ['    quorum.handOver()\n', ''],
       'the active controller loses two brokers'
     ),
-    mutant(
+    linkMutant(
       'a broker leaves although its peer has other broken links',
-      BROKEN_LINKS,
       ['peer === brokerId)', 'true)'],
-      'healthy brokers stay when a broker with an unreplicated topic loses its links'
+      'fenced, and the other end loses a second link'
     ),
     mutant(
       'a broker leaves without a report of its peer',

@@ -22,10 +22,7 @@ export const storageMutants: MutantsBySimulation = {
       breaks: 'L1',
       file: 'packages/storage/src/segment/segment-recovery.ts',
       edits: [['checkCrc: true }', 'checkCrc: false }']],
-      killedBy: {
-        file: 'packages/storage/test/recovery/crash.sim.ts',
-        title: 'after any crash a log opens with a valid prefix that has every acknowledged record'
-      }
+      killedBy: { file: 'packages/broker/test/replica/following.test.ts', title: 'a torn log fetches nothing' }
     },
     {
       name: 'segments after a damaged one stay',
