@@ -89,6 +89,9 @@ export async function reservePorts(_host: string, count: number): Promise<{ port
   return { port: nextPort - count, release: () => undefined }
 }
 
+/** A tab runs no built-in services. */
+export const isServiceConnection = (): boolean => false
+
 export const createNodeNetwork = (): Network => ({
   async listen({ host, port: wanted, tls }, onConnection) {
     if (tls !== undefined) throw failure('ENOTSUP', 'a browser tab has no TLS')

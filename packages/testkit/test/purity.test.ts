@@ -21,6 +21,8 @@ const ALLOWED: Record<string, RegExp> = {
   'connect/src/data/local-time.ts': /^Intl$/,
   // checks the name of a time zone, with a fixed locale
   'broker/src/delivery/schedule-times.ts': /^Intl$/,
+  // rounds a number, with a fixed locale
+  'schema-registry/src/protobuf/confluent-printer.ts': /^Intl$/,
   // handles uncaught errors
   'world/src/sim/guard.ts': /^process\.on$/
 }

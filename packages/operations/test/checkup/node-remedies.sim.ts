@@ -42,7 +42,10 @@ scenario('the remedy for a node that runs without one of its cores', { brokers: 
   await follow(site, 'brokers-away', /^Node 1 runs without .* --cores 2\.\n/, () => core.boot(core.node.restart()))
 })
 
-scenario('the remedy for a leader that its followers do not reach', { brokers: 3 }, async (site) => {
+// The failover rules may fence such a leader, which is another finding.
+const PLAIN_RULES = { brokers: 3, settings: { 'odradek.failover.rules.enable': 'false' } }
+
+scenario('the remedy for a leader that its followers do not reach', PLAIN_RULES, async (site) => {
   const { network } = site.cluster.sim
   const { leader, replicas } = site.cluster.registration()
   const followers = replicas.filter((id) => id !== leader).map((id) => `broker${id}`)
