@@ -153,6 +153,30 @@ def test_neither(): pass
     assert "session_kafka, which ignores brokers." in output
 
 
+def test_a_fault_that_the_registry_takes_causes_one_warning_and_no_error(tmp_path: Path) -> None:
+    tests = """
+from urllib.request import ProxyHandler, Request, build_opener
+pytestmark = [pytest.mark.kafka(schema_registry=True), pytest.mark.filterwarnings("error::UserWarning")]
+def register(kafka):
+    url = f"{kafka.schema_registry_url}/subjects/a/versions"
+    request = Request(url, rb'{"schema":"[]"}', {"Content-Type": "application/json"})
+    build_opener(ProxyHandler({})).open(request).close()
+@pytest.mark.parametrize("exclude", [None, True, False])
+def test_removed(kafka, exclude):
+    with kafka.inject("Produce", close="after", times=1, exclude_services=exclude) as fault:
+        register(kafka)
+        assert fault.count == (0 if exclude else 1)
+def test_left_active(kafka):
+    kafka.brokers[0].inject("Produce", delay_ms=1)
+    register(kafka)
+"""
+    output = run_pytest(tmp_path, tests)
+    assert "4 passed, 2 warnings in" in output
+    assert "test_inner.py::test_removed[None]" in output
+    assert 'test_inner.py:15: UserWarning: An injected fault affected the built-in service "schema-registry"' in output
+    assert "exclude_services=True" in output
+
+
 def test_a_lost_session_broker_is_reported_to_its_later_tests(tmp_path: Path) -> None:
     tests = """
 def test_kill(session_kafka, kafka_host):

@@ -36,10 +36,20 @@ export const ruleMutants: readonly Mutant[] = [
   },
   {
     name: 'a built-in service uses up an injected fault',
-    breaks: "a fault without a client id reaches only the test's clients",
+    breaks: "a fault with excludeServices reaches only the test's clients",
     file: 'packages/embedded/src/request-faults.ts',
-    edits: [[' && !isServiceConnection(request)', '']],
-    killedBy: { file: 'packages/embedded/test/service-faults.slow.test.ts', title: 'only by name' }
+    edits: [[' || isServiceConnection(request)', '']],
+    killedBy: {
+      file: 'packages/embedded/test/service-faults.slow.test.ts',
+      title: 'excludeServices spares the registry'
+    }
+  },
+  {
+    name: 'an injected fault excludes the built-in services by default',
+    breaks: 'a fault without a client id reaches all clients except brokers',
+    file: 'packages/embedded/src/request-faults.ts',
+    edits: [['rule.excludeServices && ', 'rule.excludeServices !== false && ']],
+    killedBy: { file: 'packages/embedded/test/service-faults.slow.test.ts', title: 'by default, a fault reaches' }
   },
   metricMutant(
     'a scrape waits for a hanging disk',

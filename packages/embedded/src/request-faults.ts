@@ -3,7 +3,7 @@
 import { closest, OdradekError } from '@odradek/base'
 import { type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
 import { ApiKey, apiKeys, ErrorCode, type ErrorName } from '@odradek/protocol'
-import type { TimerHandle, Timers } from '@odradek/world'
+import { type TimerHandle, type Timers, warnProcess } from '@odradek/world'
 import { isServiceConnection } from '@odradek/world/node'
 import { checkNames } from './check-names.ts'
 import { MetadataDelay } from './metadata-delay.ts'
@@ -29,26 +29,42 @@ export interface RequestFault {
   readonly close?: 'before' | 'after'
   /** The number of requests to affect. Default: all requests, until the fault is removed. */
   readonly times?: number
-  /** Affects only requests with this client id. Default: all clients except brokers and built-in services. */
+  /** Affects only requests with this client id. Default: all clients except brokers. */
   readonly clientId?: string
+  /**
+   * Excludes the schema registry, the console and `apply`. The HTTP service is still affected, because it sends and
+   * reads the test's records. Default: they are included, with a warning unless `clientId` is set or this is false.
+   */
+  readonly excludeServices?: boolean
 }
 
 export interface ActiveFault extends Disposable {
   /** The number of requests affected so far. */
   readonly count: number
+  /** The client id of the built-in service that the fault has caused a warning about, if any. */
+  readonly unnamedService?: string
   /** Removes the fault. Idempotent. */
   remove(): void
 }
 
 interface Rule extends RequestFault {
+  readonly api: ApiName
   readonly apiKey: number
   count: number
+  unnamedService?: string
 }
 
 /** The console runs in a child process, so only its client id identifies its connections. */
 export const CONSOLE_CLIENT_ID = 'odradek-console'
 
-const faultNames: readonly (keyof RequestFault)[] = ['error', 'delayMs', 'close', 'times', 'clientId']
+const faultNames: readonly (keyof RequestFault)[] = [
+  'error',
+  'delayMs',
+  'close',
+  'times',
+  'clientId',
+  'excludeServices'
+]
 
 /** Timers whose clock a test can advance. See TestClock. */
 type MovableTimers = Timers & { readonly racing?: Promise<void> | undefined }
@@ -60,7 +76,7 @@ interface Gate {
 
 /** One fault for several brokers: `count` and `times` apply to all of them together. */
 export function injectInto(brokers: readonly RequestFaults[], api: ApiName, fault: RequestFault): ActiveFault {
-  const rule: Rule = { ...fault, apiKey: findApiKey(api), count: 0 }
+  const rule: Rule = { ...fault, api, apiKey: findApiKey(api), count: 0 }
   checkFault(fault)
   for (const broker of brokers) broker.add(rule)
   const remove = (): void => {
@@ -69,6 +85,9 @@ export function injectInto(brokers: readonly RequestFaults[], api: ApiName, faul
   return {
     get count() {
       return rule.count
+    },
+    get unnamedService() {
+      return rule.unnamedService
     },
     remove,
     [Symbol.dispose]: remove
@@ -155,7 +174,9 @@ export class RequestFaults implements RequestInterceptor {
       const isOver = rule.count === rule.times
       if (!isOver) rule.count++
       if (rule.count === rule.times) this.#rules.delete(rule)
-      if (!isOver) return rule
+      if (isOver) continue
+      warnOfUnnamedService(rule, request)
+      return rule
     }
     return undefined
   }
@@ -189,9 +210,23 @@ export class RequestFaults implements RequestInterceptor {
 
 function appliesTo(rule: Rule, request: InterceptedRequest): boolean {
   if (rule.apiKey !== request.apiKey) return false
-  const { clientId } = request
-  if (rule.clientId !== undefined) return rule.clientId === clientId
-  return !isNodeClientId(clientId) && clientId !== CONSOLE_CLIENT_ID && !isServiceConnection(request)
+  if (rule.excludeServices && isFromService(request)) return false
+  return rule.clientId === undefined ? !isNodeClientId(request.clientId) : rule.clientId === request.clientId
+}
+
+function isFromService(request: InterceptedRequest): boolean {
+  return request.clientId === CONSOLE_CLIENT_ID || isServiceConnection(request)
+}
+
+/** A service can use up the fault, so that the test passes although its own client was never affected. */
+function warnOfUnnamedService(rule: Rule, request: InterceptedRequest): void {
+  const isIntended = rule.clientId !== undefined || rule.excludeServices !== undefined
+  if (isIntended || rule.unnamedService !== undefined || !isFromService(request)) return
+  rule.unnamedService = request.clientId
+  warnProcess(
+    `An injected ${rule.api} fault affected the built-in service "${request.clientId}", so it may have missed your client. ` +
+      'Pass excludeServices: true to inject(), or excludeServices: false if this is intended.'
+  )
 }
 
 /** Releases the buffers of the response without sending it. */
@@ -211,7 +246,7 @@ function findApiKey(api: ApiName): number {
 
 /** Validates a fault, because plain JavaScript can pass any value. */
 function checkFault(fault: RequestFault): void {
-  const { error, delayMs = 0, close = 'after', times = 1 } = fault
+  const { error, delayMs = 0, close = 'after', times = 1, excludeServices = false } = fault
   checkNames('A fault', fault, faultNames)
   if (error !== undefined && !(error in ErrorCode))
     throw invalidFaultError(`Kafka has no error ${error}`, closest(error, Object.keys(ErrorCode)))
@@ -220,6 +255,7 @@ function checkFault(fault: RequestFault): void {
     throw invalidFaultError(`close is ${close}: it must be 'before' or 'after'`)
   if (!(Number.isInteger(times) && times > 0))
     throw invalidFaultError(`times is ${times}: it must be a positive integer`)
+  if (typeof excludeServices !== 'boolean') throw invalidFaultError('excludeServices must be true or false')
 }
 
 function invalidFaultError(what: string, meant?: string): OdradekError {

@@ -93,7 +93,15 @@ test('images keep their order when their delay shrinks, and a stop ends all faul
 
 test('an invalid fault is refused and not injected', () => {
   const { brokers, faults } = setUp()
-  for (const fault of [{ error: 'NO' }, { delayMs: -1 }, { close: true }, { times: 0 }, { times: 1.5 }, { time: 1 }])
+  for (const fault of [
+    { error: 'NO' },
+    { delayMs: -1 },
+    { close: true },
+    { times: 0 },
+    { times: 1.5 },
+    { time: 1 },
+    { excludeServices: 'no' }
+  ])
     assert.throws(() => injectInto(brokers, 'Produce', fault as never), { code: 'CONFIG_INVALID' })
   for (const delayMs of [-1, Infinity])
     assert.throws(() => Object.assign(faults.metadata, { delayMs }), { code: 'CONFIG_INVALID' })

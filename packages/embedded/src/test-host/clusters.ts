@@ -92,11 +92,10 @@ function control(kafka: EmbeddedKafka, faults: ActiveFault[], { method, params }
     case 'inject':
       return { fault: faults.push(target.inject(params.api, params.fault)) }
     case 'faultCount':
-      return { count: findFault(faults, params.fault).count }
     case 'removeFault': {
       const fault = findFault(faults, params.fault)
-      fault.remove()
-      return { count: fault.count }
+      if (method === 'removeFault') fault.remove()
+      return { count: fault.count, unnamedService: fault.unnamedService }
     }
     case 'setDiskFull':
       target.isDiskFull = params.isDiskFull

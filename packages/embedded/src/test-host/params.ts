@@ -63,7 +63,8 @@ const fault = object({
   delayMs: optional(duration),
   close: optional(string),
   times: optional(integer),
-  clientId: optional(string)
+  clientId: optional(string),
+  excludeServices: optional(boolean)
 }) as Reader<RequestFault>
 
 const startOptions = object({
