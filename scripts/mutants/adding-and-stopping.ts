@@ -17,6 +17,13 @@ export const addingAndStoppingMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/cli/test/run-program.test.ts', title: 'a killed program is never a success' }
   },
   {
+    name: 'exec dies of SIGINT by default',
+    breaks: 'a parent of exec reads exit code 130',
+    file: 'packages/cli/bin/run-program.mjs',
+    edits: [['propagatesSigint && ', '']],
+    killedBy: { file: 'packages/cli/test/run-program.test.ts', title: 'an interruption gives exit code 130' }
+  },
+  {
     name: 'adding: a broker hides the delay setting',
     breaks: 'a queue works on an existing topic',
     file: 'packages/config/src/describe-config.ts',

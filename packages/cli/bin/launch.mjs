@@ -105,7 +105,8 @@ async function handOver() {
   const { exitLike, isUnderNohup, runProgram } = await import('./run-program.mjs')
   // The child cannot see this process's parent, so it gets the trace of `nohup` that a shell would leave.
   const env = isUnderNohup() ? { ...process.env, _: 'nohup' } : process.env
-  exitLike(await runProgram([node, ...process.argv.slice(1)], { env }))
+  const propagatesSigint = process.argv[2] === 'exec' && process.argv.includes('--propagate-sigint')
+  exitLike(await runProgram([node, ...process.argv.slice(1)], { env }), { propagatesSigint })
 }
 
 /** Searches this folder and its parents for a Node that was installed as a dependency or with a checkout. */

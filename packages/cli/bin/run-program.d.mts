@@ -10,5 +10,5 @@ export function runProgram(
   command: readonly string[],
   options: { readonly env: NodeJS.ProcessEnv; readonly signal?: AbortSignal }
 ): Promise<Ending>
-export function exitLike(ending: Ending): never
+export function exitLike(ending: Ending, options: { readonly propagatesSigint: boolean }): never
 export function isUnderNohup(): boolean

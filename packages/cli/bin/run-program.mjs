@@ -72,11 +72,11 @@ export async function runProgram([program, ...args], { env, signal: abort }) {
 }
 
 /**
- * Ends this process as the program has ended. A shell stops its script after Ctrl-C only if the command has died of
- * SIGINT.
+ * Exits with the program's code, or with `propagatesSigint`, dies of SIGINT if the program has. Bash stops its script
+ * after Ctrl-C only in that case, but other parents then get no exit code.
  */
-export function exitLike({ code, isInterrupted }) {
-  if (isInterrupted && !isWindows) process.removeAllListeners('SIGINT').kill(process.pid, 'SIGINT')
+export function exitLike({ code, isInterrupted }, { propagatesSigint }) {
+  if (propagatesSigint && isInterrupted && !isWindows) process.removeAllListeners('SIGINT').kill(process.pid, 'SIGINT')
   return process.exit(code)
 }
 

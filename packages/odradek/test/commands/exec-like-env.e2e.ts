@@ -1,4 +1,4 @@
-// `odradek exec` and the real `env` must give the same results, also behind the hand-over from an old Node.
+// `odradek exec --propagate-sigint` and the real `env` must give the same results, also behind the hand-over from an old Node.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
@@ -12,10 +12,11 @@ const oldNode = (process.env.PATH ?? '')
   .map((folder) => join(folder, 'node'))
   .find((node) => /^v(18|2[0-3])\./.test(spawnSync(node, ['-v'], { encoding: 'utf8' }).stdout ?? ''))
 
+const exec = ['exec', '--propagate-sigint', '--']
 const runners: [name: string, words: string[], skip: string | false][] = [
   ['env', ['env'], false],
-  ['exec', [...odradek, 'exec', '--'], false],
-  ['exec on an old Node', [oldNode ?? '', odradek[1], 'exec', '--'], !oldNode && 'no Node older than 24 on the path']
+  ['exec', [...odradek, ...exec], false],
+  ['exec on an old Node', [oldNode ?? '', odradek[1], ...exec], !oldNode && 'no Node older than 24 on the path']
 ]
 
 /** Prints the name of each signal. */
@@ -90,6 +91,20 @@ for (const [name, runner, skip] of runners) {
     assert.deepEqual([await nextLine(), await nextLine()], ['pipe', '#!/u'])
     // A shell keeps its own descriptors from 10 on.
     assert.deepEqual((await ended).errors.match(/^\d$/gm), ['0', '1', '2', '3', '9'])
+  })
+}
+
+for (const [name, runner, skip] of runners.slice(1)) {
+  const options = { skip: process.platform !== 'linux' || skip, timeout: 120_000 }
+
+  test(`${name}: by default, SIGINT to it or its group gives exit code 130`, options, async (t) => {
+    const plain = runner.filter((word) => word !== '--propagate-sigint')
+    for (const sign of [1, -1]) {
+      const { child, nextLine, ended } = bash(t, 'exec "$@"', [...plain, 'sh', '-c', 'echo ready; exec sleep 60'])
+      assert.equal(await nextLine(), 'ready')
+      process.kill(sign * Number(child.pid), 'SIGINT')
+      assert.deepEqual([(await ended).code, child.signalCode], [130, null])
+    }
   })
 }
 

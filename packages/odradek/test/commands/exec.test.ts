@@ -8,6 +8,7 @@ test("exec's options end at -- or at the command", () => {
     ['--port 1 -- go test --port 2 -- x', '--port 1', 'go test --port 2 -- x'],
     ['--apply kafka pytest -h', '--apply kafka', 'pytest -h'],
     ['--brokers=3 pytest', '--brokers=3', 'pytest'],
+    ['--propagate-sigint pytest -x', '--propagate-sigint', 'pytest -x'],
     ['--port -- pytest', '--port', 'pytest'],
     ['-- --odd', '', '--odd'],
     ['--help', '--help', '']

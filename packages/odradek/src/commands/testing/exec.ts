@@ -30,6 +30,9 @@ export const spec: CommandSpec = {
       help: 'the address to listen on; 0.0.0.0 also admits containers and other machines (default: 127.0.0.1)'
     },
     console: { value: 'PORT', help: 'serve the web console at this local port' },
+    'propagate-sigint': {
+      help: 'if SIGINT kills the command, die of SIGINT instead of exiting with 130, so that Ctrl-C ends a calling script'
+    },
     'log-level': { value: 'LEVEL', choices: logLevels, help: `${logLevels.join(', ')} (default: WARN)` }
   },
   exitCodes: {
@@ -45,7 +48,7 @@ export const spec: CommandSpec = {
 export function splitCommand(argv: readonly string[]): { own: readonly string[]; command: readonly string[] } {
   let at = 0
   while (at < argv.length && argv[at] !== '--' && argv[at].startsWith('-')) {
-    const hasValue = Object.hasOwn(spec.options, argv[at].slice(2)) && argv[at + 1] !== '--'
+    const hasValue = spec.options[argv[at].slice(2)]?.value !== undefined && argv[at + 1] !== '--'
     at += hasValue ? 2 : 1
   }
   return { own: argv.slice(0, at), command: argv.slice(argv[at] === '--' ? at + 1 : at) }
@@ -85,8 +88,9 @@ export async function exec(argv: readonly string[], io: CommandIo): Promise<numb
     const prefix = isUnderNohup() ? ['nohup'] : []
     if (prefix.length > 0) process.on('SIGHUP', () => {})
 
+    const ending = await runWithKafka([...prefix, ...command], options, io)
     // All data is in memory, so a clean shutdown would only cost time.
-    return exitLike(await runWithKafka([...prefix, ...command], options, io))
+    return exitLike(ending, { propagatesSigint: args.has('propagate-sigint') })
   } catch (error) {
     if (io.env.ODRADEK_STACK !== undefined) throw error
     io.err(`${errorText(error)}\n`)
