@@ -32,8 +32,9 @@ test('only a wildcard host serves another network namespace', {
     assert.equal(error, undefined)
     return result
   }
+  const http = { 'allow.anonymous': true }
   const start = (options: object) =>
-    call('startKafka', { topics: [{ name: 'orders', partitions: 2 }], schemaRegistry: true, http: true, ...options })
+    call('startKafka', { topics: [{ name: 'orders', partitions: 2 }], schemaRegistry: true, http, ...options })
   const run = (program: string, argument: unknown) =>
     container.start(process.execPath, '--input-type=module', '-e', program, JSON.stringify(argument)).result()
 
@@ -48,8 +49,7 @@ test('only a wildcard host serves another network namespace', {
   assert.deepEqual([local.brokers[0].id, local.brokers[0].host], [0, '127.0.0.1'])
   const pinned = await start({ host: '0.0.0.0', http: { listener: '127.0.0.1:0' } })
   assert.equal(new URL(pinned.httpUrl).hostname, '127.0.0.1')
-  const config = { 'odradek.schema.registry.listener': '127.0.0.1:0' }
-  await assert.rejects(start({ host: '0.0.0.0', config }), /could read and write without a login/)
+  await assert.rejects(start({ host: '0.0.0.0', http: true }), /could read and write without a login/)
   const ports = [local.brokers[0].port, ...[local.schemaRegistryUrl, local.httpUrl].map((url) => new URL(url).port)]
   // The port after those of the two brokers is their controller's.
   ports.push(open[3].brokers[1].port + 1)

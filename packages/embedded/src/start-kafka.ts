@@ -224,18 +224,9 @@ function checkOptions(options: StartKafkaOptions): void {
   )
 }
 
-function httpProperties({
-  http = false,
-  host = DEFAULT_HOST,
-  config = {}
-}: StartKafkaOptions): StartKafkaOptions['config'] {
+function httpProperties({ http = false, host = DEFAULT_HOST }: StartKafkaOptions): StartKafkaOptions['config'] {
   if (http === false) return {}
-  // Without settings that could restrict access, the service allows no more than the broker beside it.
-  const isRestricted = Object.keys(config).some((name) =>
-    /^(listener|authorizer\.|odradek\.(http|schema\.registry)\.)/.test(name)
-  )
-  const defaults = isWildcard(host) && !isRestricted ? { 'allow.anonymous': true } : {}
-  const settings = Object.entries({ listener: `${bracketHost(host)}:0`, ...(http === true ? defaults : http) })
+  const settings = Object.entries({ listener: `${bracketHost(host)}:0`, ...(http === true ? {} : http) })
   return Object.fromEntries(settings.map(([name, value]) => [`odradek.http.${name}`, value]))
 }
 

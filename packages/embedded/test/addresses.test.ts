@@ -34,7 +34,7 @@ test("listeners in the settings do not get the machine's address", async () => {
   assert.equal(kafka.bootstrapServers, `0.0.0.0:${kafka.port}`)
 })
 
-test('with settings that may restrict access, a wildcard host does not open the HTTP service', async () => {
+test('a wildcard host does not open the HTTP service without allow.anonymous', async () => {
   const start = async () => (await startKafka({ host: '0.0.0.0', http: true, config: onLoopback })).close()
   await assert.rejects(start, /could read and write without a login/)
 })
