@@ -155,11 +155,12 @@ def test_neither(): pass
 
 def test_a_fault_that_the_registry_takes_causes_one_warning_and_no_error(tmp_path: Path) -> None:
     tests = """
+import json
 from urllib.request import ProxyHandler, Request, build_opener
 pytestmark = [pytest.mark.kafka(schema_registry=True), pytest.mark.filterwarnings("error::UserWarning")]
 def register(kafka):
     url = f"{kafka.schema_registry_url}/subjects/a/versions"
-    request = Request(url, rb'{"schema":"[]"}', {"Content-Type": "application/json"})
+    request = Request(url, json.dumps({"schema": '"string"'}).encode(), {"Content-Type": "application/json"})
     build_opener(ProxyHandler({})).open(request).close()
 @pytest.mark.parametrize("exclude", [None, True, False])
 def test_removed(kafka, exclude):
@@ -173,7 +174,7 @@ def test_left_active(kafka):
     output = run_pytest(tmp_path, tests)
     assert "4 passed, 2 warnings in" in output
     assert "test_inner.py::test_removed[None]" in output
-    assert 'test_inner.py:15: UserWarning: An injected fault affected the built-in service "schema-registry"' in output
+    assert 'test_inner.py:16: UserWarning: An injected fault affected the built-in service "schema-registry"' in output
     assert "exclude_services=True" in output
 
 
