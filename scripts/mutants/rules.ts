@@ -70,12 +70,6 @@ export const ruleMutants: readonly Mutant[] = [
     'each directory reports its space'
   ),
   metricMutant(
-    'the replica of a fenced broker counts as withdrawn',
-    'metrics/replica-metrics.ts',
-    [' && isActive(image.brokers.get(id))', ''],
-    'counts as withdrawn only if running brokers'
-  ),
-  metricMutant(
     'a quorum of two does not miss its observer',
     'metrics/controller-metrics.ts',
     ['voters.length === 2 || ', ''],

@@ -60,8 +60,8 @@ async function createSite(nodeCount: number) {
     return fired.map(({ labels }) => labels.alertname + node(labels.instance)).sort()
   }
 
-  /** `nodes` are exactly those on which the alert must fire; none for an alert on the cluster. Nothing else may page. */
-  async function expectIncident({ alert, nodes, cause, remedy }: Incident): Promise<void> {
+  /** `nodes` are exactly those on which the alert must fire; none for an alert on the cluster. */
+  async function expectIncident({ alert, nodes, otherPages = [], cause, remedy }: Incident): Promise<void> {
     await expectValues({ ALERTS: [] })
     const sinceMs = Date.now()
     await cause()
@@ -71,7 +71,7 @@ async function createSite(nodeCount: number) {
 
     const expected = nodes.length === 0 ? [alert] : nodes.map((id) => `${alert} on ${id}`)
     assert.deepEqual(await listFired(sinceMs, `alertname="${alert}"`), expected)
-    assert.deepEqual(await listFired(sinceMs, `alertname!="${alert}",severity="critical"`), [])
+    assert.deepEqual(await listFired(sinceMs, `alertname!="${alert}",severity="critical"`), otherPages)
   }
 
   const metricsOf = (id: number) => ({ 'odradek.metrics.listener': addresses[id - 1] })
@@ -81,6 +81,8 @@ async function createSite(nodeCount: number) {
 interface Incident {
   readonly alert: string
   readonly nodes: readonly number[]
+  /** The other critical alerts that must fire. Nothing else may page. */
+  readonly otherPages?: readonly string[]
   readonly cause: () => unknown
   readonly remedy: () => Promise<unknown>
 }
@@ -151,10 +153,10 @@ describe('incidents of brokers and controllers', { skip, concurrency: 2 }, () =>
       site.expectIncident({
         alert: 'KafkaDiskFull',
         nodes: [1, 2, 3],
+        otherPages: ['KafkaPartitionsUnderMinIsr'],
         cause: async () => {
           for (const disk of disks) fillDisk(disk, 0.03)
-          // The symptom lasts for longer than its own alert would wait.
-          await site.expectValues({ 'max(min_over_time(kafka_cluster_partition_underminisr[12s]))': [1] })
+          await site.expectValues({ 'ALERTS{alertstate="firing",alertname="KafkaPartitionsUnderMinIsr"}': [1] })
         },
         remedy
       })

@@ -23,7 +23,6 @@ const ACTIVE = 'kafka_controller_kafkacontroller_activecontrollercount'
 const LAG = 'kafka_controller_kafkacontroller_lastappliedrecordlagms'
 const BROKER_STATE = 'kafka_server_kafkaserver_brokerstate'
 const UNDER_MIN_ISR = 'kafka_server_replicamanager_underminisrpartitioncount'
-const WITHDRAWN = 'odradek_under_min_isr_withdrawn_partitions'
 const FULL = 'odradek_log_directory_full'
 const FREE = 'odradek_log_directory_free_bytes'
 
@@ -41,15 +40,9 @@ const FAULTS: readonly (readonly [alerts: string, series: Readonly<Record<string
     { [ACTIVE]: '1x19 stale _x40 1x40', kafka_server_kafkaserver_brokerstate: steady(3) }
   ],
   ['KafkaLogDirectoryOffline', { kafka_log_logmanager_offlinelogdirectorycount: fault(0, 1) }],
-  ['KafkaDiskFull', { [FULL]: fault(0, 1), [UNDER_MIN_ISR]: fault(0, 2), [WITHDRAWN]: fault(0, 2) }],
-  // The full disk explains only some of the partitions.
-  [
-    'KafkaDiskFull KafkaPartitionsUnderMinIsr',
-    { [FULL]: fault(0, 1), [UNDER_MIN_ISR]: fault(0, 3), [WITHDRAWN]: fault(0, 2) }
-  ],
+  // An Alertmanager route may match only the older of these two names.
+  ['KafkaDiskFull KafkaPartitionsUnderMinIsr', { [FULL]: fault(0, 1), [UNDER_MIN_ISR]: fault(0, 2) }],
   ['KafkaDiskFull', { [FULL]: fault(0, 1), [FREE]: fault(11, 1), odradek_log_directory_size_bytes: steady(100) }],
-  // Without a full or hanging disk, nothing explains the withdrawn replicas.
-  ['KafkaPartitionsUnderMinIsr', { [FULL]: steady(0), [UNDER_MIN_ISR]: fault(0, 2), [WITHDRAWN]: fault(0, 2) }],
   [
     'KafkaDiskHanging',
     { odradek_log_directory_stalled: fault(0, 1), [ACTIVE]: steady(1), [BROKER_STATE]: fault(3, 2) }

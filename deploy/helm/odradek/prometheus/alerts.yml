@@ -19,17 +19,8 @@ groups:
           runbook: docs/runbook.md#partitions-without-leader
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#partitions-without-leader
 
-      # Partitions that lack only the replicas on full or hanging disks are left to the alerts on those disks.
       - alert: KafkaPartitionsUnderMinIsr
-        expr: |-
-          sum by (namespace, kafka_cluster) (
-            kafka_server_replicamanager_underminisrpartitioncount{kafka_cluster!=""}
-            unless kafka_server_replicamanager_underminisrpartitioncount{kafka_cluster!=""} <= (
-              odradek_under_min_isr_withdrawn_partitions{kafka_cluster!=""}
-              and on (namespace, kafka_cluster)
-              (odradek_log_directory_full{kafka_cluster!=""} == 1 or odradek_log_directory_stalled{kafka_cluster!=""} == 1)
-            )
-          ) > 0
+        expr: sum by (namespace, kafka_cluster) (kafka_server_replicamanager_underminisrpartitioncount{kafka_cluster!=""}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:

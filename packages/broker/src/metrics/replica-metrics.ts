@@ -1,8 +1,7 @@
 // The replicas of a broker, the fetchers that copy them, and the requests that wait for them.
 
-import { DIRECTORY_LOST, isActive, type MetadataImage, replicaDirectory } from '@odradek/metadata'
+import type { MetadataImage } from '@odradek/metadata'
 import type { FetchSessionCache } from '../fetch/fetch-session.ts'
-import type { Partition } from '../replica/partition.ts'
 import type { ReplicaFetcher } from '../replica/replica-fetcher.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Replication } from '../replica/replication.ts'
@@ -15,19 +14,8 @@ interface Sources {
   readonly fetchSessions: FetchSessionCache
 }
 
-/** Whether the partition would have enough in-sync replicas with those that running brokers have withdrawn. */
-function lacksOnlyWithdrawn({ topic, partition, isr, effectiveMinIsr }: Partition, image: MetadataImage): boolean {
-  const registration = image.partition(topic, partition)
-  const counted = registration?.replicas.filter(
-    (id) =>
-      isr.includes(id) || (replicaDirectory(registration, id) === DIRECTORY_LOST && isActive(image.brokers.get(id)))
-  )
-  return (counted?.length ?? 0) >= effectiveMinIsr
-}
-
 export function* replicaFamilies({ replicas, image }: Sources): Generator<Family> {
   let [partitions, leaders, underReplicated, underMinIsr, atMinIsr, reassigning] = [0, 0, 0, 0, 0, 0]
-  let withdrawn = 0
   for (const partition of replicas.partitions()) {
     partitions++
     if (!partition.isLeader) continue
@@ -37,7 +25,6 @@ export function* replicaFamilies({ replicas, image }: Sources): Generator<Family
     if ((moving?.addingReplicas.length ?? 0) + (moving?.removingReplicas.length ?? 0) > 0) reassigning++
     if (isUnderReplicated(partition, image)) underReplicated++
     if (isr.length < effectiveMinIsr) underMinIsr++
-    if (isr.length < effectiveMinIsr && lacksOnlyWithdrawn(partition, image)) withdrawn++
     if (isr.length === effectiveMinIsr) atMinIsr++
   }
   const prefix = 'kafka_server_replicamanager'
@@ -47,7 +34,6 @@ export function* replicaFamilies({ replicas, image }: Sources): Generator<Family
   yield gauge(`${prefix}_offlinereplicacount`, replicas.offlineCount)
   yield gauge(`${prefix}_underreplicatedpartitions`, underReplicated)
   yield gauge(`${prefix}_underminisrpartitioncount`, underMinIsr)
-  yield gauge('odradek_under_min_isr_withdrawn_partitions', withdrawn)
   yield gauge(`${prefix}_atminisrpartitioncount`, atMinIsr)
   yield counter(`${prefix}_isrexpands_total`, replicas.isrCounts.expands)
   yield counter(`${prefix}_isrshrinks_total`, replicas.isrCounts.shrinks)

@@ -1,7 +1,7 @@
 // The series behind the alerts on brokers and controllers. test/deploy/prometheus-incidents.e2e.ts causes real faults.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DIRECTORY_LOST, MetadataDelta, metadataRecord } from '@odradek/metadata'
+import { MetadataDelta, metadataRecord } from '@odradek/metadata'
 import { partial } from '@odradek/testkit/partial'
 import { RequestBatches } from '../../src/cluster/request-batches.ts'
 import { uncleanElectionFamilies, voteFamily } from '../../src/metrics/controller-metrics.ts'
@@ -10,9 +10,8 @@ import { Elections } from '../../src/metrics/elections.ts'
 import { collectBrokenLinks } from '../../src/metrics/link-metrics.ts'
 import { networkFamilies } from '../../src/metrics/network-metrics.ts'
 import { type Family, formatFamilies } from '../../src/metrics/prometheus-text.ts'
-import { replicaFamilies } from '../../src/metrics/replica-metrics.ts'
 import { startBroker } from '../support/test-broker.ts'
-import { brokerRecord, directoryOf, TOPIC_ID, VirtualNode } from '../support/virtual-node.ts'
+import { brokerRecord, TOPIC_ID, VirtualNode } from '../support/virtual-node.ts'
 
 const format = (families: Iterable<Family>, prefix = 'odradek_'): string[] =>
   [...formatFamilies(families)].join('').match(new RegExp(`(?<=^${prefix}).*`, 'gm')) ?? []
@@ -68,26 +67,6 @@ test('a node serves its metrics while its disk answers nothing', async (t) => {
   const page = await (await fetch(url, { signal: AbortSignal.timeout(8000) })).text()
   assert.match(page, /^odradek_log_directory_stalled{logDirectory="\/data"} 0$/m)
   assert.match(page, /^odradek_controller_vote_missing 0$/m)
-})
-
-test('a partition under its minimum ISR counts as withdrawn only if running brokers would complete it', async () => {
-  const [two, three, lost] = [directoryOf(2), directoryOf(3), DIRECTORY_LOST]
-  const rows = [
-    { isr: [1], followers: [lost, lost], minIsr: 2, count: 1 },
-    { isr: [1], followers: [lost, three], minIsr: 2, count: 1 },
-    { isr: [1], followers: [lost, three], minIsr: 3, count: 0 },
-    { isr: [1], followers: [two, three], minIsr: 2, count: 0 },
-    { isr: [1], followers: [lost, three], minIsr: 2, fenced: true, count: 0 },
-    { isr: [1, 3], followers: [lost, three], minIsr: 2, count: 0 }
-  ]
-  for (const [index, { isr, followers, minIsr, fenced = false, count }] of rows.entries()) {
-    const node = await VirtualNode.open()
-    node.publish(brokerRecord(2, { fenced }))
-    const partition = await node.addReplica({ isr, directories: [directoryOf(1), ...followers] })
-    Object.assign(partition, { minInsyncReplicas: minIsr })
-    const families = replicaFamilies(partial({ replicas: node.replicas, image: node.image }))
-    assert.deepEqual(format(families), [`under_min_isr_withdrawn_partitions ${count}`], `row ${index}`)
-  }
 })
 
 test('an observer misses its vote if the voters include its id, or are only two', () => {
