@@ -1,36 +1,15 @@
-// Helpers of the scenarios: brokers, clients, CPU and memory of a process tree, medians.
+// Helpers of the benchmarks: clients, CPU and memory of a process tree, medians.
 import { readdirSync, readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { Kafka } from '../packages/client/src/index.ts'
-import {
-  type BrokerKind,
-  type BrokerOptions,
-  type BrokerProcess,
-  serverJavaFlags,
-  startBroker
-} from '../test/interop/support/brokers.ts'
+import type { BrokerProcess } from '../test/interop/support/brokers.ts'
 import { runProcess } from '../test/interop/support/java-tools.ts'
-import { builtGo, kafkaClassPath } from '../test/interop/support/toolchains.ts'
+import { builtGo } from '../test/interop/support/toolchains.ts'
 
 export type Figures = Record<string, number>
 
 /** A broker, or a cluster. */
 type Servers = Pick<BrokerProcess, 'bootstrapServers'>
-
-export interface Scenario {
-  name: string
-  targets?: Record<string, { absoluteAtMost: number }>
-  run(kind: BrokerKind, quick: boolean): Promise<Figures>
-}
-
-/** The heap and the collector that Apache Kafka's scripts select. */
-export const WORKER_JAVA_FLAGS = [
-  '-Xms256M',
-  '-Xmx2G',
-  '-XX:+UseG1GC',
-  '-XX:MaxGCPauseMillis=20',
-  '-XX:InitiatingHeapOccupancyPercent=35'
-]
 
 const ticksPerSecond = 100 // USER_HZ of Linux on every architecture that it runs on
 
@@ -69,11 +48,6 @@ export function cpuSeconds(pid: number): number {
   return ticks / ticksPerSecond
 }
 
-/** CPU seconds of the first thread of a process so far, which in Odradek is the event loop. */
-export function loopSeconds(pid: number): number {
-  return Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8'), 10) / 1e9
-}
-
 /** Resident megabytes (10^6 bytes) of the process and its children. */
 export function residentMegabytes(pid: number): number {
   let kilobytes = 0
@@ -82,40 +56,6 @@ export function residentMegabytes(pid: number): number {
     kilobytes += match === null ? 0 : Number(match[1])
   }
   return (kilobytes * 1024) / 1e6
-}
-
-export async function withBroker<T>(
-  kind: BrokerKind,
-  options: Omit<BrokerOptions, 'kind'>,
-  body: (broker: BrokerProcess) => Promise<T>
-): Promise<T> {
-  await using broker = await startBroker({ kind, javaFlags: serverJavaFlags, ...options })
-  return await body(broker)
-}
-
-export async function apacheTool(mainClass: string, args: string[], timeoutMs = 300_000): Promise<string> {
-  const result = await runProcess('java', ['-Xmx1g', '-cp', kafkaClassPath(), mainClass, ...args], { timeoutMs })
-  if (result.exitCode !== 0)
-    throw new Error(`${mainClass} ${args.join(' ')}: exit ${result.exitCode}\n${result.stdout}${result.stderr}`)
-  return result.stdout
-}
-
-export async function createTopic(
-  broker: Servers,
-  topic: string,
-  partitions: number,
-  config: string[] = []
-): Promise<void> {
-  await apacheTool('org.apache.kafka.tools.TopicCommand', [
-    '--bootstrap-server',
-    broker.bootstrapServers,
-    '--create',
-    '--topic',
-    topic,
-    '--partitions',
-    String(partitions),
-    ...config.flatMap((entry) => ['--config', entry])
-  ])
 }
 
 /** Resolves when every partition responds, so that the creation of logs is not part of the next measurement. */
@@ -165,50 +105,6 @@ export async function librdkafka(
   )
   if (result.exitCode !== 0) throw new Error(`rdbench ${mode}: ${result.stdout}${result.stderr}`)
   return JSON.parse(result.stdout) as LoadResult
-}
-
-/** Reads partitions as fast as the broker gives them, doing nothing with the records. Returns the seconds. */
-export async function rawFetch(
-  broker: BrokerProcess,
-  options: { topic: string; partitions: number; megabytes: number }
-): Promise<number> {
-  const { topic, partitions, megabytes } = options
-  const args = [broker.bootstrapServers, topic, String(partitions), String(Math.floor(megabytes)), String(1 << 20)]
-  const result = await runProcess(builtGo('rawfetch'), args, { timeoutMs: 400_000 })
-  if (result.exitCode !== 0) throw new Error(`rawfetch: ${result.stdout}${result.stderr}`)
-  return (JSON.parse(result.stdout) as LoadResult).seconds
-}
-
-/** Percentiles in µs of one record at a time, produced with acks=all and consumed, after `warmup` records. */
-export async function librdkafkaLatency(
-  broker: Servers,
-  options: { topic: string; records: number; size: number; warmup: number }
-): Promise<{ p50Us: number; p99Us: number }> {
-  const result = await runProcess(
-    builtGo('rdbench'),
-    [
-      'latency',
-      broker.bootstrapServers,
-      options.topic,
-      String(options.records),
-      String(options.size),
-      String(options.warmup)
-    ],
-    { timeoutMs: 400_000 }
-  )
-  if (result.exitCode !== 0) throw new Error(`rdbench latency: ${result.stdout}${result.stderr}`)
-  return JSON.parse(result.stdout) as { p50Us: number; p99Us: number }
-}
-
-/** Runs `body`, and returns its result and the CPU seconds that the broker used meanwhile. */
-export async function measured<T>(
-  broker: BrokerProcess,
-  body: () => Promise<T>
-): Promise<{ result: T; cpu: number; loop: number }> {
-  const before = cpuSeconds(broker.pid)
-  const loopBefore = loopSeconds(broker.pid)
-  const result = await body()
-  return { result, cpu: cpuSeconds(broker.pid) - before, loop: loopSeconds(broker.pid) - loopBefore }
 }
 
 export function median(values: readonly number[]): number {

@@ -6,25 +6,11 @@ const args = process.argv.slice(2)
 const at = args.indexOf('--part')
 const part = at < 0 ? undefined : args.splice(at, 2)[1]
 const files = {
-  brokers: 'run.ts',
-  'node-clients': 'node-clients.ts',
-  queue: 'queue.ts',
-  http: 'http.ts',
   warm: 'warm.ts',
   company: 'company.ts',
-  scale: 'scale.ts',
   'large-cluster': 'large-cluster.ts',
   soak: 'soak.ts',
-  steady: 'steady.ts',
-  streams: 'streams.ts',
-  connect: 'connect.ts',
-  apply: 'apply.ts',
-  backup: 'backup.ts',
-  iceberg: 'iceberg.ts',
-  resnapshot: 'resnapshot.ts',
-  table: 'table.ts',
-  tiered: 'tiered.ts',
-  zookeeper: 'zookeeper.ts'
+  steady: 'steady.ts'
 }
 if (part !== undefined && !Object.hasOwn(files, part)) {
   console.error(`--part is one of ${Object.keys(files).join(', ')}, not ${part}`)

@@ -1,5 +1,4 @@
-// A consumer that stops reading under full load stays near the memory that it has when idle. bench/stopped-consumer.ts
-// does it for a minute.
+// A consumer that stops reading under full load stays near the memory that it has when idle.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { type BrokerProcess, startBroker } from '../interop/support/brokers.ts'

@@ -1,36 +1,11 @@
-// The command line and the table of the benchmark, without its loads.
+// The tables and the warm-up of the benchmarks, without their loads.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { toTable } from '../../bench/large-cluster/table.ts'
-import { rowsOf, tablesOf } from '../../bench/report.ts'
-import { parseOptions } from '../../bench/scenarios/options.ts'
 import { linesOf, type Party, table } from '../../bench/warm/report.ts'
 import { LOADS } from '../../bench/warm/rows.ts'
 import type { Pass } from '../../bench/warm/sample.ts'
 import { isSteady } from '../../bench/warm/steady.ts'
-
-test('a wrong argument is refused by name, before a result can be replaced', () => {
-  for (const rounds of ['abc', '0', '-1', '1.5'])
-    assert.throws(() => parseOptions(['--short', `--rounds=${rounds}`]), /--rounds is/)
-  assert.throws(() => parseOptions(['--name', '../x']), /--name/)
-  assert.throws(() => parseOptions(['--shrot']), /--shrot/)
-})
-
-test('arguments take precedence over --short, also before it', () => {
-  const { name, rounds, quick } = parseOptions(['--name', 'short-before', '--short'])
-  assert.deepEqual([name, rounds, quick], ['short-before', 1, true])
-})
-
-test('the table has medians with their spread, the verdict, and the change since an earlier run', () => {
-  const scenario = { name: 'load', targets: { speed: { absoluteAtMost: 300 }, cpu: { absoluteAtMost: 1 } } }
-  const rounds = (...speeds: number[]) => speeds.map((speed) => ({ speed, cpu: 2 }))
-  const rows = rowsOf(scenario, rounds(500, 250, 300))
-  const lines = tablesOf(rows, rowsOf(scenario, rounds(150))).split('\n')
-  assert.deepEqual(lines.slice(4, 6), [
-    '| speed | 300 (250–500) | ≤ 300 met | 150 | 2 |',
-    '| cpu | 2 (2–2) | ≤ 1 missed | 2 | 1 |'
-  ])
-})
 
 test('compared with Apache Kafka, a line has the ratio of the medians, its verdict and its own floor', () => {
   const [load] = LOADS

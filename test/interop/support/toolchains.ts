@@ -262,15 +262,6 @@ export function seaweedProgram(): string {
   return join(dir, 'env/bin/weed')
 }
 
-/** MinIO, which serves S3 in a benchmark. */
-export function minioProgram(): string {
-  const dir = cached('minio-2025.01.20', (target) => {
-    const spec = 'minio-server=2025.01.20'
-    run('micromamba', ['create', '-q', '-y', '-p', join(target, 'env'), '-c', 'conda-forge', spec])
-  })
-  return join(dir, 'env/bin/minio')
-}
-
 /**
  * A folder with @aws-sdk/credential-providers. AWS releases its many packages daily and together, so no version is
  * fixed.
@@ -337,7 +328,7 @@ export function confluentClientFolder(): string {
   return join(dir, 'node_modules', name)
 }
 
-export const BULLMQ_VERSION = '6.9.0'
+const BULLMQ_VERSION = '6.9.0'
 
 /** A folder whose node_modules has BullMQ, for the benchmark of queues. */
 export function bullMqFolder(): string {

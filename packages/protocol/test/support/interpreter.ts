@@ -1,5 +1,5 @@
-// A second, simple implementation of the wire format that interprets the plan field by field, for the benchmark and for
-// the comparison in fuzz tests.
+// A second, simple implementation of the wire format that interprets the plan field by field, for the
+// comparison in fuzz tests.
 import { DecodeError } from '@odradek/base'
 import { type FieldPlan, fixedSize, planMessage, type StructPlan } from '../../src/schema.ts'
 
