@@ -2,6 +2,7 @@ import { backups } from './backups.ts'
 import { chartValues } from './chart-values.ts'
 import { cursors } from './cursors.ts'
 import { declarations } from './declarations.ts'
+import { failedIds } from './failed-ids.ts'
 import { failovers } from './failovers.ts'
 import { fileSource } from './file-source.ts'
 import { fills } from './fills.ts'
@@ -13,9 +14,12 @@ import { logDirectories } from './log-directories.ts'
 import { names } from './names.ts'
 import { postgresSource } from './postgres-source.ts'
 import { queues } from './queues.ts'
+import { removals } from './removals.ts'
 import { retries } from './retries.ts'
+import { schemas } from './schemas.ts'
 import { tables } from './tables.ts'
 import { topologies } from './topologies.ts'
+import { windows } from './windows.ts'
 
 /** These need no program other than Node. */
 export const coreFormats = [names, logDirectories]
@@ -35,6 +39,10 @@ export const featureFormats = [
   declarations,
   lineages,
   fills,
-  jobIds
+  jobIds,
+  removals,
+  windows,
+  failedIds,
+  schemas
 ]
 export const allFormats = [...coreFormats, ...featureFormats]
