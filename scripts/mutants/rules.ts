@@ -94,6 +94,13 @@ export const ruleMutants: readonly Mutant[] = [
     'a scrape probes only the active brokers'
   ),
   {
+    name: 'the doctor reports a fenced broker despite --ignore brokers-away',
+    breaks: 'scripts of earlier releases keep working',
+    file: 'packages/odradek/src/commands/doctor.ts',
+    edits: [["ignored.add('brokers-fenced')", "ignored.add('brokers-away')"]],
+    killedBy: { file: 'packages/odradek/test/commands/doctor.test.ts', title: 'also ignores brokers that are running' }
+  },
+  {
     name: 'the JSON Schema converter rejects the NaN that it wrote',
     breaks: "records that Confluent's converters and ours exchange",
     file: 'packages/connectors/src/converters/json-schema.ts',

@@ -51,7 +51,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
     throw new OdradekError('USAGE', '--scrub and --give-up need a running cluster, and take no DIR')
   const all = args.rest.length === 0 ? await runClusterCheckup(args, io) : await examineFolders(args.rest, io)
 
-  const ignored = new Set(args.texts('ignore').flatMap((names) => names.split(',')))
+  const ignored = parseIgnoredChecks(args.texts('ignore'))
   const isShown = ({ check }: Pick<Finding, 'check'>) => !ignored.has(check)
   const found = { ...all, findings: all.findings.filter(isShown), notices: all.notices?.filter(isShown) ?? [] }
   // Print the check names, because a mistyped name ignores nothing and the text output does not show them.
@@ -69,6 +69,13 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
   if (ignored.has('incomplete')) return 0
   // For a directory, the only possible unknown is whether the last shutdown was clean, which is not a failure.
   return found.unknown.length > 0 && args.rest.length === 0 ? INCOMPLETE : 0
+}
+
+export function parseIgnoredChecks(values: readonly string[]): ReadonlySet<string> {
+  const ignored = new Set(values.flatMap((names) => names.split(',')))
+  // Releases up to 0.8 report both as brokers-away, so a script that ignores that check expects neither.
+  if (ignored.has('brokers-away')) ignored.add('brokers-fenced')
+  return ignored
 }
 
 async function runClusterCheckup(args: Arguments, io: CommandIo): Promise<Checkup> {
