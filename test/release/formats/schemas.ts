@@ -1,7 +1,9 @@
 // The schema registry's topic: schemas that were stored with and without `match.confluent`, and configs with the header
 // that marks them as this registry's.
 import assert from 'node:assert/strict'
-import type { StartKafkaOptions } from 'odradek'
+import { Registry } from '@odradek/registry-server'
+import { createNodeWorld } from '@odradek/world/node'
+import type { ConsumerRecord } from 'odradek'
 import { archived } from './archive.ts'
 import { readJson, writeJson } from './format.ts'
 import { startNode, type TestNode } from './test-node.ts'
@@ -21,7 +23,7 @@ export const schemas = archived({
 
   async record() {
     for (const [mode, config] of Object.entries(MODES)) {
-      await using node = await startRegistry({ dataDir: 'data', config })
+      await using node = await startNode({ dataDir: 'data', config, schemaRegistry: true })
       writeJson(`${mode}.json`, await registerAll(node, mode))
       if (mode !== 'own') continue
       await call(node, 'PUT /config', { compatibility: 'FULL' })
@@ -31,26 +33,17 @@ export const schemas = archived({
 
   async verify() {
     for (const config of Object.values(MODES)) {
-      await using node = await startRegistry({ dataDir: 'data', config })
+      await using node = await startNode({ dataDir: 'data', config, schemaRegistry: true })
       for (const mode of Object.keys(MODES)) assert.deepEqual(await registerAll(node, mode), readJson(`${mode}.json`))
     }
 
-    await copyWithoutTransactions()
-    const warnings: string[] = []
-    const logger: StartKafkaOptions['logger'] = {
-      isEnabled: (level) => level === 'WARN',
-      log: (level, _, message) => void (level === 'WARN' && warnings.push(message))
-    }
-    await using copy = await startRegistry({ dataDir: 'copy', logger })
-    assert.deepEqual(await registerAll(copy, 'own'), readJson('own.json'))
-    assert.deepEqual(
-      warnings.filter((message) => message.includes('match.confluent')),
-      []
-    )
+    await using source = await startNode({ dataDir: 'data' })
+    const records = await source.read('_schemas')
+    assert.deepEqual(await loadCopy(records), [])
+    const [warning] = await loadCopy(records.map(({ key, value }) => ({ key, value, headers: [] })))
+    assert.match(warning, /other \(now FULL\)/)
   }
 })
-
-const startRegistry = (options: StartKafkaOptions) => startNode({ ...options, schemaRegistry: true })
 
 /** Returns the latest version of each subject. */
 async function registerAll(node: TestNode, mode: string): Promise<unknown[]> {
@@ -64,13 +57,17 @@ async function registerAll(node: TestNode, mode: string): Promise<unknown[]> {
   return versions
 }
 
-/** A restore and a mirror write the topic in this way. */
-async function copyWithoutTransactions(): Promise<void> {
-  await using source = await startNode({ dataDir: 'data' })
-  const topics = [{ name: '_schemas', config: { 'cleanup.policy': 'compact' } }]
-  await using target = await startNode({ dataDir: 'copy', topics })
-  for (const { key, value, headers } of await source.read('_schemas'))
-    await target.producer.send('_schemas', { key, value, headers })
+/** Copies the records without transactions, as a restore or a mirror does. Returns the warnings of a registry there. */
+async function loadCopy(records: readonly Pick<ConsumerRecord, 'key' | 'value' | 'headers'>[]): Promise<string[]> {
+  await using node = await startNode({ topics: [{ name: '_schemas', config: { 'cleanup.policy': 'compact' } }] })
+  for (const { key, value, headers } of records) await node.producer.send('_schemas', { key, value, headers })
+
+  const warnings: string[] = []
+  const log = (level: string, _: string, message: string) => void (level === 'WARN' && warnings.push(message))
+  const world = createNodeWorld({ logger: { isEnabled: () => true, log } })
+  const registry = new Registry({ kafka: node.kafka, world })
+  await registry.load().finally(() => registry.close())
+  return warnings
 }
 
 async function call({ broker }: TestNode, request: string, body?: object): Promise<Record<string, unknown>> {
