@@ -155,8 +155,10 @@ describe('incidents of brokers and controllers', { skip, concurrency: 2 }, () =>
         nodes: [1, 2, 3],
         otherPages: ['KafkaPartitionsUnderMinIsr'],
         cause: async () => {
-          for (const disk of disks) fillDisk(disk, 0.03)
+          // If all disks filled up at once, no follower might fall behind, and the ISR would stay complete.
+          for (const disk of disks.slice(1)) fillDisk(disk, 0.03)
           await site.expectValues({ 'ALERTS{alertstate="firing",alertname="KafkaPartitionsUnderMinIsr"}': [1] })
+          fillDisk(disks[0], 0.03)
         },
         remedy
       })
