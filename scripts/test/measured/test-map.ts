@@ -46,6 +46,7 @@ export function formatTestMap(map: TestMap): string {
 /** The map keeps its entries for the tests that were not recorded. */
 export function updateTestMap(old: TestMap, recordings: readonly Recording[], costs: Costs): TestMap {
   const recorded = new Set(recordings.map(({ file }) => file))
+  const mapped = new Set([...old.values()].flat())
   const candidates = findCandidates(recordings, costs)
   const map = new Map<string, string[]>()
 
@@ -53,8 +54,12 @@ export function updateTestMap(old: TestMap, recordings: readonly Recording[], co
     const before = old.get(source) ?? []
     const kept = before.filter((file) => !recorded.has(file))
     // The functions of the kept tests are unknown, so a test that passes through the file would look indispensable.
+    // A new test of another package counts only if its path has a word in common with that of the file.
     const isEligible = ({ file }: Candidate) =>
-      kept.length === 0 || before.includes(file) || findPackage(file) === findPackage(source)
+      kept.length === 0 ||
+      before.includes(file) ||
+      findPackage(file) === findPackage(source) ||
+      (!mapped.has(file) && countSharedWords(file, source) > 0)
     const tests = [...kept, ...chooseTests(candidates.get(source)?.filter(isEligible) ?? [])]
     if (tests.length > 0) map.set(source, tests)
   }

@@ -50,6 +50,12 @@ test('measuring some tests keeps the others, and adds no test that only passes t
   assert.deepEqual(chooseTests(recordings, old), ['packages/a/test/new', 'test/kept', 'test/still'])
 })
 
+test('measuring a new test of another package adds it to the source files that it is named after', () => {
+  const old = new Map(Object.entries({ [SOURCE]: ['test/kept'], 'other.ts': ['test/old/source'] }))
+  const recordings = ['test/new/source', 'test/new/other', 'test/old/source'].map((file) => runs(file, 1, [1]))
+  assert.deepEqual(chooseTests(recordings, old), ['test/kept', 'test/new/source'])
+})
+
 test('the map forgets a renamed test, and a source file that has no other', () => {
   const text = formatTestMap(new Map(Object.entries({ 'a.ts': ['kept', 'old'], 'b.ts': ['old'] })))
   assert.deepEqual([...parseTestMap(text, ['kept', 'renamed'])], [['a.ts', ['kept']]])
