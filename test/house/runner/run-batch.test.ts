@@ -22,6 +22,8 @@ const SOURCES = {
   exiting: `test('passes', () => {})
     test('exits', () => new Promise(() => setTimeout(() => process.exit(0), 200)))
     test('never runs', () => {})`,
+  'short-timer': "test('leaves a timer', () => void setTimeout(() => {}, 200).unref())",
+  'long-timer': "test('leaves a timer', () => void setTimeout(() => {}, 60_000).unref())",
   'empty-suite': "describe('has no tests', () => {})",
   scenarios: SCENARIOS,
   'same-titles': SCENARIOS,
@@ -71,6 +73,10 @@ test('a file without tests fails alone too, but a file whose tests are skipped d
 
 test('a file fails if its process exits with 0 before its last test', () => {
   assert.equal(runFiles(['exiting']).failed, 1)
+})
+
+test('a batch waits for a short timer that a file leaves behind, and stops at a long one', () => {
+  assert.equal(runFiles(['short-timer', 'long-timer', 'passing']).passed, 2)
 })
 
 test('a part omits tests and seeds of its own file, and of no other', () => {
