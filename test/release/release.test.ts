@@ -1,11 +1,14 @@
-// The public names and the log directories of every release. See docs/internals/publishing.md.
+// The public names of every release, and the oldest and newest log directories. See docs/internals/publishing.md.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { allFormats, coreFormats } from './formats/all.ts'
-import { testFormats } from './formats/format.ts'
+import { allFormats } from './formats/all.ts'
+import { oldestAndNewest, testFormats } from './formats/format.ts'
+import { logDirectories } from './formats/log-directories.ts'
+import { names } from './formats/names.ts'
 import { releases } from './releases.ts'
 
-testFormats(coreFormats)
+testFormats([names])
+testFormats([logDirectories], oldestAndNewest)
 
 test('every recorded format has a module that verifies it', () => {
   const recorded = new Set(releases.flatMap(({ formats }) => formats))

@@ -21,8 +21,6 @@ import { tables } from './tables.ts'
 import { topologies } from './topologies.ts'
 import { windows } from './windows.ts'
 
-/** These need no program other than Node. */
-export const coreFormats = [names, logDirectories]
 export const featureFormats = [
   queues,
   http,
@@ -45,4 +43,4 @@ export const featureFormats = [
   failedIds,
   schemas
 ]
-export const allFormats = [...coreFormats, ...featureFormats]
+export const allFormats = [names, logDirectories, ...featureFormats]

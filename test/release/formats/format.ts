@@ -15,9 +15,16 @@ export interface StoredFormat {
   verify(folder: string, t: TestContext): Promise<void>
 }
 
-export function testFormats(formats: readonly StoredFormat[]): void {
+/** Selects some of the releases that have recorded a format, which are ordered from the oldest to the newest. */
+type Selector = (index: number, count: number) => boolean
+
+export const oldestAndNewest: Selector = (index, count) => index === 0 || index === count - 1
+export const intermediate: Selector = (index, count) => !oldestAndNewest(index, count)
+
+export function testFormats(formats: readonly StoredFormat[], isSelected: Selector = () => true): void {
   for (const { name, title, verify } of formats) {
-    for (const { commit } of releases.filter((release) => release.formats.includes(name)))
+    const recorded = releases.filter((release) => release.formats.includes(name))
+    for (const { commit } of recorded.filter((_, index) => isSelected(index, recorded.length)))
       test(`${name} of ${commit}: ${title}`, (t) => verify(fixtureFolder(commit), t))
   }
 }
