@@ -9,9 +9,17 @@ const USES_PROCESS =
 export const needsOwnProcess = (file: string): boolean => USES_PROCESS.test(readFileSync(file, 'utf8'))
 
 /** `files` are sorted, so that neighbours load the same sources. Too large batches leave a core idle at the end. */
-export function toBatches(files: readonly string[], filesMax: number): string[][] {
+export function toBatches(files: readonly string[], sizeMax: number, sizeOf = (_file: string) => 1): string[][] {
   const { alone = [], shared = [] } = Object.groupBy(files, (file) => (needsOwnProcess(file) ? 'alone' : 'shared'))
   const batches: string[][] = []
-  while (shared.length > 0) batches.push(shared.splice(0, filesMax))
+  let size = Infinity
+  for (const file of shared) {
+    size += sizeOf(file)
+    if (size <= sizeMax) batches[batches.length - 1].push(file)
+    else {
+      batches.push([file])
+      size = sizeOf(file)
+    }
+  }
   return [...batches, ...alone.map((file) => [file])]
 }

@@ -2,9 +2,10 @@
 // first seeds, and if that is not enough, its most expensive tests are left to the full suite.
 //
 // Every file keeps its cheapest test, every test that kills a mutant, and every test that has not been measured.
+// The tests that an end-to-end file omits are listed in tiers.ts instead.
 import { allMutants } from '../mutants/all.ts'
 import { type Cost, type Costs, FILE_BUDGET_SECONDS } from './measured/costs.ts'
-import { isDivisible } from './tiers.ts'
+import { FULL_SUITE_TITLES, isDivisible } from './tiers.ts'
 
 /** Seeds are rounded up, which should not cost a file one of its sweeps. */
 const ROUNDING_ALLOWANCE = 1.25
@@ -23,6 +24,8 @@ export function planGate(files: readonly string[], costs: Costs): Map<string, Pa
   const parts = new Map<string, Part>()
   for (const file of files) {
     const cost = costs.get(file)
+    const omittedTitles = FULL_SUITE_TITLES[file]
+    if (omittedTitles !== undefined) parts.set(file, { omittedTitles, seedLimits: {}, seconds: cost?.seconds ?? 0 })
     if (cost === undefined || !isDivisible(file)) continue
 
     const part = fitToBudget(cost, mutants.get(file)?.map(({ killedBy }) => killedBy.title) ?? [])

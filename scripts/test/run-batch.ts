@@ -29,6 +29,8 @@ export interface BatchOptions {
   readonly argv?: readonly string[]
   /** The files that run only in part. */
   readonly parts?: ReadonlyMap<string, Part>
+  /** The gate has its own batches and parts, which the command to repeat a failure needs too. */
+  readonly isGate?: boolean
   /** Ends the process. Tests that it interrupts do not count as failed. */
   readonly signal?: AbortSignal
 }
@@ -74,7 +76,7 @@ export async function runBatch(files: readonly string[], options: BatchOptions =
   if (!isBatch && !signal?.aborted) checkIsNotEmpty(files[0], countTests(result))
   // The runner repeats the unfinished files of a larger batch.
   if (files.length === 1 && !hasFinished && result.failed === 0 && !signal?.aborted) onEarlyExit(files[0], result)
-  const words = files.some((file) => parts.has(file)) ? ['--gate', ...files] : files
+  const words = options.isGate ? ['--gate', ...files] : files
   if (result.failed > 0) console.log(`Repeat it with: npm test -- ${words.join(' ')}\n${output}`)
   return result
 }

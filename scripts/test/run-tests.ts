@@ -20,11 +20,12 @@ import { prepareToolchains } from './toolchains.ts'
 const allFiles = findTestFiles()
 const selection = readCommandLine()
 const { tier } = selection
-const isStrict = tier === 'gate' || tier === 'full'
+const isGate = tier === 'gate'
+const isStrict = isGate || tier === 'full'
 const isMeasuring = selection.action === 'measure'
 const results = isStrict && !isMeasuring ? openResults() : undefined
 const costs = readCosts()
-const parts = tier === 'gate' && !isMeasuring ? planGate(selection.files, costs) : new Map<string, Part>()
+const parts = isGate && !isMeasuring ? planGate(selection.files, costs) : new Map<string, Part>()
 const estimate = (file: string): number => parts.get(file)?.seconds ?? estimateSeconds(file, costs)
 const totals: Counts = { passed: 0, failed: 0, skips: [] }
 const elapsedSeconds = new Map<string, number>()
@@ -70,8 +71,7 @@ async function runSelection(): Promise<void> {
 
   const times = writeTimes(elapsedSeconds, cpuLog)
   if (isMeasuring) notes.push(updateMeasurements(recordings, allFiles))
-  else if (tier === 'gate')
-    notes.push(...reportExpensiveFiles(times, (file) => (costs.has(file) ? estimate(file) : undefined)))
+  else if (isGate) notes.push(...reportExpensiveFiles(times, (file) => (costs.has(file) ? estimate(file) : undefined)))
   if (parts.size > 0) notes.push(`${parts.size} expensive files ran in part. \`npm test -- FILE\` runs all of one.`)
   if (hasStaticFailure) notes.push('The run stopped early, because a static check failed.')
   if (results !== undefined) notes.push(concludeRun(results))
@@ -94,7 +94,7 @@ async function runUntilFailure(files: readonly string[]): Promise<void> {
 }
 
 async function runScheduled(checks: readonly string[], files: readonly string[]): Promise<void> {
-  const { unit, simulations, endToEnd, exclusive } = planSchedule(files, estimate)
+  const { unit, simulations, endToEnd, exclusive } = planSchedule(files, estimate, { isGate })
   await runInLanes({
     computing: [...checks.map((name) => () => runCheck(name)), ...unit.map((batch) => () => runFiles(batch))],
     waiting: endToEnd.map((batch) => () => runFiles(batch)),
@@ -115,6 +115,9 @@ function setUpEnvironment(): { cpuLog: string; recordings: string } {
   if (isStrict) process.env.CI = 'true'
   // Test files share most of their imports, so they share a compile cache.
   process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules/.cache/odradek')
+  // The TypeScript compiler is a Go program. Collecting garbage less often saves a fifth of its time.
+  process.env.GOGC ??= '400'
+  process.env.GOMEMLIMIT ??= '4GiB'
 
   // The test files of one run share their builds in this folder.
   const runDir = mkdtempSync(join(tmpdir(), 'odradek-run-'))
@@ -169,7 +172,7 @@ async function runCheck(name: string): Promise<void> {
 async function runFiles(batch: readonly string[], options: BatchOptions = {}): Promise<void> {
   if (hasStaticFailure || options.signal?.aborted) return
 
-  const { passed, failed, skips, seconds } = await runBatch(batch, { ...options, parts })
+  const { passed, failed, skips, seconds } = await runBatch(batch, { ...options, parts, isGate })
   totals.passed += passed
   totals.failed += failed
   totals.skips.push(...skips)

@@ -9,6 +9,10 @@ const LONG = /(^packages\/.*\/(command|tasks|transcripts|doubled-controller)|con
 const EXCLUSIVE = /(event-loop|memory|code-cache)\.e2e\.ts$/
 /** Short batches keep the order of `planCheapestFirst` on several cores. */
 const SHORT_BATCH_SECONDS = 5
+/** Each process spends about four seconds on loading and optimizing the sources, so the gate starts few of them. */
+const GATE_BATCH_SECONDS = 50
+/** The measured cost of a file excludes its loading. */
+const LOAD_SECONDS = 0.1
 
 export type Schedule = Record<'unit' | 'simulations' | 'endToEnd' | 'exclusive', string[][]>
 
@@ -19,19 +23,26 @@ const sumSeconds = (batch: readonly string[], estimate: Estimate): number =>
   batch.reduce((sum, file) => sum + estimate(file), 0)
 
 /** Long batches come first, because one at the end would leave a core idle. */
-export function planSchedule(files: readonly string[], estimate: Estimate): Schedule {
+export function planSchedule(files: readonly string[], estimate: Estimate, { isGate = false } = {}): Schedule {
   const { sim = [], fuzz = [], e2e = [] } = Object.groupBy(files, testKind)
   const slow = files.filter(isSlowUnitTest)
-  const quick = files.filter((file) => file.endsWith('.test.ts') && !isSlowUnitTest(file))
+  const unit = files.filter((file) => file.endsWith('.test.ts'))
+  const quick = unit.filter((file) => !isSlowUnitTest(file))
   const first = [...GATE_END_TO_END.filter((file) => e2e.includes(file)), ...e2e.filter((file) => LONG.test(file))]
   const endToEnd = [...new Set([...first, ...e2e.toReversed()])].map((file) => [file])
   const isLongRun = process.env.ODRADEK_TEST_SECONDS !== undefined
   const longestFirst = (batches: string[][]) =>
     batches.sort((a, b) => sumSeconds(b, estimate) - sumSeconds(a, estimate))
+  const toLongBatches = (some: readonly string[]) =>
+    toBatches(some, GATE_BATCH_SECONDS, (file) => estimate(file) + LOAD_SECONDS)
+  const batches =
+    isGate && !isLongRun
+      ? { unit: toLongBatches(unit), sim: toLongBatches(sim.toReversed()) }
+      : { unit: [...toBatches(slow, 6), ...toBatches(quick, 40)], sim: toBatches(sim.toReversed(), isLongRun ? 1 : 8) }
 
   return {
-    unit: longestFirst([...toBatches(fuzz, 1), ...toBatches(slow, 6), ...toBatches(quick, 40)]),
-    simulations: longestFirst(toBatches(sim.toReversed(), isLongRun ? 1 : 8)),
+    unit: longestFirst([...toBatches(fuzz, 1), ...batches.unit]),
+    simulations: longestFirst(batches.sim),
     endToEnd: endToEnd.filter(([file]) => !EXCLUSIVE.test(file)),
     exclusive: endToEnd.filter(([file]) => EXCLUSIVE.test(file))
   }

@@ -8,11 +8,11 @@ const QUICK_END_TO_END = ['test/house/readme.e2e.ts', 'packages/odradek/test/nod
 /** One test with real processes for each feature, the longest first. Their toolchains are in toolchains.ts. */
 export const GATE_END_TO_END: readonly string[] = [
   'test/interop/publish.e2e.ts',
+  'test/release/stored-formats.e2e.ts',
+  'test/release/previous-tests.e2e.ts',
   'test/iceberg/command.e2e.ts',
   'test/backup/commands.e2e.ts',
   'test/interop/mixed-quorum/fail-over.e2e.ts',
-  'test/release/previous-tests.e2e.ts',
-  'test/release/stored-formats.e2e.ts',
   'test/interop/disk-swap/killed.e2e.ts',
   'test/queue/apache.e2e.ts',
   'test/interop/java-client.e2e.ts',
@@ -39,6 +39,25 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/release/streams-programs.e2e.ts',
   ...QUICK_END_TO_END
 ]
+
+/** The titles of tests that only the full suite runs, although their end-to-end file is part of the gate. */
+export const FULL_SUITE_TITLES: Readonly<Record<string, readonly string[] | undefined>> = {
+  'packages/odradek/test/declared/start.e2e.ts': [
+    'a topic waits for its second broker, also across a restart, while the first serves',
+    'the brokers of --brokers share the partitions'
+  ],
+  'test/connect/postgres/processes.e2e.ts': [
+    'the guide copies a table, follows its changes and cleans up',
+    'odradek resnapshot truncates only a topic with one partition: 1',
+    'odradek resnapshot truncates only a topic with one partition: 3',
+    'a worker without the package pg runs, and the task explains how to install it',
+    'a distributed worker that is killed in a snapshot and in a transaction delivers exactly once'
+  ],
+  // It installs an S3 server in each new checkout.
+  'test/iceberg/command.e2e.ts': ['a table in S3 has one writer at a time too'],
+  // The static check of types compiles the same files with the same options.
+  'test/release/streams-programs.e2e.ts': ['the Streams programs of 8ee7d4b compile']
+}
 
 /** Exhaustive tests that are too expensive for the gate. It keeps the model-based test of each feature. */
 export const FULL_SUITE_ONLY: readonly string[] = [

@@ -17,7 +17,6 @@ import { BUCKET, findTable, readTable } from './support/fake-lake.ts'
 import { runToSuccess } from './support/run-command.ts'
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'odradek-table-')))
-const { server, skip } = await serverOrSkip(startS3)
 const broker = await startKafka({ schemaRegistry: true, config: { 'num.partitions': 2 } })
 const kafka = new Kafka({ brokers: broker.bootstrapServers })
 const producer = kafka.producer()
@@ -25,7 +24,7 @@ const ended = new AbortController()
 after(async () => {
   ended.abort()
   await kafka.close()
-  await Promise.all([broker[Symbol.asyncDispose](), server?.[Symbol.asyncDispose]()])
+  await broker[Symbol.asyncDispose]()
   rmSync(cwd, { recursive: true })
 })
 const FOLDER = { 'iceberg.catalog.type': 'hadoop', 'iceberg.catalog.warehouse': join(cwd, 'lake') }
@@ -33,7 +32,6 @@ const env = {
   ...process.env,
   ODRADEK_BROKERS: broker.bootstrapServers,
   ODRADEK_SCHEMA_REGISTRY: broker.schemaRegistryUrl,
-  AWS_ENDPOINT_URL_S3: server?.url,
   AWS_ACCESS_KEY_ID: 'key',
   AWS_SECRET_ACCESS_KEY: 'secret'
 }
@@ -41,9 +39,10 @@ const env = {
 const run = (line: string, input = '') => runToSuccess(line.split(' '), { cwd, env, input })
 
 /** A process of its own, which a test can kill, and which has the variables for the local S3. */
-function start(line: string) {
+function start(line: string, s3Url?: string) {
   const args = [join(import.meta.dirname, '../../packages/odradek/bin/odradek.mjs'), ...line.split(' ')]
-  return promisify(execFile)(process.execPath, args, { cwd, env, signal: ended.signal })
+  const options = { cwd, env: { ...env, AWS_ENDPOINT_URL_S3: s3Url }, signal: ended.signal }
+  return promisify(execFile)(process.execPath, args, options)
 }
 
 const read = (name: string, catalog: Settings = FOLDER) => findTable(createNodeWorld(), catalog, name).then(readTable)
@@ -124,17 +123,20 @@ test('a topic that is restored from an older backup adds only its new records', 
   assert.deepEqual(await read('sales'), [{ id: 0 }, { id: 2 }, { id: 4 }])
 })
 
-test('a table in S3 has one writer at a time too', { skip }, async () => {
-  assert.ok(server)
+test('a table in S3 has one writer at a time too', async (t) => {
+  const { server, skip } = await serverOrSkip(startS3)
+  if (server === undefined) return t.skip(skip)
+  t.after(() => server[Symbol.asyncDispose]())
+
   await createBucket(server, 'lake')
   const count = async () => (await read('far', { ...BUCKET, 'iceberg.catalog.s3.endpoint': server.url })).length
   await send('far', 0)
-  const first = start('table far --to s3://lake')
+  const first = start('table far --to s3://lake', server.url)
   await eventually(async () => assert.equal(await count(), 1))
   await send('far', 1)
-  await assert.rejects(start('table far --to s3://lake -e'), /another odradek table is writing/)
+  await assert.rejects(start('table far --to s3://lake -e', server.url), /another odradek table is writing/)
   first.child.kill('SIGINT')
   await first
-  await start('table far --to s3://lake -e')
+  await start('table far --to s3://lake -e', server.url)
   assert.equal(await count(), 2)
 })

@@ -16,7 +16,7 @@ function run(...args: string[]): string {
 
 test('the Streams programs of 8ee7d4b compile', () => {
   const compiler = join(import.meta.dirname, '../../node_modules/typescript/bin/tsc')
-  const checked = run(compiler, '-p', '.', '--listFiles')
+  const checked = run(compiler, '-p', '.', '--checkers', '1', '--listFiles')
   assert.equal(programs.filter((name) => checked.includes(`8ee7d4b/streams/${name}`)).length, 9)
 })
 

@@ -48,6 +48,14 @@ test('the gate runs all of a quick test, a check of the house or a release, and 
   assert.deepEqual([...planGate([...measured, 'test/new.sim.ts'], costs).keys()], ['test/measured.sim.ts'])
 })
 
+test('the gate omits only the listed tests of an end-to-end file', () => {
+  const parts = planGate(['test/iceberg/command.e2e.ts', 'test/queue/apache.e2e.ts'], readCosts())
+  assert.deepEqual(
+    [...parts].map(([file, { omittedTitles }]) => [file, omittedTitles]),
+    [['test/iceberg/command.e2e.ts', ['a table in S3 has one writer at a time too']]]
+  )
+})
+
 test('an expensive file is reported if it is new or has grown', () => {
   const expected: Record<string, number> = { 'known.sim.ts': 9, 'grown.sim.ts': 1 }
   const times = ['known.sim.ts', 'grown.sim.ts', 'new.sim.ts', 'new.e2e.ts'].map((file) => ({ file, cpu: 10 }))

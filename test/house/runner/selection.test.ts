@@ -88,6 +88,13 @@ test('long batches start first, but the nearest tests start with the cheapest', 
   assert.deepEqual(planCheapestFirst(files, estimate), [[files[1]], [files[2]], [files[0]]])
 })
 
+test('the gate fills its batches by cost, and the files of a batch form the same batch again', () => {
+  const files = ['test/house/errors.test.ts', 'test/house/layers.test.ts', 'test/house/unused.slow.test.ts']
+  const plan = (some: string[]) => planSchedule(some, (file) => (file === files[0] ? 99 : 1), { isGate: true }).unit
+  assert.deepEqual(plan(files), [[files[0]], files.slice(1)])
+  assert.deepEqual(plan(files.slice(1)), [files.slice(1)])
+})
+
 test('a test file selects only itself, and any other word matches paths', () => {
   assert.deepEqual(select('test/queue/apache.e2e.ts').files, ['test/queue/apache.e2e.ts'])
   assert.deepEqual(select('runner/selec').files, ['test/house/runner/selection.test.ts'])
