@@ -24,7 +24,7 @@ idle Linux machine that allows network namespaces, ip, Java 17, Maven, Go, a C c
   --share N          scales the loads (default 1)
   --old FOLDER       an earlier package of Odradek, for start and memory
   --name NAME        writes bench/results/NAME.md (default: table)
-  --part PART        another benchmark: company, steady, scale, soak, brokers, clients, node-clients, streams, connect, iceberg, table, tiered or zookeeper
+  --part PART        another benchmark: company, steady, large-cluster or soak
 
 Rows:
   ${ROWS.join('\n  ')}`

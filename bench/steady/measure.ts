@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpus } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { dropFromPageCache } from '../scenarios/cold-reads.ts'
 import { cpuSeconds } from '../support.ts'
 import type { Cluster } from './clusters.ts'
+import { dropFromPageCache } from './cold-reads.ts'
 
 export interface BulkWork {
   readonly mode: 'catch-up' | 'import' | 'deploy'

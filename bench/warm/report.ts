@@ -21,6 +21,7 @@ const cpu =
   (scale: number): Figure =>
   (samples) =>
     samples.map(({ amount, cpuSeconds }) => (scale * cpuSeconds) / amount)
+const longestWait: Figure = (samples) => samples.flatMap(({ longestWaitMs }) => longestWaitMs ?? [])
 /** Of all rounds together, because the p99 of one round would be little more than its slowest request. */
 const p99: Figure = (samples) => {
   const waitsMs = samples.flatMap((each) => each.waitsMs ?? []).sort((a, b) => a - b)
@@ -41,7 +42,8 @@ export function linesOf(load: Load, rounds: ReadonlyMap<Party, readonly Pass[]>)
   if (load.kind === 'bystander')
     return [
       { name: `${name}: another client's p99, ms`, ...columns(name, p99), target: ['≤', 1] },
-      { name: `${name}: requests of 100 KB a second`, ...columns(name, rate) }
+      { name: `${name}: requests of 100 KB a second`, ...columns(name, rate) },
+      { name: `${name}: their longest wait, ms`, ...columns(name, longestWait) }
     ]
   const ofTwo = (figure: Figure) => columns(name, figure, 'two cores', 'two floors')
   return [

@@ -3,8 +3,8 @@
 // requests [-t] [-b TOPIC] TOPIC RECORDS VALUE_BYTES CONNECTIONS REQUESTS PORT...
 //
 // It sends Produce requests with acks=all and one batch each to 127.0.0.1, five in flight on a connection, and prints
-// their seconds. Each PORT is the leader of one partition, in their order. Any error code ends it. -t uses TLS.
-// -b adds a bystander, which sends single records to the first port; its waits in ms follow the seconds.
+// their seconds and the longest wait in ms. Each PORT is the leader of one partition, in their order. Any error code
+// ends it. -t uses TLS. -b adds a bystander, which sends single records to the first port; its waits in ms follow.
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <openssl/ssl.h>
@@ -14,7 +14,13 @@
 #include <unistd.h>
 
 enum { IN_FLIGHT = 5, CONNECTIONS_MAX = 128, WAITS_MAX = 100000, PAUSE_US = 1000 };
-struct producer { int fd; SSL *tls; uint8_t *frame, input[4096]; long frame_bytes, filled, error_at; };
+struct producer {
+  int fd;
+  SSL *tls;
+  uint8_t *frame, input[4096];
+  long frame_bytes, filled, error_at, sent, answered;
+  double sent_at[IN_FLIGHT], longest_wait;
+};
 static SSL_CTX *context;
 static uint8_t *at;
 static double waits_ms[WAITS_MAX];
@@ -88,6 +94,7 @@ static void dial(struct producer *producer, const char *port) {
 }
 
 static void request(struct producer *p) {
+  p->sent_at[p->sent++ % IN_FLIGHT] = now();
   long sent = p->tls ? SSL_write(p->tls, p->frame, p->frame_bytes) : write(p->fd, p->frame, p->frame_bytes);
   if (sent != p->frame_bytes) die("short write");
 }
@@ -100,6 +107,8 @@ static int responses(struct producer *p) {
   if (got <= 0) die("closed");
   for (p->filled += got; p->filled >= response_bytes; count++) {
     if (p->input[p->error_at] | p->input[p->error_at + 1]) die("the response has an error code");
+    double wait = now() - p->sent_at[p->answered++ % IN_FLIGHT];
+    if (wait > p->longest_wait) p->longest_wait = wait;
     memmove(p->input, p->input + response_bytes, p->filled -= response_bytes);
   }
   return count;
@@ -148,7 +157,10 @@ int main(int argc, char **argv) {
       for (int due = sockets[c].revents ? responses(&producers[c]) : 0; due > 0; due--, answered++)
         if (sent++ < total) request(&producers[c]);
   }
-  printf("%f", now() - start);
+  double seconds = now() - start, longest_wait = 0;
+  for (int c = 0; c < count; c++)
+    if (producers[c].longest_wait > longest_wait) longest_wait = producers[c].longest_wait;
+  printf("%f %.3f", seconds, 1000 * longest_wait);
   is_over = 1;
   if (bystander.frame) pthread_join(thread, NULL);
   for (int index = 0; index < wait_count; index++) printf(" %.3f", waits_ms[index]);

@@ -6,6 +6,9 @@ export interface Outcome {
   /** Requests, or megabytes. */
   readonly amount: number
   readonly seconds: number
+  /** Of the requests that make the load. */
+  readonly longestWaitMs?: number
+  /** Of the bystander. */
   readonly waitsMs?: readonly number[]
 }
 

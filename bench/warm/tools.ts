@@ -48,8 +48,8 @@ export class Tools implements Disposable {
     const flags = [...(load.isTls ? ['-t'] : []), ...(load.kind === 'bystander' ? ['-b', BYSTANDER_TOPIC] : [])]
     const words = [...flags, topic, records, valueBytes, connections, requests, ...ports].map(String)
     const { stdout } = await promisify(execFile)(this.path('requests'), words)
-    const [seconds, ...waitsMs] = stdout.split(' ').map(Number)
-    return { amount: requests, seconds, waitsMs }
+    const [seconds, longestWaitMs, ...waitsMs] = stdout.split(' ').map(Number)
+    return { amount: requests, seconds, longestWaitMs, waitsMs }
   }
 
   /** Returns the seconds of a load of WarmLoad.java. */
