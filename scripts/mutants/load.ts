@@ -141,5 +141,22 @@ export const loadMutants: readonly Mutant[] = [
       file: 'packages/broker/test/request/large-requests.test.ts',
       title: 'short large requests share a turn'
     }
+  },
+  {
+    name: 'load: a stalled consumer loses its large send buffer to another',
+    breaks: 'stalled consumers hold a bounded amount of kernel memory',
+    file: 'packages/world/src/node/tuning/send-buffers.ts',
+    edits: [['?.queuedBytes === 0', ' !== undefined']],
+    killedBy: {
+      file: 'packages/world/test/node/tuning/send-buffers.test.ts',
+      title: 'stalled consumers keep a limited number'
+    }
+  },
+  {
+    name: 'load: a large send buffer stays locked',
+    breaks: 'the kernel can adapt every send buffer',
+    file: 'packages/world/src/node/tuning/send-buffers.ts',
+    edits: [["bytes / 2)\n  calls.setSocketOption(descriptor, 'bufferLock', 0)", 'bytes / 2)']],
+    killedBy: { file: 'packages/world/test/node/tuning/send-buffers.test.ts', title: 'a full buffer grows once' }
   }
 ]

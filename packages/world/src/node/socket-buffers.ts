@@ -16,6 +16,6 @@ export function setSocketBuffers(socket: Socket, { sendBytes, receiveBytes }: So
   }
   const descriptor = socketDescriptor(socket)
   if (typeof calls === 'string' || descriptor < 0) return
-  if (sendBytes !== undefined) calls.setBufferBytes(descriptor, 'send', sendBytes)
-  if (receiveBytes !== undefined) calls.setBufferBytes(descriptor, 'receive', receiveBytes)
+  if (sendBytes !== undefined) calls.setSocketOption(descriptor, 'sendBuffer', sendBytes)
+  if (receiveBytes !== undefined) calls.setSocketOption(descriptor, 'receiveBuffer', receiveBytes)
 }

@@ -34,7 +34,12 @@ for (const [name, findFfi] of [
     await once(server, 'listening')
     const received = text(connect((server.address() as AddressInfo).port, '127.0.0.1'))
     const [socket] = await once(server, 'connection')
+    assert.ok(calls.setSocketOption(socketDescriptor(socket), 'sendBuffer', 50_000))
+    assert.deepEqual(calls.sendBuffer(socketDescriptor(socket)), { sizeBytes: 100_000, queuedBytes: 0 })
+    assert.deepEqual([calls.setSocketOption(-1, 'lowWater', 1), calls.sendBuffer(-1)], [false, undefined])
     assert.equal(calls.sendMore(socketDescriptor(socket), Buffer.from('of ')), 3)
+    // The kernel holds these bytes back for the next write.
+    assert.ok(Number(calls.sendBuffer(socketDescriptor(socket))?.queuedBytes) >= 3)
     assert.equal(calls.sendfile(socketDescriptor(socket), file, 5, 8), 8)
     socket.end()
     assert.equal(await received, 'of the file')

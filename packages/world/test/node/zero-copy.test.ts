@@ -28,7 +28,8 @@ class Kernel {
   readAtOnce = (_: number, position: number, target: Buffer) => (position > CONTENT.length ? 0 : copy(target, position))
   advise = (_: number, _position: number, _length: number, advice: string) => this.events.push(advice)
   close = (_: number, done: () => void) => this.events.push('file closed') && done()
-  setBufferBytes() {}
+  sendBuffer = (): object | undefined => undefined
+  setSocketOption = (..._: unknown[]) => true
 
   read(
     _: number,
@@ -118,6 +119,19 @@ test('buffers and regions arrive in order and before the end, whatever the kerne
     assert.equal(socket.bufferedBytes, 0)
     assert.equal(stream.writableFinished, true)
   }
+})
+
+test('a region that fills the send buffer enlarges it, and continues without a copy', async (t) => {
+  const { kernel, socket, lend } = setUp(t).open()
+  const buffer = { sizeBytes: 5000, queuedBytes: 0 }
+  kernel.room = (length) => Math.min(length, buffer.sizeBytes)
+  kernel.sendBuffer = () => buffer
+  kernel.setSocketOption = (_, option, value) => {
+    if (option === 'sendBuffer') buffer.sizeBytes = 2 * Number(value)
+    return true
+  }
+  socket.write([lend(0, 600_000)])
+  assert.deepEqual([kernel.received.map(({ length }) => length), kernel.pending], [[5000, 595_000], []])
 })
 
 test('a region that waits counts as buffered, and the socket drains once, after its last byte', async (t) => {
