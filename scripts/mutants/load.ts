@@ -158,5 +158,19 @@ export const loadMutants: readonly Mutant[] = [
     file: 'packages/world/src/node/tuning/send-buffers.ts',
     edits: [["bytes / 2)\n  calls.setSocketOption(descriptor, 'bufferLock', 0)", 'bytes / 2)']],
     killedBy: { file: 'packages/world/test/node/tuning/send-buffers.test.ts', title: 'a full buffer grows once' }
+  },
+  {
+    name: 'load: a low-water mark ignores the incomplete TLS record',
+    breaks: 'the last byte of a request wakes the event loop',
+    file: 'packages/world/src/node/tuning/low-water.ts',
+    edits: [['isTls ? TLS_RECORD_BYTES_MAX : 0', '0']],
+    killedBy: { file: 'packages/world/test/node/tuning/low-water.test.ts', title: 'the last byte of a frame wakes' }
+  },
+  {
+    name: 'load: a low-water mark does not expire',
+    breaks: 'a request completes on any kernel',
+    file: 'packages/world/src/node/tuning/low-water.ts',
+    edits: [['      socket.setMark(NO_MARK)\n', '']],
+    killedBy: { file: 'packages/world/test/node/tuning/low-water.test.ts', title: 'a mark expires' }
   }
 ]

@@ -117,6 +117,15 @@ describe('the frame reader', () => {
   })
 })
 
+test('only a frame whose size is known has missing bytes', () => {
+  const reader = new FrameReader(() => 10)
+  const missing = [0, 0, 0, 2, 7, 7, 0].map((byte) => {
+    reader.push(Buffer.of(byte))
+    return reader.missingBytes
+  })
+  assert.deepEqual(missing, [0, 0, 0, 2, 1, 0, 0])
+})
+
 test('an empty frame passes where a token of Kerberos may be empty', () => {
   const reader = new FrameReader(() => 10)
   reader.allowsEmpty = true

@@ -55,6 +55,11 @@ export interface NodeWorldOptions {
    */
   zeroCopy?: boolean
   /**
+   * Reads accepted sockets with low-water marks. It uses node:ffi too, and assumes that no application
+   * shares the event loop.
+   */
+  tunesReads?: boolean
+  /**
    * With a watch, the default disk runs operations on the event loop only while the node is busy, and a watchdog thread
    * reports a hung operation on standard output.
    */
@@ -83,7 +88,7 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
     random: nodeRandom,
     disk: options.disk ?? createNodeDisk(logger, { zeroCopy: options.zeroCopy, watch }),
     machineDisk: options.usesMachineFiles === true ? createNodeDisk() : undefined,
-    network: createNodeNetwork(logger, { isService: options.isService }),
+    network: createNodeNetwork(logger, { isService: options.isService, tunesReads: options.tunesReads }),
     codecThreads,
     kerberos,
     kerberosPrincipal: environmentProperties(process.env).get('sun.security.krb5.principal'),

@@ -36,13 +36,14 @@ function recordServiceConnection(socket: NodeSocket): Socket {
   return socket
 }
 
-export function createNodeNetwork(logger: Logger, { isService = false } = {}): Network {
+export function createNodeNetwork(logger: Logger, { isService = false, tunesReads = false } = {}): Network {
   const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES)
   const resolver = new Resolver()
   // The HTTP modules need megabytes, and most processes never use them.
   let http: Promise<Pick<Network, 'request'>> | undefined
   return {
-    listen: (options, onConnection) => listen(options, onConnection, { logger, scratch }),
+    listen: (options, onConnection) =>
+      listen(options, (socket) => onConnection(tunesReads ? socket.tuneReads() : socket), { logger, scratch }),
     connect(options) {
       const connecting = connect(options, { scratch, resolver })
       return isService ? connecting.then(recordServiceConnection) : connecting
@@ -68,7 +69,7 @@ export function createNodeNetwork(logger: Logger, { isService = false } = {}): N
 
 async function listen(
   options: ListenOptions,
-  onConnection: (socket: Socket) => void,
+  onConnection: (socket: NodeSocket) => void,
   { logger, scratch }: { logger: Logger; scratch: Buffer }
 ): Promise<Listener> {
   const { tls, whenOpen, onTlsRefused } = options
