@@ -172,5 +172,19 @@ export const loadMutants: readonly Mutant[] = [
     file: 'packages/world/src/node/tuning/low-water.ts',
     edits: [['      socket.setMark(NO_MARK)\n', '']],
     killedBy: { file: 'packages/world/test/node/tuning/low-water.test.ts', title: 'a mark expires' }
+  },
+  {
+    name: 'load: read turns are never suspended',
+    breaks: 'other work does not starve heavy connections',
+    file: 'packages/world/src/node/tuning/read-turns.ts',
+    edits: [['if (isOverloaded) this.#suspendedUntilMs', 'if (false) this.#suspendedUntilMs']],
+    killedBy: { file: 'packages/world/test/node/tuning/read-turns.test.ts', title: 'the rotation is suspended' }
+  },
+  {
+    name: 'load: every connection waits for a read turn',
+    breaks: 'only heavy connections wait',
+    file: 'packages/world/src/node/tuning/read-turns.ts',
+    edits: [['(hasRoom || !isHeavy)', 'hasRoom']],
+    killedBy: { file: 'packages/world/test/node/tuning/read-turns.test.ts', title: 'connections that deliver little' }
   }
 ]

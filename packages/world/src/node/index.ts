@@ -55,7 +55,7 @@ export interface NodeWorldOptions {
    */
   zeroCopy?: boolean
   /**
-   * Reads accepted sockets with low-water marks. It uses node:ffi too, and assumes that no application
+   * Reads accepted sockets in turns, and with low-water marks. It uses node:ffi too, and assumes that no application
    * shares the event loop.
    */
   tunesReads?: boolean
