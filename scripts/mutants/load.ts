@@ -186,5 +186,46 @@ export const loadMutants: readonly Mutant[] = [
     file: 'packages/world/src/node/tuning/read-turns.ts',
     edits: [['(hasRoom || !isHeavy)', 'hasRoom']],
     killedBy: { file: 'packages/world/test/node/tuning/read-turns.test.ts', title: 'connections that deliver little' }
+  },
+  {
+    name: 'load: a server does not tune its reads',
+    breaks: 'a small request does not wait for all bulk data',
+    file: 'packages/server/src/server-world.ts',
+    edits: [['tunesReads: true', 'tunesReads: false']],
+    killedBy: { file: 'packages/server/test/server-world.test.ts', title: 'tunes its reads' }
+  },
+  {
+    name: 'load: a connection does not report its missing bytes',
+    breaks: 'a large frame takes few wake-ups',
+    file: 'packages/transport/src/server-connection.ts',
+    edits: [['() => this.#reader.missingBytes', '() => 0']],
+    killedBy: {
+      file: 'packages/transport/test/server-connection.test.ts',
+      title: 'how many bytes the current frame lacks'
+    }
+  },
+  {
+    name: 'load: a socket that waits for its turn is still read',
+    breaks: 'a small request does not wait for all bulk data',
+    file: 'packages/world/src/node/socket.ts',
+    edits: [['return this.mayRead', 'return !this.isPaused']],
+    killedBy: { file: 'packages/world/test/node/tuning/read-tuning.test.ts', title: 'not read before its turn' }
+  },
+  {
+    name: 'load: resuming a socket skips the wait for its turn',
+    breaks: 'heavy connections are read in rotation',
+    file: 'packages/world/src/node/socket.ts',
+    edits: [['if (this.#reads.mayRead) this.#socket.resume()', 'this.#socket.resume()']],
+    killedBy: { file: 'packages/world/test/node/tuning/read-tuning.test.ts', title: 'not read before its turn' }
+  },
+  {
+    name: 'load: a closed socket keeps its large send buffer',
+    breaks: 'large send buffers are reused',
+    file: 'packages/world/src/node/socket.ts',
+    edits: [['      sendBuffers.release(this)\n', '']],
+    killedBy: {
+      file: 'packages/world/test/node/zero-copy.test.ts',
+      title: 'a closed socket leaves its large send buffer'
+    }
   }
 ]

@@ -93,6 +93,15 @@ describe('a connection', () => {
     assert.deepEqual(socket.answers, ['echo1', 'echo2', 'echo3'])
   })
 
+  test('reports to its socket how many bytes the current frame lacks', () => {
+    const { socket } = setUp()
+    const request = frame('echo'.padEnd(50_000))
+    socket.receive(request.subarray(0, -30_000))
+    assert.equal(socket.handlers?.missingBytes?.(), 30_000)
+    socket.receive(request.subarray(-30_000))
+    assert.equal(socket.handlers?.missingBytes?.(), 0)
+  })
+
   test('starts no request before one that is answered later, whenever that response comes', async () => {
     const { fake, handler, socket, connection, requestMemory } = setUp()
     const words = ['later', 'later', 'later still', 'later']

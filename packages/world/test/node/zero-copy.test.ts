@@ -9,6 +9,7 @@ import { createNodeLogger } from '../../src/node/logger.ts'
 import { BUSY_OPERATIONS, LoopWatch } from '../../src/node/loop-watch.ts'
 import { type NodePageCache, REGION_GRACE_MS } from '../../src/node/page-cache.ts'
 import { NodeSocket, ReadBuffers } from '../../src/node/socket.ts'
+import { LARGE_BUFFERS_MAX } from '../../src/node/tuning/send-buffers.ts'
 import { fakeTime, replaceBuiltin, systemError, turn } from './mocks.ts'
 
 const FD = 2 ** 30
@@ -28,7 +29,7 @@ class Kernel {
   readAtOnce = (_: number, position: number, target: Buffer) => (position > CONTENT.length ? 0 : copy(target, position))
   advise = (_: number, _position: number, _length: number, advice: string) => this.events.push(advice)
   close = (_: number, done: () => void) => this.events.push('file closed') && done()
-  sendBuffer = (): object | undefined => undefined
+  sendBuffer = (): { sizeBytes: number; queuedBytes: number } | undefined => undefined
   setSocketOption = (..._: unknown[]) => true
 
   read(
@@ -121,17 +122,35 @@ test('buffers and regions arrive in order and before the end, whatever the kerne
   }
 })
 
-test('a region that fills the send buffer enlarges it, and continues without a copy', async (t) => {
-  const { kernel, socket, lend } = setUp(t).open()
-  const buffer = { sizeBytes: 5000, queuedBytes: 0 }
+/** Returns the send buffer, which is small at first and never empty. */
+function limitSendBuffer(kernel: Kernel): { sizeBytes: number } {
+  const buffer = { sizeBytes: 5000, queuedBytes: 5000 }
   kernel.room = (length) => Math.min(length, buffer.sizeBytes)
   kernel.sendBuffer = () => buffer
   kernel.setSocketOption = (_, option, value) => {
     if (option === 'sendBuffer') buffer.sizeBytes = 2 * Number(value)
     return true
   }
+  return buffer
+}
+
+test('a region that fills the send buffer enlarges it, and continues without a copy', async (t) => {
+  const { kernel, socket, lend } = setUp(t).open()
+  limitSendBuffer(kernel)
   socket.write([lend(0, 600_000)])
   assert.deepEqual([kernel.received.map(({ length }) => length), kernel.pending], [[5000, 595_000], []])
+})
+
+test('a closed socket leaves its large send buffer to the next one', async (t) => {
+  const { open } = setUp(t)
+  for (let count = 0; count <= LARGE_BUFFERS_MAX; count++) {
+    const { kernel, socket, lend } = open()
+    const buffer = limitSendBuffer(kernel)
+    socket.write([lend()])
+    assert.equal(buffer.sizeBytes, 8 * 1024 * 1024, `socket ${count}`)
+    socket.destroy()
+    await turn()
+  }
 })
 
 test('a region that waits counts as buffered, and the socket drains once, after its last byte', async (t) => {
