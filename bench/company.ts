@@ -179,10 +179,11 @@ for (const build of builds.values()) {
 const samples = new Map((repeated ? [repeated] : loads).map((load) => [load, targets.map((): Sample[] => [])]))
 
 async function runRound(round: number): Promise<void> {
-  // A broker inherits the state of the machine's memory from the one before it, so the order changes.
-  for (const target of round % 2 === 0 ? targets : targets.toReversed()) {
-    const index = targets.indexOf(target)
-    for (const [load, ofTargets] of samples) {
+  // The brokers alternate after each load, because the machine's speed can change within a round.
+  for (const [load, ofTargets] of samples) {
+    // A broker inherits the state of the machine's memory from the one before it, so the order changes.
+    for (const target of round % 2 === 0 ? targets : targets.toReversed()) {
+      const index = targets.indexOf(target)
       const sample = await measure(target, load, repeated === undefined ? round : 0)
       ofTargets[index].push(sample)
       console.error(`round ${round + 1}, ${names[index]}, ${load}: ${Object.values(sample).map(show).join(' ')}`)
