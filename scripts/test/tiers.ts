@@ -46,6 +46,7 @@ export const FULL_SUITE_TITLES: Readonly<Record<string, readonly string[] | unde
     'a topic waits for its second broker, also across a restart, while the first serves',
     'the brokers of --brokers share the partitions'
   ],
+  'test/client/service.e2e.ts': ['a service whose broker is gone exits, although its last record cannot be sent'],
   'test/connect/postgres/processes.e2e.ts': [
     'the guide copies a table, follows its changes and cleans up',
     'odradek resnapshot truncates only a topic with one partition: 1',
@@ -55,8 +56,13 @@ export const FULL_SUITE_TITLES: Readonly<Record<string, readonly string[] | unde
   ],
   // It installs an S3 server in each new checkout.
   'test/iceberg/command.e2e.ts': ['a table in S3 has one writer at a time too'],
+  'test/interop/new-groups.e2e.ts': ["Apache's Java share consumers share records, release some and reject others"],
   // The static check of types compiles the same files with the same options.
-  'test/release/streams-programs.e2e.ts': ['the Streams programs of 8ee7d4b compile']
+  'test/release/streams-programs.e2e.ts': ['the Streams programs of 8ee7d4b compile'],
+  'test/rest/service.e2e.ts': [
+    'kafka-rest-start takes a file and variables, and its own login is not that of its callers',
+    'a node warns only if it accepts cluster passwords alongside signed tokens by default'
+  ]
 }
 
 /** Exhaustive tests that are too expensive for the gate. It keeps the model-based test of each feature. */

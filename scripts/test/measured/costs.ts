@@ -11,7 +11,7 @@ export type Costs = ReadonlyMap<string, Cost>
 
 export const COSTS_FILE = join(import.meta.dirname, 'costs.tsv')
 /** What the scenarios of one simulation or slow test file may cost in the gate. */
-export const FILE_BUDGET_SECONDS = 0.625
+export const FILE_BUDGET_SECONDS = 0.375
 
 const HEADER = '# CPU seconds of test files, and of the tests in expensive files. Written by `npm test -- --measure`.\n'
 const LISTED_TEST_SECONDS_MIN = 0.05
