@@ -174,11 +174,11 @@ export const loadMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/world/test/node/tuning/low-water.test.ts', title: 'a mark expires' }
   },
   {
-    name: 'load: read turns are never suspended',
+    name: 'load: the budget of a read turn never grows',
     breaks: 'other work does not starve heavy connections',
     file: 'packages/world/src/node/tuning/read-turns.ts',
-    edits: [['if (isOverloaded) this.#suspendedUntilMs', 'if (false) this.#suspendedUntilMs']],
-    killedBy: { file: 'packages/world/test/node/tuning/read-turns.test.ts', title: 'the rotation is suspended' }
+    edits: [['const BUDGET_STEP = 1.1', 'const BUDGET_STEP = 1']],
+    killedBy: { file: 'packages/world/test/node/tuning/read-turns.test.ts', title: 'over a quarter of the time' }
   },
   {
     name: 'load: every connection waits for a read turn',

@@ -12,23 +12,22 @@ const BULK_READ_BYTES = 8 * KIB
 const LIGHT_READS = 32
 /** A connection that delivers less in a turn never waits, because many such connections share their writes. */
 const HEAVY_BYTES = 128 * KIB
-/** What the heavy connections of one turn are expected to deliver. A single connection may exceed it. */
-const TURN_BYTES = 256 * KIB
-/** What one connection may deliver in a turn. */
+/** The budget is what the heavy connections of one turn are expected to deliver. A single connection may exceed it. */
+const BUDGET_BYTES_MIN = 256 * KIB
+/** What one connection may deliver in a turn, unless the budget is larger. */
 const SHARE_BYTES = 1024 * KIB
 /** A byte that must be decrypted counts as this many. */
 const TLS_WEIGHT = 2
 /** The rotation lasts for this many turns with bulk data after a light connection's read. */
 export const TURNS_AFTER_LIGHT_READ = 200
 /**
- * A gap is long if it takes more than this, and more than half of the turn before it. If nearly all gaps are long, other
- * work fills the event loop, and the rotation would starve the heavy connections.
+ * Gaps take time from the heavy connections. The budget therefore grows after a gap that exceeds this fraction of the
+ * turn before it, and shrinks after a shorter one. It stops growing when it covers all connections.
  */
-const LONG_GAP_MS_MIN = 0.5
-const JUDGED_GAPS = 32
-const LONG_GAPS_MAX = 24
-/** How long all connections are then read without limits. */
-export const SUSPENSION_MS = 2000
+const GAP_RATIO = 0.5
+const BUDGET_STEP = 1.1
+/** A turn in which nobody waits has no gap to measure, so the budget shrinks slowly until there is one. */
+const BUDGET_DECAY = 0.995
 
 /** The state of one connection. */
 export class Reader {
@@ -60,9 +59,7 @@ export class ReadTurns {
   #isGap = false
   #turnBeganMs = 0
   #heavyTurnMs = 0
-  #gaps = 0
-  #longGaps = 0
-  #suspendedUntilMs = 0
+  #budgetBytes = BUDGET_BYTES_MIN
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, timers: Pick<Timers, 'defer'>) {
     this.#clock = clock
@@ -77,21 +74,14 @@ export class ReadTurns {
     }
     reader.smallReads = 0
     if (this.#turnsLeft === 0) return
-    if (!this.#isEndDue) {
-      const nowMs = this.#clock.monotonicMs()
-      if (nowMs < this.#suspendedUntilMs) {
-        this.#turnsLeft = 0
-        return
-      }
-      this.#beginTurn(nowMs, false)
-    }
+    if (!this.#isEndDue) this.#beginTurn(this.#clock.monotonicMs(), false)
 
     const isHeavy = reader.turnBytes >= HEAVY_BYTES * reader.weight
-    const hasRoom = this.#waiting.size === 0 && this.#turnBytes < TURN_BYTES
+    const hasRoom = this.#waiting.size === 0 && this.#turnBytes < this.#budgetBytes
     if ((hasRoom || !isHeavy) && !reader.isWaiting && !this.#admitted.has(reader)) this.#admit(reader)
     reader.turnBytes += bytes * reader.weight
     this.#turnBytes += bytes * reader.weight
-    if (this.#admitted.has(reader) && reader.turnBytes <= SHARE_BYTES) return
+    if (this.#admitted.has(reader) && reader.turnBytes <= Math.max(SHARE_BYTES, this.#budgetBytes)) return
     reader.isWaiting = true
     this.#waiting.add(reader)
   }
@@ -113,30 +103,27 @@ export class ReadTurns {
     this.#admitted.clear()
     this.#turnBytes = 0
     this.#turnsLeft = Math.max(0, this.#turnsLeft - 1)
-    if (this.#waiting.size === 0) return
+    if (this.#waiting.size === 0) {
+      this.#scaleBudget(BUDGET_DECAY)
+      return
+    }
 
     const nowMs = this.#clock.monotonicMs()
-    if (this.#isGap) this.#judgeGap(nowMs)
-    else this.#heavyTurnMs = nowMs - this.#turnBeganMs
-    if (this.#turnsLeft === 0 || nowMs < this.#suspendedUntilMs) {
+    const turnMs = nowMs - this.#turnBeganMs
+    if (this.#isGap) this.#scaleBudget(turnMs > GAP_RATIO * this.#heavyTurnMs ? BUDGET_STEP : 1 / BUDGET_STEP)
+    else this.#heavyTurnMs = turnMs
+    if (this.#turnsLeft === 0) {
       this.#resume(Infinity)
       this.#admitted.clear()
       return
     }
     // A request is written at the end of its turn, so those that have arrived meanwhile get a turn without bulk data.
-    if (this.#isGap) this.#resume(TURN_BYTES)
+    if (this.#isGap) this.#resume(this.#budgetBytes)
     this.#beginTurn(nowMs, !this.#isGap)
   }
 
-  #judgeGap(nowMs: number): void {
-    this.#gaps++
-    if (nowMs - this.#turnBeganMs > Math.max(LONG_GAP_MS_MIN, this.#heavyTurnMs / 2)) this.#longGaps++
-    const isOverloaded = this.#longGaps > LONG_GAPS_MAX
-    if (!isOverloaded && this.#gaps < JUDGED_GAPS) return
-
-    if (isOverloaded) this.#suspendedUntilMs = nowMs + SUSPENSION_MS
-    this.#gaps = 0
-    this.#longGaps = 0
+  #scaleBudget(factor: number): void {
+    this.#budgetBytes = Math.max(this.#budgetBytes * factor, BUDGET_BYTES_MIN)
   }
 
   /** Admits the readers that have waited longest: at least one, and as many as fit. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
-import { Reader, ReadTurns, SUSPENSION_MS, TURNS_AFTER_LIGHT_READ } from '../../../src/node/tuning/read-turns.ts'
+import { Reader, ReadTurns, TURNS_AFTER_LIGHT_READ } from '../../../src/node/tuning/read-turns.ts'
 
 const KIB = 1024
 const READ_BYTES = 64 * KIB
@@ -111,19 +111,50 @@ test('the small reads at the edges of large frames do not make a connection ligh
   assert.deepEqual(new Set(turns), new Set([6 * (8 * READ_BYTES + 10)]))
 })
 
-test('the rotation is suspended while other work fills the turns, and resumes afterwards', () => {
-  const [loop, connections] = [new Loop(), [light(), ...heavy(6)]]
-  loop.otherWorkMs = 5
-  const unlimitedBytesPerMs = (3000 * KIB) / (5 + 3000 / 1024)
-  assert.ok(sum(loop.run(2000, connections)) / loop.nowMs > 0.85 * unlimitedBytesPerMs)
+const OTHER_WORK_MS = [0.05, 0.2, 0.4, 1, 2, 5, 50]
 
-  loop.otherWorkMs = 0
-  loop.nowMs += SUSPENSION_MS
-  loop.run(10, connections)
-  assert.ok(Math.max(...loop.run(100, connections)) <= 501 * KIB)
+/** The fraction of the time in which heavy connections are read, with the rotation and without it. */
+function measureBulkTime(otherWorkMs: number, count: number, bytes: number) {
+  const [rotated, unlimited] = [[light()], []].map((lights) => {
+    const loop = new Loop()
+    loop.otherWorkMs = otherWorkMs
+    return sum(loop.run(2000, [...lights, ...heavy(count, bytes)])) / BYTES_PER_MS / loop.nowMs
+  })
+  return { rotated, unlimited }
+}
+
+test('the rotation leaves heavy connections over a quarter of the time, or nearly what they get without it', () => {
+  for (const otherWorkMs of OTHER_WORK_MS) {
+    for (const bytes of [150 * KIB, 500 * KIB, 5120 * KIB]) {
+      const { rotated, unlimited } = measureBulkTime(otherWorkMs, 6, bytes)
+      assert.ok(
+        rotated > Math.min(0.25, 0.85 * unlimited),
+        `${otherWorkMs} ms, ${bytes} bytes: ${rotated}, ${unlimited}`
+      )
+    }
+  }
 })
 
-test('a slow machine or an occasional long gap does not suspend the rotation', () => {
+test('many barely heavy connections do not pay a gap each', () => {
+  for (const otherWorkMs of OTHER_WORK_MS) {
+    const { rotated, unlimited } = measureBulkTime(otherWorkMs, 24, 150 * KIB)
+    assert.ok(rotated > 0.9 * unlimited, `${otherWorkMs} ms: ${rotated}, ${unlimited}`)
+  }
+})
+
+test('the turns become short again after other work has ended, however long it lasted', () => {
+  for (const busyTurns of [200, 20_000]) {
+    const [loop, connections] = [new Loop(), [light(), ...heavy(6)]]
+    loop.otherWorkMs = 50
+    assert.equal(Math.max(...loop.run(busyTurns, connections).slice(-20)), 3000 * KIB + 100)
+
+    loop.otherWorkMs = 0
+    loop.run(200, connections)
+    assert.ok(Math.max(...loop.run(100, connections)) <= 501 * KIB)
+  }
+})
+
+test('a slow machine or an occasional long gap does not lengthen the turns', () => {
   const [slow, connections] = [new Loop(), [light(), ...heavy(6)]]
   slow.slowness = 20
   slow.run(10, connections)
@@ -132,7 +163,7 @@ test('a slow machine or an occasional long gap does not suspend the rotation', (
   const [disturbed, others] = [new Loop(), [light(), ...heavy(6)]]
   disturbed.run(10, others)
   for (let phase = 0; phase < 100; phase++) {
-    disturbed.otherWorkMs = phase % 3 === 0 ? 0 : 5
+    disturbed.otherWorkMs = phase % 3 === 0 ? 5 : 0
     assert.ok(Math.max(...disturbed.run(2, others)) <= 501 * KIB)
   }
 })
