@@ -3,6 +3,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { cpus, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs, promisify } from 'node:util'
 import { Kafka } from '../packages/client/src/index.ts'
 import { type BrokerOptions, serverJavaFlags } from '../test/interop/support/brokers.ts'
@@ -49,6 +50,7 @@ Measures the built package, or the one in ODRADEK_PACKAGE. It needs an idle Linu
   --warm N        the rounds before them (default 2)
   --level LOAD    measures only this load (${READ_ONLY.join(', ')}), on one set of topics,
                   once its CPU cost is level on all brokers; --warm is then the maximum (default 20)
+  --pause N       the idle seconds before each measured round (default 0)
   --old FOLDER    also measures this build of Odradek
   --topics N      the number of topics, each with 3 partitions (default 1000)
   --secured       three nodes with three replicas, TLS and ${ACL_COUNT} ACLs
@@ -63,6 +65,7 @@ const { values: options } = parseArgs({
     rounds: { type: 'string', default: '3' },
     warm: { type: 'string' },
     level: { type: 'string' },
+    pause: { type: 'string', default: '0' },
     old: { type: 'string' },
     topics: { type: 'string', default: '1000' },
     secured: { type: 'boolean', default: false },
@@ -71,8 +74,10 @@ const { values: options } = parseArgs({
 })
 const repeated = READ_ONLY.find((load) => load === options.level)
 const warm = options.warm ?? (repeated === undefined ? 2 : 20)
-const [rounds, warmRoundsMax, topics] = [options.rounds, warm, options.topics].map(Number)
-const areNumbersValid = [rounds - 1, warmRoundsMax, topics - 2].every((value) => Number.isInteger(value) && value >= 0)
+const [rounds, warmRoundsMax, topics, pauseSeconds] = [options.rounds, warm, options.topics, options.pause].map(Number)
+const areNumbersValid = [rounds - 1, warmRoundsMax, topics - 2, pauseSeconds].every(
+  (value) => Number.isInteger(value) && value >= 0
+)
 if (options.help || !areNumbersValid || repeated !== options.level) {
   console.log(USAGE)
   process.exit(options.help ? 0 : 2)
@@ -199,7 +204,10 @@ function isLevel(): boolean {
 let warmRounds = 0
 while (warmRounds < warmRoundsMax && !isLevel()) await runRound(warmRounds++)
 const verdict = repeated === undefined ? '' : ` The CPU cost ${isLevel() ? 'levelled' : '**did not level**'}.`
-for (let round = 0; round < rounds; round++) await runRound(warmRounds + round)
+for (let round = 0; round < rounds; round++) {
+  await sleep(pauseSeconds * 1000)
+  await runRound(warmRounds + round)
+}
 
 const figures = ['seconds', 'cpuSeconds', 'longestWaitMs', 'residentMegabytes'] as const
 const rows = Array.from(samples, ([load, ofTargets]) => [
