@@ -154,6 +154,16 @@ test('the turns become short again after other work has ended, however long it l
   }
 })
 
+test('the turns grow soon after other work has begun, however long the gaps were short', () => {
+  for (const quietTurns of [200, 20_000]) {
+    const [loop, connections] = [new Loop(), [light(), ...heavy(6)]]
+    loop.run(quietTurns, connections)
+
+    loop.otherWorkMs = 50
+    assert.equal(Math.max(...loop.run(100, connections).slice(-20)), 3000 * KIB + 100, `${quietTurns} quiet turns`)
+  }
+})
+
 test('a slow machine or an occasional long gap does not lengthen the turns', () => {
   const [slow, connections] = [new Loop(), [light(), ...heavy(6)]]
   slow.slowness = 20
