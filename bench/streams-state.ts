@@ -55,9 +55,13 @@ await kafka.admin().createTopics([{ name: 'in', numPartitions: 1 }])
 
 const previous = new Map<string, Figures>()
 for (const keys of values.keys.split(',').map(Number)) {
-  await fillChangelog(`keys${keys}-s-changelog`, keys)
   for (const store of values.stores.split(',')) {
-    const figures = await restore(store, `keys${keys}`)
+    // An application refuses the changelog of a store whose type has changed.
+    const applicationId = `${store}${keys}`
+    const changelog = `${applicationId}-s-changelog`
+    await fillChangelog(changelog, keys)
+    const figures = await restore(store, applicationId)
+    await kafka.admin().deleteTopics([changelog])
     console.log(store, JSON.stringify(figures))
     if (figures.keys !== keys) throw new Error(`${figures.keys} of ${keys} keys were restored`)
 
