@@ -23,6 +23,11 @@ const HOUR_MS = 3_600_000
 
 assert.ok(process.argv[2], 'name the checkout of a release, after npm ci')
 const release = resolve(process.argv[2])
+assert.notEqual(
+  JSON.parse(readFileSync(join(release, 'package.json'), 'utf8')).version,
+  VERSION,
+  'This test identifies upgraded nodes by their version. Set the next one first: see docs/internals/publishing.md.'
+)
 const firstPort = Number(process.argv[3] ?? 19_092)
 const root = temporaryDir('rolling-upgrade')
 const running = new Map<number, ChildProcess>()
