@@ -13,16 +13,20 @@ interface SpawnOptions {
 
 /** Runs a test file in a new process. File descriptor 3 is open for reporter.ts. */
 export function spawnTest(file: string, { mutant, flags = [], env, timeoutMs }: SpawnOptions) {
-  const preloads = ['../test/test-process.mjs', ...(mutant === undefined ? [] : ['./preload.ts'])]
-  const imports = preloads.map((path) => `--import=${import.meta.resolve(path)}`)
-  return spawnSync(process.execPath, [...imports, ...flags, file], {
+  const toImport = (path: string): string => `--import=${import.meta.resolve(path)}`
+  // Through the environment, the bug also reaches the test's child processes.
+  const planted = mutant && {
+    NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} ${toImport('./preload.ts')}`,
+    MUTANT: JSON.stringify(mutant)
+  }
+  return spawnSync(process.execPath, [toImport('../test/test-process.mjs'), ...flags, file], {
     cwd: root,
     env: {
       // Node checks a cache entry against the hash of its source, so a mutant cannot leak into another run.
       NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/odradek'),
       ...process.env,
       ...env,
-      MUTANT: JSON.stringify(mutant)
+      ...planted
     },
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     encoding: 'utf8',

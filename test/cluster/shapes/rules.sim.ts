@@ -198,9 +198,9 @@ const BOUNDS: Record<string, Row> = {
     brokers: 5,
     voters: [1],
     topics: [topic([[5, 1, 4]], { minIsr: 1, acks: 1, client: 'plain' })],
-    fault: { kind: 'vanish', victims: [5], flap: { downMs: 3000, upMs: 500 }, durationMs: 26_000 },
-    later: [{ atMs: 12_300, kind: 'replication', victims: [3], others: [5], durationMs: 8000 }],
-    boundMs: 24_000
+    fault: { kind: 'vanish', victims: [5], flap: { downMs: 3000, upMs: 1500 }, durationMs: 26_000 },
+    later: [{ atMs: 14_000, kind: 'replication', victims: [3], others: [5], durationMs: 8000 }],
+    boundMs: 19_000
   },
   'a coordinator whose host flaps keeps its clients': {
     seed: 851,
