@@ -166,11 +166,11 @@ async function verify(context: Context): Promise<void> {
       topics.get(one.topic)?.partitions.find(({ partition }) => partition === one.partition)?.replicas ?? []
     io.out(`${stateText(one, ongoing.has(keyOf(one)) ? undefined : replicas.map(({ id }) => id))}\n`)
   }
-  const { brokers, directories } = await omitRemovedBrokers(admin, plan, { io })
+  const keepsThrottles = ongoing.size > 0 || options.has('preserve-throttles')
+  const { brokers, directories } = await omitRemovedBrokers(admin, plan, { io, keepsThrottles })
   const moves = await logDirMoves(admin, directories)
   io.out(`${moves.map(moveText).join('\n')}\n`)
-  if (ongoing.size === 0 && !moves.some(isOngoing) && !options.has('preserve-throttles'))
-    await clearThrottles(context, brokers, plan.partitions)
+  if (!keepsThrottles && !moves.some(isOngoing)) await clearThrottles(context, brokers, plan.partitions)
 }
 
 /** `current` is undefined during a move. */
@@ -215,14 +215,15 @@ async function cancel(context: Context): Promise<void> {
     io.out(`Successfully cancelled partition reassignment${plural(active.length)} for: ${active.map(keyOf)}\n`)
   } else io.out('None of the specified partition reassignments are active.\n')
   const usesControllers = options.has('bootstrap-controller')
-  const { brokers, directories } = await omitRemovedBrokers(admin, plan, { io, usesControllers })
+  const keepsThrottles = options.has('preserve-throttles')
+  const { brokers, directories } = await omitRemovedBrokers(admin, plan, { io, usesControllers, keepsThrottles })
   const moves = (await logDirMoves(admin, directories)).flatMap(({ target, current, future }) =>
     current === undefined || future === undefined ? [] : [{ ...target, logDir: current }]
   )
   if (moves.length > 0) await executeMoves(admin, moves, options.integer('timeout') as number, io)
   // Without a line break at the end, as in Kafka's tool.
   else io.out('None of the specified partition moves are active.')
-  if (!options.has('preserve-throttles')) await clearThrottles(context, brokers, plan.partitions)
+  if (!keepsThrottles) await clearThrottles(context, brokers, plan.partitions)
 }
 
 function partitionFailures(

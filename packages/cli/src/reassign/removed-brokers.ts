@@ -9,16 +9,24 @@ interface Plan {
   readonly directories: readonly ReplicaDirectory[]
 }
 
+interface OmitOptions {
+  readonly io: ToolIo
+  readonly usesControllers?: boolean
+  /** Only the brokers with a directory in the plan get a request then. */
+  readonly keepsThrottles?: boolean
+}
+
 /**
- * Returns the plan's remaining brokers and their directories. A broker that is merely down stays, because it would
- * return with its throttles.
+ * Returns the remaining brokers that need a request, and their directories. A broker that is merely down stays, because
+ * it would return with its throttles.
  */
 export async function omitRemovedBrokers(
   admin: Admin,
   { partitions, directories }: Plan,
-  { io, usesControllers = false }: { io: ToolIo; usesControllers?: boolean }
+  { io, usesControllers = false, keepsThrottles = false }: OmitOptions
 ): Promise<{ brokers: number[]; directories: ReplicaDirectory[] }> {
-  const planned = [...new Set(partitions.flatMap(({ replicas }) => replicas))]
+  const ids = keepsThrottles ? directories.map(({ brokerId }) => brokerId) : partitions.flatMap((one) => one.replicas)
+  const planned = [...new Set(ids)]
   // Older brokers refuse this request, and controllers list only each other. No broker is then known to be removed.
   const cluster = usesControllers
     ? undefined

@@ -45,8 +45,13 @@ test('--verify and --cancel clear the throttles of a plan that names a removed b
     assert.match(stderr, /^Skipping broker 7,/)
   }
 
-  // A controller does not list the brokers, so it is no evidence of a removed one.
   writeFileSync(join(cwd, 'plan.json'), JSON.stringify({ partitions: [{ topic: 'pay', partition: 0, replicas: [7] }] }))
-  const { exitCode, stderr } = await run('--bootstrap-controller', node.controller, '--cancel', '--preserve-throttles')
-  assert.deepEqual([exitCode, stderr], [0, ''])
+  for (const args of [
+    ['--bootstrap-server', node.bootstrap, '--verify'],
+    ['--bootstrap-server', node.bootstrap, '--cancel'],
+    ['--bootstrap-controller', node.controller, '--cancel']
+  ]) {
+    const { exitCode, stderr } = await run(...args, '--preserve-throttles')
+    assert.deepEqual([exitCode, stderr], [0, ''], args.join(' '))
+  }
 })
