@@ -7,9 +7,16 @@ export const streamsMutants: MutantsBySimulation = {
     {
       name: 'a window changelog expires by the wall clock',
       breaks: 'Streams state survives a pause',
-      file: 'packages/streams/src/assignment/topics-plan.ts',
-      edits: [["{ ...configs, 'cleanup.policy': 'compact' }", 'configs']],
+      file: 'packages/streams/src/runtime/internal-topics.ts',
+      edits: [['{ ...configs, ...STREAM_TIME_CONFIGS }', 'configs']],
       killedBy: { file, title: 'a new application keeps its windows without permissions' }
+    },
+    {
+      name: 'a window changelog refuses DeleteRecords',
+      breaks: 'a program of 0.8 can empty a changelog',
+      file: 'packages/streams/src/retention/changelog-policy.ts',
+      edits: [["'cleanup.policy': 'compact,delete'", "'cleanup.policy': 'compact'"]],
+      killedBy: { file, title: 'a program can empty a changelog' }
     },
     {
       name: 'the coordinator of a streams group creates window changelogs',
@@ -19,10 +26,10 @@ export const streamsMutants: MutantsBySimulation = {
       killedBy: { file, title: 'a new application keeps its windows without permissions' }
     },
     {
-      name: 'a changelog that was created compacted is reported',
+      name: 'a changelog that was created protected is reported',
       breaks: 'Streams state survives a pause',
       file: 'packages/streams/src/retention/migrate-changelogs.ts',
-      edits: [["if (denied.has(topic)) notes[name] = 'created-compacted'", '']],
+      edits: [["if (denied.has(topic)) notes[name] = 'created-protected'", '']],
       killedBy: { file, title: 'a new application keeps its windows without permissions' }
     },
     {

@@ -142,6 +142,9 @@ describe('window changelogs on Apache Kafka with ACLs', { timeout: 240_000 }, ()
     assert.equal(await app.results(), '3')
     assert.equal(await app.changelog(), '1 2 3 1 null')
     assert.deepEqual(app.warnings, [])
+
+    await kafka.admin().deleteRecords([{ topic: 'migrated-hourly-changelog', partition: 0, beforeOffset: -1 }])
+    assert.equal(await app.changelog(), '')
   })
 
   test('without AlterConfigs, that changelog is protected, and the command is printed once', async () => {
@@ -150,6 +153,6 @@ describe('window changelogs on Apache Kafka with ACLs', { timeout: 240_000 }, ()
     await app.run([0, 3 * DAY])
     assert.equal(await app.results(), '3')
     assert.equal(app.warnings.length, 1)
-    assert.match(app.warnings[0], /odradek config set topic exposed-hourly-changelog cleanup.policy=compact/)
+    assert.match(app.warnings[0], /odradek config set topic exposed-hourly-changelog .*retention.ms=31536000000001/)
   })
 })

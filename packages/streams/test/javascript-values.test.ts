@@ -116,7 +116,7 @@ test('only the changelogs of windows have a retention', () => {
     [...internal.values()].map(({ configs }) => [configs['cleanup.policy'], configs['retention.ms']]),
     [
       ['compact', undefined],
-      ['compact', '1001']
+      ['compact,delete', '1001']
     ]
   )
 })

@@ -44,7 +44,7 @@ test('changelogs of windows keep records that may change, and a margin', () => {
   const { configs } = plan.internal.get('app-w-changelog') ?? { configs: {} }
   assert.deepEqual(configs, {
     'message.timestamp.type': 'CreateTime',
-    'cleanup.policy': 'compact',
+    'cleanup.policy': 'compact,delete',
     'retention.ms': '1600'
   })
 })

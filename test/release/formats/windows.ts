@@ -1,4 +1,4 @@
-// A stopped Streams application with a window store on disk. Its compacted changelog has a tombstone for an expired
+// A stopped Streams application with a window store on disk. Its changelog has a tombstone for an expired
 // window, its committed offsets have the cleaner's position, and the store's checkpoint has its stream time.
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'

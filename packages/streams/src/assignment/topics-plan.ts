@@ -13,7 +13,7 @@ import { formatTaskId } from './subscription-info.ts'
 export interface InternalTopicPlan {
   readonly partitions: number
   readonly configs: Readonly<Record<string, string>>
-  /** A changelog that the application expires by stream time (retention/changelog-policy.ts). */
+  /** A changelog that the application expires by stream time. `STREAM_TIME_CONFIGS` then overrides its `configs`. */
   readonly followsStreamTime?: boolean
 }
 
@@ -232,7 +232,7 @@ function copartition(
 function planChangelog(store: StoreBuilder, partitions: number, options: PlanOptions): InternalTopicPlan {
   const configs = originalChangelogConfigs(store, options)
   if (!followsStreamTime(store, options.topicConfigs)) return { partitions, configs }
-  return { partitions, configs: { ...configs, 'cleanup.policy': 'compact' }, followsStreamTime: true }
+  return { partitions, configs, followsStreamTime: true }
 }
 
 /**

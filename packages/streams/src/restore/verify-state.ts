@@ -1,7 +1,9 @@
 // Collects the cluster's evidence for `decideReuse`, and empties a store that has to be rebuilt.
+
 import { ZERO_UUID } from '@odradek/base'
 import { type Admin, KafkaError } from '@odradek/client'
 import type { World } from '@odradek/world'
+import { isProtected } from '../retention/changelog-policy.ts'
 import { type CheckpointDetails, decideReuse, type RebuildReason, type ReuseEvidence } from '../state/checkpoint.ts'
 import { formatLayout } from '../state/segment-layout.ts'
 import { loggingEnabled } from '../state/unlogged-data.ts'
@@ -60,9 +62,9 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   // The topic's configuration is requested only if the decision depends on it.
   let decision = decideReuse({ ...evidence, tombstoneRetentionMs: 0 })
   if (decision === 'too-old') {
-    const { tombstoneRetentionMs, isOnlyCompacted } = await readCleanup(host, topic, signal)
-    // A changelog that is only compacted keeps the start offset at which its retention was turned off.
-    const mayLackEntries = store.mayLackEntries && !isOnlyCompacted
+    const { tombstoneRetentionMs, keepsEntries } = await readCleanup(host, topic, signal)
+    // A protected changelog keeps the start offset at which its retention was turned off.
+    const mayLackEntries = store.mayLackEntries && !keepsEntries
     decision = decideReuse({ ...evidence, tombstoneRetentionMs, mayLackEntries })
   } else if (store.mayLackEntries) decision = decideReuse({ ...evidence, mayLackEntries: true })
   signal.throwIfAborted()
@@ -105,14 +107,15 @@ async function readCleanup(
   { admin }: VerifyHost,
   name: string,
   signal: AbortSignal
-): Promise<{ tombstoneRetentionMs: number; isOnlyCompacted?: boolean }> {
+): Promise<{ tombstoneRetentionMs: number; keepsEntries?: boolean }> {
   try {
-    const names = ['cleanup.policy', 'delete.retention.ms']
+    const names = ['cleanup.policy', 'retention.ms', 'delete.retention.ms']
     const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name }], { names, signal })).values()
-    const policy = entries.get('cleanup.policy')?.value
-    if (policy?.includes('compact') === false) return { tombstoneRetentionMs: Number.POSITIVE_INFINITY }
-    const tombstoneRetentionMs = Number(entries.get('delete.retention.ms')?.value ?? DELETE_RETENTION_MS)
-    return { tombstoneRetentionMs, isOnlyCompacted: policy === 'compact' }
+    const configs = Object.fromEntries(names.map((key) => [key, entries.get(key)?.value ?? undefined]))
+    if (configs['cleanup.policy']?.includes('compact') === false)
+      return { tombstoneRetentionMs: Number.POSITIVE_INFINITY }
+    const tombstoneRetentionMs = Number(configs['delete.retention.ms'] ?? DELETE_RETENTION_MS)
+    return { tombstoneRetentionMs, keepsEntries: isProtected(configs) }
   } catch (error) {
     if (error instanceof KafkaError && !error.retriable) return { tombstoneRetentionMs: DELETE_RETENTION_MS }
     throw error

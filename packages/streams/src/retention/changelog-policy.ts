@@ -1,11 +1,25 @@
 // Window, session and join stores expire their entries by stream time, so their changelogs must not expire by the wall
-// clock. These changelogs are only compacted, and the application deletes expired entries with tombstones. Their
-// `retention.ms` has no effect on the brokers: it is the stream time after which the application writes a tombstone.
+// clock. The brokers only compact these changelogs, and the application deletes expired entries with tombstones.
 // The functions here are pure. See docs/internals/streams-state.md.
 import type { StoreBuilder } from '../state/state-store.ts'
 import { isJoinStore, storeTraits } from '../topology/store-traits.ts'
 
 export type TopicConfigs = Readonly<Record<string, string | undefined>>
+
+/**
+ * The policy keeps `delete`, because brokers refuse DeleteRecords without it. The retention is a sentinel of 1,000 years
+ * and 1 ms, whereas -1 means that an administrator wants to keep expired windows too.
+ */
+export const STREAM_TIME_CONFIGS = {
+  'cleanup.policy': 'compact,delete',
+  'retention.ms': '31536000000001',
+  'retention.bytes': '-1'
+} as const
+
+/** The same configuration as arguments of `odradek config set`. */
+export const STREAM_TIME_ARGUMENTS: string = Object.entries(STREAM_TIME_CONFIGS)
+  .map(([name, value]) => `${name}=${value}`)
+  .join(' ')
 
 /** What the owner of a task does for the changelog of one store. */
 export interface ChangelogDuties {
@@ -35,17 +49,27 @@ export function followsStreamTime(store: StoreBuilder, topicConfigs: TopicConfig
  * A tiered topic cannot be compacted.
  */
 export function classifyChangelog(overrides: TopicConfigs, original: TopicConfigs): 'safe' | 'original' | 'customized' {
-  if (overrides['cleanup.policy'] === 'compact' || retentionOf(overrides) === Number.POSITIVE_INFINITY) return 'safe'
+  if (isProtected(overrides) || retentionOf(overrides) === Number.POSITIVE_INFINITY) return 'safe'
   const isOriginal = ['cleanup.policy', 'retention.ms', 'retention.bytes'].every(
     (name) => overrides[name] === original[name]
   )
   return isOriginal && !isTiered(overrides) ? 'original' : 'customized'
 }
 
-/** `retention.ms` as a duration; 0 if it is not set. */
+/** True if the brokers delete no record of the topic because of its age. */
+export function isProtected(configs: TopicConfigs): boolean {
+  return configs['cleanup.policy'] === 'compact' || hasSentinel(configs)
+}
+
+/** `retention.ms` as a duration; 0 if it is not set, or is the sentinel. */
 export function retentionOf(configs: TopicConfigs): number {
+  if (hasSentinel(configs)) return 0
   const ms = Number(configs['retention.ms'] ?? 0)
   return ms < 0 || ms >= Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : ms
+}
+
+function hasSentinel(configs: TopicConfigs): boolean {
+  return configs['retention.ms'] === STREAM_TIME_CONFIGS['retention.ms']
 }
 
 function isTiered(configs: TopicConfigs): boolean {

@@ -1,7 +1,7 @@
 // At startup, turns off the wall-clock retention of the changelogs that Java or an earlier release has created, and
 // decides the duties for each changelog. No failure here stops the application.
 //
-// Without DescribeConfigs the cleanup policy of a topic is unknown. The application then keeps notes in its topology
+// Without DescribeConfigs the retention of a topic is unknown. The application then keeps notes in its topology
 // description, so that it does not warn of a changelog that it has created itself, and warns of any other only once.
 import { errorText } from '@odradek/base'
 import { originalChangelogConfigs } from '../assignment/topics-plan.ts'
@@ -15,6 +15,8 @@ import {
   followsStreamTime,
   isSegmented,
   retentionOf,
+  STREAM_TIME_ARGUMENTS,
+  STREAM_TIME_CONFIGS,
   type TopicConfigs
 } from './changelog-policy.ts'
 
@@ -52,15 +54,15 @@ export async function migrateChangelogs(
     let needsRewrites = false
 
     if (!followsStreamTime(store, topicConfigs)) {
-      // An explicit policy without deletion keeps every window. Any other topic may have been created as compacted,
+      // An explicit policy without deletion keeps every window. Any other topic may have been protected
       // before the application's configuration changed.
       if (!original['cleanup.policy'].includes('delete')) continue
     } else if (!counts.has(topic)) {
-      if (denied.has(topic)) notes[name] = 'created-compacted'
+      if (denied.has(topic)) notes[name] = 'created-protected'
     } else if (overrides !== undefined) {
       const kind = classifyChangelog(overrides, original)
       needsRewrites = kind === 'customized' || (kind === 'original' && !(await migrate(host, topic)))
-    } else if (notes[name] !== 'created-compacted' && retentionMs < Number.POSITIVE_INFINITY) {
+    } else if (notes[name] !== 'created-protected' && retentionMs < Number.POSITIVE_INFINITY) {
       needsRewrites = true
       if (denied.has(topic) && notes[name] === undefined) {
         host.warn(advice(topic, 'it needs DescribeConfigs and AlterConfigs on that topic'))
@@ -93,17 +95,17 @@ async function readOverrides(
 /** Returns false if the topic is unchanged. */
 async function migrate(host: MigrationHost, topic: string): Promise<boolean> {
   try {
-    const ops = [{ name: 'cleanup.policy', value: 'compact' }]
+    const ops = Object.entries(STREAM_TIME_CONFIGS).map(([name, value]) => ({ name, value }))
     await host.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: topic, ops }])
   } catch (error) {
     host.warn(advice(topic, errorText(error)))
     return false
   }
-  const message = `Set cleanup.policy=compact on ${topic}, so that its records expire by stream time`
+  const message = `Set ${STREAM_TIME_ARGUMENTS} on ${topic}, so that its records expire by stream time`
   host.world.logger.log('INFO', 'odradek.streams', message)
   return true
 }
 
 function advice(topic: string, reason: string): string {
-  return `The brokers can delete open windows from ${topic} while the application is stopped, unless that topic is only compacted. The application cannot change this (${reason}). Run: odradek config set topic ${topic} cleanup.policy=compact`
+  return `The brokers can delete open windows from ${topic} while the application is stopped, unless that topic's retention is turned off. The application cannot change this (${reason}). Run: odradek config set topic ${topic} ${STREAM_TIME_ARGUMENTS}`
 }

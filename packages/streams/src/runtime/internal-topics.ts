@@ -1,6 +1,7 @@
 // Creates the internal topics of an application.
 import type { Admin } from '@odradek/client'
 import { type InternalTopicPlan, planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
+import { STREAM_TIME_CONFIGS } from '../retention/changelog-policy.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { toProblem, topologyIncompatible } from '../upgrade/problems.ts'
 import type { ReadOptions } from './options.ts'
@@ -45,11 +46,11 @@ export class InternalTopics {
     if (wanted.length === 0) return plan
 
     const replicationFactor = settings['replication.factor'] > 0 ? settings['replication.factor'] : undefined
-    const topics = wanted.map(([name, { partitions, configs }]) => ({
+    const topics = wanted.map(([name, { partitions, configs, followsStreamTime }]) => ({
       name,
       numPartitions: partitions,
       replicationFactor,
-      configs
+      configs: followsStreamTime ? { ...configs, ...STREAM_TIME_CONFIGS } : configs
     }))
 
     const created = await this.#admin.createTopics(topics, { ifNotExists: true })

@@ -282,6 +282,9 @@ export class ThreadTasks {
       if (this.#slots.get(slot.task.id) !== slot || slot.task.isCancelled) return
       assert(!slot.writer.isBusy && slot.stagedPositions.size === 0, 'a task starts after its bulk loads')
       slot.storage.commit(slot.positions)
+      // A task that reads all its input again misses nothing that was deleted from its changelogs.
+      if (slot.partitions.every(({ topic, partition }) => committed.get(partitionKey(topic, partition))?.offset === 0))
+        slot.gaps.clear()
       this.cleaner.add(slot.task, restorations, this.#host.changelogDuties)
       slot.task.start()
       this.#planFills(slot, committed)

@@ -3,7 +3,9 @@
 //
 // Invariant: if there are no problems, then after the adjustments every existing changelog is either read in the
 // format in which it was written, or recorded as dormant.
+
 import type { InternalTopicPlan } from '../assignment/topics-plan.ts'
+import { STREAM_TIME_CONFIGS } from '../retention/changelog-policy.ts'
 import { findConflicts, findRenumbered } from './conflicts.ts'
 import { type Progress, planDerivedStores } from './derived-stores.ts'
 import { type StateDescription, type StoredDescription, topologyFingerprint } from './description.ts'
@@ -160,7 +162,10 @@ function unexplainedChangelogs({ planned, partitions, activity }: ClusterFacts):
 function retentionAdjustments({ previous, next }: Upgrade, facts: ClusterFacts): Adjustment[] {
   return next.stores.flatMap(({ changelog: topic, kind, retentionMs }): Adjustment[] => {
     const name = kind === 'key-value' ? 'min.compaction.lag.ms' : 'retention.ms'
-    const value = facts.planned.get(topic)?.configs[name]
+    const plan = facts.planned.get(topic)
+    // If the configuration is unreadable, the topic may already have the sentinel, which must not be lowered.
+    const mayBeProtected = plan?.followsStreamTime && !facts.retention.has(topic)
+    const value = mayBeProtected ? STREAM_TIME_CONFIGS['retention.ms'] : plan?.configs[name]
     if (retentionMs === undefined || value === undefined || !facts.partitions.has(topic)) return []
 
     const before = previous?.stores.find(({ changelog }) => changelog === topic)

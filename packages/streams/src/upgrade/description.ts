@@ -64,7 +64,7 @@ export interface StateDescription {
 }
 
 /** What an application knows about changelogs whose configuration it may not read, by changelog. */
-export type ChangelogNotes = Readonly<Record<string, 'created-compacted' | 'warned'>>
+export type ChangelogNotes = Readonly<Record<string, 'created-protected' | 'warned'>>
 
 /** The description of the topology that started last, with what is remembered of earlier ones. */
 export interface StoredDescription extends StateDescription {

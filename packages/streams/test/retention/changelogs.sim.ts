@@ -11,6 +11,7 @@ import { DAY, HOUR, MINUTE, Months } from './support.ts'
 
 const WEEKEND = 64 * HOUR
 const CHANGELOG = 'app-hourly-changelog'
+const PROTECTED = 'cleanup.policy=compact,delete retention.ms=31536000000001 retention.bytes=-1'
 
 function scenario(title: string, run: (months: Months) => Promise<void>): void {
   test(title, async () => void (await simulate(CALM, (sim) => Months.run(sim, {}, run))))
@@ -40,9 +41,11 @@ const pairs =
     joined.to('out', text)
   }
 
-async function policy({ cluster }: Months, name = CHANGELOG): Promise<string | null | undefined> {
+async function cleanup({ cluster }: Months, name: string): Promise<string> {
   const [{ entries }] = (await cluster.admin.describeConfigs([{ type: 'TOPIC', name }])).values()
-  return entries.get('cleanup.policy')?.value
+  return ['cleanup.policy', 'retention.ms', 'retention.bytes']
+    .map((key) => `${key}=${entries.get(key)?.value}`)
+    .join(' ')
 }
 
 async function tombstoneCount({ cluster }: Months, topic = CHANGELOG): Promise<number> {
@@ -88,13 +91,13 @@ scenario('only a changelog with its original configuration is migrated', async (
     pairs('join')(builder, sleep)
   })
   const names = [...Object.keys(stores), 'pairs-this-join-store', 'pairs-other-join-store']
-  assert.deepEqual(await Promise.all(names.map((store) => policy(months, `app-${store}-changelog`))), [
-    'compact',
-    'compact,delete',
-    'compact,delete',
-    'compact,delete',
-    'compact',
-    'compact'
+  assert.deepEqual(await Promise.all(names.map((store) => cleanup(months, `app-${store}-changelog`))), [
+    PROTECTED,
+    `cleanup.policy=compact,delete retention.ms=${30 * DAY} retention.bytes=-1`,
+    `cleanup.policy=compact,delete retention.ms=${DAY + HOUR} retention.bytes=1000000`,
+    `cleanup.policy=compact,delete retention.ms=${DAY + HOUR} retention.bytes=-1`,
+    PROTECTED,
+    PROTECTED
   ])
   assert.deepEqual(months.warnings, [])
 })
@@ -104,7 +107,34 @@ scenario('a running application protects a changelog that it cannot migrate, and
   months.denyConfigs()
   assert.deepEqual(await acrossRestart(months, { running: WEEKEND, stopped: 20 * HOUR }), ['till 2'])
   assert.equal(months.warnings.length, 1)
-  assert.match(months.warnings[0], /Run: odradek config set topic app-hourly-changelog cleanup.policy=compact$/)
+  assert.ok(months.warnings[0].endsWith(`Run: odradek config set topic ${CHANGELOG} ${PROTECTED}`), months.warnings[0])
+})
+
+for (const isMigrated of [false, true]) {
+  const age = isMigrated ? 'migrated' : 'new'
+  scenario(`a program can empty a changelog and rewind its application, as on 0.8: ${age}`, async (months) => {
+    if (isMigrated) await months.createOldChangelog('hourly', HOUR)
+    const first = await months.start(hourly())
+    for (const _ of [1, 2]) await months.send('till', 'sale')
+    await first.close()
+    await months.cluster.sleep(2 * SESSION_MS)
+
+    const { admin } = months.cluster
+    await admin.alterConsumerGroupOffsets('app', [{ topic: 'in', partition: 0, offset: 0 }])
+    await admin.deleteRecords([{ topic: CHANGELOG, partition: 0, beforeOffset: -1 }])
+    await months.start(hourly())
+    await months.pause(2 * HOUR)
+    await months.send('till', 'sale')
+    assert.deepEqual(await months.cluster.values('out'), ['till 2'])
+    assert.deepEqual(months.warnings, [])
+  })
+}
+
+scenario('a longer store retention does not expose a changelog whose configuration is unreadable', async (months) => {
+  months.denyConfigs()
+  for (const hours of [1, 2]) await (await months.start(hourly(undefined, hours * HOUR))).close()
+  assert.equal(months.warnings.length, 1)
+  assert.match(months.warnings[0], /retention\.ms\D+31536000000001\b/)
 })
 
 scenario('lost windows are reported with their store and partition', async (months) => {
@@ -215,6 +245,14 @@ scenario('a changelog keeps its windows for a retention that an administrator ha
     counts.push(await tombstoneCount(months))
   }
   assert.deepEqual(counts, [0, 0, 1])
+})
+
+scenario('a changelog with an unlimited retention from an administrator gets no tombstones', async (months) => {
+  await months.createOldChangelog('hourly', HOUR, { 'retention.ms': '-1' })
+  await months.start(hourly())
+  for (const day of [30, 0]) await months.send('till', 'sale', months.now - day * DAY)
+  await months.cluster.sleep(3000)
+  assert.equal(await tombstoneCount(months), 0)
 })
 
 scenario('stream time that is not committed deletes nothing', async (months) => {
