@@ -76,7 +76,9 @@ export class FetcherMetrics {
       for (const { fetcher, labels } of all) {
         for (const { partition, isRefused } of fetcher.copied) {
           lagMax = Math.max(lagMax, partition.followerLag)
-          if (isRefused === true) failed++
+          // A truncation that waits for disk space stops the fetches, so no records are refused.
+          const { status, directory } = partition.log
+          if (isRefused === true || (status === 'truncating' && !directory.isWritable)) failed++
           const topicPartition = { topic: partition.topic, partition: String(partition.partition) }
           yield { labels: { clientId: labels.clientId, ...topicPartition }, value: partition.followerLag }
         }
