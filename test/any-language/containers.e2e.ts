@@ -35,8 +35,10 @@ test('only a wildcard host serves another network namespace', {
   const http = { 'allow.anonymous': true }
   const start = (options: object) =>
     call('startKafka', { topics: [{ name: 'orders', partitions: 2 }], schemaRegistry: true, http, ...options })
+  // kafkajs sets a negative timeout if its request queue is empty, and Node warns about that.
+  const flags = ['--disable-warning=TimeoutNegativeWarning', '--input-type=module']
   const run = (program: string, argument: unknown) =>
-    container.start(process.execPath, '--input-type=module', '-e', program, JSON.stringify(argument)).result()
+    container.start(process.execPath, ...flags, '-e', program, JSON.stringify(argument)).result()
 
   const open = []
   for (const options of [{ host: '0.0.0.0' }, { host: '' }, { host: '::' }, { host: '0.0.0.0', brokers: 2 }])

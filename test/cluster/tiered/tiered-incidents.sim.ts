@@ -375,8 +375,9 @@ for (const [isLastTiered, localStart] of [['false', 250] as const, ['true', 300]
       await steps.write(200)
       await steps.until(() => steps.log(1).localLogStartOffset === 250 && steps.log(1).state.copiedEndOffset === 300)
       Object.assign(steps.store.calls, { fetchIndex: 0, fetchSegment: 0 })
-      await steps.reassign([2])
-      await steps.until(() => steps.replica(2)?.isLeader === true)
+      // Broker 1 stays for now, because it reads its copies back before it deletes its replica.
+      await steps.reassign([1, 2])
+      await steps.until(() => steps.state().isr.length === 2)
       assert.equal(steps.log(2).localLogStartOffset, localStart)
       const { fetchSegment, fetchIndex } = steps.store.calls
       // The epochs and the producers, a look for the copy of its local segments, and the read-back of those it skips.
@@ -385,6 +386,8 @@ for (const [isLastTiered, localStart] of [['false', 250] as const, ['true', 300]
         fetchSegment === 4 * skipped && fetchIndex <= 3 + 6 * skipped,
         `${fetchSegment} and ${fetchIndex} reads`
       )
+      await steps.reassign([2])
+      await steps.until(() => steps.replica(2)?.isLeader === true)
       await steps.kill(2)
       await steps.start(2)
       await steps.leader()

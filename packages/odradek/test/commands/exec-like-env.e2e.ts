@@ -1,7 +1,7 @@
 // `odradek exec --propagate-sigint` and the real `env` must give the same results, also behind the hand-over from an old Node.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
@@ -12,11 +12,16 @@ const oldNode = (process.env.PATH ?? '')
   .map((folder) => join(folder, 'node'))
   .find((node) => /^v(18|2[0-3])\./.test(spawnSync(node, ['-v'], { encoding: 'utf8' }).stdout ?? ''))
 
+/** `npm ci` installs a Node to hand over to only if it runs on an old one. */
+const hasNewerNode = existsSync(join(import.meta.dirname, '../../../../scripts/node/node_modules'))
+const handOverSkip =
+  !(oldNode && hasNewerNode) && 'the checkout was not installed with a Node older than 24 on the path'
+
 const exec = ['exec', '--propagate-sigint', '--']
 const runners: [name: string, words: string[], skip: string | false][] = [
   ['env', ['env'], false],
   ['exec', [...odradek, ...exec], false],
-  ['exec on an old Node', [oldNode ?? '', odradek[1], ...exec], !oldNode && 'no Node older than 24 on the path']
+  ['exec on an old Node', [oldNode ?? '', odradek[1], ...exec], handOverSkip]
 ]
 
 /** Prints the name of each signal. */
