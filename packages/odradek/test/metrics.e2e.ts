@@ -129,13 +129,13 @@ test('a replica that a reassignment adds does not make its partition under-repli
 
 test('a follower that cannot keep up shows in the waits of its leader and in its fetcher', {
   timeout: 120_000
-}, async () => {
+}, async ({ signal }) => {
   await using kafka = await startKafka({ brokers: 2, config: metricsConfig, logLevel: 'OFF' })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
   const [leader, follower] = kafka.brokers as BrokerInProcess[]
   const shows = async ({ server }: BrokerInProcess, line: RegExp): Promise<void> => {
     while (!line.test(await (await fetch(`http://127.0.0.1:${server?.metricsPort}/metrics`)).text()))
-      await setTimeout(20)
+      await setTimeout(20, undefined, { signal })
   }
   await client
     .admin()
