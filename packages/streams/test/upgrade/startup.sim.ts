@@ -121,16 +121,26 @@ scenario('accepted state is deleted once, and only while the application is stop
   for (const count of ['1', '2']) await deploy(cluster, next, count, { acceptStateLoss })
 })
 
-scenario('a longer grace period raises the retention of the changelog', async (cluster) => {
-  for (const graceMs of [0, 5000]) {
-    await using streams = cluster.instance('a', (builder) =>
-      builder.stream('in', text).groupByKey().windowedBy(new TimeWindows(1000, { graceMs })).count({ store: 'n' })
-    )
-    await streams.start()
-  }
-  const [{ entries }] = (await cluster.admin.describeConfigs([{ type: 'TOPIC', name: 'app-n-changelog' }])).values()
-  assert.equal(entries.get('retention.ms')?.value, '86406000')
-})
+for (const [title, logging, retentionMs] of [
+  [
+    'raises the retention of a changelog that expires by the wall clock',
+    { 'cleanup.policy': 'compact,delete' },
+    '86406000'
+  ],
+  ['does not lower the retention of a changelog that expires by stream time', true, '31536000000001']
+] as const) {
+  scenario(`a longer grace period ${title}`, async (cluster) => {
+    for (const graceMs of [0, 5000]) {
+      const windows = new TimeWindows(1000, { graceMs })
+      await using streams = cluster.instance('a', (builder) =>
+        builder.stream('in', text).groupByKey().windowedBy(windows).count({ store: 'n', logging })
+      )
+      await streams.start()
+    }
+    const [{ entries }] = (await cluster.admin.describeConfigs([{ type: 'TOPIC', name: 'app-n-changelog' }])).values()
+    assert.equal(entries.get('retention.ms')?.value, retentionMs)
+  })
+}
 
 scenario('state survives more input partitions behind a repartition topic', async (cluster) => {
   await deploy(cluster, counting(), '1')
