@@ -328,16 +328,6 @@ export function confluentClientFolder(): string {
   return join(dir, 'node_modules', name)
 }
 
-const BULLMQ_VERSION = '6.9.0'
-
-/** A folder whose node_modules has BullMQ, for the benchmark of queues. */
-export function bullMqFolder(): string {
-  const packages = [`bullmq@${BULLMQ_VERSION}`, 'ioredis@6.2.0']
-  return cached(`bullmq-${hashOf(packages.join())}`, (target) => {
-    run('npm', ['install', '--prefix', target, '--ignore-scripts', '--no-audit', '--no-fund', ...packages])
-  })
-}
-
 /** The class path of the workers of Kafka Connect 4.3, with the connectors for files and MirrorMaker. */
 export function connectClassPath(): string {
   const pom = join(repositoryRoot, 'test/interop/java/connect.xml')
