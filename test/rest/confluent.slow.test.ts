@@ -312,6 +312,8 @@ test('a silent member gives up a partition, and each record is delivered once', 
 })
 
 test('assignments, positions and patterns choose what is read', async () => {
+  // Retention would delete these records of 1970 at its first check.
+  await admin.createTopics([{ name: 'seek', configs: { 'retention.ms': '-1' } }])
   for (const value of [1, 2, 3]) await producer.send('seek', { value: String(value), timestamp: value * 1000 })
   const instance = await proxy.consumer('seek', undefined, { 'auto.commit.enable': 'false' })
   const partitions = [{ topic: 'seek', partition: 0 }]
