@@ -334,7 +334,9 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
     })
     const keys = [...'abcdefgh']
     const producer = kafka.producer()
-    await Promise.all(keys.map((key) => producer.send('meeting-out', { key, value: 'name', timestamp: 1 })))
+    // The table's records are older than the stream's, but too recent for retention to delete them.
+    const timestamp = Date.now() - 60_000
+    await Promise.all(keys.map((key) => producer.send('meeting-out', { key, value: 'name', timestamp })))
     await Promise.all(keys.map((key) => producer.send('meeting', { value: key })))
     await using streams = await start()
     for (const store of ['s', 'of-tables', 'counts', 'alone'])

@@ -31,6 +31,8 @@ describe('window changelogs on Apache Kafka with ACLs', { timeout: 240_000 }, ()
         'sasl.enabled.mechanisms': 'PLAIN',
         'listener.name.users.plain.sasl.jaas.config':
           'org.apache.kafka.common.security.plain.PlainLoginModule required user_app="secret";',
+        // The tests compare every record of a changelog, so it must not be compacted.
+        'log.cleaner.backoff.ms': String(HOUR),
         'log.initial.task.delay.ms': '0',
         'log.retention.check.interval.ms': String(CHECK_MS)
       }
