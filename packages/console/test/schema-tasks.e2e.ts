@@ -92,6 +92,7 @@ test('a schema is registered, evolved, used and deleted, and a connector reports
   await click('Send a record')
   await sees('written by version 2')
   await click('Send')
+  await browser.until("location.pathname === '/topics/orders/records/0/1'")
   await sees('Avro, schema 2')
 
   await browser.goTo(`${shown.url}/schemas/orders-value`)
