@@ -11,9 +11,9 @@ const processTerm = (term) =>
     .replace(/(?<=\w\w[^s])s$/, '')
     .replace(/(?<=\w{3})(ing|ed|e)$/, '')
 
-/** Guides come first, then the reference, then the pages for contributors. */
+/** Guides come first, then the reference, then the pages for contributors and the changes of releases. */
 const boostDocument = (id) => {
-  if (/^\/docs\/(guides\/|[a-z-]+\.html)/.test(id)) return 2
+  if (/^\/docs\/(?!older-releases)(guides\/|[a-z-]+\.html)/.test(id)) return 2
   return /reference\/|README|COMPATIBILITY|performance\.html/.test(id) ? 1 : 0.3
 }
 
