@@ -239,7 +239,7 @@ const ofBrokers = {
   ),
   'odradek.schema.registry.match.confluent': flag(
     false,
-    "Whether the schema registry follows Confluent's where the two differ by default, as in the inheritance of configs. Set it on every node after a migration."
+    "Whether the schema registry follows Confluent's release 8.3.1 where the two differ by default, as in the inheritance of configs. Set it on every node after a migration."
   ),
   'odradek.schema.registry.ssl.keystore.location': text(
     'A PEM file with a private key and its certificates, with which the schema registry serves HTTPS. If unset, it uses the key of a TLS listener.'

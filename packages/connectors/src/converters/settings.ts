@@ -56,7 +56,7 @@ const DATA = {
   'ignore.default.for.nullables': toggle(false),
   'match.confluent': {
     ...toggle(false),
-    doc: "Registers the same schemas and writes the same bytes as Confluent's converter. Set it for a connector that you migrate."
+    doc: "Registers the same schemas and writes the same bytes as Confluent's converter 8.3.1. Set it for a connector that you migrate."
   },
   ...only('false', ['generalized.sum.type.support']),
   ...only('true', ['flatten.singleton.unions']),

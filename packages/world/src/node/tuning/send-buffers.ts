@@ -27,7 +27,7 @@ export class SendBuffers {
     const { descriptor } = sender
     const earlierBytes = calls.sendBuffer(descriptor)?.sizeBytes
     if (earlierBytes === undefined || earlierBytes >= LARGE_BYTES) return false
-    // Before Linux 5.14, a size stays locked, and the kernel could not adapt it to a distant consumer any more.
+    // Before Linux 5.15, a size stays locked, and the kernel could not adapt it to a distant consumer any more.
     this.#isAllowed = calls.setSocketOption(descriptor, 'bufferLock', 0)
     if (!this.#isAllowed || (this.#holders.size >= LARGE_BUFFERS_MAX && !this.#reclaim(calls))) return false
 
