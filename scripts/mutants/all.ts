@@ -4,6 +4,7 @@ import { clientMutants } from './client.ts'
 import { failoverMutants } from './failover.ts'
 import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
+import { leadershipMutants, pausedLeaderMutants } from './leadership.ts'
 import { loadMutants } from './load.ts'
 import type { Mutant } from './mutant.ts'
 import { pauseMutants } from './pauses.ts'
@@ -25,6 +26,7 @@ const simulationMutants = [
   quorumMutants,
   replicationMutants,
   failoverMutants,
+  pausedLeaderMutants,
   tieredMutants,
   storageMutants,
   clientMutants,
@@ -46,6 +48,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...removalMutants,
   ...replayMutants,
   ...pauseMutants,
+  ...leadershipMutants,
   ...stallMutants,
   ...producerMutants,
   ...loadMutants

@@ -4,6 +4,7 @@ import { createPrng } from '@odradek/base'
 import { drawFaultPlan, type FaultKind, type PlannedFault, scheduleFaults, sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
 import { FaultBudget } from './fault-budget.ts'
+import { drawCpuCost } from './leadership/scenario.ts'
 import { type LoadName, loadSettings, loads } from './loads/all.ts'
 import type { Load } from './loads/clients.ts'
 import { SimClients } from './loads/sim-clients.ts'
@@ -52,6 +53,8 @@ async function serve(sim: Simulation, name: LoadName, faults: readonly PlannedFa
     topicConfigs: { 'min.insync.replicas': '2' },
     settings: { ...operation.cluster.settings, ...loadSettings }
   })
+  const cpuCost = drawCpuCost(sim.prng.fork('cpu cost'))
+  for (const { node } of cluster.servers) node.cpuCost = cpuCost
   const clients = new SimClients(cluster)
   const load: Load = new loads[name](clients)
   await load.prepare()

@@ -11,6 +11,7 @@ import { SimClient } from '@odradek/testkit/client'
 import type { World } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import type { Partition } from '../../packages/broker/src/replica/partition.ts'
+import { watchConfirmations } from './leadership/confirmation-oracle.ts'
 import { LogOracle, type Registration, type WatchedReplica } from './log-oracle.ts'
 
 export interface ClusterOptions {
@@ -87,7 +88,9 @@ export class SimServer {
     const remoteStorage = this.remoteStore?.connect(world.timers)
     BrokerServer.start({ world, config, remoteStorage, interceptor: this.faults }).then(
       (server) => {
-        if (process.isAlive) this.server = server
+        if (!process.isAlive) return
+        this.server = server
+        watchConfirmations(this.#sim, server)
       },
       (error) => {
         if (process.isAlive) this.onHalt('it does not start', error)

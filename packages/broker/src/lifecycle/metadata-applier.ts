@@ -254,7 +254,9 @@ export class MetadataApplier {
         state: registration,
         minInsyncReplicas,
         host: this.#options.host,
-        onLateLeader: () => this.#electCoordinators(this.#image, topic.id, [index])
+        onLateLeader: () => this.#electCoordinators(this.#image, topic.id, [index]),
+        // Elections wait until the image's logs are open. A resignation cannot, because the follower fetches meanwhile.
+        onResigned: () => this.#coordinatorForTopic(topic.name)?.onResignation(index)
       })
       partition.throttles = this.#replicationThrottles(config, index)
       replicas.add(partition)

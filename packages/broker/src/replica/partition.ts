@@ -6,6 +6,8 @@
 // the high watermark based on its followers' fetches, and a follower receives it from the leader. Only a truncation
 // lowers it. Waiting requests are notified in the same event loop turn. The class owns no timer; the log reports
 // progress and failures.
+//
+// Only a leader confirms a write or a deletion (L8). A follower's offsets describe the records of another leader.
 
 import { assert, assertDeletable, type DeletionGrounds, type Uuid } from '@odradek/base'
 import { DIRECTORY_LOST } from '@odradek/metadata'
@@ -44,6 +46,7 @@ export interface PartitionState {
 }
 
 export interface PartitionListener {
+  /** Called only while this replica leads. */
   onHighWatermark(highWatermark: number): void
   /** Records above the high watermark were lost. */
   onLost(): void
@@ -116,6 +119,7 @@ export class Partition implements RestingSource {
   recopy: Recopy | undefined
   readonly #host: PartitionHost
   readonly #onLateLeader: (() => void) | undefined
+  readonly #onResigned: (() => void) | undefined
   #state: PartitionState
   /** Undefined while this replica is a follower. */
   #leader: LeaderState | undefined
@@ -129,6 +133,7 @@ export class Partition implements RestingSource {
   /** The last time at which a replica outside the ISR copied records of sealed segments from this leader. */
   #copyAdvancedMs = Number.NEGATIVE_INFINITY
   readonly #commitWaiters = new OffsetWaiters()
+  readonly #leaderAckWaiters = new OffsetWaiters()
   readonly #writeWaiters = new OffsetWaiters()
   readonly #deletionWaiters = new OffsetWaiters()
   readonly #listeners = new Set<PartitionListener>()
@@ -148,6 +153,8 @@ export class Partition implements RestingSource {
     host: PartitionHost
     /** Called when this replica becomes leader after a delay, because it was elected during a truncation. */
     onLateLeader?: () => void
+    /** Called in the step in which this replica stops leading. A new epoch of the same leader is not a resignation. */
+    onResigned?: () => void
   }) {
     this.topic = options.topic
     this.partition = options.partition
@@ -156,6 +163,7 @@ export class Partition implements RestingSource {
     this.minInsyncReplicas = options.minInsyncReplicas
     this.#host = options.host
     this.#onLateLeader = options.onLateLeader
+    this.#onResigned = options.onResigned
     this.#state = options.state
     this.#ownTarget = { log: this.log, missedRemovals: new MissedRemovals(this.log) }
     this.log.removalHoldMs = () => this.#removalHoldMs()
@@ -330,8 +338,8 @@ export class Partition implements RestingSource {
     if (this.#leader === undefined) return
     this.#leader = undefined
     this.leaderAckOffset = 0
-    this.#commitWaiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    this.#deletionWaiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    this.#failLeaderWaiters(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    this.#onResigned?.()
     this.wakeFetches()
   }
 
@@ -639,11 +647,25 @@ export class Partition implements RestingSource {
     return result
   }
 
-  /** Calls the waiter when the high watermark reaches `offset`, or at once if it already has. */
+  /** Every wait that confirms something to a client begins here, and `#follow` fails those that remain. */
+  #waitAsLeader(waiters: OffsetWaiters, offset: number, isReached: boolean, waiter: OffsetWaiter): void {
+    const errorCode = this.checkLeader()
+    if (errorCode !== ErrorCode.NONE || isReached) waiter(errorCode)
+    else waiters.add(offset, waiter)
+  }
+
+  /**
+   * Calls the waiter when this leader's high watermark reaches `offset`, or at once if it already has. Call it in the
+   * turn of the append, because a later leadership may have other records at that offset.
+   */
   whenCommitted(offset: number, waiter: OffsetWaiter): void {
-    if (this.#errorCode !== ErrorCode.NONE) waiter(this.#errorCode)
-    else if (this.log.highWatermark >= offset) waiter(ErrorCode.NONE)
-    else this.#commitWaiters.add(offset, waiter)
+    this.#waitAsLeader(this.#commitWaiters, offset, this.log.highWatermark >= offset, waiter)
+  }
+
+  /** Like `whenCommitted`, but waits only for this leader's own log, as acks=1 does. */
+  whenLeaderAcked(offset: number, waiter: OffsetWaiter): void {
+    this.leaderAckOffset = Math.max(this.leaderAckOffset, offset)
+    this.#waitAsLeader(this.#leaderAckWaiters, offset, this.log.ackOffset >= offset, waiter)
   }
 
   /** Fails the waiters of `whenCommitted` as a resignation does, so that their clients look for another leader. */
@@ -656,16 +678,16 @@ export class Partition implements RestingSource {
     this.#commitWaiters.remove(waiter)
   }
 
-  /** Calls the waiter when this log has acknowledged everything below `offset`, or at once if it already has. */
+  /** Calls the waiter when this log has acknowledged everything below `offset`, in any role. It confirms no write. */
   whenWritten(offset: number, waiter: OffsetWaiter): void {
     if (this.#errorCode !== ErrorCode.NONE) waiter(this.#errorCode)
     else if (this.log.ackOffset >= offset) waiter(ErrorCode.NONE)
     else this.#writeWaiters.add(offset, waiter)
   }
 
-  /** Removes the waiter of `whenWritten` without calling it. */
+  /** Removes the waiter of `whenLeaderAcked` without calling it. */
   leaveWrite(waiter: OffsetWaiter): void {
-    this.#writeWaiters.remove(waiter)
+    this.#leaderAckWaiters.remove(waiter)
   }
 
   /** For the leader: the lowest offset that all live replicas still have. */
@@ -674,11 +696,9 @@ export class Partition implements RestingSource {
     return this.#leader?.lowWatermark(logStartOffset, (replicaId) => this.#host.isAlive(replicaId)) ?? logStartOffset
   }
 
-  /** Calls the waiter when the low watermark reaches `offset`, or at once if it already has. */
+  /** Calls the waiter when this leader's low watermark reaches `offset`, or at once if it already has. */
   whenDeleted(offset: number, waiter: OffsetWaiter): void {
-    if (this.#errorCode !== ErrorCode.NONE) waiter(this.#errorCode)
-    else if (this.lowWatermark >= offset) waiter(ErrorCode.NONE)
-    else this.#deletionWaiters.add(offset, waiter)
+    this.#waitAsLeader(this.#deletionWaiters, offset, this.lowWatermark >= offset, waiter)
   }
 
   /** Removes the waiter of `whenDeleted` without calling it. */
@@ -714,8 +734,13 @@ export class Partition implements RestingSource {
   }
 
   #failWaiters(errorCode: number): void {
-    this.#commitWaiters.fail(errorCode)
+    this.#failLeaderWaiters(errorCode)
     this.#writeWaiters.fail(errorCode)
+  }
+
+  #failLeaderWaiters(errorCode: number): void {
+    this.#commitWaiters.fail(errorCode)
+    this.#leaderAckWaiters.fail(errorCode)
     this.#deletionWaiters.fail(errorCode)
   }
 
@@ -734,6 +759,7 @@ export class Partition implements RestingSource {
   #onWritten(offset: number): void {
     this.restingReaders.wakeFollowers()
     this.#writeWaiters.reach(offset)
+    this.#leaderAckWaiters.reach(offset)
     if (this.#leader === undefined) {
       this.#followOffsets()
       return
@@ -782,7 +808,7 @@ export class Partition implements RestingSource {
     const stableBytes = this.#unstableBytes + readableBytes
     this.#unstableBytes = this.log.lastStableOffset < offset ? stableBytes : 0
     this.#commitWaiters.reach(offset)
-    if (this.#listeners.size > 0) {
+    if (this.isLeader && this.#listeners.size > 0) {
       for (const listener of [...this.#listeners]) listener.onHighWatermark(offset)
     }
 

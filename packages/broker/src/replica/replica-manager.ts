@@ -204,7 +204,7 @@ export class ReplicaManager {
       waiters[index] = waiter
       if (wait.isUnconfirmed) this.#unconfirmed.set(waiter, wait)
       if (wait.isForAll) wait.partition.whenCommitted(wait.offset, waiter)
-      else awaitLeaderAck(wait, waiter)
+      else wait.partition.whenLeaderAcked(wait.offset, waiter)
     })
   }
 
@@ -219,7 +219,7 @@ export class ReplicaManager {
       for (const [waiter, wait] of collected) {
         if (!this.#unconfirmed.delete(waiter)) continue
         wait.partition.leaveCommit(waiter)
-        awaitLeaderAck(wait, waiter)
+        wait.partition.whenLeaderAcked(wait.offset, waiter)
       }
     }
   }
@@ -259,9 +259,4 @@ export class ReplicaManager {
     this.#deadlines.close()
     this.#fetches.deadlines.close()
   }
-}
-
-function awaitLeaderAck({ partition, offset }: AckWait, waiter: OffsetWaiter): void {
-  partition.leaderAckOffset = Math.max(partition.leaderAckOffset, offset)
-  partition.whenWritten(offset, waiter)
 }

@@ -228,6 +228,7 @@ test('each coordinator follows the role of its replica, also one that is taken l
     assert.deepEqual(seen.calls, [
       `${name}-0 elected 3`,
       `${name}-1 elected 3`,
+      `${name}-1 resigned undefined`,
       `${name}-1 resigned 4`,
       `${name}-1 elected 4`,
       `${name}-0 resigned undefined`,
@@ -235,6 +236,18 @@ test('each coordinator follows the role of its replica, also one that is taken l
       `forgets ${topic}`
     ])
   }
+})
+
+test('a coordinator resigns while the logs of the same image still open, but not for a new epoch of its leader', async () => {
+  const { node, logs, apply, seen } = await openApplier()
+  const topicId = idFor('__consumer_offsets')
+  await apply(topicRecord('__consumer_offsets'), partitionRecord({ topicId }))
+  await apply(partitionRecord({ topicId, leaderEpoch: 4, partitionEpoch: 1 }))
+  assert.deepEqual(seen.calls.splice(0), ['groups-0 elected 3', 'groups-0 elected 4'])
+
+  logs.open = () => new Promise(() => {})
+  await apply(partitionRecord({ topicId, leader: 2, leaderEpoch: 5, partitionEpoch: 2 }), partitionRecord())
+  assert.deepEqual([seen.calls, node.replicas.get('events', 0)], [['groups-0 resigned undefined'], undefined])
 })
 
 test('an image waits for the logs of the one before, and one that cannot be applied halts the broker', async (t) => {

@@ -40,6 +40,42 @@ test('a written record is neither acknowledged nor visible to consumers until it
   assert.deepEqual([responses, partition.endFor('highWatermark')], [[ErrorCode.NONE], 1])
 })
 
+test('a follower confirms no write or deletion, and reports its high watermark to no listener', async () => {
+  await using partitions = await openPartitions()
+  const partition = await partitions.open(TOGETHER)
+  const heard: number[] = []
+  partition.listen({ onHighWatermark: (offset) => heard.push(offset), onLost() {} })
+  await written(partition, appendTo(partition, 'a'))
+  partition.setState(FOLLOWING)
+  partition.appendFetched(partial({ records: null, highWatermark: 1, logStartOffset: 1 }), { nowMs: 0, requestedMs: 0 })
+  assert.deepEqual([partition.highWatermark, partition.logStartOffset, heard], [1, 1, []])
+
+  const responses: number[] = []
+  for (const until of ['whenCommitted', 'whenLeaderAcked', 'whenDeleted'] as const)
+    partition[until](1, (errorCode) => responses.push(errorCode))
+  assert.deepEqual(responses, Array(3).fill(ErrorCode.NOT_LEADER_OR_FOLLOWER))
+})
+
+test('a wait outlasts a new epoch of its leader, but not a resignation, even if the replica leads again', async () => {
+  await using partitions = await openPartitions()
+  for (const resigns of [false, true]) {
+    const partition = await partitions.open(TOGETHER)
+    const responses: number[] = []
+    const offset = appendTo(partition, 'a')
+    for (const until of ['whenCommitted', 'whenLeaderAcked', 'whenDeleted'] as const)
+      partition[until](offset, (errorCode) => responses.push(errorCode))
+    if (resigns) partition.setState(FOLLOWING)
+    partition.setState({ ...TOGETHER, leaderEpoch: 5, partitionEpoch: 7 })
+
+    await written(partition, offset)
+    const fetch = { replicaId: 2, brokerEpoch: 200, fetchOffset: offset }
+    partition.onFollowerFetch({ ...fetch, logStartOffset: 0 })
+    partition.log.advanceLogStartOffset(offset)
+    partition.onFollowerFetch({ ...fetch, logStartOffset: offset })
+    assert.deepEqual(responses, Array(3).fill(resigns ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.NONE))
+  }
+})
+
 test('a new leader epoch commits no record that another in-sync replica may lack', async () => {
   await using partitions = await openPartitions()
   const partition = await partitions.open(TOGETHER)

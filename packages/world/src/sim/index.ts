@@ -2,7 +2,7 @@
 
 export type { DiskImage } from './disk-image.ts'
 export type { NetworkConditions, SimCertificate, SimNetwork } from './network.ts'
-export type { CrashKind, NodeOptions, SimNode } from './node.ts'
+export type { CpuCost, CrashKind, NodeOptions, SimNode } from './node.ts'
 export {
   createSimulation,
   type RunOptions,

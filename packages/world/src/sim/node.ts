@@ -19,6 +19,14 @@ export interface NodeOptions {
   storage?: SimStorage
 }
 
+/** The cost of a step: the work between two readings of the monotonic clock, by which code measures its own work. */
+export interface CpuCost {
+  readonly stepMs: number
+  /** The chance that a step takes up to `slowStepMs` instead, as with a garbage collection or a large batch. */
+  readonly slowChance: number
+  readonly slowStepMs: number
+}
+
 export class SimNode {
   readonly simulation: Simulation
   readonly name: string
@@ -28,6 +36,8 @@ export class SimNode {
   readonly halts: { reason: string; error: unknown }[] = []
   /** The error of this machine's wall clock, which 0 corrects. It does not affect the monotonic clock. */
   clockOffsetMs = 0
+  /** Without it, work takes no virtual time, and sliced work never pauses. */
+  cpuCost: CpuCost | undefined
   /** The monotonic clock when its rate was last changed. */
   #clock = { sinceMs: 0, monotonicMs: 0, rate: 1 }
   #process: SimProcess

@@ -19,13 +19,17 @@ export class SimProcess {
   isSuspended = false
   /** Events that became due during the suspension; they run after it. */
   readonly held: SimEvent[] = []
+  /** The virtual time at which the work so far ends. The process runs no event before it. */
+  busyUntilMs = 0
   readonly #timerRandom: Prng
+  readonly #cpuRandom: Prng
 
   constructor(node: SimNode, life: number) {
     this.simulation = node.simulation
     this.node = node
     const prng = node.simulation.prng.fork(`node/${node.name}/${life}`)
     this.#timerRandom = prng.fork('timers')
+    this.#cpuRandom = prng.fork('cpu')
     const world = this.#createWorld(prng.fork('random'))
     this.world = { ...world, disk: patientDisk(world.disk, world, FILE_IN_USE) }
   }
@@ -44,11 +48,26 @@ export class SimProcess {
     return this.isAlive
   }
 
+  /** How far the work of this process is ahead of the simulation's time. */
+  get #aheadMs(): number {
+    return Math.max(0, this.busyUntilMs - this.simulation.nowMs)
+  }
+
+  #readMonotonicClock(): number {
+    const { node, simulation } = this
+    if (node.cpuCost !== undefined) {
+      const { stepMs, slowChance, slowStepMs } = node.cpuCost
+      const costMs = this.#cpuRandom.chance(slowChance) ? this.#cpuRandom.float() * slowStepMs : stepMs
+      this.busyUntilMs = Math.max(this.busyUntilMs, simulation.nowMs) + costMs
+    }
+    return node.monotonicMs + this.#aheadMs * node.clockRate
+  }
+
   #createWorld(random: Prng): World {
     const { simulation, node } = this
     const clock = {
       now: () => node.wallMs,
-      monotonicMs: () => node.monotonicMs
+      monotonicMs: () => this.#readMonotonicClock()
     }
     const timers: Timers = {
       schedule: (delayMs, callback) => this.#schedule(delayMs, callback),
@@ -75,7 +94,7 @@ export class SimProcess {
     // drawn in any case, so that a cancelled timer does not change later random numbers
     const lateMs = this.#timerRandom.float() * this.simulation.timerSlackMs
     if (delayMs === Infinity) return { cancel: () => {} }
-    const event = this.after(delayMs / this.node.clockRate + lateMs, 'timer', callback)
+    const event = this.after(this.#aheadMs + delayMs / this.node.clockRate + lateMs, 'timer', callback)
     return {
       cancel() {
         event.run = undefined

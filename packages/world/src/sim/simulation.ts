@@ -185,10 +185,10 @@ export class Simulation {
   }
 
   /** Schedules an event again that was removed but not run. */
-  requeue(event: SimEvent): void {
-    event.timeMs = this.#nowMs
+  requeue(event: SimEvent, timeMs = this.#nowMs): void {
+    event.timeMs = timeMs
     event.sequence = this.#sequence++
-    this.#queue.add(event, 0)
+    this.#queue.add(event, timeMs - this.#nowMs)
   }
 
   /** Fails the seed: the current run rejects with a {@link SimulationFailure}. */
@@ -309,6 +309,10 @@ export class Simulation {
     this.#nowMs = Math.max(this.#nowMs, event.timeMs)
     if (process?.isSuspended) {
       process.held.push(event)
+      return
+    }
+    if (process !== undefined && process.busyUntilMs > this.#nowMs) {
+      this.requeue(event, process.busyUntilMs)
       return
     }
     this.#events++

@@ -104,6 +104,7 @@ export class SimStorage {
   #planned: (PlannedDiskFault & { times: number })[] = []
   /** The end of the stall of each folder; the empty path stands for the whole disk. */
   readonly #stalledUntilMs = new Map<string, number>()
+  #mkdirStalledUntilMs = 0
   readonly #labels = new Map<string, Partial<Record<DiskOperation, string>>>()
   readonly #latencies: Prng
   readonly #power: Prng
@@ -161,6 +162,11 @@ export class SimStorage {
   /** Completes no operation for `ms`: on the whole disk, or below `folder`. */
   stall(ms: number, folder = ''): void {
     this.#stalledUntilMs.set(folder, Math.max(this.#stalledUntilMs.get(folder) ?? 0, this.simulation.nowMs + ms))
+  }
+
+  /** Creates no directory for `ms`. New logs then wait, as behind thousands of others, while open logs keep working. */
+  stallMkdir(ms: number): void {
+    this.#mkdirStalledUntilMs = Math.max(this.#mkdirStalledUntilMs, this.simulation.nowMs + ms)
   }
 
   /** Another program, such as a virus scanner, holds the file open for `ms`. This only has an effect on Windows. */
@@ -253,7 +259,7 @@ export class SimStorage {
     const isImmediate =
       submission.operation === 'write' &&
       this.#chances.immediate.chance(this.conditions.immediateWriteChance) &&
-      this.#stallMs(submission.path) === 0
+      this.#stallMs(submission) === 0
     if (isImmediate) this.#complete(submission)
     else this.#completeAfter(this.#drawLatencyMs(submission.operation), submission)
   }
@@ -281,14 +287,14 @@ export class SimStorage {
 
   #completeAfter<T>(delayMs: number, submission: Submission<T>): void {
     submission.process.after(delayMs, this.#traceLabel(submission), () => {
-      const stallMs = this.#stallMs(submission.path)
+      const stallMs = this.#stallMs(submission)
       if (stallMs > 0) this.#completeAfter(stallMs, submission)
       else this.#complete(submission)
     })
   }
 
-  #stallMs(path: string): number {
-    let stallMs = 0
+  #stallMs({ operation, path }: Submission<unknown>): number {
+    let stallMs = operation === 'mkdir' ? Math.max(0, this.#mkdirStalledUntilMs - this.simulation.nowMs) : 0
     for (const [folder, untilMs] of this.#stalledUntilMs) {
       if (path.startsWith(folder)) stallMs = Math.max(stallMs, untilMs - this.simulation.nowMs)
     }

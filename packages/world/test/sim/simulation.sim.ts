@@ -27,6 +27,35 @@ describe('virtual time', () => {
     assert.deepEqual(order, ['early 10', 'promises', 'same time, later', 'deferred', 'late 20'])
   })
 
+  test('with a CPU cost, sliced work pauses, and delays the events of its own process only', async () => {
+    const sim = createSimulation({ seed: 1, timerSlackMs: 0 })
+    const [busy, idle] = [sim.node('busy'), sim.node('idle')]
+    busy.cpuCost = { stepMs: 1, slowChance: 0, slowStepMs: 0 }
+    const firedMs = new Map<string, number>()
+    for (const { name, world } of [busy, idle]) world.timers.schedule(2, () => firedMs.set(name, sim.nowMs))
+    const countPauses = async ({ scheduler }: typeof busy.world) => {
+      const pause = scheduler.slices('work')
+      let count = 0
+      for (let step = 0; step < 40; step++) await pause()?.then(() => count++)
+      return count
+    }
+    const counts = await sim.complete(Promise.all([countPauses(busy.world), countPauses(idle.world)]))
+    assert.ok(counts[0] >= 4 && counts[1] === 0, `${counts} pauses`)
+    assert.equal(firedMs.get('idle'), 2)
+    assert.ok((firedMs.get('busy') ?? 0) >= 8)
+  })
+
+  test('a stall of mkdir delays no other disk operation', async () => {
+    const sim = createSimulation({ seed: 1, disk: { slowChance: 0 } })
+    const { storage, world } = sim.node('a')
+    storage.stallMkdir(1_000)
+    const created = world.disk.mkdir('/log')
+    await sim.complete(world.disk.writeFileAtomic('/file', Buffer.from('a')))
+    assert.ok(sim.nowMs < 100)
+    await sim.complete(created)
+    assert.equal(Math.round(sim.nowMs), 1_000)
+  })
+
   test('a day takes no real time, and timers never fire early', async () => {
     const sim = createSimulation({ seed: 1 })
     const { timers, clock } = sim.node('a').world
