@@ -8,7 +8,7 @@ import type { ConfigDefinition, DynamicMode } from './definition.ts'
 import { baseName, brokerConfigDefinitions } from './definitions.ts'
 import { formatValue } from './format-value.ts'
 import { checkCopyLag } from './next-settings.ts'
-import { checkDynamicTexts } from './usable-configs.ts'
+import { checkDynamicTexts, usableDynamicConfigs } from './usable-configs.ts'
 
 export type AlterOpType = 'SET' | 'DELETE' | 'APPEND' | 'SUBTRACT'
 
@@ -31,6 +31,21 @@ export type AlterResult =
 
 function refuse(error: ConfigRefusal['error'], message: string): AlterResult {
   return { ok: false, refusal: { error, message } }
+}
+
+/**
+ * The settings that the validation of a change judges. Another version may have stored settings that this one ignores,
+ * such as those that Kafka 4 has removed. They stay stored, and block no change unless the request names them.
+ */
+export function withoutLeftovers(
+  definitions: ReadonlyMap<string, ConfigDefinition>,
+  texts: ConfigTexts,
+  requestedNames: readonly string[]
+): ConfigTexts {
+  // A broker accepts unknown names, which plugins read.
+  const inForce = definitions === brokerConfigDefinitions ? usableDynamicConfigs(texts).texts : definitions
+  const requested = new Set(requestedNames)
+  return new Map([...texts].filter(([name]) => inForce.has(name) || requested.has(name)))
 }
 
 /** Applies the operations to `current`; the caller validates the result. */

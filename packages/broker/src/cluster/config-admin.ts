@@ -3,7 +3,7 @@
 
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
-import { type AlterOp, applyAlterOps, brokerConfigDefinitions, validateDynamicBrokerConfigs } from '@odradek/config'
+import { type AlterOp, applyAlterOps, brokerConfigDefinitions, validateDynamicBrokerConfigs, withoutLeftovers } from '@odradek/config'
 import type { Alteration, MetadataImage } from '@odradek/metadata'
 import {
   CONFIG_RESOURCE_BROKER,
@@ -174,15 +174,17 @@ async function refuseBrokerConfigs(
 ): Promise<ConfigRefusal | undefined> {
   const current = broker.image.configs(CONFIG_RESOURCE_BROKER, resourceName)
   const altered = applyAlterOps(brokerConfigDefinitions, current, ops)
+  const names = ops.map(({ name }) => name)
+  const texts = altered.ok ? withoutLeftovers(brokerConfigDefinitions, altered.texts, names) : current
   const refusal = altered.ok
-    ? validateDynamicBrokerConfigs(broker.config, altered.texts, resourceName === '' ? 'cluster' : 'broker')
+    ? validateDynamicBrokerConfigs(broker.config, texts, resourceName === '' ? 'cluster' : 'broker')
     : altered.refusal
   if (refusal !== undefined) return { errorCode: ErrorCode[refusal.error], errorMessage: refusal.message }
-  if (!altered.ok || resourceName === '') return undefined
+  if (resourceName === '') return undefined
   try {
     await broker.authentication.listeners.checkChange(
-      broker.config.withDynamic({ perBroker: altered.texts }),
-      ops.map(({ name }) => name)
+      broker.config.withDynamic({ perBroker: texts }),
+      names
     )
     return undefined
   } catch (error) {

@@ -6,7 +6,8 @@ import {
   type ConfigDefinition,
   clientMetricsConfigDefinitions,
   groupConfigDefinitions,
-  topicConfigDefinitions
+  topicConfigDefinitions,
+  withoutLeftovers
 } from '@odradek/config'
 import type {
   AlterConfigsRequest,
@@ -179,8 +180,9 @@ export function changedConfigRecords(
     if (value === null) texts.delete(name)
     else texts.set(name, value)
   }
+  const judged = withoutLeftovers(definitions.get(resource.type) ?? new Map(), texts, [...changes.keys()])
   const problem =
-    state.options.configRules.problem(resource, texts, existing, image) ??
+    state.options.configRules.problem(resource, judged, existing, image) ??
     (isNewResource ? undefined : absenceProblem(state, resource))
   if (problem !== undefined) return problem
   const records = changed.map(([name, value]) => configRecord(resource, { name, value }))

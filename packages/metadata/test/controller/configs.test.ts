@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { tierProperties } from '@odradek/config'
-import { listConfigResources } from '../../src/index.ts'
+import { listConfigResources, metadataRecord } from '../../src/index.ts'
 import { named, TestController, testConfig } from './support.ts'
 
 const [TOPIC, BROKER, CLIENT_METRICS, GROUP] = [2, 4, 16, 32]
@@ -43,6 +43,34 @@ test('settings of a topic are set, deleted, and their lists appended to and subt
   assert.deepEqual(alter(controller, TOPIC, 't', [SET, 'cleanup.policy', 'compact']), ['NONE', null])
   assert.deepEqual(controller.last, [])
   controller.checkLaw()
+})
+
+test('a stored setting that this version ignores blocks no other change, but cannot be set', () => {
+  const rows = [
+    [TOPIC, 't', ['message.format.version', '2.8-IV1'], ['retention.ms', '1']],
+    [TOPIC, 't', ['message.downconversion.enable', 'false'], ['retention.ms', '1']],
+    [BROKER, '', ['log.dirs', '/old'], ['log.retention.ms', '1']],
+    [GROUP, 'g', ['removed.setting', '1'], ['share.auto.offset.reset', 'earliest']],
+    [CLIENT_METRICS, 'm', ['removed.setting', '1'], ['interval.ms', '1000']]
+  ] as const
+  for (const [resourceType, resourceName, [name, value], [other, otherValue]] of rows) {
+    const controller = new TestController({ brokers: [1] })
+    controller.createTopic('t')
+    controller.append([metadataRecord('ConfigRecord', 0, { resourceType, resourceName, name, value })])
+    const change = (op: Op) => alter(controller, resourceType, resourceName, op)
+    const stored = (key: string) => controller.image.configs(resourceType, resourceName).get(key)
+
+    assert.deepEqual(change([SET, other, otherValue]), ['NONE', null])
+    assert.deepEqual([stored(name), stored(other)], [value, otherValue])
+    for (const given of [value, 'new']) assert.ok(change([SET, name, given])[1]?.includes(name))
+
+    const configs = [...controller.image.configs(resourceType, resourceName)]
+      .filter(([key]) => key !== name)
+      .map(([key, text]) => ({ name: key, value: text }))
+    const resources = [{ resourceType, resourceName, configs }]
+    assert.equal(controller.call('alterConfigs', { resources, validateOnly: false }).responses[0].errorCode, 0)
+    assert.deepEqual([stored(name), stored(other)], [undefined, otherValue])
+  }
 })
 
 test('AlterConfigs deletes the settings that it omits', () => {
