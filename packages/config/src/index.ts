@@ -76,7 +76,12 @@ export {
   describeTopicConfig
 } from './describe-config.ts'
 export type { AlterOp, AlterOpType, AlterResult, ConfigRefusal } from './dynamic-config.ts'
-export { applyAlterOps, isDynamicBrokerConfig, validateDynamicBrokerConfigs, withoutLeftovers } from './dynamic-config.ts'
+export {
+  applyAlterOps,
+  isDynamicBrokerConfig,
+  validateDynamicBrokerConfigs,
+  withoutLeftovers
+} from './dynamic-config.ts'
 export { brokerEffects, groupEffects, topicEffects } from './effects.ts'
 export { settingName, settingsFromEnvironment, variablesInForce, variablesOfSettings } from './environment.ts'
 export { formatValue } from './format-value.ts'

@@ -3,7 +3,13 @@
 
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
-import { type AlterOp, applyAlterOps, brokerConfigDefinitions, validateDynamicBrokerConfigs, withoutLeftovers } from '@odradek/config'
+import {
+  type AlterOp,
+  applyAlterOps,
+  brokerConfigDefinitions,
+  validateDynamicBrokerConfigs,
+  withoutLeftovers
+} from '@odradek/config'
 import type { Alteration, MetadataImage } from '@odradek/metadata'
 import {
   CONFIG_RESOURCE_BROKER,
@@ -182,10 +188,7 @@ async function refuseBrokerConfigs(
   if (refusal !== undefined) return { errorCode: ErrorCode[refusal.error], errorMessage: refusal.message }
   if (resourceName === '') return undefined
   try {
-    await broker.authentication.listeners.checkChange(
-      broker.config.withDynamic({ perBroker: texts }),
-      names
-    )
+    await broker.authentication.listeners.checkChange(broker.config.withDynamic({ perBroker: texts }), names)
     return undefined
   } catch (error) {
     if (error instanceof OdradekError) return invalidRequest(error.message)
