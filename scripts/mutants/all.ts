@@ -18,7 +18,7 @@ import { ruleMutants } from './rules.ts'
 import { scheduleMutants } from './schedules.ts'
 import { stallMutants } from './stalls.ts'
 import { storageMutants } from './storage.ts'
-import { streamsMutants } from './streams.ts'
+import { changelogMutants, streamsMutants } from './streams.ts'
 import { tieredMutants } from './tiered.ts'
 
 const simulationMutants = [
@@ -44,6 +44,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...addingAndStoppingMutants,
   ...retryMutants,
   ...registryHistoryMutants,
+  ...changelogMutants,
   ...removalMutants,
   ...replayMutants,
   ...pauseMutants,

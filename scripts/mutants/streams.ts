@@ -1,4 +1,4 @@
-import type { MutantsBySimulation } from './mutant.ts'
+import type { Mutant, MutantsBySimulation } from './mutant.ts'
 
 const file = 'packages/streams/test/retention/changelogs.sim.ts'
 
@@ -8,7 +8,7 @@ export const streamsMutants: MutantsBySimulation = {
       name: 'a window changelog expires by the wall clock',
       breaks: 'Streams state survives a pause',
       file: 'packages/streams/src/runtime/internal-topics.ts',
-      edits: [['{ ...configs, ...STREAM_TIME_CONFIGS }', 'configs']],
+      edits: [['followsStreamTime ? protectiveChanges(configs) : []', '[]']],
       killedBy: { file, title: 'a new application keeps its windows without permissions' }
     },
     {
@@ -29,14 +29,19 @@ export const streamsMutants: MutantsBySimulation = {
       name: 'a changelog that was created protected is reported',
       breaks: 'Streams state survives a pause',
       file: 'packages/streams/src/retention/migrate-changelogs.ts',
-      edits: [["if (denied.has(topic)) notes[name] = 'created-protected'", '']],
+      edits: [
+        [
+          "if (hasChangelogSentinel(accepted)) return 'created-protected'",
+          'if (hasChangelogSentinel(accepted)) return undefined'
+        ]
+      ],
       killedBy: { file, title: 'a new application keeps its windows without permissions' }
     },
     {
       name: 'an existing changelog is not migrated',
       breaks: 'Streams state survives a pause',
       file: 'packages/streams/src/retention/migrate-changelogs.ts',
-      edits: [['!(await migrate(host, topic))', 'true']],
+      edits: [['!isOriginal(overrides, original)', 'true']],
       killedBy: { file, title: 'only a changelog with its original configuration is migrated' }
     },
     {
@@ -49,30 +54,33 @@ export const streamsMutants: MutantsBySimulation = {
     {
       name: 'an idle application does not rewrite an exposed changelog',
       breaks: 'Streams state survives a pause',
-      file: 'packages/streams/src/retention/changelog-cleaner.ts',
-      edits: [['if (!needsRewrites || state.time() < 0) return false', 'return false']],
+      file: 'packages/streams/src/retention/changelog-rewriter.ts',
+      edits: [['rewrites === undefined || state.time() < 0', 'true']],
       killedBy: { file, title: 'a running application protects a changelog' }
     },
     {
       name: 'expired windows get no tombstones',
       breaks: 'Streams state survives a pause',
       file: 'packages/streams/src/retention/changelog-cleaner.ts',
-      edits: [['if (this.#isFirstTombstone(text))', 'if (false)']],
+      edits: [['this.#keys.add(key)', '']],
       killedBy: { file, title: 'every expired window gets one tombstone' }
     },
     {
       name: 'the cleaner of a changelog starts again after a restart',
       breaks: 'Streams state survives a pause',
       file: 'packages/streams/src/retention/changelog-cleaner.ts',
-      edits: [['task.metadata.get(marker) ?? 0)', '0)']],
+      edits: [['changelog.task.metadata.get(marker) ?? 0', '0']],
       killedBy: { file, title: 'every expired window gets one tombstone' }
     },
     {
       name: 'uncommitted stream time deletes windows',
       breaks: 'Streams state survives a pause',
-      file: 'packages/streams/src/retention/changelog-cleaner.ts',
+      file: 'packages/streams/src/retention/changelog-maintenance.ts',
       edits: [
-        ['    this.hasWork = this.#rewriteSome()', '    for (const task of this.#tasks.keys()) this.onCommitted(task)']
+        [
+          '      shared.refreshIfOld()',
+          '      shared.refreshIfOld()\n      cleaner.onCommitted()\n      isRewriteDue ||= cleaner.keyCount > 0'
+        ]
       ],
       killedBy: { file, title: 'stream time that is not committed deletes nothing' }
     },
@@ -100,7 +108,7 @@ export const streamsMutants: MutantsBySimulation = {
     {
       name: 'the only copy of a store is not written to its changelog',
       breaks: 'Streams state survives a pause',
-      file: 'packages/streams/src/retention/changelog-cleaner.ts',
+      file: 'packages/streams/src/retention/changelog-maintenance.ts',
       edits: [['restored.task.onlyCopies.get(store.name) ?? -1', '-1']],
       killedBy: { file, title: 'a store on disk outlives its changelog' }
     },
@@ -121,8 +129,8 @@ export const streamsMutants: MutantsBySimulation = {
     {
       name: 'tombstones ignore the retention of the changelog',
       breaks: 'Streams state survives a pause',
-      file: 'packages/streams/src/retention/migrate-changelogs.ts',
-      edits: [['retentionOf(overrides ?? {})', '0']],
+      file: 'packages/streams/src/retention/duties.ts',
+      edits: [['keptForMs(known ?? {})', '0']],
       killedBy: { file, title: 'a changelog keeps its windows for a retention' }
     },
     {
@@ -172,3 +180,73 @@ export const streamsMutants: MutantsBySimulation = {
     }
   ]
 }
+
+const breaks = "Streams state survives a changelog's owner"
+const owners = 'packages/streams/test/retention/owners.sim.ts'
+const table = { file: 'packages/streams/test/retention/duties.test.ts', title: 'the duties follow from the settings' }
+
+export const changelogMutants: readonly Mutant[] = [
+  {
+    name: 'an entry that the store can read gets a tombstone',
+    breaks,
+    file: 'packages/streams/src/retention/changelog-cleaner.ts',
+    edits: [['* stepMs, removedBefore)', '* stepMs)']],
+    killedBy: { file: owners, title: 'an entry that the store can still read gets no tombstone' }
+  },
+  {
+    name: 'a pass of tombstones uses outdated settings',
+    breaks,
+    file: 'packages/streams/src/retention/changelog-maintenance.ts',
+    edits: [['        shared.refresh()\n', '']],
+    killedBy: { file: owners, title: 'a running application keeps its windows as soon as the topic has' }
+  },
+  {
+    name: 'a restored retention goes unnoticed',
+    breaks,
+    file: 'packages/streams/src/retention/changelog-topic.ts',
+    edits: [['const REFRESH_MS = 60_000', 'const REFRESH_MS = 1e12']],
+    killedBy: { file: owners, title: 'a retention that was restored stays' }
+  },
+  {
+    name: 'a restart replaces the retention of the owner',
+    breaks,
+    file: 'packages/streams/src/retention/migrate-changelogs.ts',
+    edits: [["note === 'created-protected' || note === 'changed'", 'false']],
+    killedBy: { file: owners, title: 'a restart does not replace a retention' }
+  },
+  {
+    name: 'windows are deleted from a topic with unknown settings',
+    breaks,
+    file: 'packages/streams/src/retention/duties.ts',
+    edits: [["current === 'denied' && hadSentinel", 'true']],
+    killedBy: table
+  },
+  {
+    name: 'a rewrite with the current time loses the timestamps of its entries',
+    breaks,
+    file: 'packages/streams/src/retention/maintenance-records.ts',
+    edits: [['last?.key !== TIMESTAMP_HEADER', 'true']],
+    killedBy: { file: owners, title: 'windows and their timestamps survive a limit on timestamps' }
+  },
+  {
+    name: 'a rejected rewrite is not reported',
+    breaks,
+    file: 'packages/streams/src/retention/duties.ts',
+    edits: [['refused.rewrites !== undefined', 'false']],
+    killedBy: table
+  },
+  {
+    name: 'a rewrite with an expired transactional id restarts its task',
+    breaks,
+    file: 'packages/streams/src/thread/record-collector.ts',
+    edits: [['if (this.#isAbandoned) throw error', 'throw error']],
+    killedBy: { file: owners, title: 'a rewrite outlasts the expiry of its transactional id' }
+  },
+  {
+    name: 'apply restores the retention of a windowed changelog',
+    breaks,
+    file: 'packages/operations/src/apply/plan/changelogs.ts',
+    edits: [['kept.length === 0', 'true']],
+    killedBy: { file: 'test/apply/changelogs.sim.ts', title: 'a changelog keeps its sentinel' }
+  }
+]

@@ -60,3 +60,26 @@ export function registryRetentionMs(name: string): string {
 export function isOwnedByRegistry(name: string, configs: ReadonlyMap<string, string>): boolean {
   return configs.get('retention.ms') === registryRetentionMs(name)
 }
+
+/**
+ * The sentinel retention.ms of a changelog that a Streams application expires by stream time: 1,000 years and 1 ms. An
+ * administrator who wants to keep expired windows sets -1 instead.
+ */
+export const CHANGELOG_SENTINEL_MS = '31536000000001'
+const COMPACT_SENTINEL_DIGITS = '4321'
+
+/**
+ * The sentinel for clusters that limit retention.ms, for use with `cleanup.policy=compact`, under which brokers ignore
+ * it. It is slightly above `retentionMs`, so it stays a safe value if someone changes only the policy.
+ */
+export function compactSentinelMs(retentionMs: number): string {
+  return `${Math.max(1, Math.ceil(retentionMs / 10_000))}${COMPACT_SENTINEL_DIGITS}`
+}
+
+/** True if the settings of a changelog leave the deletion of its expired windows to its Streams application. */
+export function hasChangelogSentinel(configs: Readonly<Record<string, string | null | undefined>>): boolean {
+  const policy = configs['cleanup.policy'] ?? ''
+  const retentionMs = configs['retention.ms'] ?? ''
+  if (policy === 'compact') return retentionMs.endsWith(COMPACT_SENTINEL_DIGITS)
+  return policy.includes('compact') && retentionMs === CHANGELOG_SENTINEL_MS
+}

@@ -13,7 +13,7 @@ import { formatTaskId } from './subscription-info.ts'
 export interface InternalTopicPlan {
   readonly partitions: number
   readonly configs: Readonly<Record<string, string>>
-  /** A changelog that the application expires by stream time. `STREAM_TIME_CONFIGS` then overrides its `configs`. */
+  /** A changelog that the application expires by stream time. `protectiveChanges` then override its `configs`. */
   readonly followsStreamTime?: boolean
 }
 

@@ -60,6 +60,7 @@ export class StreamTask implements NodeHost {
   #sequence = 0
   #isFlushPending = false
   #isCancelled = false
+  #captured: OutgoingRecord[] | undefined
 
   constructor(options: TaskOptions) {
     const { id, nodes, topology, callsMax, timeSlicer, onReady, idleAdvanceMs = -1 } = options
@@ -103,7 +104,7 @@ export class StreamTask implements NodeHost {
 
   /** Starts the processors. The stores must already be restored. */
   start(): void {
-    const storedIdleTime = this.#idleTime === undefined ? -1 : (this.metadata.get(IDLE_TIME) ?? -1)
+    const storedIdleTime = this.idleTime
     this.#idleTime?.onRecord(Math.max(storedIdleTime, this.streamTime), this.options.now())
 
     this.#run(() => {
@@ -269,6 +270,11 @@ export class StreamTask implements NodeHost {
     return this.queues.streamTime
   }
 
+  /** The stream time that the task has reached while it was idle; -1 if there is none. */
+  get idleTime(): number {
+    return this.#idleTime === undefined ? -1 : (this.metadata.get(IDLE_TIME) ?? -1)
+  }
+
   get isCancelled(): boolean {
     return this.#isCancelled
   }
@@ -291,7 +297,19 @@ export class StreamTask implements NodeHost {
     if (this.#isCancelled) return
     if (sink !== undefined && this.fills.isMuted(record.topic)) return
     if (sink !== undefined) this.options.observer?.produced(sink, record)
-    this.options.send(record)
+    if (this.#captured === undefined) this.options.send(record)
+    else this.#captured.push(record)
+  }
+
+  /** Returns the records that `action` sends, instead of sending them. */
+  capture(action: () => void): OutgoingRecord[] {
+    this.#captured = []
+    try {
+      action()
+      return this.#captured
+    } finally {
+      this.#captured = undefined
+    }
   }
 
   schedule(

@@ -12,6 +12,7 @@ import {
 import { untilAborted, type World } from '@odradek/world'
 import { requireSynchronous } from '../errors.ts'
 import { mayLackEntries } from '../retention/expired-state.ts'
+import { withOwnTimestamp } from '../retention/maintenance-records.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import { toLatin1 } from '../state/bytes.ts'
 import { StoreBase } from '../state/store-base.ts'
@@ -137,7 +138,11 @@ export async function applyRecords(
     for (const { rawKey: key, rawValue: value, timestamp, headers, offset } of taken[at]) {
       if (offset >= changelog.upTo || key === null) continue
       if (gap !== undefined && value !== null) gap.nextKey ??= toLatin1(key)
-      requireSynchronous(changelog.store.restore({ key, value, timestamp, headers }), 'the methods of a store')
+      const record = { key, value, timestamp, headers }
+      requireSynchronous(
+        changelog.store.restore(changelog.expires ? withOwnTimestamp(record) : record),
+        'the methods of a store'
+      )
       count++
     }
     const position = Math.min(positions[at], changelog.upTo)

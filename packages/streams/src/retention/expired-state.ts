@@ -7,7 +7,6 @@ import type { TaskId } from '../processor/task-id.ts'
 import type { TaskChangelog } from '../restore/task-changelog.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import type { SegmentedState } from '../state/segments.ts'
-import { STREAM_TIME_ARGUMENTS } from './changelog-policy.ts'
 
 interface ExpiryHost {
   readonly admin: Admin
@@ -70,5 +69,5 @@ export function describeLoss(
   if (nextKey !== undefined && (state === undefined || state.keyTime(nextKey) < state.time() - state.retentionMs))
     return undefined
 
-  return `The store ${store.name} may have lost open windows in partition ${partition}: the brokers deleted offsets ${gap.from} to ${gap.to - 1} of ${topic} before they were restored. Results for those windows can be missing or incomplete. To recompute them from the retained input, run kafka-streams-application-reset. To prevent further losses, make sure that the topic has ${STREAM_TIME_ARGUMENTS}`
+  return `The store ${store.name} may have lost open windows in partition ${partition}: the brokers deleted offsets ${gap.from} to ${gap.to - 1} of ${topic} before they were restored. Results for those windows can be missing or incomplete. To recompute them from the retained input, run kafka-streams-application-reset. To prevent further losses, give the topic a retention.ms that outlasts any stop, and no retention.bytes limit`
 }

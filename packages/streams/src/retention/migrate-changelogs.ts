@@ -1,111 +1,141 @@
-// At startup, turns off the wall-clock retention of the changelogs that Java or an earlier release has created, and
-// decides the duties for each changelog. No failure here stops the application.
+// At startup, turns off the wall-clock retention of the changelogs that Java or an earlier release has created. No
+// failure here stops the application.
 //
-// Without DescribeConfigs the retention of a topic is unknown. The application then keeps notes in its topology
-// description, so that it does not warn of a changelog that it has created itself, and warns of any other only once.
-import { errorText } from '@odradek/base'
+// Notes in the topology description make this happen once: a changelog that has had a sentinel is never changed again,
+// so the application does not fight whoever restored its retention, and a refusal is reported only the first time.
+import { errorText, hasChangelogSentinel } from '@odradek/base'
+import { KafkaError } from '@odradek/client'
 import { originalChangelogConfigs } from '../assignment/topics-plan.ts'
 import { changelogName } from '../processor/task-stores.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import type { ClusterHost } from '../upgrade/cluster-state.ts'
 import type { ChangelogNotes } from '../upgrade/description.ts'
 import {
-  type ChangelogDuties,
-  classifyChangelog,
+  choosesRetention,
+  firstAccepted,
   followsStreamTime,
+  formatSettings,
+  isOriginal,
+  isProtected,
   isSegmented,
-  retentionOf,
-  STREAM_TIME_ARGUMENTS,
-  STREAM_TIME_CONFIGS,
+  protectiveChanges,
+  refusesSettings,
   type TopicConfigs
 } from './changelog-policy.ts'
+import { ChangelogTopic, readSettings } from './changelog-topic.ts'
 
-interface MigrationHost extends ClusterHost {
+export interface MigrationHost extends ClusterHost {
   readonly topology: TopologyBuilder
+  /** Resolves with the settings that the cluster would accept for an internal topic, without creating it. */
+  validateCreation(topic: string, counts: ReadonlyMap<string, number>): Promise<TopicConfigs>
   warn(message: string): void
 }
 
-/** Returns the duties by store. Call it before missing changelogs are created. `counts` has the existing topics. */
+type Note = ChangelogNotes[string] | undefined
+
+interface Changelog {
+  readonly topic: string
+  readonly original: TopicConfigs
+  readonly counts: ReadonlyMap<string, number>
+  readonly note: Note
+}
+
+const POLICY_REMEDY =
+  "Ask the cluster's administrator to exempt this topic, or to give it the longest retention.ms that is allowed"
+
+/** Returns the topics by store. Call it before missing changelogs are created. `counts` has the existing topics. */
 export async function migrateChangelogs(
   host: MigrationHost,
   counts: ReadonlyMap<string, number>,
   storedNotes: ChangelogNotes = {}
-): Promise<{ duties: Map<string, ChangelogDuties>; notes: ChangelogNotes | undefined }> {
+): Promise<{ topics: Map<string, ChangelogTopic>; notes: ChangelogNotes | undefined }> {
   const { topology, options } = host
   const { settings, topicConfigs } = options
   const additionalRetentionMs = settings['windowstore.changelog.additional.retention.ms']
-  const fullName = (name: string): string => `${settings['application.id']}-${name}`
-  const changelogs = [...topology.stores.values()]
-    .filter((store) => store.changelog !== undefined && isSegmented(store))
-    .map((store) => ({ store, name: changelogName(topology, store.name) }))
+  const notes = new Map(Object.entries(storedNotes))
+  const topics = new Map<string, ChangelogTopic>()
 
-  const { found, denied } = await readOverrides(
-    host,
-    changelogs.map(({ name }) => fullName(name))
-  )
-  const notes = { ...storedNotes }
-
-  const duties = new Map<string, ChangelogDuties>()
-  for (const { store, name } of changelogs) {
-    const topic = fullName(name)
+  for (const store of topology.stores.values()) {
+    if (store.changelog === undefined || !isSegmented(store)) continue
+    const name = changelogName(topology, store.name)
+    const topic = `${settings['application.id']}-${name}`
     const original = originalChangelogConfigs(store, { additionalRetentionMs, topicConfigs })
-    const overrides = found.get(topic)
-    const retentionMs = Math.max(retentionOf(original), retentionOf(overrides ?? {}))
-    let needsRewrites = false
 
-    if (!followsStreamTime(store, topicConfigs)) {
-      // An explicit policy without deletion keeps every window. Any other topic may have been protected
-      // before the application's configuration changed.
-      if (!original['cleanup.policy'].includes('delete')) continue
-    } else if (!counts.has(topic)) {
-      if (denied.has(topic)) notes[name] = 'created-protected'
-    } else if (overrides !== undefined) {
-      const kind = classifyChangelog(overrides, original)
-      needsRewrites = kind === 'customized' || (kind === 'original' && !(await migrate(host, topic)))
-    } else if (notes[name] !== 'created-protected' && retentionMs < Number.POSITIVE_INFINITY) {
-      needsRewrites = true
-      if (denied.has(topic) && notes[name] === undefined) {
-        host.warn(advice(topic, 'it needs DescribeConfigs and AlterConfigs on that topic'))
-        notes[name] = 'warned'
-      }
+    const changelog = { topic, original, counts, note: counts.has(topic) ? notes.get(name) : undefined }
+    const protect = counts.has(topic) ? protectExisting : predictCreation
+    const note = followsStreamTime(store, topicConfigs) ? await protect(host, changelog) : changelog.note
+    if (note === undefined) notes.delete(name)
+    else notes.set(name, note)
+
+    const declared = {
+      topic,
+      original,
+      storeRetentionMs: store.retentionMs ?? 0,
+      choosesRetention: choosesRetention(store, topicConfigs),
+      hadSentinel: note === 'created-protected'
     }
-    duties.set(store.name, { retentionMs, needsRewrites })
+    topics.set(store.name, new ChangelogTopic(host, declared))
   }
-  return { duties, notes: Object.keys(notes).length > 0 ? notes : undefined }
+  return { topics, notes: notes.size > 0 ? Object.fromEntries(notes) : undefined }
 }
 
-async function readOverrides(
-  { admin }: MigrationHost,
-  topics: readonly string[]
-): Promise<{ found: Map<string, TopicConfigs>; denied: Set<string> }> {
-  const found = new Map<string, TopicConfigs>()
-  const denied = new Set<string>()
-  const read = async (name: string): Promise<void> => {
-    const { values, errors } = await admin.describeConfigs([{ type: 'TOPIC', name }]).outcomes()
-    for (const { entries } of values.values()) {
-      const overrides = [...entries].filter(([, { source }]) => source === 'DYNAMIC_TOPIC_CONFIG')
-      found.set(name, Object.fromEntries(overrides.map(([key, { value }]) => [key, value ?? undefined])))
-    }
-    if ([...errors.values()].some(({ code }) => code === 'TOPIC_AUTHORIZATION_FAILED')) denied.add(name)
-  }
-  await Promise.all(topics.map(read))
-  return { found, denied }
-}
-
-/** Returns false if the topic is unchanged. */
-async function migrate(host: MigrationHost, topic: string): Promise<boolean> {
+/** The note is stored before the topic is created, so that an instance that sees the topic also sees the note. */
+async function predictCreation(host: MigrationHost, changelog: Changelog): Promise<Note> {
+  let accepted: TopicConfigs
   try {
-    const ops = Object.entries(STREAM_TIME_CONFIGS).map(([name, value]) => ({ name, value }))
-    await host.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: topic, ops }])
+    accepted = await host.validateCreation(changelog.topic, changelog.counts)
   } catch (error) {
-    host.warn(advice(topic, errorText(error)))
-    return false
+    // Another instance has just created the topic, and its note must stay. The creation itself reports any other error.
+    return error instanceof KafkaError && error.code === 'TOPIC_ALREADY_EXISTS' ? 'created-protected' : undefined
   }
-  const message = `Set ${STREAM_TIME_ARGUMENTS} on ${topic}, so that its records expire by stream time`
-  host.world.logger.log('INFO', 'odradek.streams', message)
-  return true
+  if (hasChangelogSentinel(accepted)) return 'created-protected'
+  if (!isProtected(accepted)) host.warn(describeExposure(changelog, 'the cluster refuses to', POLICY_REMEDY))
+  return 'reported'
 }
 
-function advice(topic: string, reason: string): string {
-  return `The brokers can delete open windows from ${topic} while the application is stopped, unless that topic's retention is turned off. The application cannot change this (${reason}). Run: odradek config set topic ${topic} ${STREAM_TIME_ARGUMENTS}`
+async function protectExisting(host: MigrationHost, changelog: Changelog): Promise<Note> {
+  const { topic, original, note } = changelog
+  const overrides = await readSettings(host.admin, topic, ({ source }) => source === 'DYNAMIC_TOPIC_CONFIG')
+  if (overrides === 'unknown') return note
+  if (overrides !== 'denied' && hasChangelogSentinel(overrides)) return 'created-protected'
+  if (note === 'created-protected' || note === 'changed') return overrides === 'denied' ? note : 'changed'
+  if (isProtected(original)) return note
+
+  const changes = protectiveChanges(original)
+  const command = `odradek config set topic ${topic} ${formatSettings(changes[0])}`
+  if (overrides === 'denied') {
+    const remedy = `It also deletes no expired windows until it has DescribeConfigs on that topic. Grant that permission. Run: ${command}`
+    return report(host, changelog, describeExposure(changelog, 'it needs AlterConfigs to', remedy))
+  }
+  if (!isOriginal(overrides, original)) return note
+
+  try {
+    const { choice } = await firstAccepted(changes, (change) => {
+      const ops = Object.entries(change).map(([name, value]) => ({ name, value }))
+      return host.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: topic, ops }])
+    })
+    const message = `Set ${formatSettings(choice)} on ${topic}, so that its records expire by stream time`
+    host.world.logger.log('INFO', 'odradek.streams', message)
+    return 'created-protected'
+  } catch (error) {
+    const remedy = refusesSettings(error) ? POLICY_REMEDY : `Run: ${command}`
+    return report(host, changelog, describeExposure(changelog, 'it failed to', `${errorText(error)} ${remedy}`))
+  }
+}
+
+/** Warns once. If the application may not create topics, an administrator has chosen these settings. */
+async function report(host: MigrationHost, { topic, counts, note }: Changelog, message: string): Promise<Note> {
+  const isDenied = (error: unknown): boolean =>
+    error instanceof KafkaError && error.code.endsWith('AUTHORIZATION_FAILED')
+  // Release 0.9 has deleted expired windows from a changelog that it has warned of.
+  const isQuiet =
+    note === 'reported' ||
+    (note !== 'warned' && (await host.validateCreation(topic, counts).then(() => false, isDenied)))
+  if (isQuiet) host.world.logger.log('INFO', 'odradek.streams', message)
+  else host.warn(message)
+  return 'reported'
+}
+
+function describeExposure({ topic }: Changelog, obstacle: string, remedy: string): string {
+  return `The brokers can delete open windows from ${topic} while the application is stopped. The application protects them only while it runs, because ${obstacle} turn off that topic's retention. ${remedy}`
 }

@@ -1,7 +1,8 @@
-// Creates the internal topics of an application.
-import type { Admin } from '@odradek/client'
+// Creates the internal topics of an application. A topic that exists needs no permission to create it.
+import { assert, errorText } from '@odradek/base'
+import { type Admin, type CreateTopicsOptions, KafkaError } from '@odradek/client'
 import { type InternalTopicPlan, planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
-import { STREAM_TIME_CONFIGS } from '../retention/changelog-policy.ts'
+import { firstAccepted, protectiveChanges, refusesSettings, type TopicConfigs } from '../retention/changelog-policy.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { toProblem, topologyIncompatible } from '../upgrade/problems.ts'
 import type { ReadOptions } from './options.ts'
@@ -43,28 +44,56 @@ export class InternalTopics {
     const wanted = [...plan.internal].filter(
       ([name, topic]) => isCreatedHere(name, topic) && this.#existing.get(name) !== topic.partitions
     )
-    if (wanted.length === 0) return plan
 
-    const replicationFactor = settings['replication.factor'] > 0 ? settings['replication.factor'] : undefined
-    const topics = wanted.map(([name, { partitions, configs, followsStreamTime }]) => ({
-      name,
-      numPartitions: partitions,
-      replicationFactor,
-      configs: followsStreamTime ? { ...configs, ...STREAM_TIME_CONFIGS } : configs
-    }))
-
-    const created = await this.#admin.createTopics(topics, { ifNotExists: true })
-    for (const { name, numPartitions } of topics) {
-      const found = created.get(name)?.numPartitions ?? numPartitions
-      if (found !== numPartitions && found !== -1) {
-        const id = settings['application.id']
-        const topic = name.slice(id.length + 1)
-        throw topologyIncompatible(id, [
-          toProblem({ kind: 'partitions-changed', topic, from: found, to: numPartitions })
-        ])
-      }
-      this.#existing.set(name, numPartitions)
+    // Each topic has its own request, because the cluster may accept different settings for each.
+    const results = await Promise.allSettled(wanted.map(([name, topic]) => this.#ensure(name, topic)))
+    for (const result of results) {
+      if (result.status === 'rejected') throw result.reason
     }
     return plan
+  }
+
+  /** Resolves with the settings that the cluster would accept for an internal topic, without creating it. */
+  async validateCreation(name: string, counts: ReadonlyMap<string, number>): Promise<TopicConfigs> {
+    const topic = this.plan(counts).internal.get(name)
+    assert(topic !== undefined, 'only internal topics are created')
+    return (await this.#create(name, topic, { validateOnly: true })).choice
+  }
+
+  async #ensure(name: string, topic: InternalTopicPlan): Promise<void> {
+    const { partitions } = topic
+    const found = await this.#create(name, topic, { ifNotExists: true }).then(
+      ({ result }) => result.get(name)?.numPartitions ?? partitions,
+      (error) => this.#countDespite(error, name)
+    )
+    if (found !== partitions && found !== -1) {
+      const id = this.#options.settings['application.id']
+      const problem = { topic: name.slice(id.length + 1), from: found, to: partitions }
+      throw topologyIncompatible(id, [toProblem({ kind: 'partitions-changed', ...problem })])
+    }
+    this.#existing.set(name, partitions)
+  }
+
+  #create(name: string, { partitions, configs, followsStreamTime }: InternalTopicPlan, options: CreateTopicsOptions) {
+    const factor = this.#options.settings['replication.factor']
+    const topic = { name, numPartitions: partitions, replicationFactor: factor > 0 ? factor : undefined }
+    const changes = followsStreamTime ? protectiveChanges(configs) : []
+    const choices = [...changes.map((change) => ({ ...configs, ...change })), configs]
+    return firstAccepted(choices, (choice) => this.#admin.createTopics([{ ...topic, configs: choice }], options))
+  }
+
+  /** Returns the partition count of a topic whose creation was refused. Brokers check permissions before existence. */
+  async #countDespite(error: unknown, name: string): Promise<number> {
+    if (!(error instanceof KafkaError)) throw error
+    const isDenied = error.code.endsWith('AUTHORIZATION_FAILED')
+    if (!isDenied && !refusesSettings(error)) throw error
+
+    const existing = (await this.#admin.describeTopics([name]).outcomes()).values.get(name)
+    if (existing !== undefined) return existing.partitions.length
+    const remedy = isDenied
+      ? 'Grant the application Create, Read and Write on that topic'
+      : "Set values that the cluster accepts in topicConfigs or the store's logging"
+    const message = `The internal topic ${name} could not be created (${errorText(error)}). ${remedy}, or have an administrator create it`
+    throw new KafkaError(error.errorCode, { message, cause: error })
   }
 }

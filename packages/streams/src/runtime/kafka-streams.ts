@@ -31,7 +31,7 @@ import type { StateQueryResult, StoreQueryRequest } from '../queries/queries.ts'
 import { type KeyMetadata, StreamsMetadata } from '../queries/streams-metadata.ts'
 import { GlobalStores } from '../restore/global-stores.ts'
 import { listEndOffsets } from '../restore/restorer.ts'
-import type { ChangelogDuties } from '../retention/changelog-policy.ts'
+import type { ChangelogTopic } from '../retention/changelog-topic.ts'
 import { StateFolder } from '../state/disk/state-folder.ts'
 import type { AggregationWithHeaders, ValueTimestampHeaders } from '../state/headers-store.ts'
 import { seedKeyTables } from '../state/key-table.ts'
@@ -115,7 +115,7 @@ export class KafkaStreams implements AsyncDisposable {
   readonly #started = new WeakSet<Processor>()
   /** Committed offsets of repartition topics since the last purge. */
   readonly #purgeable = new Map<string, OffsetToCommit>()
-  #changelogDuties: ReadonlyMap<string, ChangelogDuties> | undefined
+  #changelogTopics: ReadonlyMap<string, ChangelogTopic> | undefined
   #processId: string
   #failedThreadCount = 0
   #opening: Promise<unknown> | undefined
@@ -521,11 +521,12 @@ export class KafkaStreams implements AsyncDisposable {
       world: this.#world,
       kafka: this.#kafka,
       admin: this.#admin,
-      plan: (current) => this.#internalTopics.plan(current)
+      plan: (current) => this.#internalTopics.plan(current),
+      validateCreation: (topic, current) => this.#internalTopics.validateCreation(topic, current)
     })
     const checked = await upgrade.run(counts)
     this.#fills.push(...checked.fills)
-    this.#changelogDuties = checked.duties
+    this.#changelogTopics = checked.changelogs
     await this.#prepare(checked.counts)
 
     if (this.#closing !== undefined) return
@@ -566,7 +567,7 @@ export class KafkaStreams implements AsyncDisposable {
       processId: this.#processId,
       global: this.#global.task,
       fills: this.#fills,
-      changelogDuties: this.#changelogDuties,
+      changelogTopics: this.#changelogTopics,
       started: this.#started,
       sources: new TaskSources(this.#topology.builder, this.#options.settings['application.id']),
       plannedTasks: () => this.#metadata.plan?.tasks ?? new Map(),

@@ -100,7 +100,10 @@ export interface SegmentedState {
   readonly retentionMs: number
   /** The store's stream time; -1 while it is unknown. */
   time(): number
+  /** Expires entries as a write with this time would. */
+  advanceTime(time: number): void
   forgetCheckpointTime(): void
+  isEmpty(): boolean
   /** Entries before this time can no longer be read or written. */
   removedBefore(): number
   keyTime(key: string): number
@@ -163,13 +166,7 @@ export class Segments implements OuterChanges {
     const oldest = this.#segmentNumber(this.time.value - this.#retentionMs)
     if (segment < oldest) return false
     if (!this.#live.includes(segment)) this.#open(segment)
-    while (this.#live[0] < oldest) {
-      this.#cachedSegments.delete(this.#live.shift() as number)
-      this.#firstSegment = oldest
-      this.#hasExpiredSegments = true
-      if (this.#map instanceof DiskBytes) this.#map.expiredBelow = longText(oldest)
-      if (this.#byTime instanceof DiskBytes) this.#byTime.expiredBelow = longText(oldest * this.#segmentMs)
-    }
+    this.#expireBelow(oldest)
     this.removeExpired()
     if (!this.#set(segment, key, value)) return true
     this.#arrivals?.times.push(time)
@@ -241,6 +238,12 @@ export class Segments implements OuterChanges {
     return {
       retentionMs: this.#retentionMs,
       time: () => this.time.value,
+      advanceTime: (time) => {
+        if (time <= this.time.value) return
+        this.time.observe(time)
+        this.#expireBelow(this.#segmentNumber(this.time.value - this.#retentionMs))
+      },
+      isEmpty: () => this.#live.length === 0,
       forgetCheckpointTime: () => this.time.forgetCheckpoint(),
       removedBefore: () => this.#segmentNumber(this.time.value - this.#retentionMs) * this.#segmentMs,
       keyTime: this.#schema.time,
@@ -282,6 +285,16 @@ export class Segments implements OuterChanges {
 
   #segmentNumber(time: number): number {
     return Math.max(0, Math.trunc(time / this.#segmentMs))
+  }
+
+  #expireBelow(oldest: number): void {
+    while (this.#live[0] < oldest) {
+      this.#cachedSegments.delete(this.#live.shift() as number)
+      this.#firstSegment = oldest
+      this.#hasExpiredSegments = true
+      if (this.#map instanceof DiskBytes) this.#map.expiredBelow = longText(oldest)
+      if (this.#byTime instanceof DiskBytes) this.#byTime.expiredBelow = longText(oldest * this.#segmentMs)
+    }
   }
 
   #open(segment: number): void {

@@ -24,6 +24,11 @@ export interface OffsetToCommit {
   readonly metadata: string
 }
 
+interface Rejection {
+  readonly error: unknown
+  readonly record: OutgoingRecord
+}
+
 /** Errors of a rebalance or of a fenced transaction. Uncommitted records are processed again. */
 const recoverable: ReadonlySet<string> = new Set([
   'ILLEGAL_GENERATION',
@@ -165,6 +170,63 @@ export class RecordCollector {
 
     this.#waiting.length = 0
     this.#heldBytes = 0
+  }
+
+  /** False if a transaction has started early, so that an abort would lose the application's records. */
+  get canSendOptional(): boolean {
+    return !this.#isOpen
+  }
+
+  /**
+   * Writes records that the application can do without, and returns the first rejection. They share no batch with other
+   * records. With exactly-once they start the transaction, so a rejection aborts only them. A commit must follow.
+   */
+  async sendOptional(records: readonly OutgoingRecord[]): Promise<Rejection | undefined> {
+    if (records.length === 0) return undefined
+    assert(this.canSendOptional, 'optional records start their transaction')
+    if (!this.#isTransactional) {
+      await this.#drain()
+      await this.#producer.flush()
+    }
+
+    this.#begin()
+    let rejection: Rejection | undefined
+    for (const record of records) {
+      const { topic, key, value, headers } = record
+      const [partition, timestamp] = [Number(record.partition), record.timestamp ?? undefined]
+      try {
+        this.#producer.send(topic, { key, value, headers, partition, timestamp }, (error, metadata) => {
+          if (error === null) this.#onSent(error, metadata)
+          else rejection ??= { error, record }
+        })
+        if (this.#producer.isFull) await this.#producer.ready()
+      } catch (error) {
+        rejection ??= { error, record }
+      }
+      if (rejection !== undefined) break
+    }
+    await this.#producer.flush()
+
+    if (rejection === undefined) this.#hasRecords = true
+    else if (this.#isOpen) await this.#abortOptional()
+    return rejection
+  }
+
+  /**
+   * A producer that cannot abort, as after the expiry of its transactional id, is replaced. The tasks must not restart,
+   * because their stores may be the only copy of the records.
+   */
+  async #abortOptional(): Promise<void> {
+    try {
+      await this.#producer.abortTransaction({ timeoutMs: 5000 })
+    } catch (error) {
+      await this.#producer.close({ timeoutMs: 0 }).catch(() => {})
+      if (this.#isAbandoned) throw error
+      this.#producer = this.#makeProducer()
+      await this.start()
+    } finally {
+      this.#isOpen = false
+    }
   }
 
   /**

@@ -298,7 +298,7 @@ export class StreamThread {
     const { world, options, folder } = this.#host
 
     await this.#poll(
-      this.#executor.hasWork || this.#tasks.cleaner.hasWork ? 0 : this.#waitMs(options.settings['poll.ms'])
+      this.#executor.hasWork || this.#tasks.maintenance.hasWork ? 0 : this.#waitMs(options.settings['poll.ms'])
     )
     if (canCommit(this.#state) && this.#lockedTasks.some((id) => !folder.isInUse(id))) await this.#open()
     if (this.#sinks.isStale) await this.#sinks.refresh(this.#abandoning.signal)
@@ -308,12 +308,13 @@ export class StreamThread {
     await this.#executor.process({ takesRecords: true })
     await this.#executor.punctuate()
     this.#executor.removeExpired()
-    await this.#tasks.cleaner.step()
+    await this.#tasks.maintenance.step()
     await this.#collector.drain()
     this.#resume()
 
     const running = this.#tasks.running()
-    const isAsked = this.#collector.wantsCommit || running.some(({ task }) => task.wantsCommit)
+    const isAsked =
+      this.#collector.wantsCommit || this.#tasks.maintenance.wantsCommit || running.some(({ task }) => task.wantsCommit)
     const isFull = running.reduce((bytes, { storage }) => bytes + storage.unwrittenBytes, 0) > UNWRITTEN_BYTES_MAX
     if (isAsked || isFull || this.#now() >= this.#nextCommitMs)
       await this.#commit({ isRoutine: !isFull, canPoll: true })
@@ -388,6 +389,8 @@ export class StreamThread {
   async #commit({ isRoutine = false, canPoll = false } = {}): Promise<void> {
     const begin = this.#now()
     const running = await this.#finishRecords(canPoll)
+    if (canPoll && canCommit(this.#state))
+      await this.#tasks.maintenance.write(this.#collector, new Set(running.map(({ task }) => task)))
     if (!canCommit(this.#state)) return
 
     const { options } = this.#host

@@ -18,8 +18,8 @@ import { type ChangelogHost, renewCheckpoints, restoreStores } from '../restore/
 import { type StandbyEvents, StandbyReader } from '../restore/standby-reader.ts'
 import { type RestoredTask, readPositions, TaskChangelog } from '../restore/task-changelog.ts'
 import { RENEW_MS } from '../restore/verify-state.ts'
-import { ChangelogCleaner } from '../retention/changelog-cleaner.ts'
-import type { ChangelogDuties } from '../retention/changelog-policy.ts'
+import { ChangelogMaintenance } from '../retention/changelog-maintenance.ts'
+import type { ChangelogTopic } from '../retention/changelog-topic.ts'
 import { warnOfExpiredOffsets } from '../retention/expired-state.ts'
 import type { CacheBudget } from '../state/change-cache.ts'
 import { CustomStorage } from '../state/custom-storage.ts'
@@ -52,7 +52,7 @@ export interface TasksHost extends ChangelogHost {
   readonly started: WeakSet<Processor>
   readonly fills?: readonly StoreFill[]
   /** By store. */
-  readonly changelogDuties?: ReadonlyMap<string, ChangelogDuties>
+  readonly changelogTopics?: ReadonlyMap<string, ChangelogTopic>
 }
 
 export interface TasksEvents extends StandbyEvents {
@@ -76,7 +76,7 @@ const WRITE_MS = 10_000
 const RETAIN_MS = 30_000
 
 export class ThreadTasks {
-  readonly cleaner: ChangelogCleaner
+  readonly maintenance: ChangelogMaintenance
   readonly #host: TasksHost
   readonly #events: TasksEvents
   readonly #metrics: ThreadMetrics
@@ -109,7 +109,7 @@ export class ThreadTasks {
     }
     this.#groups = host.topology.groups().filter(({ isGlobal }) => !isGlobal)
     this.#standbys = new StandbyReader(host, events)
-    this.cleaner = new ChangelogCleaner(host)
+    this.maintenance = new ChangelogMaintenance(host)
   }
 
   [Symbol.iterator](): IterableIterator<TaskSlot> {
@@ -285,7 +285,7 @@ export class ThreadTasks {
       // A task that reads all its input again misses nothing that was deleted from its changelogs.
       if (slot.partitions.every(({ topic, partition }) => committed.get(partitionKey(topic, partition))?.offset === 0))
         slot.gaps.clear()
-      this.cleaner.add(slot.task, restorations, this.#host.changelogDuties)
+      this.maintenance.add(slot.task, restorations, this.#host.changelogTopics)
       slot.task.start()
       this.#planFills(slot, committed)
       slot.state = 'running'
@@ -385,9 +385,9 @@ export class ThreadTasks {
     const { topology, options, world } = this.#host
     const isDue = !isRoutine || world.clock.monotonicMs() >= this.#nextWriteMs
     if (isDue) this.#nextWriteMs = world.clock.monotonicMs() + WRITE_MS
+    this.maintenance.onCommitted(new Set(slots.map(({ task }) => task)))
     for (const { task, storage, positions } of slots) {
       task.fills.hasUncommittedWork = false
-      this.cleaner.onCommitted(task)
       const offsets = new Map([...task.progress()].map(({ topic, offset }) => [topic, offset]))
       for (const [name, before] of positions) {
         const topic = storeChangelogTopic(topology, options.settings['application.id'], name)
@@ -432,7 +432,7 @@ export class ThreadTasks {
     for (const { topic, partition } of slot.partitions) delete this.#byPartition.get(topic)?.[partition]
     slot.restoring.abort()
     slot.task.cancel()
-    this.cleaner.remove(slot.task)
+    this.maintenance.remove(slot.task)
     // A custom StateStore may keep data outside its maps, which only a complete restoration rebuilds.
     const reusable = [...slot.task.stores()]
       .filter(([name, store]) => store instanceof StoreBase && hasChangelog(this.#host.topology, name))
@@ -474,7 +474,7 @@ export class ThreadTasks {
     for (const id of [...this.#slots.keys()]) await this.close(id)
     for (const id of this.#retained.keys()) this.#takeRetained(id)
     await this.#standbys.close()
-    await this.cleaner.close()
+    await this.maintenance.close()
     await this.#closing
   }
 

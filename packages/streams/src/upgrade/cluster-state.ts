@@ -1,4 +1,5 @@
 // The cluster requests of the upgrade check. Callers name internal topics without the application id.
+import { CHANGELOG_SENTINEL_MS, hasChangelogSentinel } from '@odradek/base'
 import { type Admin, type Kafka, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
@@ -81,7 +82,10 @@ export class ClusterState {
     const resources = topics.map((topic) => ({ type: 'TOPIC' as const, name: this.fullName(topic) }))
     const { values } = await this.#host.admin.describeConfigs(resources).outcomes()
     const found = [...values.values()].map(({ name, entries }) => {
-      const configs = RETENTION_CONFIGS.map((config) => [config, Number(entries.get(config)?.value)] as const)
+      const settings = Object.fromEntries(Array.from(entries, ([config, { value }]) => [config, value]))
+      // Brokers ignore the sentinel of a compacted changelog, and a higher value would no longer be a sentinel.
+      if (hasChangelogSentinel(settings)) settings['retention.ms'] = CHANGELOG_SENTINEL_MS
+      const configs = RETENTION_CONFIGS.map((config) => [config, Number(settings[config])] as const)
       return [name, Object.fromEntries(configs)] as const
     })
     return this.withinApplication(new Map(found))

@@ -4,8 +4,8 @@
 // Invariant: if there are no problems, then after the adjustments every existing changelog is either read in the
 // format in which it was written, or recorded as dormant.
 
+import { CHANGELOG_SENTINEL_MS } from '@odradek/base'
 import type { InternalTopicPlan } from '../assignment/topics-plan.ts'
-import { STREAM_TIME_CONFIGS } from '../retention/changelog-policy.ts'
 import { findConflicts, findRenumbered } from './conflicts.ts'
 import { type Progress, planDerivedStores } from './derived-stores.ts'
 import { type StateDescription, type StoredDescription, topologyFingerprint } from './description.ts'
@@ -165,7 +165,7 @@ function retentionAdjustments({ previous, next }: Upgrade, facts: ClusterFacts):
     const plan = facts.planned.get(topic)
     // If the configuration is unreadable, the topic may already have the sentinel, which must not be lowered.
     const mayBeProtected = plan?.followsStreamTime && !facts.retention.has(topic)
-    const value = mayBeProtected ? STREAM_TIME_CONFIGS['retention.ms'] : plan?.configs[name]
+    const value = mayBeProtected ? CHANGELOG_SENTINEL_MS : plan?.configs[name]
     if (retentionMs === undefined || value === undefined || !facts.partitions.has(topic)) return []
 
     const before = previous?.stores.find(({ changelog }) => changelog === topic)

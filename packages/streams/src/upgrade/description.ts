@@ -63,8 +63,13 @@ export interface StateDescription {
   readonly joins?: readonly JoinDescription[]
 }
 
-/** What an application knows about changelogs whose configuration it may not read, by changelog. */
-export type ChangelogNotes = Readonly<Record<string, 'created-protected' | 'warned'>>
+/**
+ * What an application remembers of the retention of each changelog:
+ * - `created-protected`: it had a sentinel when it was created or last read.
+ * - `changed`: its owner has replaced the sentinel.
+ * - `reported`: it could not be given a sentinel. Release 0.9 wrote `warned`.
+ */
+export type ChangelogNotes = Readonly<Record<string, 'created-protected' | 'changed' | 'reported' | 'warned'>>
 
 /** The description of the topology that started last, with what is remembered of earlier ones. */
 export interface StoredDescription extends StateDescription {

@@ -9,19 +9,17 @@ import { KafkaError } from '@odradek/client'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import type { StoreFill } from '../processor/store-fills.ts'
 import { sourceFor } from '../processor/task.ts'
-import type { ChangelogDuties } from '../retention/changelog-policy.ts'
-import { migrateChangelogs } from '../retention/migrate-changelogs.ts'
-import type { TopologyBuilder } from '../topology/topology-builder.ts'
-import { type ClusterHost, ClusterState, DESCRIPTION_TOPIC } from './cluster-state.ts'
+import { refusesSettings } from '../retention/changelog-policy.ts'
+import type { ChangelogTopic } from '../retention/changelog-topic.ts'
+import { type MigrationHost, migrateChangelogs } from '../retention/migrate-changelogs.ts'
+import { ClusterState, DESCRIPTION_TOPIC } from './cluster-state.ts'
 import { type Activity, type Adjustment, type Comparison, compare } from './compare.ts'
 import { describeTopologyState } from './describe-state.ts'
 import { parseDescription, type StateDescription, type StoredDescription } from './description.ts'
 import { topologyIncompatible } from './problems.ts'
 
-interface UpgradeHost extends ClusterHost {
-  readonly topology: TopologyBuilder
+interface UpgradeHost extends MigrationHost {
   plan(counts: ReadonlyMap<string, number>): TopicsPlan
-  warn(message: string): void
 }
 
 interface Previous {
@@ -40,7 +38,7 @@ interface CheckedUpgrade {
   readonly counts: ReadonlyMap<string, number>
   readonly fills: StoreFill[]
   /** By store. */
-  readonly duties?: ReadonlyMap<string, ChangelogDuties>
+  readonly changelogs?: ReadonlyMap<string, ChangelogTopic>
 }
 
 const ALREADY_DELETED = ['UNKNOWN_TOPIC_ID', 'UNKNOWN_TOPIC_OR_PARTITION']
@@ -84,11 +82,11 @@ export class UpgradeCheck {
       if (adjustment.kind === 'delete-topic') await this.#deleteTopic(adjustment.topic, result)
       else await this.#raiseConfig(adjustment)
     }
-    const { duties, notes } = await migrateChangelogs(this.#host, result.counts, result.previous?.changelogNotes)
+    const { topics, notes } = await migrateChangelogs(this.#host, result.counts, result.previous?.changelogNotes)
     await this.#store({ ...result, description: { ...result.description, changelogNotes: notes } })
     this.#warnOfUnused(result)
     for (const warning of result.warnings) this.#host.warn(warning)
-    return { counts: result.counts, fills: listFills(result), duties }
+    return { counts: result.counts, fills: listFills(result), changelogs: topics }
   }
 
   #inputs(counts: ReadonlyMap<string, number>): string[] {
@@ -168,8 +166,11 @@ export class UpgradeCheck {
     try {
       await this.#host.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: fullName, ops: [{ name, value }] }])
     } catch (error) {
+      const remedy = refusesSettings(error)
+        ? "Ask the cluster's administrator to exempt this topic, or shorten the store's retention"
+        : `Run: odradek config set topic ${fullName} ${name}=${value}`
       this.#host.warn(
-        `${fullName} may discard records that its store still needs, and ${name} could not be raised (${errorText(error)}). Run: odradek config set topic ${fullName} ${name}=${value}`
+        `${fullName} may discard records that its store still needs, and ${name} could not be raised (${errorText(error)}). ${remedy}`
       )
     }
   }

@@ -1,34 +1,15 @@
 // The changelogs of window, session and join stores: their configuration, their tombstones, and the loss of their records.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { simulate } from '@odradek/testkit'
-import { CALM } from '@odradek/testkit/cluster'
 import { JoinWindows, Suppressed, TimeWindows } from '../../src/index.ts'
 import { OPTIONAL_PREFIX } from '../../src/processor/observed-time.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from '../../src/thread/offset-metadata.ts'
 import { exactlyOnce, type Program, SESSION_MS, text } from '../simulated.ts'
-import { DAY, HOUR, MINUTE, Months } from './support.ts'
+import { DAY, HOUR, hourly, MINUTE, type Months, scenario } from './support.ts'
 
 const WEEKEND = 64 * HOUR
 const CHANGELOG = 'app-hourly-changelog'
 const PROTECTED = 'cleanup.policy=compact,delete retention.ms=31536000000001 retention.bytes=-1'
-
-function scenario(title: string, run: (months: Months) => Promise<void>): void {
-  test(title, async () => void (await simulate(CALM, (sim) => Months.run(sim, {}, run))))
-}
-
-const hourly =
-  (logging?: Record<string, string>, retentionMs = HOUR): Program =>
-  (builder) =>
-    builder
-      .stream('in', text)
-      .groupByKey()
-      .windowedBy(new TimeWindows(HOUR))
-      .emitStrategy('onWindowClose')
-      .count({ store: 'hourly', logging, retentionMs })
-      .toStream()
-      .map(({ key }, count) => [key, `${key} ${count}`])
-      .to('out', text)
 
 const pairs =
   (join: 'join' | 'outerJoin'): Program =>
@@ -40,17 +21,6 @@ const pairs =
     const joined = join === 'join' ? left.join(...args) : left.outerJoin(...args)
     joined.to('out', text)
   }
-
-async function cleanup({ cluster }: Months, name: string): Promise<string> {
-  const [{ entries }] = (await cluster.admin.describeConfigs([{ type: 'TOPIC', name }])).values()
-  return ['cleanup.policy', 'retention.ms', 'retention.bytes']
-    .map((key) => `${key}=${entries.get(key)?.value}`)
-    .join(' ')
-}
-
-async function tombstoneCount({ cluster }: Months, topic = CHANGELOG): Promise<number> {
-  return (await cluster.read(topic)).filter(({ rawValue }) => rawValue === null).length
-}
 
 /** Two sales, then `pause`, and a restart. Returns the results after the next sale. */
 async function acrossRestart(
@@ -91,7 +61,7 @@ scenario('only a changelog with its original configuration is migrated', async (
     pairs('join')(builder, sleep)
   })
   const names = [...Object.keys(stores), 'pairs-this-join-store', 'pairs-other-join-store']
-  assert.deepEqual(await Promise.all(names.map((store) => cleanup(months, `app-${store}-changelog`))), [
+  assert.deepEqual(await Promise.all(names.map((store) => months.cleanup(store))), [
     PROTECTED,
     `cleanup.policy=compact,delete retention.ms=${30 * DAY} retention.bytes=-1`,
     `cleanup.policy=compact,delete retention.ms=${DAY + HOUR} retention.bytes=1000000`,
@@ -221,28 +191,33 @@ scenario('every expired window gets one tombstone, even if another version wrote
     // An explicit policy without deletion gets no tombstones, as under release 0.8.
     await using _ = await months.start(hourly({ 'cleanup.policy': 'compact', 'segment.ms': String(365 * DAY) }))
     for (const day of [0, 0, 2, 4]) await months.send('till', 'sale', start + day * DAY)
-    assert.equal(await tombstoneCount(months), 0)
+    assert.equal(await months.tombstoneCount(), 0)
   }
+  await months.configure('hourly', { 'cleanup.policy': 'compact,delete', 'retention.ms': '31536000000001' })
   const counts = []
   for (const time of [4 * DAY + 2 * HOUR, 4 * DAY + 4 * HOUR, 6 * DAY]) {
     await using _ = await months.start(hourly())
     await months.send('till', 'sale', start + time)
     await months.cluster.sleep(3000)
-    counts.push(await tombstoneCount(months))
+    counts.push(await months.tombstoneCount())
   }
   assert.deepEqual(counts, [2, 2, 5])
   assert.equal((await months.liveKeys('hourly')).length, 1)
 })
 
 scenario('a changelog keeps its windows for a retention that an administrator has raised', async (months) => {
-  await months.createOldChangelog('hourly', 10 * DAY, { 'cleanup.policy': 'compact', 'segment.ms': String(365 * DAY) })
+  await months.createOldChangelog('hourly', 10 * DAY, { 'segment.ms': String(365 * DAY) })
   await months.start(hourly())
-  const start = months.now - 30 * DAY
+  // Stream time is ahead of the wall clock, so that neither the brokers' retention nor a rewrite interferes.
+  await months.configure('hourly', { 'message.timestamp.after.max.ms': String(30 * DAY) })
+  const ops = [{ name: 'message.timestamp.after.max.ms', value: String(30 * DAY) }]
+  await months.cluster.admin.incrementalAlterConfigs(['in', 'out'].map((name) => ({ type: 'TOPIC', name, ops })))
+  const start = months.now
   const counts = []
   for (const day of [0, 5, 13]) {
     await months.send('till', 'sale', start + day * DAY)
     await months.cluster.sleep(3000)
-    counts.push(await tombstoneCount(months))
+    counts.push(await months.tombstoneCount())
   }
   assert.deepEqual(counts, [0, 0, 1])
 })
@@ -252,7 +227,7 @@ scenario('a changelog with an unlimited retention from an administrator gets no 
   await months.start(hourly())
   for (const day of [30, 0]) await months.send('till', 'sale', months.now - day * DAY)
   await months.cluster.sleep(3000)
-  assert.equal(await tombstoneCount(months), 0)
+  assert.equal(await months.tombstoneCount(), 0)
 })
 
 scenario('stream time that is not committed deletes nothing', async (months) => {
@@ -266,11 +241,11 @@ scenario('stream time that is not committed deletes nothing', async (months) => 
   await months.send('a', 'left2', start + 3 * DAY)
   await months.cluster.sleep(3000)
   crashing.kill()
-  assert.equal(await tombstoneCount(months, 'app-pairs-this-join-store-changelog'), 0)
+  assert.equal(await months.tombstoneCount('pairs-this-join-store'), 0)
 
   await months.cluster.sleep(2 * SESSION_MS)
   await months.start(pairs('join'))
-  await months.cluster.until(async () => (await tombstoneCount(months, 'app-pairs-this-join-store-changelog')) === 1)
+  await months.cluster.until(async () => (await months.tombstoneCount('pairs-this-join-store')) === 1)
   assert.deepEqual(await months.cluster.values('out'), ['left1+right1', 'left1+right1'])
 })
 

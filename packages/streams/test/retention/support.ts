@@ -1,13 +1,18 @@
 // A simulated cluster whose wall clocks jump, with brokers that apply retention and compaction within seconds.
-import { mock } from 'node:test'
+import { mock, test } from 'node:test'
+import { type Admin, KafkaError } from '@odradek/client'
+import { ErrorCode } from '@odradek/protocol'
+import { simulate } from '@odradek/testkit'
+import { CALM } from '@odradek/testkit/cluster'
 import type { Simulation } from '@odradek/world/sim'
+import { TimeWindows } from '../../src/index.ts'
 import type { KafkaStreams } from '../../src/runtime/kafka-streams.ts'
 import type { StreamsOptions } from '../../src/runtime/options.ts'
 import { CheckpointDetails } from '../../src/state/checkpoint.ts'
 import { StateFolder } from '../../src/state/disk/state-folder.ts'
 import { type Checkpoints, MemoryStorage } from '../../src/state/task-storage.ts'
 import { MapStore } from '../map-store.ts'
-import { type Program, SimulatedCluster } from '../simulated.ts'
+import { type Program, SimulatedCluster, text } from '../simulated.ts'
 
 export const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000]
 
@@ -69,11 +74,11 @@ export class Months {
     await sim.complete(Promise.resolve(cluster.admin.createTopics(topics)))
 
     const saved = new Map<string, string | undefined>()
-    const openTask = mock.method(StateFolder.prototype, 'openTask', async () => new DurableDetails(saved))
+    mock.method(StateFolder.prototype, 'openTask', async () => new DurableDetails(saved))
     try {
       await sim.complete(scenario(new Months(cluster)), { maxVirtualMs: HOUR })
     } finally {
-      openTask.mock.restore()
+      mock.restoreAll()
     }
   }
 
@@ -141,6 +146,45 @@ export class Months {
     this.cluster.inject('IncrementalAlterConfigs', { error: 'TOPIC_AUTHORIZATION_FAILED' })
   }
 
+  /** A topic policy for the applications. The simulated brokers have none, so their admin clients enforce it. */
+  enforce(isAccepted: (configs: Readonly<Record<string, unknown>>) => boolean): void {
+    const own = this.cluster.admin
+    const prototype: Admin = Object.getPrototypeOf(own)
+    const { createTopics, incrementalAlterConfigs } = prototype
+    const refuse = () => Promise.reject(new KafkaError(ErrorCode.POLICY_VIOLATION))
+    mock.method(prototype, 'createTopics', function (this: Admin, ...args: Parameters<Admin['createTopics']>) {
+      const configs = args[0].map((topic) => (typeof topic === 'object' && 'configs' in topic && topic.configs) || {})
+      return this === own || configs.every(isAccepted) ? createTopics.apply(this, args) : refuse()
+    })
+    mock.method(
+      prototype,
+      'incrementalAlterConfigs',
+      function (this: Admin, ...args: Parameters<Admin['incrementalAlterConfigs']>) {
+        const configs = args[0].map(({ ops }) => Object.fromEntries(ops.map(({ name, value }) => [name, value])))
+        return this === own || configs.every(isAccepted) ? incrementalAlterConfigs.apply(this, args) : refuse()
+      }
+    )
+  }
+
+  /** Changes a changelog as an administrator. */
+  async configure(store: string, configs: Record<string, string>): Promise<void> {
+    const ops = Object.entries(configs).map(([name, value]) => ({ name, value }))
+    await this.cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: `app-${store}-changelog`, ops }])
+    await this.cluster.sleep(100)
+  }
+
+  async cleanup(store: string): Promise<string> {
+    const name = `app-${store}-changelog`
+    const [{ entries }] = (await this.cluster.admin.describeConfigs([{ type: 'TOPIC', name }])).values()
+    return ['cleanup.policy', 'retention.ms', 'retention.bytes']
+      .map((key) => `${key}=${entries.get(key)?.value}`)
+      .join(' ')
+  }
+
+  async tombstoneCount(store = 'hourly'): Promise<number> {
+    return (await this.cluster.read(`app-${store}-changelog`)).filter(({ rawValue }) => rawValue === null).length
+  }
+
   /** The keys that remain in a changelog once it is fully compacted. */
   async liveKeys(store: string): Promise<Buffer[]> {
     const keys = new Map<string, Buffer>()
@@ -151,3 +195,23 @@ export class Months {
     return [...keys.values()]
   }
 }
+
+export function scenario(title: string, run: (months: Months) => Promise<void>): void {
+  test(title, async () => void (await simulate(CALM, (sim) => Months.run(sim, {}, run))))
+}
+
+export const hourly =
+  (logging?: Record<string, string>, retentionMs = HOUR): Program =>
+  (builder) =>
+    builder
+      .stream('in', text)
+      .groupByKey()
+      .windowedBy(new TimeWindows(HOUR))
+      .emitStrategy('onWindowClose')
+      .count({ store: 'hourly', logging, retentionMs })
+      .toStream()
+      .map(({ key }, count) => [key, `${key} ${count}`])
+      .to('out', text)
+
+export const limitsRetention = (configs: Readonly<Record<string, unknown>>): boolean =>
+  Number(configs['retention.ms'] ?? 0) >= 0 && Number(configs['retention.ms'] ?? 0) <= 30 * DAY

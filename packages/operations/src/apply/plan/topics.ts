@@ -22,6 +22,7 @@ import { Refusal } from '../../refusal.ts'
 import { MIN_ISR } from '../../tasks/layout.ts'
 import { type DeclaredTopic, isBare } from '../declarations.ts'
 import { completeNewTopics, findUnmetRequirements, type Obstacle } from '../owned-topics.ts'
+import { keepSentinel } from './changelogs.ts'
 import { addResets } from './complete.ts'
 import { type Draft, operational } from './draft.ts'
 import { countTopicRecords, describeDeletion, findLosses, type RiskyChange } from './topic-losses.ts'
@@ -57,6 +58,12 @@ export async function planTopics(draft: Draft, topics: readonly DeclaredTopic[])
     // If the lookup fails, the topic may belong to a queue, and keeps the queue's settings.
     const queue = await findOwningQueue(draft.clients.admin, each.topic.name).catch(operational)
     each.topic = addResets(each.topic, { overrides: each.state.own, belongsToQueue: queue !== undefined })
+  }
+  for (const each of kept) {
+    const changelog = keepSentinel(each.topic, each.state)
+    if (changelog === undefined) continue
+    each.topic = changelog.topic
+    draft.notes.push({ kind: 'topic', name: each.topic.name, text: changelog.note })
   }
 
   const needsReplicas = kept.some(
