@@ -9,6 +9,7 @@ import { backupFindingsPage } from '../reference/backup-findings-page.ts'
 import { connectorSettingsPage } from '../reference/connector-settings-page.ts'
 import { errorsPage } from '../reference/errors-page.ts'
 import { extensionsPage } from '../reference/extensions-page.ts'
+import { permissionsPage } from '../reference/permissions-page.ts'
 
 const pages = {
   'docs/reference/backup-findings.md': backupFindingsPage(),
@@ -16,6 +17,7 @@ const pages = {
   'docs/reference/extensions.md': extensionsPage(),
   'docs/reference/methods.md': methodsPage(),
   'docs/reference/options.md': optionsPage(),
+  'docs/reference/permissions.md': permissionsPage(),
   'docs/reference/connector-settings.md': connectorSettingsPage()
 }
 

@@ -22,6 +22,27 @@ const SAMPLES = [
   subject('a', { schemaType: 'AVRO', schema: '"int"', references: [{ name: 'b', subject: 'b', version: 1 }] })
 ]
 
+test('the schema for editors and the reader agree on roles', () => {
+  const withRole = (grant: unknown) => user('a', { authorization: { roles: [grant] } })
+  const valid = withRole({ role: 'streams-application', applicationId: 'a', input: ['b', 'c'] })
+  assert.ok(validate(parse(valid)), JSON.stringify(validate.errors))
+  assert.ok(read(valid).users[0].acls.some(({ resourceName }) => resourceName === 'c'))
+
+  const invalid: [unknown, RegExp][] = [
+    [{ role: 'worker', queue: 'a' }, /roles\[0\].role must be one of .*queue-worker/],
+    [{ role: 'queue-worker' }, /roles\[0\] is invalid. The role queue-worker needs queue/],
+    [{ role: 'queue-worker', queue: 'a', topic: 'b' }, /takes no topic/],
+    [{ role: 'queue-worker', queue: { name: 'a' } }, /queue must be a single value/],
+    [{ role: 'queue-worker', queues: 'a' }, /did you mean queue/],
+    [{ queue: 'a' }, /role is missing/],
+    ['backup', /must be a map/]
+  ]
+  for (const [grant, message] of invalid) {
+    assert.equal(validate(parse(withRole(grant))), false, JSON.stringify(grant))
+    assert.throws(() => read(withRole(grant)), message)
+  }
+})
+
 test('the schema for editors accepts what the reader accepts, and both refuse a further field anywhere', () => {
   for (const sample of SAMPLES) {
     read(sample)

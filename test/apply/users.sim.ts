@@ -23,6 +23,21 @@ scenario('a declared user is complete, and other principals stay', async ({ clus
   assert.deepEqual((await readFacts(cluster)).acls, ['ALLOW bob READ GROUP g'])
 })
 
+scenario('odradek acl grant and a declared role give the same ACLs', async ({ cluster, apply }) => {
+  const grant = (line: string) => odradek(cluster, `acl grant ann ${line}`)
+  const readAcls = () => cluster.sleep(100).then(async () => (await readFacts(cluster)).acls)
+
+  assert.match((await grant('queue-producer --queue mail --dry-run')).out, /TOPIC LITERAL mail.jobs: WRITE/)
+  assert.match((await grant('queue-producer')).text, /needs --queue/)
+  assert.match((await grant('adder --queue mail')).text, /ROLE must be one of/)
+  assert.deepEqual(await readAcls(), [])
+
+  assert.equal((await grant('queue-producer --queue mail')).code, 0)
+  assert.deepEqual(await readAcls(), ['ALLOW ann DESCRIBE_CONFIGS TOPIC mail.jobs', 'ALLOW ann WRITE TOPIC mail.jobs'])
+  const declared = user('ann', { authorization: { roles: [{ role: 'queue-producer', queue: 'mail' }] } })
+  assert.match(await apply(declared), /No changes/)
+})
+
 scenario('a quota of a user for its client ids is reported, since it overrides the declared one', async (scene) => {
   const entity = { user: 'ann', 'client-id': null }
   await scene.cluster.admin.alterClientQuotas([{ entity, ops: { producer_byte_rate: 999 } }])

@@ -95,7 +95,7 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
     run: async (args, io) => (await import('./commands/mirror.ts')).mirror(args, io)
   },
   acl: {
-    about: 'explain which ACL allows or denies an operation',
+    about: 'grant a role, or explain which ACL allows an operation',
     run: async (args, io) => (await import('./commands/acl.ts')).acl(args, io)
   },
   certs: {

@@ -3,6 +3,16 @@ export { type AclEntry, type AclFilter, AclIndex, aclMatches, CLUSTER_NAME, WILD
 export { addressBytes, javaAddress } from './address.ts'
 export { distinguishedName } from './distinguished-name.ts'
 export {
+  allowsPattern,
+  expandGrant,
+  formatPlaceholder,
+  type Grant,
+  listRoleParameters,
+  ROLE_NAMES,
+  ROLE_PARAMETER_NAMES,
+  type RoleAcl
+} from './grants.ts'
+export {
   ANONYMOUS,
   anonymous,
   Identity,
@@ -14,6 +24,7 @@ export {
 } from './identity.ts'
 export { kerberosNamer } from './kerberos-names.ts'
 export { principalMapper } from './principal-mapping.ts'
+export { ROLE_PARAMETERS, ROLES, type Role, type RoleName, type RoleParameter, type RolePermission } from './roles.ts'
 export { type JaasEntry, parseJaasConfig, parseJaasSection } from './sasl/jaas.ts'
 export {
   type CheckedToken,

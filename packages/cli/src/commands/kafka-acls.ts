@@ -1,4 +1,5 @@
 // kafka-acls: lists, adds and removes access control lists. Flags, output and exit codes are those of Kafka's tool.
+
 import { OdradekError } from '@odradek/base'
 import type {
   AclBinding,
@@ -9,6 +10,7 @@ import type {
   PatternTypeName,
   ResourceTypeName
 } from '@odradek/client'
+import { ROLES } from '@odradek/security'
 import { executionException, wrapped } from '../java.ts'
 import { type Options, UsageError } from '../tool/options.ts'
 import { runOptionsTool } from '../tool/options-tool.ts'
@@ -195,17 +197,15 @@ function parseRules(options: Options): Rule[] {
     const fresh = more.filter((entry) => !known.some((one) => entryText(one) === entryText(entry)))
     rules.set(resourceText(resource), { resource, entries: [...known, ...fresh] })
   }
-  const isProducer = options.has('producer')
-  const isConsumer = options.has('consumer')
+  const roles = (['producer', 'consumer'] as const).filter((role) => options.has(role))
+  const permissions = roles.flatMap((role) => ROLES[role].permissions)
   for (const resource of resources) {
-    const { resourceType } = resource
-    if (!isProducer && !isConsumer) put(resource, ...asked(options))
-    if (isProducer && resourceType === 'TOPIC') put(resource, 'WRITE', 'CREATE', 'DESCRIBE')
-    if (isProducer && resourceType === 'TRANSACTIONAL_ID') put(resource, 'WRITE', 'DESCRIBE')
-    if (isConsumer && resourceType === 'TOPIC') put(resource, 'READ', 'DESCRIBE')
-    if (isConsumer && resourceType === 'GROUP') put(resource, 'READ')
+    if (roles.length === 0) put(resource, ...asked(options))
+    for (const { resourceType, operations } of permissions) {
+      if (resourceType === resource.resourceType) put(resource, ...operations)
+    }
   }
-  if (isProducer && options.has('idempotent')) put(cluster, 'IDEMPOTENT_WRITE')
+  if (options.has('producer') && options.has('idempotent')) put(cluster, 'IDEMPOTENT_WRITE')
   for (const { resource, entries } of rules.values()) {
     const known = possible[resource.resourceType] ?? []
     if (entries.some(({ operation }) => !known.includes(operation)))

@@ -17,6 +17,18 @@ import {
   setQuota,
   wholeNumber
 } from '@odradek/operations'
+import {
+  allowsPattern,
+  expandGrant,
+  formatPlaceholder,
+  listRoleParameters,
+  ROLE_NAMES,
+  ROLE_PARAMETERS,
+  ROLES,
+  type Role,
+  type RoleName,
+  type RoleParameter
+} from '@odradek/security'
 import { HttpError } from '../http.ts'
 import type { Route } from '../router.ts'
 import { type Html, html, type Part, ROOT } from './html.ts'
@@ -53,7 +65,7 @@ const change = (path: string, run: (clients: Clients, field: Form) => Promise<un
 export const accessRoutes: readonly Route<Page | Redirect>[] = [
   { method: 'GET', path: '/access', run: async ({ clients, query }) => accessPage(await readAccess(clients), query) },
   change('acls', (clients, field) => createAcl(clients, parseAcl(field))),
-  change('acls/preset', (clients, field) => Promise.all(presetAcls(field).map((acl) => createAcl(clients, acl)))),
+  change('acls/preset', (clients, field) => Promise.all(parseRoleAcls(field).map((acl) => createAcl(clients, acl)))),
   change('acls/remove', (clients, field) => deleteAcl(clients, parseAcl(field))),
   change('users', (clients, field) => setPassword(clients, field('name'), field('password'))),
   change('users/remove', (clients, field) => removeUser(clients, field('name'))),
@@ -62,35 +74,55 @@ export const accessRoutes: readonly Route<Page | Redirect>[] = [
   )
 ]
 
-/** The operations on each resource, as `kafka-acls --producer` and `--consumer` allow them. */
-const PRESETS = new Map<string, Readonly<Record<string, readonly string[]>>>([
-  ['producer', { TOPIC: ['WRITE', 'DESCRIBE', 'CREATE'], TRANSACTIONAL_ID: ['WRITE', 'DESCRIBE'] }],
-  ['consumer', { TOPIC: ['READ', 'DESCRIBE'], GROUP: ['READ'] }]
-])
+/** The roles of applications, with the titles of their forms. */
+const ROLE_FORMS: readonly (readonly [RoleName, string])[] = [
+  ['producer', 'Allow a producer'],
+  ['consumer', 'Allow a consumer'],
+  ['dead-letter-consumer', 'Allow a consumer with dead letters'],
+  ['queue-producer', 'Allow adding to a queue'],
+  ['queue-worker', 'Allow a queue worker'],
+  ['streams-application', 'Allow a Streams application']
+]
 
-function presetAcls(field: Form): Required<AclBinding>[] {
-  const preset = PRESETS.get(field('preset'))
-  if (preset === undefined) throw new HttpError(400, 'The preset must be producer or consumer')
-  return Object.entries(preset)
-    .filter(([resourceType]) => resourceType !== 'TRANSACTIONAL_ID' || field(resourceType) !== '')
-    .flatMap(([resourceType, allowed]) =>
-      allowed.map((operation) => {
-        const resourceName = field(resourceType)
-        // As a prefix, * would match only names that begin with a literal *.
-        const patternType = resourceName === '*' ? 'LITERAL' : field('patternType')
-        const own: Record<string, string> = { resourceType, resourceName, patternType, operation }
-        return parseAcl((name) => own[name] ?? field(name))
-      })
-    )
+function parseRoleAcls(field: Form): Required<AclBinding>[] {
+  const role = ROLE_NAMES.find((name) => name === field('preset'))
+  if (role === undefined) throw new HttpError(400, `The preset must be one of ${ROLE_NAMES.join(', ')}`)
+
+  // The name of a group or a transactional id may contain a comma.
+  const readNames = (parameter: RoleParameter): string[] => {
+    const text = field(formatPlaceholder(parameter))
+    const names = ROLE_PARAMETERS[parameter].isTopicLike ? text.split(',') : [text]
+    return names.map((name) => name.trim()).filter((name) => name !== '')
+  }
+  const names = Object.fromEntries(listRoleParameters(role).map((parameter) => [parameter, readNames(parameter)]))
+  const grant = { role, names, isPrefix: field('patternType') === 'PREFIXED' }
+
+  return expandGrant(grant, (parameter) => `the ${ROLE_PARAMETERS[parameter].label.toLowerCase()}`).map((acl) => {
+    const own: Record<string, string> = { ...acl }
+    return parseAcl((name) => own[name] ?? field(name))
+  })
 }
 
-const presetForm = (preset: string, more: Html): Html =>
-  action(
-    `Allow a ${preset}`,
-    html`<form method="post" action="${ROOT}/access/acls/preset"><input type="hidden" name="preset" value="${preset}">
-<label>Principal<input name="principal" placeholder="User:alice" required></label><label>Topic<input name="TOPIC" placeholder="orders, or * for all" required></label>${more}
-<label class="check"><input type="checkbox" name="patternType" value="PREFIXED">All names with this prefix</label><button class="main">Allow</button></form>`
+function roleInput(role: RoleName, parameter: RoleParameter): Html {
+  const { label, isTopicLike } = ROLE_PARAMETERS[parameter]
+  const { required }: Role = ROLES[role]
+  const isRequired = required.includes(parameter)
+  const hint = `${isTopicLike ? 'names, with commas' : 'a name'}${allowsPattern(role, parameter) ? ', or *' : ''}`
+  return html`<label>${label}<input name="${formatPlaceholder(parameter)}" placeholder="${isRequired ? hint : 'none'}"${isRequired && html` required`}></label>`
+}
+
+function roleForm([role, title]: (typeof ROLE_FORMS)[number]): Html {
+  const parameters = listRoleParameters(role)
+  const prefix =
+    parameters.every((parameter) => allowsPattern(role, parameter)) &&
+    html`<label class="check"><input type="checkbox" name="patternType" value="PREFIXED">All names with this prefix</label>`
+  return action(
+    title,
+    html`<form method="post" action="${ROOT}/access/acls/preset"><input type="hidden" name="preset" value="${role}">
+<label>Principal<input name="principal" placeholder="User:alice" required></label>${parameters.map((parameter) => roleInput(role, parameter))}
+${prefix}<button class="main">Allow</button></form>`
   )
+}
 
 const options = (names: readonly string[]): Html[] => names.map((name) => html`<option>${name}</option>`)
 
@@ -150,8 +182,7 @@ const ACLS: List<Required<AclBinding>> = {
 function aclPart(acls: Access['acls'], query: URLSearchParams): Html {
   if (typeof acls === 'string') return empty(acls)
   return html`${listTable(acls, ACLS, query)}
-<div class="buttons">${presetForm('producer', html`<label>Transactional id<input name="TRANSACTIONAL_ID" placeholder="none"></label>`)}
-${presetForm('consumer', html`<label>Group<input name="GROUP" placeholder="billing, or * for all" required></label>`)}
+<div class="buttons">${ROLE_FORMS.map(roleForm)}
 ${action(
   'New ACL',
   html`<form method="post" action="${ROOT}/access/acls">

@@ -1,4 +1,4 @@
-// odradek acl why: shows the rule that allows or denies an operation for a user.
+// odradek acl: grants a role to a user, and shows the rule that allows or denies an operation.
 import type { AclBinding } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
 import {
@@ -6,11 +6,18 @@ import {
   authorizerSettings,
   CLUSTER_NAME,
   type Decision,
+  expandGrant,
+  formatPlaceholder,
   Identity,
+  listRoleParameters,
   parsePrincipal,
+  ROLE_NAMES,
+  ROLE_PARAMETER_NAMES,
+  ROLE_PARAMETERS,
+  type RoleParameter,
   StandardAuthorizer
 } from '@odradek/security'
-import { type Arguments, runVerb, usageError, type Verb } from './support/arguments.ts'
+import { type Arguments, type OptionSpec, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, readBytes, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
 
@@ -40,7 +47,7 @@ const why: Verb = {
   run: (args, io) =>
     withKafka(args, io, async (kafka, settings) => {
       const [user, operationName, resource] = args.rest
-      const principal = parsePrincipal(user.includes(':') ? user : `User:${user}`)
+      const principal = parsePrincipal(toPrincipal(user))
       const operation = numberIn(AclOperation, operationName)
       const [type, name] = parseResource(resource)
       const ofBroker = await brokerSettings(args, io)
@@ -64,7 +71,51 @@ const why: Verb = {
     })
 }
 
-export const verbs: Readonly<Record<string, Verb>> = { why }
+const toPrincipal = (user: string): string => (user.includes(':') ? user : `User:${user}`)
+const toFlag = (parameter: RoleParameter): string => formatPlaceholder(parameter).toLowerCase().replaceAll('_', '-')
+
+function describeFlag(parameter: RoleParameter): [string, OptionSpec] {
+  const roles = ROLE_NAMES.filter((role) => listRoleParameters(role).includes(parameter))
+  const help = `the ${ROLE_PARAMETERS[parameter].label.toLowerCase()}, for ${roles.join(', ')}; can be repeated`
+  return [toFlag(parameter), { value: 'NAME', isMany: true, help }]
+}
+
+const grant: Verb = {
+  spec: {
+    usage: 'acl grant USER ROLE',
+    about: `Adds the ACLs that a kind of program needs, and prints them. ROLE is one of ${ROLE_NAMES.join(', ')}.`,
+    options: {
+      ...Object.fromEntries(ROLE_PARAMETER_NAMES.map(describeFlag)),
+      prefix: { help: 'treat each name as a prefix' },
+      'dry-run': { help: 'only print the ACLs' }
+    },
+    least: 2,
+    most: 2
+  },
+  async run(args, io) {
+    const [user, roleName] = args.rest
+    const principal = toPrincipal(user)
+    if (!/^\w+:./.test(principal)) throw usageError(`USER is a name such as alice or User:alice, not "${user}"`)
+    const role = ROLE_NAMES.find((name) => name === roleName)
+    if (role === undefined) throw usageError(`ROLE must be one of ${ROLE_NAMES.join(', ')}, not ${roleName}`)
+
+    const names = Object.fromEntries(ROLE_PARAMETER_NAMES.map((name) => [name, args.texts(toFlag(name))]))
+    const acls = expandGrant({ role, names, isPrefix: args.has('prefix') }, (name) => `--${toFlag(name)}`)
+    if (!args.has('dry-run')) {
+      await withKafka(args, io, async (kafka, settings) => {
+        await kafka.admin(await adminSettings(settings)).createAcls(acls.map((acl) => ({ ...acl, principal })))
+        return 0
+      })
+    }
+
+    io.out(`${args.has('dry-run') ? 'would allow' : 'allowed'} for ${principal}:\n`)
+    const byResource = Map.groupBy(acls, (acl) => `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`)
+    for (const [resource, same] of byResource) io.out(`  ${resource}: ${same.map((acl) => acl.operation).join(', ')}\n`)
+    return 0
+  }
+}
+
+export const verbs: Readonly<Record<string, Verb>> = { grant, why }
 
 async function brokerSettings(args: Arguments, io: CommandIo): Promise<AuthorizerSettings | undefined> {
   const file = args.text('broker-config')

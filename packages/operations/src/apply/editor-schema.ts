@@ -1,5 +1,6 @@
 // A JSON Schema of the resources, for completion and validation in editors. `odradek apply` does not use it.
 import { topicConfigDefinitions } from '@odradek/config'
+import { listRoleParameters, ROLE_NAMES, ROLES } from '@odradek/security'
 import { COMPATIBILITY_LEVELS } from '../schema-difference.ts'
 import { ACL_OPERATIONS, ACL_RESOURCES, QUOTAS } from './user-names.ts'
 
@@ -23,6 +24,16 @@ function describeTopic(): object {
   return fields({ topicName: TEXT, partitions: COUNT, replicas: COUNT, config })
 }
 
+function describeGrant(): object {
+  const names = { anyOf: [TEXT, listOf(TEXT)] }
+  const ofRoles = ROLE_NAMES.map((name) => {
+    const role = { const: name, description: `The user ${ROLES[name].summary}.` }
+    const parameters = Object.fromEntries(listRoleParameters(name).map((parameter) => [parameter, names]))
+    return fields({ role, patternType: oneOf('literal', 'prefix'), ...parameters }, ['role', ...ROLES[name].required])
+  })
+  return { anyOf: ofRoles }
+}
+
 function describeUser(): object {
   const secretKeyRef = fields({ name: TEXT, key: TEXT, optional: ANY }, ['name', 'key'])
   const reference = { type: 'string', pattern: '^\\$\\{(env|file|directory):[^}]+\\}$' }
@@ -36,7 +47,11 @@ function describeUser(): object {
 
   return fields({
     authentication: fields({ type, password, validityDays: ANY, renewalDays: ANY }, ['type']),
-    authorization: fields({ type: oneOf('simple'), acls: listOf(fields(rule, ['resource'])) }),
+    authorization: fields({
+      type: oneOf('simple'),
+      acls: listOf(fields(rule, ['resource'])),
+      roles: listOf(describeGrant())
+    }),
     quotas: fields(Object.fromEntries(Object.keys(QUOTAS).map((name) => [name, TEXT]))),
     template: ANY
   })

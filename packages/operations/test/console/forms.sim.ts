@@ -164,6 +164,9 @@ const SESSIONS: Record<string, { setups: Setup[]; forms: Record<string, string[]
         'DESCRIBE TOPIC PREFIXED a',
         'READ GROUP LITERAL *'
       ].map((rest) => `acl ALLOW User:cy * ${rest}`),
+      '/access/acls/preset preset=queue-producer&principal=User:cy&QUEUE=a,+b': ['a', 'b'].flatMap((queue) =>
+        ['WRITE', 'DESCRIBE_CONFIGS'].map((operation) => `acl ALLOW User:cy * ${operation} TOPIC LITERAL ${queue}.jobs`)
+      ),
       [`DELETE /api/acls ${JSON.stringify(parseAcl(NARROW_ACL))}`]: [`no acl ${NARROW_ACL}`],
       '/access/users/remove name=+ann': ['no user  ann SCRAM-SHA-256'],
       '/access/quotas entity=user=*&name=producer_byte_rate&value=5': ['quota user=<default> producer_byte_rate 5'],

@@ -1,8 +1,8 @@
 // The `spec` of a user: its password, ACLs and quotas. No message quotes a password.
-import { errorText, hasReason } from '@odradek/base'
+import { errorText, hasReason, OdradekError } from '@odradek/base'
 import { type AclBinding, aclKey } from '@odradek/client'
 import { type ProviderSources, resolveConfigProviders } from '@odradek/config'
-import { CLUSTER_NAME } from '@odradek/security'
+import { CLUSTER_NAME, expandGrant, ROLE_NAMES, ROLE_PARAMETER_NAMES } from '@odradek/security'
 import { type DeclaredUser, formatProblem, type Problem } from '../declarations.ts'
 import { ACL_OPERATIONS, ACL_RESOURCES, QUOTAS } from '../user-names.ts'
 import type { Field } from './field.ts'
@@ -37,7 +37,10 @@ const namesIn = <T extends object>(table: T) => Object.keys(table) as (keyof T &
 
 export function readUser({ declared, spec, cluster }: Resource, secrets: Secrets): DeclaredUser {
   // `template` only customizes the Secret that Strimzi's operator writes.
-  const fields = spec.fields(['authentication', 'authorization', 'quotas', 'template'], { acls: 'authorization.acls' })
+  const fields = spec.fields(['authentication', 'authorization', 'quotas', 'template'], {
+    acls: 'authorization.acls',
+    roles: 'authorization.roles'
+  })
 
   const { type, password, ...periods } = fields.authentication.fields([
     'type',
@@ -54,15 +57,19 @@ export function readUser({ declared, spec, cluster }: Resource, secrets: Secrets
   }
   const name = hasCertificate ? `CN=${declared.name}` : declared.name
 
-  const authorization = fields.authorization.fields(['type', 'acls'])
+  const authorization = fields.authorization.fields(['type', 'acls', 'roles'])
   authorization.type.choice(['simple'])
   if (!declared.isDeleted) {
     for (const map of [spec, fields.authentication, fields.authorization, fields.quotas]) map.filled('{}')
-    authorization.acls.filled('[]')
+    for (const list of [authorization.acls, authorization.roles]) list.filled('[]')
   }
 
   const clusterNames = [CLUSTER_NAME, '*', cluster.text()]
-  const acls = authorization.acls.items().flatMap((rule) => readRule(rule, { principal: `User:${name}`, clusterNames }))
+  const principal = `User:${name}`
+  const acls = [
+    ...authorization.acls.items().flatMap((rule) => readRule(rule, { principal, clusterNames })),
+    ...authorization.roles.items().flatMap((grant) => readGrant(grant, principal))
+  ]
   const sorted = [...new Map(acls.map((acl) => [aclKey(acl), acl]))].sort(([a], [b]) => (a < b ? -1 : 1))
 
   return {
@@ -113,6 +120,23 @@ function readRule(rule: Field, { principal, clusterNames }: RuleContext): Requir
     operation: ACL_OPERATIONS[field.required().choice(namesIn(ACL_OPERATIONS)) ?? 'Describe'],
     permission
   }))
+}
+
+function readGrant(grant: Field, principal: string): Required<AclBinding>[] {
+  const fields = grant.fields(['role', 'patternType', ...ROLE_PARAMETER_NAMES], { name: 'role' })
+  const role = grant.isMap || grant.isAbsent ? fields.role.required().choice(ROLE_NAMES) : undefined
+  const isPrefix = fields.patternType.choice(['literal', 'prefix']) === 'prefix'
+  const readNames = (field: Field) =>
+    (field.isList ? field.items().map((item) => item.required()) : [field]).flatMap((item) => item.name() ?? [])
+  const names = Object.fromEntries(ROLE_PARAMETER_NAMES.map((name) => [name, readNames(fields[name])]))
+  if (role === undefined) return []
+
+  try {
+    return expandGrant({ role, names, isPrefix }).map((acl) => ({ ...acl, principal, host: '*', permission: 'ALLOW' }))
+  } catch (error) {
+    if (!(error instanceof OdradekError)) throw error
+    return grant.refuse(`is invalid. ${errorText(error)}`) ?? []
+  }
 }
 
 function readQuotas(quotas: Field): Record<string, number> {

@@ -1,0 +1,52 @@
+// docs/reference/permissions.md, from the table of roles.
+import { formatPlaceholder, ROLE_NAMES, ROLES, type Role, type RolePermission } from '@odradek/security'
+
+const INTRODUCTION = `# Permissions by role
+
+A role is the list of ACLs that one kind of program needs. [Grant it](../guides/security.md#grant-a-role) with \`odradek acl grant\`, \`odradek apply\` or the console.
+The cluster stores only the ACLs, so roles also work with Apache Kafka.
+
+- Uppercase words stand for the role's names. Each name can be a list, and \`…\` marks a prefixed ACL.
+- Read, Write, Delete and Alter imply Describe, and AlterConfigs implies DescribeConfigs.
+- A role includes all its rows. If you write ACLs by hand, omit the rows whose purpose you do not need. No program needs Create for a topic that exists.
+- A name can be \`*\` or a prefix, unless the role derives other names from it.
+`
+
+const NOTES: Readonly<Record<string, string>> = {
+  producer: 'This is `kafka-acls --producer`.',
+  consumer: 'This is `kafka-acls --consumer`.',
+  'dead-letter-consumer': 'Retry topics with other names than the default need their own ACLs.',
+  'queue-worker': 'The permissions on the `.set-aside` topic are needed even if it does not exist.',
+  'streams-application':
+    'The prefix of the application `shop` also covers the topics of an application `shop-eu`, so let no id start with another id and a hyphen. List a dead letter topic as an output.',
+  'connect-worker':
+    'Connectors use the same user. Add `producer` for the topics of each source and for dead letter topics, and `consumer` with the group `connect-NAME` for each sink.',
+  'mirror-source':
+    'Brokers hide the topics and groups on which the user has no permission, so MirrorMaker skips them without a warning.',
+  'mirror-target':
+    'These names are those of the default replication policy. With `IdentityReplicationPolicy`, also grant the permissions on `SOURCE.…` on each copied topic.',
+  'schema-registry': "A built-in registry uses the node's user, which also needs Describe on the cluster.",
+  'http-service': 'Omit Write if pages only read.',
+  backup: '[A restore](../guides/backup.md#a-secured-cluster) needs other permissions.'
+}
+
+const formatOperation = (name: string): string =>
+  name.toLowerCase().replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())
+
+function formatRow({ resourceType, template, isPrefix, operations, purpose }: RolePermission): string {
+  const type = resourceType.toLowerCase().replace('_', ' ')
+  const name = template.replace(/\{(\w+)\}/g, (_, parameter: string) => formatPlaceholder(parameter))
+  const resource = resourceType === 'CLUSTER' ? type : `${type} \`${name}${isPrefix ? '…' : ''}\``
+  return `| ${resource} | ${operations.map(formatOperation).join(', ')} | ${purpose ?? ''} |`
+}
+
+export function permissionsPage(): string {
+  const sections = ROLE_NAMES.map((name) => {
+    const { summary, required, optional = [], permissions }: Role = ROLES[name]
+    const names = [...required.map((each) => `\`${each}\``), ...optional.map((each) => `\`${each}\` (optional)`)]
+    const text = [`The user ${summary}.`, names.length > 0 && `Names: ${names.join(', ')}.`, NOTES[name]]
+    const table = ['| resource | operations | only for |', '|---|---|---|', ...permissions.map(formatRow)]
+    return `## ${name}\n\n${text.filter(Boolean).join(' ')}\n\n${table.join('\n')}\n`
+  })
+  return [INTRODUCTION, ...sections].join('\n')
+}
