@@ -25,6 +25,12 @@ export interface ErrorReasons {
    * that need another type there.
    */
   NEW_TABLE_ADVISED: { readonly retypedFields: readonly string[] }
+  /** ACLs deny `operation`, such as `Read`. `resourceName` is undefined for the cluster, and if only the message has it. */
+  PERMISSION_MISSING: {
+    readonly operation: string
+    readonly resourceType: string
+    readonly resourceName: string | undefined
+  }
   /**
    * A restore stopped before writing, because of `findings`. `addedArguments` are options that resolve some of them,
    * or all of them if `isResolved` is true.

@@ -1,7 +1,7 @@
 // Client errors. `code` and `name` are Kafka's error name (TOPIC_ALREADY_EXISTS), and `errorCode` is its number. A
 // failure that has no number in Kafka (PROTOCOL_VIOLATION, NO_RESOLVABLE_BOOTSTRAP, …) has its own name, and the number
 // of UNKNOWN_SERVER_ERROR.
-import { copyReason, isError, OdradekError, type ReasonOptions } from '@odradek/base'
+import { copyReason, hasReason, isError, OdradekError, type ReasonOptions } from '@odradek/base'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 
 export interface KafkaErrorOptions {
@@ -56,13 +56,23 @@ export class PartialFailureError<V = unknown> extends KafkaError {
     super(first.errorCode, {
       ...copyReason(first),
       code: first.code,
-      message: `${key}: ${first.message}${rest}`,
+      message: `${key}: ${explainError(first)}${rest}`,
       cause: first,
       retriable: first.retriable
     })
     this.errors = errors
     this.values = values
   }
+}
+
+/** Returns the message of an error, with the missing permission if that is known. */
+export function explainError(error: Error): string {
+  if (!hasReason(error, 'PERMISSION_MISSING')) return error.message
+
+  const { operation, resourceType, resourceName } = error.details
+  const resource = resourceName === undefined ? resourceType : `${resourceType} ${resourceName}`
+  const advice = `The user needs the permission ${operation} on the ${resource}.`
+  return error.message.includes(advice) ? error.message : `${error.message.replace(/\.?$/, '.')} ${advice}`
 }
 
 const transportCodes: Readonly<Record<string, number>> = {

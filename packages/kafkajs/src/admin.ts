@@ -162,7 +162,10 @@ async function createTopics(
   })
   const { errors } = await admin.createTopics(wanted, { validateOnly, timeoutMs: toTimeoutMs(timeout) }).outcomes()
   if (errors.size > 0) {
-    if ([...errors.values()].every(({ code }) => code === 'TOPIC_ALREADY_EXISTS')) return false
+    // A broker checks the Create permission before it looks for the topic.
+    const denied = names.filter((name) => errors.get(name)?.code === 'TOPIC_AUTHORIZATION_FAILED')
+    const existing = denied.length === 0 ? undefined : (await admin.describeTopics(denied).outcomes()).values
+    if ([...errors].every(([name, { code }]) => code === 'TOPIC_ALREADY_EXISTS' || existing?.has(name))) return false
     const list = [...errors].map(([topic, error]) => new KafkaJSCreateTopicError(protocolError(error), topic))
     throw new KafkaJSAggregateError('Topic creation errors', list)
   }

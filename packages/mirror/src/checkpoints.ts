@@ -1,8 +1,9 @@
 // MirrorCheckpointConnector: publishes the translated offsets of the source cluster's groups, and applies them if
 // configured.
 
-import { topicPartitionKey } from '@odradek/base'
+import { hasReason, topicPartitionKey } from '@odradek/base'
 import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
+import { explainError } from '@odradek/client/admin'
 import { type SourceConnector, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import {
@@ -360,7 +361,10 @@ export class Groups {
     for (const [group, translated] of byGroup) {
       const failure = unread.get(group)
       if (failure !== undefined)
-        this.#log(`the offsets of group ${group} cannot be read at ${this.#pair.target}: ${failure.message}`, 'WARN')
+        this.#log(
+          `the offsets of group ${group} cannot be read at ${this.#pair.target}: ${explainError(failure)}`,
+          'WARN'
+        )
       if (inUse.has(group) || failure !== undefined) continue
       const committed = values.get(group)
       const ahead = translated.filter((checkpoint) => {
@@ -388,7 +392,8 @@ export class Groups {
       }
       for (const [topicPartition, error] of errors)
         this.#log(
-          `the offsets of group ${group} in ${topicPartition} could not be written at ${this.#pair.target}: ${error.message}`
+          `the offsets of group ${group} in ${topicPartition} could not be written at ${this.#pair.target}: ${explainError(error)}`,
+          hasReason(error, 'PERMISSION_MISSING') ? 'WARN' : undefined
         )
     }
   }

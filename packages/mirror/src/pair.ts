@@ -175,13 +175,7 @@ export class ClusterPair {
         Math.min(REPLICAS, countMachines((await admin.describeCluster()).nodes))
       )
       const configs = { 'cleanup.policy': 'compact' } as const
-      const { errors } = await admin
-        .createTopics([{ name, numPartitions: partitions, replicationFactor, configs }])
-        .outcomes()
-      // Another process or task may have created the topic first, even if this broker does not list it yet.
-      for (const error of errors.values()) {
-        if (error.code !== 'TOPIC_ALREADY_EXISTS') throw error
-      }
+      await admin.createTopics([{ name, numPartitions: partitions, replicationFactor, configs }], { ifNotExists: true })
     } finally {
       await admin.close()
     }

@@ -1,6 +1,6 @@
 // MirrorSourceConnector: copies the records of topics into partitions with the same number, and publishes offset syncs.
 
-import { topicPartitionKey } from '@odradek/base'
+import { hasReason, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, Producer, TopicPartition } from '@odradek/client'
 import {
   type ConnectObject,
@@ -456,7 +456,8 @@ class Replicator {
       ?.send(this.#pair.syncs.topic, { ...bytes, headers: topicIdHeaders(topicPartition), partition: 0 })
       .catch((error: Error) => {
         this.#log(
-          `an offset could not be written to ${this.#pair.syncs.topic}; groups of ${topicPartition.topic} are translated with the next one: ${error.message}`
+          `an offset could not be written to ${this.#pair.syncs.topic}; groups of ${topicPartition.topic} are translated with the next one: ${error.message}`,
+          hasReason(error, 'PERMISSION_MISSING') ? 'WARN' : undefined
         )
       })
   }

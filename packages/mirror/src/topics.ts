@@ -1,6 +1,7 @@
 // Keeps the partition counts, settings and read ACLs of target topics in sync with their source topics.
 
 import type { Admin, KafkaError, NewTopic } from '@odradek/client'
+import { explainError } from '@odradek/client/admin'
 import type { SourceContext } from '@odradek/connect'
 import { type Configs, chooseReplicationFactor, findUnsafeSettings, isLeftToTarget } from './copy-safety.ts'
 import { type ClusterPair, patternMatcher, unmatchedPatterns } from './pair.ts'
@@ -68,7 +69,7 @@ export class Topics {
   report(problem: string, errors: ReadonlyMap<string, KafkaError>): void {
     for (const [name, error] of errors) {
       if (error.retriable) this.isIncomplete = true
-      this.#log(`${name} ${problem}${error.retriable ? ' for now' : ''}: ${error.message}`, 'WARN')
+      this.#log(`${name} ${problem}${error.retriable ? ' for now' : ''}: ${explainError(error)}`, 'WARN')
     }
   }
 
@@ -219,7 +220,8 @@ export class Topics {
       .describeAcls({ resourceType: 'TOPIC', patternType: 'LITERAL' })
       .catch((error: KafkaError) => {
         if (error.code === 'SECURITY_DISABLED') return []
-        throw error
+        if (error.code !== 'CLUSTER_AUTHORIZATION_FAILED') throw error
+        throw new Error(`Copying ACLs needs the permission Describe on the cluster ${source}`, { cause: error })
       })
     const copies = acls
       .filter(

@@ -5,7 +5,14 @@
 // records, so each transaction first rewrites the keys of preceding aborted records with their committed values. A
 // write is confirmed after it is replayed, so a reader at the last stable offset has all confirmed writes.
 import { assert, registryRetentionMs, SCHEMAS_TOPIC, SerialQueue } from '@odradek/base'
-import type { Admin, Consumer, Kafka, Producer, TopicDescription } from '@odradek/client'
+import {
+  type Admin,
+  type Consumer,
+  type Kafka,
+  PartialFailureError,
+  type Producer,
+  type TopicDescription
+} from '@odradek/client'
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { OffsetGaps } from './offset-gaps.ts'
@@ -200,21 +207,19 @@ export class Store {
   }
 
   async #hasHadWriter(): Promise<boolean> {
-    const { errors } = await this.#admin.describeTransactions([this.#transactionalId], CALL).outcomes()
+    const { values, errors } = await this.#admin.describeTransactions([this.#transactionalId], CALL).outcomes()
     const [error] = errors.values()
     if (error === undefined) return true
     if (error.code === 'TRANSACTIONAL_ID_NOT_FOUND' || error.code === 'UNSUPPORTED_VERSION') return false
-    throw error
+    throw new PartialFailureError(errors, values)
   }
 
   /** Asks the controller whether the name is free, because the metadata of a broker may be stale. */
   async #refuseIfDeleted(): Promise<void> {
     const { topic } = this.#partition
     const wanted = await this.#newTopic()
-    const { values, errors } = await this.#admin.createTopics([wanted], { ...CALL, validateOnly: true }).outcomes()
-    const error = errors.get(topic)
-    if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') throw error
-    if (!values.has(topic)) return
+    const created = await this.#admin.createTopics([wanted], { ...CALL, validateOnly: true, ifNotExists: true })
+    if (!created.get(topic)?.isNew) return
     const remedy = 'restore it, or create it with cleanup.policy=compact to start again at id 1'
     refuse(Code.STORE_ERROR, `${topic} was deleted with its schemas: ${remedy}. Then restart the registries`)
   }

@@ -1,9 +1,9 @@
 // Reads the settings, ACLs and quotas that a backup saves.
 
-import type { ConfigEntry } from '@odradek/client'
+import { type ConfigEntry, KafkaError } from '@odradek/client'
 import { configResourceKey } from '@odradek/client/admin'
 import { BACKUP_MARKS_SETTING, HELD_BACKUPS_SETTING, LAST_BACKUP_SETTING } from '@odradek/operations/last-backup'
-import { CommandSetting } from '@odradek/protocol'
+import { CommandSetting, ErrorCode } from '@odradek/protocol'
 import type { Configs, SavedSettings, SavedTopic } from '../archive/manifest.ts'
 import { TOPIC_DEFAULTS } from '../inheritance.ts'
 import type { Job } from '../job.ts'
@@ -46,10 +46,16 @@ function ignoreUnsupported(error: unknown): undefined {
   if (!hasCode(error, 'UNSUPPORTED_VERSION', 'SECURITY_DISABLED')) throw error
 }
 
+function explainDenial(cause: unknown): never {
+  if (!hasCode(cause, 'CLUSTER_AUTHORIZATION_FAILED')) throw cause
+  const message = 'A backup needs the permissions Describe and DescribeConfigs on the cluster'
+  throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, { message, cause })
+}
+
 export async function readSettings(job: Job): Promise<{ settings: SavedSettings; status: ClusterStatus }> {
   const { admin } = job
-  const acls = (await admin.describeAcls().catch(ignoreUnsupported)) ?? []
-  const quotas = await admin.describeClientQuotas()
+  const acls = (await admin.describeAcls().catch(ignoreUnsupported).catch(explainDenial)) ?? []
+  const quotas = await admin.describeClientQuotas().catch(explainDenial)
   const users = await admin.describeUserScramCredentials().catch(ignoreUnsupported)
   const secrets = Array.from(users?.keys() ?? [], (user) => `the SCRAM password of ${user}`)
 

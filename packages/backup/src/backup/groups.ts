@@ -2,6 +2,7 @@
 // __consumer_offsets.
 import { GROUP_METADATA_TOPIC } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
+import { explainError } from '@odradek/client/admin'
 import { findGroupGap } from '@odradek/operations/whole-lists'
 import type { LeftOut, Manifest, Position } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
@@ -30,7 +31,9 @@ export async function readGroups({ admin }: Job, { topics, leftOut }: FoundTopic
   const otherIds = groups.map(({ groupId }) => groupId).filter((id) => lacksOffsetsLog && !shareIds.includes(id))
   const shared = await admin.listShareGroupOffsets(shareIds, options).outcomes()
   const committed = await admin.listConsumerGroupOffsets(otherIds, options).outcomes()
-  for (const [group, { message }] of [...shared.errors, ...committed.errors]) failures.push({ group, reason: message })
+  for (const [group, error] of [...shared.errors, ...committed.errors]) {
+    failures.push({ group, reason: explainError(error) })
+  }
 
   const sharePositions = [...shared.values].flatMap(([group, offsets]) =>
     present(offsets).map(({ topic, partition, startOffset }) => ({ group, topic, partition, offset: startOffset }))

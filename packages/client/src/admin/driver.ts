@@ -1,8 +1,10 @@
 // The shared implementation of admin calls for several items. It routes each item to its broker, sends one request per
 // broker, splits the responses by item, and retries transient errors (a coordinator or leader change, an exceeded
 // quota) until the deadline.
+
 import { OdradekError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
+import { nameAdminPermission } from '../denials.ts'
 import { KafkaError, timedOut, toKafkaError } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import type { CoordinatorKind } from '../network/coordinators.ts'
@@ -167,7 +169,7 @@ class Driver<V> {
       return
     }
     this.#pending.delete(key)
-    this.#errors.set(key, outcome)
+    this.#errors.set(key, nameAdminPermission(outcome, { call: this.#plan.what, key }))
   }
 
   #isRetriable(error: KafkaError): boolean {

@@ -48,7 +48,7 @@ export interface TypedTopic extends NamedTopic {
 }
 
 export interface CreateTopicsOptions extends CallOptions {
-  /** Succeeds for a topic that already exists, and leaves it unchanged. */
+  /** Succeeds for a topic that already exists, and leaves it unchanged. Such a topic needs no Create permission. */
   readonly ifNotExists?: boolean
   /** Validates the request without applying it. */
   readonly validateOnly?: boolean
@@ -151,9 +151,8 @@ export function createTopics(
   const wanted = new Map(topics.map(newTopic).map((topic) => [topic.name, topic]))
   const rest = sharedDeadline(cluster, options)
   const finish = async (made: Outcomes<CreatedTopic>): Promise<Outcomes<CreatedTopic>> => {
-    const existing = [...made.errors]
-      .filter(([, { errorCode }]) => options.ifNotExists === true && errorCode === ErrorCode.TOPIC_ALREADY_EXISTS)
-      .map(([name]) => ({ name, topicId: ZERO_UUID }))
+    const existingNames = options.ifNotExists === true ? await findExisting(cluster, made.errors, rest()) : []
+    const existing = existingNames.map((name) => ({ name, topicId: ZERO_UUID }))
     const expected = [...(options.validateOnly === true ? [] : made.values.values()), ...existing]
     const topics = expected.map(({ name, topicId }) => ({ name, topicId, partitionsMin: 1 }))
     const { signal, timeoutMs = 0 } = rest()
@@ -167,6 +166,26 @@ export function createTopics(
     return outcomes
   }
   return new KeyedResult(makeTopics(cluster, wanted, options).outcomes().then(finish))
+}
+
+/**
+ * Returns the topics that were not created, but exist. Brokers check the Create permission before they look for the
+ * topic, so a denied topic may exist too. If that cannot be determined, the denial stands.
+ */
+async function findExisting(
+  cluster: Cluster,
+  errors: ReadonlyMap<string, KafkaError>,
+  options: CallOptions
+): Promise<string[]> {
+  const failedWith = (code: number) => [...errors.keys()].filter((name) => errors.get(name)?.errorCode === code)
+  const existing = failedWith(ErrorCode.TOPIC_ALREADY_EXISTS)
+  const denied = failedWith(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+  if (denied.length === 0) return existing
+
+  const { values } = await describeTopics(cluster, denied, options)
+    .outcomes()
+    .catch((error) => failWrite(error, true, options.signal))
+  return [...existing, ...values.keys()]
 }
 
 /** Warns if the caller asked for delayed delivery, but the existing topic does not support it. */
@@ -208,7 +227,10 @@ async function withExisting(
   })
   const errors = [...made.errors].filter(([name]) => !names.has(name))
   for (const [name, error] of described.errors) {
-    errors.push([name, toWriteError(error, made.errors.get(name)?.outcome === 'unknown')])
+    // A user who may create a topic may still be unable to describe it.
+    const hidden = { name, isNew: false, topicId: ZERO_UUID, numPartitions: -1, replicationFactor: -1, configs: [] }
+    if (error.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) existing.push([name, hidden])
+    else errors.push([name, toWriteError(error, made.errors.get(name)?.outcome === 'unknown')])
   }
   return { values: new Map([...made.values, ...existing]), errors: new Map(errors) }
 }

@@ -2,10 +2,12 @@
 // (start offsets), commits.ts (commits) and a Membership (the group protocol). Everything runs on one event loop.
 // Records are delivered and listeners are called only inside `poll`, and only one poll runs at a time. A commit never
 // skips an unfinished record, which each partition tracks in `unfinished`.
+
 import type { ConsumerSettings } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { listConsumerGroupOffsets } from '../admin/group-offsets.ts'
+import { nameReadPermission } from '../denials.ts'
 import { publish } from '../diagnostics.ts'
 import { closedError, illegalState, type KafkaError, writeError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
@@ -130,7 +132,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       throw invalidConfig('enable.auto.commit needs a group.id')
 
     const isReadCommitted = this.#isolation === 'read_committed'
-    const onError = (error: KafkaError): void => this.#wait.fail(error)
+    const onError = (error: KafkaError): void => this.#wait.fail(nameReadPermission(error, groupId))
     const refresh = (topic: string): void => this.#subscriber.refresh(topic)
     const states = (): Iterable<PartitionState> => this.#assignment.states()
     const wake = (): void => this.#wait.wake()
@@ -839,7 +841,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
         this.#subscriber.refreshMissing()
         this.#updateFetches()
       },
-      onError: (error) => this.#wait.fail(error),
+      onError: (error) => this.#wait.fail(nameReadPermission(error, this.#settings['group.id'])),
       log: (message, error) => this.#log('WARN', message, error)
     })
   }

@@ -3,10 +3,12 @@
 // Connections are opened lazily, and every wait is bounded by a deadline or a signal. Data from brokers is validated
 // (metadata.ts, client-connection.ts). `call` retries transient errors, and throws a KafkaError. Hot paths use the
 // synchronous `findLeader` and `peek`, and send on the connection directly.
+
 import { formatAddress, type Uuid } from '@odradek/base'
 import { ErrorCode, type Input, type MessageCodec } from '@odradek/protocol'
 import type { ClientConnection, ClientSecurity, SendOptions } from '@odradek/transport'
 import type { SocketBuffers, TimerHandle, World } from '@odradek/world'
+import { nameCoordinatorPermission } from '../denials.ts'
 import { publish, trace } from '../diagnostics.ts'
 import { closedError, KafkaError } from '../errors.ts'
 import { HealthMonitor } from '../health/health-monitor.ts'
@@ -411,7 +413,8 @@ export class Cluster {
     if (found !== undefined) return found.id
     const node = await this.#retry(`Finding the coordinator of ${type} ${key}`, options, async (signal) => {
       const result = (await this.findCoordinators(type, [key], signal)).get(key)
-      if (result === undefined || result instanceof KafkaError) throw result
+      if (result instanceof KafkaError) throw nameCoordinatorPermission(result, key)
+      if (result === undefined) throw result
       return result
     })
     return node.id
@@ -604,7 +607,8 @@ export class Cluster {
     if ('coordinator' in target) {
       const { type, coordinator: key } = target
       const found = (await this.findCoordinators(type, [key], signal)).get(key)
-      if (found === undefined || found instanceof KafkaError) throw found
+      if (found instanceof KafkaError) throw nameCoordinatorPermission(found, key)
+      if (found === undefined) throw found
       return this.#pool.get(found, 'coordinator', signal)
     }
     await this.#knowNodes(signal)

@@ -10,6 +10,7 @@ import type { ProducerSettings } from '@odradek/config'
 import { type CompressionType, ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
 import { type World, warnOfNames } from '@odradek/world'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
+import { nameWritePermission } from '../denials.ts'
 import { hasSubscribers, publish } from '../diagnostics.ts'
 import { closedError, errorForCode, KafkaError, toKafkaError, writeError } from '../errors.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
@@ -661,7 +662,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
         state === undefined
           ? `Topic ${name}: ${absent}`
           : `${name} has ${state.partitionCount} partition(s), and no partition ${partition}`
-      throw new KafkaError(code, { message: what })
+      throw nameWritePermission(new KafkaError(code, { message: what }), name)
     })
   }
 

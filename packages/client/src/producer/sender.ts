@@ -10,6 +10,7 @@ import { ErrorCode, ProduceRequest, ProduceResponse } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
 import { describeProducers, type ProducerState } from '../admin/transactions.ts'
+import { nameWritePermission } from '../denials.ts'
 import { publish, trace } from '../diagnostics.ts'
 import { KafkaError, toKafkaError, withOutcome } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -518,7 +519,7 @@ export class Sender {
   #fail(batch: ProducerBatch, cause: KafkaError, wasNotWritten: boolean): void {
     if (batch.isDone) return
     const outcome = batch.attemptsInDoubt > 0 ? 'unknown' : 'not-done'
-    const error = withOutcome(cause, outcome)
+    const error = withOutcome(nameWritePermission(cause, batch.queue.topic), outcome)
     batch.recordErrors &&= new Map([...batch.recordErrors].map(([index, each]) => [index, withOutcome(each, outcome)]))
 
     const { queue } = batch

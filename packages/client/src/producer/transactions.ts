@@ -6,6 +6,7 @@
 // except abort throws that error. An error is fatal if it shows that another producer has the same id, or that this
 // producer may not continue. Every method then throws it, and the application needs a new producer. The exceptions are an
 // expired id (see `renew`), and a denial or an abort that came too late (see `resume`).
+
 import { assert, copyReason } from '@odradek/base'
 import {
   AddOffsetsToTxnRequest,
@@ -22,6 +23,7 @@ import {
 } from '@odradek/protocol'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
 import { describeTransactions } from '../admin/transactions.ts'
+import { nameCoordinatorPermission, nameReadPermission } from '../denials.ts'
 import { trace } from '../diagnostics.ts'
 import { errorForCode, KafkaError, toKafkaError, withOutcome } from '../errors.ts'
 import { findReadTopicIds, metadataSources } from '../metadata-sources.ts'
@@ -329,7 +331,9 @@ export class TransactionManager implements SenderTransactions {
       await this.#learnVersion(options)
       this.#identity.set({ producerId: response.producerId, producerEpoch: response.producerEpoch })
     } catch (error) {
-      throw this.#fatalOrSame(error)
+      throw this.#fatalOrSame(
+        error instanceof KafkaError ? nameCoordinatorPermission(error, this.transactionalId) : error
+      )
     }
   }
 
@@ -444,7 +448,11 @@ export class TransactionManager implements SenderTransactions {
       if (error === undefined) return undefined
       if (code === ErrorCode.UNKNOWN_TOPIC_ID) this.#topicIds?.forget()
       cluster.noticeError(target, error)
-      if (error.errorCode !== ErrorCode.ILLEGAL_GENERATION) throw error
+      if (error.errorCode !== ErrorCode.ILLEGAL_GENERATION) {
+        const topic = response.topics.find(({ partitions }) => partitions.some(({ errorCode }) => errorCode === code))
+        const name = topic?.name || topics.find(({ topicId }) => topicId === topic?.topicId)?.name
+        throw nameReadPermission(error, groupId, name)
+      }
 
       const renewed = metadataSources.get(group)?.renew(offsets, generationId)
       if (renewed === undefined) throw error

@@ -5,6 +5,7 @@
 // As in the consumer, everything runs on one event loop, and only one poll runs at a time. With implicit
 // acknowledgement, the next poll, commit or close accepts the records of the previous poll. `run` and `stream` use a
 // ShareWorker instead.
+
 import type { ShareConsumerSettings } from '@odradek/config'
 import { failWrite } from '../admin/writes.ts'
 import type { PollMetrics } from '../consumer/consumer-metrics.ts'
@@ -19,6 +20,7 @@ import type { ConsumerRecord } from '../consumer/record.ts'
 import { withFormerRetryTopics } from '../consumer/run/former-retry-topics.ts'
 import { isRetryTopics, type RetryTopicsRun, withRetryTopics } from '../consumer/run/retry-topics.ts'
 import type { PollOptions } from '../consumer/types.ts'
+import { nameReadPermission } from '../denials.ts'
 import { closedError, illegalState, type KafkaError, timedOut, toKafkaError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
@@ -109,7 +111,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#isImplicit = settings['share.acknowledgement.mode'].toLowerCase() === 'implicit'
     this.#wait = new PollWait(cluster.world)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
-    const onError = (error: KafkaError): void => this.#wait.fail(error)
+    const onError = (error: KafkaError): void => this.#wait.fail(nameReadPermission(error, groupId))
     this.#membership = new ShareMembership({
       cluster,
       groupId,

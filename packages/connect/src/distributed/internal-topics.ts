@@ -4,7 +4,6 @@
 import type { Admin, NewTopic } from '@odradek/client'
 import type { Settings } from '../settings.ts'
 import { ConfigError, required } from '../settings.ts'
-import { createTopic } from '../worker/topic-creation.ts'
 import { workerFlag } from '../worker-settings.ts'
 
 export type Purpose = 'config' | 'offset' | 'status'
@@ -62,7 +61,7 @@ export async function ensureTopic(
       throw new ConfigError(
         `${prefix}topic: ${name} does not exist; create it with cleanup.policy=compact, or set internal.topics.automatic.creation.enable=true`
       )
-    await createTopic(admin, topic).catch((error) => {
+    await admin.createTopics([topic], { ifNotExists: true }).catch((error) => {
       throw new ConfigError(`${prefix}topic: ${name} cannot be created: ${(error as Error).message}`, { cause: error })
     })
     return

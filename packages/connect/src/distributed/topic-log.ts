@@ -1,7 +1,7 @@
 // A topic that holds state shared by the workers. It is read from the beginning at startup, and then tailed. Each
 // record is delivered once, in partition order. In Apache Kafka: KafkaBasedLog.
 
-import type { Admin, Consumer, Kafka, Producer } from '@odradek/client'
+import { type Admin, type Consumer, type Kafka, KafkaError, type Producer } from '@odradek/client'
 import type { World } from '@odradek/world'
 import { ConfigError } from '../settings.ts'
 import { sleep } from '../worker/waiting.ts'
@@ -52,6 +52,8 @@ export class TopicLog {
   #partitions: readonly number[] = []
   #producer: Producer | undefined
   #following: Promise<void> = Promise.resolve()
+  /** Defined during startup, which fails if the topic may not be read. */
+  #starting: AbortController | undefined
 
   constructor(options: TopicLogOptions) {
     this.#options = options
@@ -77,8 +79,10 @@ export class TopicLog {
     const topicPartitions = this.#partitions.map((partition) => ({ topic, partition }))
     this.#consumer.assign(topicPartitions)
     this.#consumer.seekToBeginning(topicPartitions)
+    this.#starting = new AbortController()
     this.#following = this.#follow()
-    await this.readToEnd()
+    await this.readToEnd(this.#starting.signal)
+    this.#starting = undefined
   }
 
   /**
@@ -151,6 +155,9 @@ export class TopicLog {
         await this.#readSome()
       } catch (error) {
         if (this.#stopped.signal.aborted) return
+        const isDenied = error instanceof KafkaError && error.code === 'TOPIC_AUTHORIZATION_FAILED'
+        if (isDenied && this.#starting !== undefined) return this.#starting.abort(error)
+
         world.logger.log('ERROR', LOGGER, `${topic} cannot be read; this is retried`, error)
         await sleep(world, RETRY_MS, this.#stopped.signal)
       }

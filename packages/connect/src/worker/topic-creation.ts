@@ -1,7 +1,7 @@
 // Creates a source's missing topics from the `topic.creation.*` settings. Without those settings, the broker creates
 // the topics if auto-creation is enabled.
 
-import type { Admin, NewTopic } from '@odradek/client'
+import type { NewTopic } from '@odradek/client'
 import { Pattern } from '@odradek/java'
 import { countMachines } from '@odradek/placement'
 import type { Settings } from '../settings.ts'
@@ -47,7 +47,8 @@ export class SourceTopicCreator {
   async ensure(topic: string): Promise<void> {
     const admin = createAdmin(this.#host, this.#settings)
     try {
-      if (!(await admin.listTopics()).has(topic)) await createTopic(admin, this.#describe(topic))
+      if (!(await admin.listTopics()).has(topic))
+        await admin.createTopics([this.#describe(topic)], { ifNotExists: true })
       this.#known.add(topic)
     } finally {
       await admin.close()
@@ -69,14 +70,6 @@ export class SourceTopicCreator {
     const number = (text = '-1'): number | undefined => (Number(text) === -1 ? undefined : Number(text))
     return { name, numPartitions: number(partitions), replicationFactor: number(replicas), configs }
   }
-}
-
-/**
- * Succeeds if the topic already exists: another worker may have just created it, before the brokers can describe it.
- */
-export async function createTopic(admin: Admin, topic: NewTopic): Promise<void> {
-  const error = (await admin.createTopics([topic]).outcomes()).errors.get(topic.name)
-  if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') throw error
 }
 
 export function checkTopicCreation(settings: Settings): void {
@@ -102,7 +95,8 @@ export async function createDeadLetterQueue(host: TaskHost, settings: Settings):
       settings['errors.deadletterqueue.topic.replication.factor'] ??
         Math.min(3, countMachines((await admin.describeCluster()).nodes))
     )
-    await createTopic(admin, { name, numPartitions: 1, replicationFactor: replicas === -1 ? undefined : replicas })
+    const replicationFactor = replicas === -1 ? undefined : replicas
+    await admin.createTopics([{ name, numPartitions: 1, replicationFactor }], { ifNotExists: true })
   } finally {
     await admin.close()
   }

@@ -7,7 +7,7 @@ import { OverridePolicy } from '../../src/herder/override-policy.ts'
 import { hidePasswords } from '../../src/herder/secrets.ts'
 import { ConfigError, DataError, RetriableError } from '../../src/index.ts'
 import { Refusals } from '../../src/worker/refusals.ts'
-import { createDeadLetterQueue, createTopic } from '../../src/worker/topic-creation.ts'
+import { createDeadLetterQueue } from '../../src/worker/topic-creation.ts'
 
 test('a source that requires exactly-once is refused unless both worker and connector can give it', () => {
   const check = (support: string, isExactlyOnce?: () => boolean) => () => {
@@ -25,15 +25,6 @@ test('a source that requires exactly-once is refused unless both worker and conn
     /does not support/
   )
   assert.doesNotThrow(check('enabled', () => true))
-})
-
-test('a topic that another worker has created is not a failure, but any other refusal is', async () => {
-  const create = (code: string) => {
-    const outcomes = async () => ({ errors: new Map([['t', { code }]]) })
-    return createTopic(partial({ createTopics: () => ({ outcomes }) }), { name: 't' })
-  }
-  await create('TOPIC_ALREADY_EXISTS')
-  await assert.rejects(create('POLICY_VIOLATION'), { code: 'POLICY_VIOLATION' })
 })
 
 test("the errors of Connect have Java's names and Odradek's codes", () => {

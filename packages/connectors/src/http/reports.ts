@@ -146,8 +146,7 @@ async function createTopics(kafka: Kafka, settings: Settings, topics: readonly R
   for (const { name, numPartitions, replicas } of topics) {
     if (existing.has(name)) continue
     const replicationFactor = replicas || Math.min(REPLICAS, countMachines((await admin.describeCluster()).nodes))
-    const error = (await admin.createTopics([{ name, numPartitions, replicationFactor }]).outcomes()).errors.get(name)
-    if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') throw error
+    await admin.createTopics([{ name, numPartitions, replicationFactor }], { ifNotExists: true })
   }
 }
 

@@ -120,13 +120,14 @@ const create: Verb = {
       const admin = kafka.admin(await adminSettings(settings))
       const made = admin.createTopics(
         args.rest.map((name) => ({ name, ...wanted })),
-        { validateOnly: args.has('dry-run') }
+        { validateOnly: args.has('dry-run'), ifNotExists: args.has('if-not-exists') }
       )
       const { values, errors } = await made.outcomes()
-      const failed = [...errors].filter(([, { code }]) => code !== 'TOPIC_ALREADY_EXISTS' || !args.has('if-not-exists'))
-      for (const name of values.keys()) io.out(`${args.has('dry-run') ? 'would create' : 'created'} ${name}\n`)
-      for (const [name, error] of failed) io.err(`${name}: ${error.message} (${error.code})\n`)
-      return failed.length === 0 ? 0 : 1
+      for (const { name, isNew } of values.values()) {
+        if (isNew) io.out(`${args.has('dry-run') ? 'would create' : 'created'} ${name}\n`)
+      }
+      for (const [name, error] of errors) io.err(`${name}: ${error.message} (${error.code})\n`)
+      return errors.size === 0 ? 0 : 1
     })
 }
 

@@ -47,10 +47,12 @@ export class Sender {
     const failed = outcomes.find((outcome) => outcome.stored !== 'yes')
     if (failed === undefined) return jsonResponse(200, isList ? { records: outcomes } : outcomes[0])
 
-    // If a user may write to no topic, the brokers only report that it cannot get a producer id.
     const { status, code, message } = failed
-    const user = call.caller.keyName === undefined ? 'The user' : `The user of token.key.${call.caller.keyName}`
-    const hint = status === 403 ? ` ${user} needs the ACL Write for ${topic}.` : ''
+    const { keyName } = call.caller
+    const hint =
+      status === 403 && keyName !== undefined
+        ? ` The user of token.key.${keyName} needs the ACL Write for ${topic}.`
+        : ''
     const results = outcomes.map((outcome) => ({ ...outcome, status: undefined }))
     return jsonResponse(status, { code, message: message + hint, records: results })
   }

@@ -503,7 +503,7 @@ export class KafkaStreams implements AsyncDisposable {
     const counts = await this.#awaitSources(probe).finally(() => probe.close())
     const { missing } = this.#internalTopics.plan(counts)
     if (missing.length > 0) {
-      const message = `The application reads ${missing.join(', ')}, which ${missing.length === 1 ? 'does' : 'do'} not exist: create it first`
+      const message = `The application reads ${missing.join(', ')}, which ${missing.length === 1 ? 'does' : 'do'} not exist: create it first. If it exists, the user needs the permission Read on it`
       throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message, retriable: false })
     }
 

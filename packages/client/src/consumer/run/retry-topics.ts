@@ -419,12 +419,9 @@ export class RetryTopicsRun {
       return { name, ...shape, configs: { ...inherited, 'retention.ms': String(retentionMs) } }
     })
 
-    const { errors } = await createTopics(this.#cluster, wanted, { signal }).outcomes()
-    for (const error of errors.values()) {
-      if (error.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error
-    }
+    const created = await createTopics(this.#cluster, wanted, { signal, ifNotExists: true })
     // Lets consumers with a pattern subscription find the new topics immediately.
-    if (errors.size < names.length) await this.#cluster.metadata(names, { signal, refresh: true })
+    if (created.values().some(({ isNew }) => isNew)) await this.#cluster.metadata(names, { signal, refresh: true })
     return true
   }
 }

@@ -8,7 +8,8 @@ const LOG_MS = 10_000
 
 export function createProgressBar(io: CommandIo) {
   const clear = (): void => void (io.isErrorTerminal && io.err('\r\x1b[K'))
-  let shownMs = Date.now()
+  const now = (): number => io.world?.clock.now() ?? Date.now()
+  let shownMs = now()
   return {
     clear,
     say(line: string): void {
@@ -16,8 +17,8 @@ export function createProgressBar(io: CommandIo) {
       io.err(`${line}\n`)
     },
     show({ label = '', share, leftMs }: { label?: string; share: number; leftMs: number | undefined }): void {
-      if (Date.now() - shownMs < (io.isErrorTerminal ? TERMINAL_MS : LOG_MS)) return
-      shownMs = Date.now()
+      if (now() - shownMs < (io.isErrorTerminal ? TERMINAL_MS : LOG_MS)) return
+      shownMs = now()
       const bar = '#'.repeat(Math.floor(BAR_WIDTH * share)).padEnd(BAR_WIDTH)
       clear()
       io.err(`${label} [${bar}] ${progressText(share, leftMs)}${io.isErrorTerminal ? '' : '\n'}`.trimStart())

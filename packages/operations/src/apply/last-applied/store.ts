@@ -50,10 +50,7 @@ export async function writeLastApplied(
   stored: LastApplied
 ): Promise<void> {
   const configs = { 'cleanup.policy': 'compact' }
-  const { errors } = await admin.createTopics([{ name: topic, numPartitions: 1, configs }]).outcomes()
-  for (const error of errors.values()) {
-    if (error.code !== 'TOPIC_ALREADY_EXISTS') throw error
-  }
+  await admin.createTopics([{ name: topic, numPartitions: 1, configs }], { ifNotExists: true })
 
   const key = `${isAdditive ? 'additive' : 'full'} ${name}`
   await producer.sendBatch(topic, [{ partition: 0, key, value: gzipSync(JSON.stringify(stored)) }])
