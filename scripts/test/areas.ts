@@ -19,7 +19,7 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
   tiered: 'tiered /remote packages/aws/',
   console:
     'packages/console/ server/src/console/ server/test/console- node-console odradek/test/console/ operations/test/console/ operations/shop/',
-  security: 'security /access/ /authentication/ /tls/ /secure /certificates hostile',
+  security: 'security /restricted/ /access/ /authentication/ /tls/ /secure /certificates hostile',
   kafkajs: 'kafkajs',
   client: '/client/ packages/kafkajs/ packages/opentelemetry/ release/programs/client',
   storage: 'packages/storage/ /disks/ /repair /crashes/ /disk-swap /damage cluster/copies/',

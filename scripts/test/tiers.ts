@@ -130,6 +130,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/operations/shop/commands.sim.ts',
   'test/operations/shop/several-items.sim.ts',
   'test/operations/storage-remedies.sim.ts',
+  'test/restricted/other-removals.sim.ts',
   'test/streams/upgrades.slow.test.ts'
 ]
 

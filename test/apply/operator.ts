@@ -41,7 +41,7 @@ export interface Terminal {
 }
 
 export async function odradek(
-  cluster: SimulatedCluster,
+  cluster: Pick<SimulatedCluster, 'sim' | 'brokers'>,
   line: string,
   file = '',
   terminal: Terminal = {}

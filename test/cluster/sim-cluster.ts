@@ -19,6 +19,8 @@ export interface ClusterOptions {
   readonly partitions?: number
   readonly replicationFactor?: number
   readonly topicConfigs?: Readonly<Record<string, string>>
+  /** Another listener of each broker, such as `CLIENTS://:9094`. */
+  readonly extraListener?: string
   /** Settings of all nodes. */
   readonly settings?: Readonly<Record<string, string>>
   /** The first three brokers are the controllers too. Default: one separate controller node. */
@@ -179,7 +181,7 @@ export class SimCluster {
     return cluster
   }
 
-  private constructor(sim: Simulation, { brokers, settings = {}, isCombined = false }: ClusterOptions) {
+  private constructor(sim: Simulation, { brokers, extraListener, settings = {}, isCombined = false }: ClusterOptions) {
     this.sim = sim
     clusters.set(sim, this)
     const ids = Array.from({ length: brokers }, (_, index) => index + 1)
@@ -193,9 +195,10 @@ export class SimCluster {
       ...settings
     }
     const nodeOf = (id: number, roles: string): SimServer => {
-      const listeners = roles
+      const listeners: string[] = roles
         .split(',')
         .map((role) => (role === 'broker' ? `PLAINTEXT://:${PORT}` : `CONTROLLER://:${CONTROLLER_PORT}`))
+      if (extraListener !== undefined && roles.includes('broker')) listeners.push(extraListener)
       return new SimServer(sim, id, { ...common, 'process.roles': roles, listeners: listeners.join() })
     }
     if (!isCombined) this.controller = nodeOf(CONTROLLER_ID, 'controller')

@@ -25,6 +25,8 @@ export interface ClusterOptions {
   readonly brokerCount?: number
   /** The numbers of partitions, by topic. */
   readonly topics?: Readonly<Record<string, number>>
+  /** Another listener of each broker, such as `CLIENTS://:9094`. */
+  readonly extraListener?: string
   /** Settings of all brokers. `undefined` gives a setting Kafka's default. */
   readonly settings?: Readonly<Record<string, string | undefined>>
 }
@@ -254,13 +256,15 @@ export class SimulatedCluster {
 type Handled = ReturnType<RequestInterceptor['intercept']>
 type BrokerNode = ReturnType<typeof configureBroker>
 
-function configureBroker(id: number, { name = 'broker', settings }: ClusterOptions) {
+function configureBroker(id: number, { name = 'broker', extraListener, settings }: ClusterOptions) {
   const host = `${name}-${id}`
   const controller = `${name}-1:9093`
   const given = Object.entries<string | undefined>({
     'node.id': String(id),
     'process.roles': id === 1 ? 'broker,controller' : 'broker',
-    listeners: `PLAINTEXT://${host}:9092${id === 1 ? `,CONTROLLER://${controller}` : ''}`,
+    listeners: [`PLAINTEXT://${host}:9092`, extraListener, id === 1 && `CONTROLLER://${controller}`]
+      .filter(Boolean)
+      .join(),
     'controller.quorum.voters': `1@${controller}`,
     ...SETTINGS,
     ...settings

@@ -1,11 +1,13 @@
 // The queue's model-based test: random steps of its users, with faults between them. Every job that was added ends
 // finished, or kept as failed for a reason of its own, and only a crash lets a job run twice. SIM_LOG=INFO shows the
 // steps.
+
 import assert from 'node:assert/strict'
 import { KafkaError } from '@odradek/client'
 import { sweepSeeds } from '@odradek/testkit'
+import type { Simulation } from '@odradek/world/sim'
 import type { Style } from './programs.ts'
-import { Scenario } from './scenario.ts'
+import { Scenario, type Setup } from './scenario.ts'
 import { add, retryFailed, STEPS } from './steps.ts'
 
 /** By the remainder of the seed. */
@@ -18,11 +20,19 @@ const DRAIN_MS_MAX = 240_000
 
 const simulation = { network: { segmentBytes: [1024, 65_536] } } as const
 
-sweepSeeds('no job is lost in a random queue scenario', { seeds: 21, simulation }, async (sim, seed) => {
-  const isLong = seed % LONG_EVERY === 0
-  const scenario = await Scenario.start(sim, STYLES[seed % STYLES.length], { isLong })
-  await sim.complete(takeSteps(scenario, STEP_COUNTS[isLong ? 'long' : 'short']).then(() => settleAccounts(scenario)))
-})
+sweepSeeds('no job is lost in a random queue scenario', { seeds: 21, simulation }, (sim, seed) =>
+  runScenario(sim, STYLES[seed % STYLES.length], { isLong: seed % LONG_EVERY === 0, isRestricted: false })
+)
+
+sweepSeeds('no job is lost in a restricted cluster', { seeds: 3, simulation }, (sim, seed) =>
+  runScenario(sim, 'queue', { isLong: seed % LONG_EVERY === 0, isRestricted: true })
+)
+
+async function runScenario(sim: Simulation, style: Style, setup: Setup): Promise<void> {
+  const scenario = await Scenario.start(sim, style, setup)
+  const stepCount = STEP_COUNTS[setup.isLong ? 'long' : 'short']
+  await sim.complete(takeSteps(scenario, stepCount).then(() => settleAccounts(scenario)))
+}
 
 async function takeSteps(scenario: Scenario, count: number): Promise<void> {
   const { random, model } = scenario

@@ -1,7 +1,9 @@
 // The machines of a queue scenario: brokers, workers, and the application that adds jobs.
+
 import type { Prng } from '@odradek/base'
 import { type Admin, Kafka, type Producer, type Queue, type QueueOptions, string } from '@odradek/client'
 import type { SimNode, Simulation } from '@odradek/world/sim'
+import { declareUser, Restrictions, restrictedOptions } from '../../../../../test/cluster/restricted/restrictions.ts'
 import { hostOf, PORT, SimCluster } from '../../../../../test/cluster/sim-cluster.ts'
 import { withoutWorkerExtensions } from '../../../../../test/cluster/without-worker-extensions.ts'
 import { type KeptJob, Model } from './model.ts'
@@ -16,6 +18,24 @@ export interface Worker {
 const RESTART_MS = 300
 /** Where a worker without a dead letter topic keeps the jobs that have no delivery left. */
 const UNFINISHED = `${JOBS.name}.unfinished`
+
+/** The users of a restricted cluster. The application adds jobs in transactions too, and retries failed jobs. */
+const USERS = [
+  declareUser('worker', [{ role: 'queue-worker', names: { queue: [QUEUE] } }]),
+  declareUser(
+    'application',
+    [
+      { role: 'queue-producer', names: { queue: [QUEUE] } },
+      { role: 'queue-operator', names: { queue: [QUEUE] } }
+    ],
+    [{ resource: { type: 'transactionalId', name: 'application' }, operations: ['Write'] }]
+  )
+].join('')
+
+export interface Setup {
+  readonly isLong: boolean
+  readonly isRestricted: boolean
+}
 
 export class Scenario {
   readonly sim: Simulation
@@ -33,18 +53,28 @@ export class Scenario {
   readonly hasFaults: boolean
   /** True if the brokers treat workers as Apache Kafka does. */
   readonly isLikeApache: boolean
+  readonly #restrictions: Restrictions | undefined
+  readonly #queueOptions: QueueOptions<string>
   #machines = 0
 
-  static async start(sim: Simulation, style: Style, { isLong }: { isLong: boolean }): Promise<Scenario> {
+  static async start(sim: Simulation, style: Style, { isLong, isRestricted }: Setup): Promise<Scenario> {
     const random = sim.prng.fork('life')
     const brokers = isLong && random.chance(0.3) ? 3 : 1
-    const cluster = await SimCluster.start(sim, { brokers, isCombined: true, settings: brokerSettings(brokers) })
-    const scenario = new Scenario(cluster, style, random)
+    const settings = brokerSettings(brokers)
+    const options = isRestricted ? restrictedOptions(['worker', 'application'], settings) : { settings }
+    const cluster = await SimCluster.start(sim, { brokers, isCombined: true, ...options })
+    const restrictions = isRestricted
+      ? await sim.complete(Restrictions.start({ sim, brokers: listAddresses(cluster) }, USERS))
+      : undefined
+
+    const scenario = new Scenario(cluster, style, random, restrictions)
     await sim.complete(style === 'queue' ? scenario.#narrowWindow() : scenario.#setUpByHand())
+    if (isRestricted) await sim.complete(scenario.#setUpAsAdministrator())
     return scenario
   }
 
-  private constructor(cluster: SimCluster, style: Style, random: Prng) {
+  private constructor(cluster: SimCluster, style: Style, random: Prng, restrictions: Restrictions | undefined) {
+    this.#restrictions = restrictions
     this.sim = cluster.sim
     this.cluster = cluster
     this.style = style
@@ -52,7 +82,7 @@ export class Scenario {
     this.hasFaults = random.chance(0.5)
     this.isLikeApache = random.chance(0.4)
     this.kafka = this.connect('application').kafka
-    this.admin = this.kafka.admin()
+    this.admin = (restrictions === undefined ? this.kafka : this.connect('administrator').kafka).admin()
     this.producer = this.kafka.producer()
 
     const options = draw<QueueOptions<string>>(random, {
@@ -62,6 +92,7 @@ export class Scenario {
       partitions: [undefined, 3],
       replicationFactor: [undefined, cluster.brokers.length]
     })
+    this.#queueOptions = options
     this.queue = style === 'queue' ? this.kafka.queue(QUEUE, options) : undefined
   }
 
@@ -76,9 +107,10 @@ export class Scenario {
   /** A client on a new machine. */
   connect(role: string): { kafka: Kafka; node: SimNode } {
     const node = this.sim.node(`${role}${++this.#machines}`)
-    const brokers = this.cluster.brokers.map(({ id }) => `${hostOf(id)}:${PORT}`)
     const world = this.isLikeApache ? withoutWorkerExtensions(node.world) : node.world
-    return { kafka: new Kafka({ brokers, world }), node }
+    const login =
+      role === 'administrator' ? undefined : this.#restrictions?.login(role === 'worker' ? role : 'application', world)
+    return { kafka: new Kafka(login ?? { brokers: listAddresses(this.cluster), world }), node }
   }
 
   startWorker(concurrency?: number): void {
@@ -160,6 +192,11 @@ export class Scenario {
     await this.admin.incrementalAlterConfigs([{ type: 'GROUP', name: GROUP, ops }])
   }
 
+  async #setUpAsAdministrator(): Promise<void> {
+    await using kafka = this.connect('administrator').kafka
+    await kafka.queue(QUEUE, this.#queueOptions).setUp()
+  }
+
   async #setUpByHand(): Promise<void> {
     const ops = [
       { name: 'share.auto.offset.reset', value: 'earliest' },
@@ -175,6 +212,8 @@ export class Scenario {
     ])
   }
 }
+
+const listAddresses = ({ brokers }: SimCluster): string[] => brokers.map(({ id }) => `${hostOf(id)}:${PORT}`)
 
 /** Retention, locks and sessions are short, so that a scenario of a minute outlasts them. */
 function brokerSettings(brokers: number): Record<string, string> {
