@@ -14,7 +14,6 @@ import { removalMutants } from './removals.ts'
 import { replayMutants } from './replays.ts'
 import { leadershipMutants, pausedLeaderMutants, replicationMutants } from './replication.ts'
 import { retryMutants } from './retries.ts'
-import { roleMutants } from './roles.ts'
 import { ruleMutants } from './rules.ts'
 import { scheduleMutants } from './schedules.ts'
 import { stallMutants } from './stalls.ts'
@@ -40,7 +39,6 @@ const simulationMutants = [
 
 export const allMutants: readonly (Mutant & { readonly simulation?: string })[] = [
   ...simulationMutants,
-  ...roleMutants,
   ...ruleMutants,
   ...scheduleMutants,
   ...addingAndStoppingMutants,

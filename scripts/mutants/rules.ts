@@ -11,6 +11,20 @@ function metricMutant(name: string, file: string, edit: Mutant['edits'][number],
 
 export const ruleMutants: readonly Mutant[] = [
   {
+    name: 'roles: a prefix widens the fixed names of a role',
+    breaks: 'a role grants only its table',
+    file: 'packages/security/src/grants.ts',
+    edits: [["template.includes('{') && ", '']],
+    killedBy: { file: 'packages/security/test/grants.test.ts', title: 'a prefix applies to the given names' }
+  },
+  {
+    name: 'roles: a missing topic counts as existing if its creation is denied',
+    breaks: 'ifNotExists succeeds only for a topic that exists',
+    file: 'packages/client/src/admin/topics.ts',
+    edits: [['[...existing, ...values.keys()]', '[...existing, ...denied]']],
+    killedBy: { file: 'test/restricted/programs.sim.ts', title: 'ifNotExists accepts a topic that exists' }
+  },
+  {
     name: 'a wildcard host opens the controller listener too',
     breaks: 'the controllers of an embedded cluster stay on loopback',
     file: 'packages/embedded/src/addresses.ts',

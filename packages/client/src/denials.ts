@@ -66,13 +66,14 @@ function withReason(error: KafkaError, needs: Needs, resourceType = DENIED_TYPES
 
 function namePermission(error: KafkaError, needs: Needs, resourceType?: ResourceType): KafkaError {
   const denial = withReason(error, needs, resourceType)
-  if (denial !== error) denial.message = explainError(denial)
-  return denial
+  return denial === error ? error : Object.assign(denial, { message: explainError(denial), cause: error })
 }
 
 /** The message of an item stays the broker's, because Kafka's commands print it. */
 export function nameAdminPermission(error: KafkaError, { call, key }: { call: string; key: string }): KafkaError {
-  return withReason(error, ADMIN_NEEDS[call]?.(key) ?? {})
+  // The lookup of a coordinator has assumed that a member asks.
+  const original = error.reason === 'PERMISSION_MISSING' && error.cause instanceof KafkaError ? error.cause : error
+  return withReason(original, ADMIN_NEEDS[call]?.(key) ?? {})
 }
 
 /** The message of a denied fetch has its topic already. */

@@ -71,8 +71,7 @@ export function explainError(error: Error): string {
 
   const { operation, resourceType, resourceName } = error.details
   const resource = resourceName === undefined ? resourceType : `${resourceType} ${resourceName}`
-  const advice = `The user needs the permission ${operation} on the ${resource}.`
-  return error.message.includes(advice) ? error.message : `${error.message.replace(/\.?$/, '.')} ${advice}`
+  return `${error.message} The user needs the permission ${operation} on the ${resource}.`
 }
 
 const transportCodes: Readonly<Record<string, number>> = {
