@@ -218,8 +218,13 @@ export class Store {
   async #refuseIfDeleted(): Promise<void> {
     const { topic } = this.#partition
     const wanted = await this.#newTopic()
-    const created = await this.#admin.createTopics([wanted], { ...CALL, validateOnly: true, ifNotExists: true })
-    if (!created.get(topic)?.isNew) return
+    const asking = this.#admin.createTopics([wanted], { ...CALL, validateOnly: true, ifNotExists: true })
+    const { values, errors } = await asking.outcomes()
+    // The controller has the topic, even if a broker cannot describe it yet.
+    const error = errors.get(topic)
+    if (error !== undefined && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+      throw new PartialFailureError(errors, values)
+    if (!values.get(topic)?.isNew) return
     const remedy = 'restore it, or create it with cleanup.policy=compact to start again at id 1'
     refuse(Code.STORE_ERROR, `${topic} was deleted with its schemas: ${remedy}. Then restart the registries`)
   }
