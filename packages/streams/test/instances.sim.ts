@@ -10,6 +10,7 @@ import type { KafkaStreams } from '../src/runtime/kafka-streams.ts'
 import type { StreamsOptions } from '../src/runtime/options.ts'
 import { keyValueStore } from '../src/state/create-store.ts'
 import type { KeyValueStore } from '../src/state/key-value-store.ts'
+import { startRestricted } from './restricted.ts'
 import { type Program, SESSION_MS, SimulatedCluster, text } from './simulated.ts'
 
 const PARTITIONS = 3
@@ -130,7 +131,8 @@ async function upset(cluster: SimulatedCluster, name: string, options: StreamsOp
 
 async function amongFaults(sim: Simulation, given: StreamsOptions): Promise<void> {
   const topics = Object.fromEntries(['in', 'copies', 'refunds', 'lists'].map((name) => [name, PARTITIONS]))
-  const cluster = await SimulatedCluster.start(sim, topics)
+  const isRestricted = sim.prng.fork('cluster').chance(0.4)
+  const cluster = await (isRestricted ? startRestricted(sim, topics, ['in']) : SimulatedCluster.start(sim, topics))
   const random = sim.prng.fork('options')
   const options: StreamsOptions = {
     ...given,

@@ -23,14 +23,22 @@ const STREAMS_GROUPS = {
 }
 
 export class SimulatedCluster extends Brokers {
+  /** Gives the options with which an instance connects from its machine. */
+  login = (world: World): StreamsOptions => ({ brokers: this.brokers, world })
+
   /** Runs the simulation until the brokers have their topics. */
   static async start(
     sim: Simulation,
     topics: Record<string, number>,
     brokerCount = 1,
-    settings: Record<string, string> = {}
+    settings: Record<string, string> = {},
+    extraListener?: string
   ): Promise<SimulatedCluster> {
-    const cluster = new SimulatedCluster(sim, { brokerCount, settings: { ...STREAMS_GROUPS, ...settings } })
+    const cluster = new SimulatedCluster(sim, {
+      brokerCount,
+      extraListener,
+      settings: { ...STREAMS_GROUPS, ...settings }
+    })
     await sim.complete(cluster.boot({ topics }))
     return cluster
   }
@@ -40,11 +48,12 @@ export class SimulatedCluster extends Brokers {
     const builder = new StreamsBuilder()
     program(builder, (ms) => new Promise((resolve) => void world.timers.schedule(ms, resolve)))
     const consumer = { sessionTimeoutMs: SESSION_MS, heartbeatIntervalMs: 500, ...options.consumer }
+    const login = this.login(world)
     return new KafkaStreams(builder.build({ topologyOptimization: 'reuse.ktable.source.topics' }), {
       applicationId: 'app',
-      brokers: this.brokers,
+      ...login,
       ...options,
-      world,
+      world: login.world,
       consumer
     })
   }
