@@ -213,7 +213,6 @@ function streams(name: string, options: StreamsOptions, unreported: Program['unr
       [`${name}-counts-changelog`]: changelog,
       [`${name}-odradek-topology`]: COMPACTED
     },
-    refusal: /changelog: Policy: retention.ms/,
     unreported: {
       ...unreported,
       [`ALTER_CONFIGS TOPIC ${name}-`]: 'it has created its changelog'
