@@ -82,6 +82,8 @@ scenario('an internal topic that cannot be created is reported with its remedy',
 scenario('a retention that was restored stays, and rewrites protect the open windows', async (months) => {
   const friday = await months.start(hourly())
   await months.send('till', 'sale')
+  // The first pass of tombstones reads the settings too.
+  await months.cluster.sleep(3000)
   await months.configure('hourly', JAVA)
   await months.pause(3 * DAY)
   await friday.close()
@@ -104,7 +106,7 @@ scenario('a rewrite outlasts the expiry of its transactional id', async (months)
 scenario('a restart does not replace a retention that was restored', async (months) => {
   await months.createOldChangelog('hourly', HOUR)
   for (const _ of [1, 2, 3]) {
-    await months.configure('hourly', JAVA)
+    await months.configure('hourly', { ...JAVA, 'retention.bytes': null })
     await (await months.start(hourly())).close()
   }
   assert.match(await months.cleanup('hourly'), new RegExp(`retention.ms=${DAY + HOUR} `))

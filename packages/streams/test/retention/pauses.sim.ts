@@ -124,7 +124,7 @@ class Owner {
     await this.check()
     this.settings = settings
     for (const [store, retentionMs] of Object.entries(RETENTIONS))
-      await this.#months.configure(store, SETTINGS[settings](retentionMs))
+      await this.#months.configure(store, { ...SETTINGS[settings](retentionMs), 'retention.bytes': null })
     await this.#months.pause(2 * MINUTE)
     // Without DescribeConfigs, an application relies on the sentinel with which it created the topic.
     const keeps = (settings === 'unlimited' || settings === 'compacted') && (this.canReadConfigs || !this.isNew)

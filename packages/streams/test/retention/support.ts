@@ -166,8 +166,8 @@ export class Months {
     )
   }
 
-  /** Changes a changelog as an administrator. */
-  async configure(store: string, configs: Record<string, string>): Promise<void> {
+  /** Changes a changelog as an administrator. `null` removes an override. */
+  async configure(store: string, configs: Record<string, string | null>): Promise<void> {
     const ops = Object.entries(configs).map(([name, value]) => ({ name, value }))
     await this.cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: `app-${store}-changelog`, ops }])
     await this.cluster.sleep(100)
