@@ -6,6 +6,7 @@ import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
 import { loadMutants } from './load.ts'
 import type { Mutant } from './mutant.ts'
+import { offsetMutants } from './offsets.ts'
 import { pauseMutants } from './pauses.ts'
 import { producerMutants } from './producers.ts'
 import { quorumMutants } from './quorum.ts'
@@ -48,6 +49,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...removalMutants,
   ...replayMutants,
   ...pauseMutants,
+  ...offsetMutants,
   ...leadershipMutants,
   ...stallMutants,
   ...producerMutants,

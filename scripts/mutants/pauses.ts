@@ -198,8 +198,8 @@ export const pauseMutants: readonly Mutant[] = [
   {
     name: 'pauses: committed offsets expire after an hour',
     breaks: 'G2',
-    file: 'packages/coordinator/src/offsets/expiration.ts',
-    edits: [['>= state.config.offsetsRetentionMs', '>= 3_600_000']],
+    file: 'packages/coordinator/src/offsets/retention.ts',
+    edits: [['this.#state.config.offsetsRetentionMs', '3_600_000']],
     killedBy: {
       file: 'test/client/faults/long-stops.sim.ts',
       title: 'a consumer resumes unless its committed offsets have expired'

@@ -25,8 +25,8 @@ export const replayMutants: readonly Mutant[] = [
   {
     name: 'replay: the progress expires',
     breaks: 'a replay reports its repeats',
-    file: 'packages/coordinator/src/offsets/expiration.ts',
-    edits: [['isReplayProgressGroup(groupId) &&', 'false &&']],
+    file: 'packages/coordinator/src/offsets/retention.ts',
+    edits: [['isReplayProgressGroup(this.#groupId) ||', '']],
     killedBy: {
       file: 'packages/coordinator/test/offsets/offsets.test.ts',
       title: 'the progress of a replay expires only when its topic is gone'
@@ -35,7 +35,7 @@ export const replayMutants: readonly Mutant[] = [
   {
     name: 'replay: the progress outlives its topic',
     breaks: 'X1',
-    file: 'packages/coordinator/src/offsets/expiration.ts',
+    file: 'packages/coordinator/src/offsets/retention.ts',
     edits: [['state.image().topicIds.has(committed.topic) && ', '']],
     killedBy: {
       file: 'packages/coordinator/test/offsets/offsets.test.ts',
@@ -45,7 +45,7 @@ export const replayMutants: readonly Mutant[] = [
   {
     name: 'replay: the progress outlives a recreated topic',
     breaks: 'X1',
-    file: 'packages/coordinator/src/offsets/expiration.ts',
+    file: 'packages/coordinator/src/offsets/retention.ts',
     edits: [[' && presentTopicFilter(state)(committed)', '']],
     killedBy: {
       file: 'packages/coordinator/test/offsets/offsets.test.ts',

@@ -54,6 +54,8 @@ export interface ErrorReasons {
   TARGET_TABLE_BLOCKED: { readonly table: string; readonly dependents: readonly string[] }
   /** The signature of a JSON Web Token does not match the key. */
   TOKEN_SIGNATURE_INVALID: Record<never, never>
+  /** A Streams application with `require.committed.offsets` has state, but its committed offsets are gone. */
+  STATE_WITHOUT_OFFSETS: { readonly applicationId: string }
   /**
    * A Streams application cannot use the state of its previous version. Each of its `problems` has a `kind`, and a
    * `message` with the fix.

@@ -44,6 +44,11 @@ export function isReplayProgressGroup(id: string): boolean {
   return /^odradek-(replay:|console-replay-)/.test(id)
 }
 
+/** The topic in which a stateful Streams application of Odradek describes its state. */
+export function streamsDescriptionTopic(applicationId: string): string {
+  return `${applicationId}-odradek-topology`
+}
+
 /** The first header of a parked job. It contains JSON with the job's origin and owner. */
 export const SET_ASIDE_STATE_HEADER = 'aside.state'
 

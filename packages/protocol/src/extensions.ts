@@ -153,7 +153,14 @@ export const ExtensionTag = {
    * Writer: the leader. Reader: the follower.
    * Without it: as in Apache Kafka, an epoch appears to begin at its first batch that compaction has left.
    */
-  EPOCH_STARTS: 20_341
+  EPOCH_STARTS: 20_341,
+  /**
+   * A group of an OffsetFetch request, empty. On each partition of the response whose offset will expire: the time that
+   * is left, and the whole retention period (float64 each, ms).
+   * Writer: the admin client asks, and the coordinator responds. Reader: the doctor.
+   * Without it: the doctor cannot tell when the offsets of a stopped group expire.
+   */
+  OFFSET_EXPIRY: 20_350
 } as const
 
 export type ExtensionTag = (typeof ExtensionTag)[keyof typeof ExtensionTag]
@@ -461,6 +468,25 @@ export function readShareWorker(request: Extensible): ShareWorker | undefined {
   const data = readExtension(request, ExtensionTag.SHARE_WORKER)
   if (data === undefined) return undefined
   return { startMs: data.length === 8 ? Number(data.readBigInt64BE()) : undefined }
+}
+
+export interface OffsetExpiry {
+  /** The time until the offset expires, by the coordinator's clock. */
+  readonly leftMs: number
+  /** The whole retention period. */
+  readonly periodMs: number
+}
+
+export function offsetExpiryField({ leftMs, periodMs }: OffsetExpiry): UnknownTaggedField {
+  const data = Buffer.alloc(16)
+  data.writeDoubleBE(leftMs)
+  data.writeDoubleBE(periodMs, 8)
+  return extensionField(ExtensionTag.OFFSET_EXPIRY, data)
+}
+
+export function readOffsetExpiry(partition: Extensible): OffsetExpiry | undefined {
+  const data = readExtension(partition, ExtensionTag.OFFSET_EXPIRY)
+  return data?.length === 16 ? { leftMs: data.readDoubleBE(), periodMs: data.readDoubleBE(8) } : undefined
 }
 
 export function hasExtension(message: Extensible, tag: ExtensionTag): boolean {

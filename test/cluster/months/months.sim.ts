@@ -8,6 +8,7 @@ import { startDelayedRecords, startQueue } from './jobs.ts'
 import { beIdle, correctWrongClock, failAfterIdling, sleepLaptop, stopCluster, stopOneBroker } from './pauses.ts'
 import { startRecords } from './records.ts'
 import { DAY_MS, PAUSE_MS_MAX, Scenario } from './scenario.ts'
+import { startService } from './services.ts'
 import { startOffsets, startTransactions } from './transactions.ts'
 import { startWindows } from './windows.ts'
 
@@ -33,6 +34,7 @@ async function live(scenario: Scenario): Promise<void> {
   for (const start of [startRecords, ...OPTIONAL_WORKLOADS.filter(() => random.chance(0.5))])
     workloads.push(await start(scenario))
   if (sim.prng.fork('streams').chance(0.25)) workloads.push(await startWindows(scenario))
+  if (sim.prng.fork('service').chance(0.4)) workloads.push(await startService(scenario))
   await scenario.work(4)
 
   for (let count = 0; count < EPISODES_PER_SEED; count++) {

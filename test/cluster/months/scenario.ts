@@ -40,6 +40,13 @@ const TASK_INTERVALS = [
   'transaction.remove.expired.transaction.cleanup.interval.ms'
 ]
 
+function listShortSessions(type: string): string[][] {
+  return ['', 'min.'].flatMap((bound) => [
+    [`group.${type}.${bound}heartbeat.interval.ms`, '1000'],
+    [`group.${type}.${bound}session.timeout.ms`, '6000']
+  ])
+}
+
 const FIXED_SETTINGS: Settings = {
   ...Object.fromEntries(TASK_INTERVALS.map((name) => [name, String(TASK_INTERVAL_MS)])),
   'log.initial.task.delay.ms': '0',
@@ -54,6 +61,8 @@ const FIXED_SETTINGS: Settings = {
   'metadata.max.idle.interval.ms': '0',
   'replication.quota.window.num': '2',
   'group.initial.rebalance.delay.ms': '0',
+  'group.streams.initial.rebalance.delay.ms': '0',
+  ...Object.fromEntries(['consumer', 'streams'].flatMap(listShortSessions)),
   'offsets.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
   'share.coordinator.state.topic.num.partitions': '1'

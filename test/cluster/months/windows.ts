@@ -24,20 +24,17 @@ function createTopology() {
   return builder.build()
 }
 
-/** A freeze removes the application from its group. If a long pause follows before it has rejoined, its offsets expire. */
-function haveOffsetsExpired({ oracle }: Scenario): boolean {
-  const { entries } = oracle.ledger('__consumer_offsets')
-  return entries.values().some(({ key, value }) => value === null && /shop.*sales/s.test(key ?? ''))
-}
-
-/** No pause or restart loses a sale. It counts twice only with `at_least_once`, or after the offsets have expired. */
+/** No pause or restart loses a sale. It counts twice only with `at_least_once`. */
 export async function startWindows(scenario: Scenario): Promise<Workload> {
   const { random, sim, producer } = scenario
   const configs = { 'cleanup.policy': 'delete', 'retention.ms': '-1' }
   await scenario.admin.createTopics([SALES, TOTALS].map(({ name }) => ({ name, configs })))
   const processingGuarantee = random.pick(['at_least_once', 'exactly_once_v2'] as const)
   const counts = new Map<string, number>()
-  scenario.note(processingGuarantee)
+  const protocol = sim.prng.fork('protocol').chance(0.3)
+    ? { groupProtocol: 'streams' as const }
+    : { consumer: { heartbeatIntervalMs: 1000, sessionTimeoutMs: 6000 } }
+  scenario.note(`${processingGuarantee} ${JSON.stringify(protocol)}`)
 
   async function start(): Promise<{ streams: KafkaStreams; node: SimNode }> {
     const node = sim.node(`streams${scenario.nextNumber()}`)
@@ -47,7 +44,7 @@ export async function startWindows(scenario: Scenario): Promise<Workload> {
       world: node.world,
       processingGuarantee,
       commitIntervalMs: 200,
-      consumer: { heartbeatIntervalMs: 1000, sessionTimeoutMs: 6000 }
+      ...protocol
     })
     // With one controller, an isolated broker does not redirect clients, so a new one can wait there until the fault ends.
     await Promise.race([streams.start(), scenario.sleep(START_MS_MAX)])
@@ -75,8 +72,7 @@ export async function startWindows(scenario: Scenario): Promise<Workload> {
     await scenario.until('all windows are reported', () => [...counts.keys()].every((start) => lastByKey.has(start)))
 
     const reported = [...entries.values()].filter(isVisible).map(({ key, value }) => [key, Number(value)] as const)
-    const isExact = processingGuarantee === 'exactly_once_v2' && !haveOffsetsExpired(scenario)
-    if (isExact) assert.deepEqual(reported, [...counts], 'the sales of each hour')
+    if (processingGuarantee === 'exactly_once_v2') assert.deepEqual(reported, [...counts], 'the sales of each hour')
     for (const [start, count] of reported) assert.ok(count >= Number(counts.get(String(start))), `the hour ${start}`)
   }
 

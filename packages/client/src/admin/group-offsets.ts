@@ -1,16 +1,20 @@
 // Committed offsets of consumer and streams groups.
 import {
   ErrorCode,
+  ExtensionTag,
+  extensionField,
   OffsetCommitRequest,
   OffsetCommitResponse,
   OffsetDeleteRequest,
   OffsetDeleteResponse,
+  type OffsetExpiry,
   OffsetFetchRequest,
-  OffsetFetchResponse
+  OffsetFetchResponse,
+  readOffsetExpiry
 } from '@odradek/protocol'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { requireOffsets } from '../partition-checks.ts'
+import { findOmitted, requireOffsets } from '../partition-checks.ts'
 import { type CallOptions, type Named, partitionKey, type TopicPartition, withNames } from '../types.ts'
 import { coordinatorRetries, drive } from './driver.ts'
 import { groupPlan, oneGroupPlan } from './groups.ts'
@@ -22,6 +26,8 @@ export interface CommittedOffset extends TopicPartition {
   /** Undefined if unknown. */
   readonly leaderEpoch: number | undefined
   readonly metadata: string
+  /** Only with `includeExpiry`, and only from Odradek's brokers. It is absent while the offset is kept. */
+  readonly expiry?: OffsetExpiry
 }
 
 /** Offsets of one group, for the given partitions or for all. */
@@ -48,7 +54,7 @@ const MANY_GROUPS = 8
 export function listConsumerGroupOffsets(
   cluster: Cluster,
   groups: readonly (string | GroupOffsetsSpec)[],
-  options: CallOptions & { readonly requireStable?: boolean } = {}
+  options: CallOptions & { readonly requireStable?: boolean; readonly includeExpiry?: boolean } = {}
 ): KeyedResult<GroupOffsets> {
   const specs = new Map(
     groups.map((group): [string, GroupOffsetsSpec] =>
@@ -56,6 +62,7 @@ export function listConsumerGroupOffsets(
     )
   )
   const requireStable = options.requireStable ?? false
+  const unknownTaggedFields = options.includeExpiry ? [extensionField(ExtensionTag.OFFSET_EXPIRY)] : undefined
   return drive<GroupOffsets>(
     cluster,
     {
@@ -67,14 +74,15 @@ export function listConsumerGroupOffsets(
           let isOne = false
           const body = (version: number) => {
             isOne = version < MANY_GROUPS
-            return isOne ? { ...groups[0], requireStable } : { groups, requireStable }
+            if (isOne) return { ...groups[0], requireStable }
+            return { groups: groups.map((group) => ({ ...group, unknownTaggedFields })), requireStable }
           }
           const bounds = { signal, minVersion: requireStable ? 7 : undefined, maxVersion: BY_NAME }
           const response = await cluster.attempt(target, OffsetFetchRequest, OffsetFetchResponse, body, bounds)
           const responses = isOne ? [{ ...response, groupId: groups[0].groupId }] : response.groups
           const found = responses.map((group): [string, GroupOffsets | KafkaError] => [
             group.groupId,
-            errorForCode(group.errorCode) ?? groupOffsets(group)
+            errorForCode(group.errorCode) ?? groupOffsets(group, specs.get(group.groupId)?.topicPartitions)
           ])
           return isOne && groups.length > 1 ? [...found, ...(await ask(groups.slice(1)))] : found
         }
@@ -96,27 +104,26 @@ function wantedTopics(partitions: readonly Named<TopicPartition>[] | undefined) 
 }
 
 function groupOffsets(
-  group: Pick<OffsetFetchResponse['groups'][number], 'groupId'> & Topics
+  group: Pick<OffsetFetchResponse['groups'][number], 'groupId'> & Topics,
+  requested: readonly Named<TopicPartition>[] = []
 ): GroupOffsets | KafkaError {
   const offsets = new Map<string, CommittedOffset | null>()
   for (const { name: topic, partitions } of group.topics) {
-    for (const {
-      partitionIndex: partition,
-      committedOffset: offset,
-      committedLeaderEpoch,
-      metadata,
-      errorCode
-    } of partitions) {
+    for (const result of partitions) {
+      const { partitionIndex: partition, committedOffset: offset, committedLeaderEpoch, metadata, errorCode } = result
       const error = errorForCode(errorCode)
       if (error !== undefined) return new KafkaError(errorCode, { message: `${topic}-${partition}: ${error.message}` })
       const leaderEpoch = committedLeaderEpoch < 0 ? undefined : committedLeaderEpoch
+      const expiry = readOffsetExpiry(result)
       offsets.set(
         partitionKey(topic, partition),
-        offset < 0 ? null : { topic, partition, offset, leaderEpoch, metadata: metadata ?? '' }
+        offset < 0
+          ? null
+          : { topic, partition, offset, leaderEpoch, metadata: metadata ?? '', ...(expiry && { expiry }) }
       )
     }
   }
-  return { groupId: group.groupId, offsets }
+  return findOmitted(withNames<TopicPartition>(requested), offsets) ?? { groupId: group.groupId, offsets }
 }
 
 export interface OffsetToCommit extends TopicPartition {

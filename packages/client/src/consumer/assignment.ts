@@ -157,6 +157,11 @@ export class Assignment {
     }
   }
 
+  /** The last offset that this consumer has committed since it got the partition. */
+  committedOffset({ key }: PartitionState): number | undefined {
+    return this.#committed.get(key)
+  }
+
   recordCommitted(offsets: readonly TopicPartitionOffset[]): void {
     for (const { topic, partition, offset } of offsets) this.#committed.set(partitionKey(topic, partition), offset)
   }

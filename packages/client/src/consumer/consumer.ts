@@ -32,9 +32,10 @@ import type { PartitionState } from './fetch/partition-state.ts'
 import { Positions } from './fetch/positions.ts'
 import { holdUntilLoaded, preloadDeserializers } from './fetch/preload.ts'
 import { parseResetStrategy } from './fetch/reset-strategy.ts'
+import { ResetWarnings, WATCH_RESET } from './fetch/reset-warnings.ts'
 import { TopicDeserializers } from './fetch/topic-deserializers.ts'
 import { type ConsumerAssignor, resolveAssignors } from './group/assignors/index.ts'
-import { Commits } from './group/commits.ts'
+import { Commits, RENEW_OFFSETS } from './group/commits.ts'
 import { createMembership } from './group/create-membership.ts'
 import { Handover } from './group/handover.ts'
 import { HAS_LOST_PARTITIONS, type Membership, type MembershipHost } from './group/membership.ts'
@@ -81,6 +82,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #positions: Positions
   readonly #offsets: OffsetStore | undefined
   readonly #commits: Commits
+  readonly #resetWarnings: ResetWarnings | undefined
   readonly #membership: Membership | undefined
   readonly #subscriber: Subscriber
   /** True if the consumer has a group and `enable.auto.commit` is on. */
@@ -145,10 +147,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (groupId !== undefined) {
       this.#membership = createMembership({ ...init, groupId, assignors: this.#assignors, host: this.#createHost() })
       this.#offsets = this.#createOffsetStore(groupId, this.#membership)
+      this.#resetWarnings = new ResetWarnings(cluster, groupId)
     }
 
-    const usesPoll = (): boolean => this.#handover.drain === undefined
-    this.#commits = new Commits({ cluster, settings, assignment: this.#assignment, store: this.#offsets, usesPoll })
+    this.#commits = this.#createCommits()
     this.commitsAutomatically = this.#commits.isAutomatic
 
     const strategy = parseResetStrategy(settings['auto.offset.reset'])
@@ -156,6 +158,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#positions = new Positions({
       cluster,
       offsets: this.#offsets,
+      warnings: this.#resetWarnings,
       resetStrategyFor,
       onReset: init.onOffsetReset,
       isReadCommitted,
@@ -548,6 +551,16 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return this.#membership?.hasLostPartitions === true
   }
 
+  /** @internal */
+  [RENEW_OFFSETS](): void {
+    this.#commits.renewWhenDue()
+  }
+
+  /** @internal */
+  [WATCH_RESET](...reset: Parameters<ResetWarnings['watch']>): ((offset: number) => void) | undefined {
+    return this.#resetWarnings?.watch(...reset)
+  }
+
   /** Returns the id of the topic that the partition's position refers to. */
   #findTopicId(partition: TopicPartition): string | undefined {
     return this.#assignment.pick([partition])[0]?.topicId
@@ -611,7 +624,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return {
       assigned: () => this.#assignment.list(),
       revoke: (partitions) => this.#handover.revoke(partitions),
-      lose: (partitions) => this.#handover.lose(partitions),
+      lose: (partitions) => {
+        this.#resetWarnings?.onLost(this.#assignment.pick(partitions))
+        return this.#handover.lose(partitions)
+      },
       assign: (partitions) => this.#handover.assign(partitions),
       wake: () => this.#wait.wake(),
       fail: (error) => this.#wait.fail(error)
@@ -625,9 +641,23 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       identity: () => membership.identity(),
       isConsumerProtocol: () => membership.kind === 'consumer' && membership.identity().generationId > 0,
       isRejoining: () => membership.isRejoining === true,
-      onCommitted: (offsets) => this.#interceptors.committed(offsets),
+      onCommitted: (offsets) => {
+        this.#resetWarnings?.onCommitted()
+        this.#interceptors.committed(offsets)
+      },
       onFenced: (error) => this.#subscriber.isAutomatic && membership.onFenced(error),
       findTopicId: (topicPartition) => this.#findTopicId(topicPartition)
+    })
+  }
+
+  #createCommits(): Commits {
+    return new Commits({
+      cluster: this.#cluster,
+      settings: this.#settings,
+      assignment: this.#assignment,
+      store: this.#offsets,
+      usesPoll: () => this.#handover.drain === undefined,
+      isMember: () => this.#subscriber.isAutomatic
     })
   }
 
@@ -838,6 +868,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       onRemoved: () => this.#fetcher.sweep(),
       onAssigned: () => {
         this.#metrics.assigned()
+        const maySkip = /^(latest|by_duration)/i.test(this.#settings['auto.offset.reset'])
+        if (maySkip && this.#assignment.addedCount === 0) this.#resetWarnings?.onWaiting()
         this.#subscriber.refreshMissing()
         this.#updateFetches()
       },
@@ -893,7 +925,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#pollTimer.cancel()
     this.#positions.close()
     this.#subscriber.close()
-    await endsWithin(this.#world, this.#fetcher.close(1000), Math.min(1000, shutdown.leftMs))
+    const ending = Promise.all([this.#fetcher.close(1000), this.#resetWarnings?.settled()])
+    await endsWithin(this.#world, ending, Math.min(1000, shutdown.leftMs))
 
     shutdown.done(LEAVE_UNCONFIRMED)
     this.#assignment.replace([])

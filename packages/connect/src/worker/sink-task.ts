@@ -3,6 +3,7 @@
 
 import { assert, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
+import { RENEW_OFFSETS } from '@odradek/client/offsets'
 import type { Sink, SinkConnector, SinkRecord } from '../connector.ts'
 import { RetriableError } from '../connector.ts'
 import { KeyedReading, withWholeTopics } from '../keyed/keyed-reading.ts'
@@ -422,6 +423,8 @@ export class SinkTask implements RunningTask {
   /** Flushes the sink, and then commits the offsets of the delivered records. */
   async #flush({ isFinal = false } = {}): Promise<void> {
     this.#nextFlushMs = this.#host.world.clock.monotonicMs() + this.#flushMs
+    if (!isFinal) this.#consumer[RENEW_OFFSETS]()
+
     const delivered = [...this.#delivered.values()]
     if (delivered.length === 0) return
 

@@ -46,6 +46,8 @@ import { BulkDeletions } from '../offsets/bulk-deletions.ts'
 import { commitError, commitOffsets, commitTransactionalOffsets, transactionalCommitError } from '../offsets/commit.ts'
 import type { DeletedTopic } from '../offsets/delete.ts'
 import { deleteOffsets } from '../offsets/delete.ts'
+import { renewFetchedOffsets } from '../offsets/expiration.ts'
+import { withExpiryTimes } from '../offsets/expiry-times.ts'
 import { fetchError, fetchOffsets } from '../offsets/fetch.ts'
 import { type GroupOffset, listOffsets } from '../offsets/list.ts'
 import type { EndTransactionMarker } from '../runtime/end-transaction-marker.ts'
@@ -367,18 +369,13 @@ export class GroupCoordinator {
         context.apiVersion
       )
     }
+    const fetch = ({ state }: GroupShard, committedOffset?: number): OffsetFetchResponseGroup => {
+      renewFetchedOffsets(state, request)
+      return withExpiryTimes(state, request, fetchOffsets(state, request, committedOffset))
+    }
     return requireStable
-      ? this.#runtime.write(
-          'OffsetFetch',
-          partition,
-          ({ state }) => ({ records: [], response: fetchOffsets(state, request, undefined) }),
-          fail
-        )
-      : this.#runtime.read(
-          partition,
-          ({ state }, committedOffset) => fetchOffsets(state, request, committedOffset),
-          fail
-        )
+      ? this.#runtime.write('OffsetFetch', partition, (shard) => ({ records: [], response: fetch(shard) }), fail)
+      : this.#runtime.read(partition, fetch, fail)
   }
 
   deleteOffsets(

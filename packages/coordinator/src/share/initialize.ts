@@ -13,7 +13,7 @@ import type { ShareGroup, ShareMember } from './share-group.ts'
 import { sharedRecord, union, without } from './shared-partitions.ts'
 
 /** The sentinel start offset that lets the partition leader apply `share.auto.offset.reset`. */
-const UNSET_START_OFFSET = -1
+export const UNSET_START_OFFSET = -1
 
 /** The subscribed partitions that have no state yet. */
 export function missingPartitions(
@@ -59,12 +59,11 @@ export function initializePartitions(
   if (missing.size === 0) return undefined
   const deleting = new Set([...shared.deleting].filter((id) => !missing.has(id)))
   records.push(sharedRecord(groupId, { ...shared, initializing: union(shared.initializing, missing), deleting }, image))
-  // A partition that is added to a topic in use starts at offset 0. With `latest`, the records between its creation and
-  // its first fetch would be skipped.
-  const read = new Set(Array.from(group.targets.values(), (target) => [...target.keys()]).flat())
+  // A group gets state for all partitions of a topic at once, so a further partition was added since. It starts at offset
+  // 0, because `latest` would skip the records between its creation and its first fetch.
   const initialState = (topicId: Uuid) => ({
     stateEpoch: epoch,
-    startOffset: read.has(topicId) && shared.initialized.has(topicId) ? 0 : UNSET_START_OFFSET
+    startOffset: shared.initialized.has(topicId) ? 0 : UNSET_START_OFFSET
   })
   return () => start(state, groupId, missing, initialState)
 }

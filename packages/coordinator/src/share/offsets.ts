@@ -14,6 +14,7 @@ import {
 import type { Partitions } from '../consumer/member.ts'
 import type { GroupState } from '../group/group-state.ts'
 import { DONE, type GroupResult, type GroupStep, respondWith } from '../group/result.ts'
+import { UNSET_START_OFFSET } from './initialize.ts'
 import { shareRecord } from './records.ts'
 import { ShareGroup } from './share-group.ts'
 import { sharedRecord, union, withoutTopics } from './shared-partitions.ts'
@@ -58,7 +59,12 @@ export function beginAlter(
       known.set(partitionIndex, startOffset)
       return { partitionIndex }
     })
-    if (topic !== undefined && known.size > 0) offsets.set(topic.id, known)
+    if (topic !== undefined && known.size > 0) {
+      // Without state, the other partitions of a new topic would later count as added, and start at offset 0.
+      const length = group.shared.initialized.has(topic.id) ? 0 : topic.partitions.size
+      const unset = Array.from({ length }, (_, partition) => [partition, UNSET_START_OFFSET] as const)
+      offsets.set(topic.id, new Map([...unset, ...known]))
+    }
     return { topicName, topicId: topic?.id ?? ZERO_UUID, partitions: results }
   })
   const { shared } = group

@@ -317,13 +317,11 @@ test('partitions that are added while a group reads their topic are read from th
   )
 })
 
-test('a partition with an offset of an administrator is assigned before the others have their state', async () => {
+test('the partitions that an administrator has given no offset follow share.auto.offset.reset', async () => {
   const bench = await start()
   const topics = [{ topicName: 'orders', partitions: [{ partitionIndex: 3, startOffset: 40 }] }]
   await answering(bench, bench.coordinator.share).alterOffsets({ groupId: 'g', topics })
   const a = new Member(bench, 'a')
-  await a.beat()
-  assert.deepEqual(a.partitions, [3])
   await settle(a)
   assert.deepEqual(a.partitions, [0, 1, 2, 3])
   assert.equal((await answering(bench, bench.shareState).readSummary(keyOf(bench))).state?.startOffset, -1)

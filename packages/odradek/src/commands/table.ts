@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join, resolve, sep } from 'node:path'
-import { copyReason, counted, errorText, hasReason, OdradekError } from '@odradek/base'
+import { copyReason, counted, errorText, hasReason, OdradekError, shellWord } from '@odradek/base'
 import type { TopicPartitionOffset } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions } from '@odradek/config'
 import {
@@ -125,9 +125,6 @@ function columnSettings(args: Arguments): Record<string, string> {
     ['iceberg.tables.record-columns', args.texts('add').join()]
   ])
 }
-
-/** Field names come from records, so they must be quoted for the shell. */
-const shellWord = (text: string): string => (/^\w[\w.,:=-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`)
 
 const SETTING_OPTIONS: Readonly<Record<string, string>> = {
   'iceberg.tables': '--name',

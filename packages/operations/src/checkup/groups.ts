@@ -7,6 +7,7 @@ import type { CallOptions, GroupListing } from '@odradek/client'
 import type { Clients, Partition } from '../cluster/clients.ts'
 import { describeGroup, firstCause, type Group, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
 import type { RespondingPart } from './brokers.ts'
+import { findExpiringOffsets, formatTimeLeft } from './expiring-offsets.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 import type { OnUnchecked } from './unchecked.ts'
 
@@ -40,9 +41,11 @@ export async function groupFindings(
   { brokerIds, unserved, onUnchecked }: RespondingPart = { unserved: [] }
 ): Promise<Finding[]> {
   const skipped = new Set(unserved.map((one) => topicPartitionKey(one)))
-  const listings = (await clients.admin.listGroups({ brokerIds })).filter((one) =>
-    only === undefined ? isChecked(one) : one.groupId === only
+  const candidates = (await clients.admin.listGroups({ brokerIds })).filter(({ groupId }) =>
+    only === undefined ? !isConsoleConsumer(groupId) : groupId === only
   )
+  const expiring = await findExpiringOffsets(clients.admin, candidates.filter(isEmpty))
+  const listings = candidates.filter((one) => only !== undefined || subscribes(one) || expiring.has(one.groupId))
   const groups = (
     await inBatches(listings, (listing) => readGroupStatus(clients, listing, skipped, onUnchecked))
   ).filter((one) => one !== undefined)
@@ -63,10 +66,7 @@ export async function groupFindings(
   const stuck = stopped.filter((one) => !isBlocked(one))
   const groupName = ({ listing }: GroupStatus): string => listing.groupId
   return [
-    ...createFinding('groups-without-members', 'warning', unread.map(describe), () => ({
-      what: `Records are waiting for ${counted(unread.length, 'group', 'groups')} without a running consumer`,
-      advice: 'Start the consumers. Delete a group that is no longer needed: odradek group delete ID.'
-    })),
+    ...stoppedGroupFindings(unread, expiring, only === undefined),
     ...createFinding('groups-partitions-unassigned', 'warning', unassigned.map(groupName), () => ({
       what: `Records are waiting in partitions that are not assigned to any member of ${counted(unassigned.length, 'group', 'groups')}`,
       advice:
@@ -86,6 +86,37 @@ export async function groupFindings(
       : transientFindings(behind.filter(isRebalancing), [
           ...new Set(behind.flatMap(({ waiting }) => waiting)).difference(new Set(blocked))
         ]))
+  ]
+}
+
+/** `skipsAssigned` omits the groups with manual assignment, which never have members, until their offsets age. */
+function stoppedGroupFindings(
+  stopped: readonly GroupStatus[],
+  expiring: ReadonlyMap<string, ReadonlyMap<string, number>>,
+  skipsAssigned: boolean
+): Finding[] {
+  const timed = stopped.map((status) => {
+    const left = expiring.get(status.listing.groupId)
+    const leftMs = status.waiting.reduce((ms, one) => Math.min(ms, left?.get(topicPartitionKey(one)) ?? ms), Infinity)
+    return { status, leftMs }
+  })
+  const urgent = timed
+    .filter(({ leftMs }) => leftMs < Infinity)
+    .sort((a, b) => a.leftMs - b.leftMs)
+    .map(({ status, leftMs }) => `${describe(status)}, ${formatTimeLeft(leftMs)}`)
+  const unread = stopped.filter(({ listing }) => !skipsAssigned || subscribes(listing)).map(describe)
+
+  return [
+    ...createFinding('groups-without-members', 'warning', unread, () => ({
+      what: `Records are waiting for ${counted(unread.length, 'group', 'groups')} without a running consumer`,
+      advice:
+        'Start the consumers before their committed offsets expire (offsets.retention.minutes). Delete a group that is no longer needed: odradek group delete ID.'
+    })),
+    ...createFinding('groups-offsets-expiring', 'warning', urgent, () => ({
+      what: `The committed offsets of ${counted(urgent.length, 'stopped group', 'stopped groups')} with unread records will expire`,
+      advice:
+        'Start the consumers before then, or they will skip or repeat records as auto.offset.reset says. For a longer stop, raise offsets.retention.minutes on the brokers.'
+    }))
   ]
 }
 
@@ -115,14 +146,12 @@ function transientFindings(rebalancing: readonly GroupStatus[], waiting: readonl
   ]
 }
 
-/**
- * Selects the groups that subscribe to topics. Clients with manual assignment only store offsets, and console consumers
- * leave unused groups behind.
- */
-const isChecked = ({ groupId, protocol, type = 'classic', isSimpleConsumerGroup }: GroupListing): boolean =>
-  (type !== 'classic' || protocol === 'consumer') &&
-  !isSimpleConsumerGroup &&
-  !/^console-(consumer-\d+|share-consumer)$/.test(groupId)
+/** Clients with manual assignment only store offsets. */
+const subscribes = ({ protocol, type = 'classic', isSimpleConsumerGroup }: GroupListing): boolean =>
+  (type !== 'classic' || protocol === 'consumer') && !isSimpleConsumerGroup
+/** They leave unused groups behind. */
+const isConsoleConsumer = (groupId: string): boolean => /^console-(consumer-\d+|share-consumer)$/.test(groupId)
+const isEmpty = ({ groupState }: GroupListing): boolean => groupState === 'Empty'
 
 const describe = ({ listing, waiting }: GroupStatus): string =>
   `${listing.groupId} (${counted(

@@ -52,6 +52,22 @@ scenario('a group without members is reported only while a committed record wait
   assert.deepEqual(await examine(site), [], 'the record is deleted')
 })
 
+scenario('a stopped group with unread records is reported before its offsets expire', ONE, async (site) => {
+  const { admin, producer } = site.clients
+  await (await joinAtEnd(site, 'billing')).close()
+  await admin.alterConsumerGroupOffsets('assigned', [{ ...EVENTS, offset: 0 }])
+  await producer.send(TOPIC, { value: 'unread' })
+  await (await joinAtEnd(site, 'finished')).close()
+  const passDays = async (days: number) => {
+    site.cluster.sim.jumpWallClocks(days * 24 * HOUR_MS)
+    const { findings } = await examineCluster(site.clients)
+    return findings.find(({ check }) => check === 'groups-offsets-expiring')?.examples
+  }
+
+  assert.equal(await passDays(3), undefined)
+  assert.deepEqual(await passDays(2), ['billing (1 record), in 47 h', 'assigned (1 record), in 47 h'])
+})
+
 scenario('a member is not stuck before young records, or if it commits during the checkup', ONE, async (site) => {
   const { producer } = site.clients
   const member = await joinAtEnd(site, 'billing')

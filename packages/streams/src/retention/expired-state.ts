@@ -1,20 +1,17 @@
-// Finds out whether the brokers have deleted something that a task still needs: entries of a changelog with wall-clock
-// retention, which also deletes expired entries all the time, or the committed offsets. The answer only prevents a
-// rebuild or causes a warning. It never justifies a deletion.
+// Finds out whether the brokers have deleted entries that a task still needs from a changelog with wall-clock retention,
+// which also deletes expired entries all the time. The answer only prevents a rebuild or causes a warning. It never
+// justifies a deletion.
 import type { Admin, CallOptions, TopicPartition } from '@odradek/client'
 import type { World } from '@odradek/world'
-import type { TaskId } from '../processor/task-id.ts'
 import type { TaskChangelog } from '../restore/task-changelog.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import type { SegmentedState } from '../state/segments.ts'
 
-interface ExpiryHost {
+export interface ExpiryHost {
   readonly admin: Admin
   readonly world: World
   readonly options: ReadOptions
 }
-
-const DAY_MS = 86_400_000
 
 /**
  * Retention deletes a record after the store's retention plus a margin. If stream time is within that margin of the
@@ -30,21 +27,7 @@ export async function mayLackEntries(
   return !(await hasRecentRecord(host, [changelog], marginMs, options))
 }
 
-/** Call it for a restored task that has no committed offsets. */
-export async function warnOfExpiredOffsets(
-  host: ExpiryHost,
-  { id, changelogs }: { readonly id: TaskId; readonly changelogs: readonly TaskChangelog[] },
-  options: CallOptions
-): Promise<void> {
-  const written = changelogs.filter(({ isSource, position }) => !isSource && position > 0)
-  // A task that crashed before its first commit has state without offsets too, but that state is recent.
-  if (written.length === 0 || (await hasRecentRecord(host, written, DAY_MS, options))) return
-  const stores = written.map(({ store }) => store.name).join(', ')
-  const message = `Task ${id} has state in ${stores}, but no committed offsets. Brokers delete the offsets of a stopped application after offsets.retention.minutes. Retained input may be processed a second time, and final results may be repeated. To rebuild the state from the retained input, run kafka-streams-application-reset`
-  host.world.logger.log('WARN', 'odradek.streams', message)
-}
-
-async function hasRecentRecord(
+export async function hasRecentRecord(
   { admin, world }: ExpiryHost,
   changelogs: readonly TopicPartition[],
   ageMsMax: number,

@@ -44,6 +44,7 @@ import { StreamThread, type ThreadHost } from '../thread/stream-thread.ts'
 import { reconcileUnloggedData, rejectEnabledLogging } from '../thread/unlogged-stores.ts'
 import { requireExplicitNames } from '../topology/explicit-names.ts'
 import type { Topology } from '../topology/topology.ts'
+import { requireCommittedOffsets } from '../upgrade/missing-offsets.ts'
 import { isRefusal } from '../upgrade/problems.ts'
 import { UpgradeCheck } from '../upgrade/startup.ts'
 import { InternalTopics } from './internal-topics.ts'
@@ -516,15 +517,14 @@ export class KafkaStreams implements AsyncDisposable {
     }
     rejectEnabledLogging(host)
 
+    const connected = { ...host, world: this.#world, kafka: this.#kafka, admin: this.#admin }
     const upgrade = new UpgradeCheck({
-      ...host,
-      world: this.#world,
-      kafka: this.#kafka,
-      admin: this.#admin,
+      ...connected,
       plan: (current) => this.#internalTopics.plan(current),
       validateCreation: (topic, current) => this.#internalTopics.validateCreation(topic, current)
     })
     const checked = await upgrade.run(counts)
+    if (this.#options.settings['require.committed.offsets']) await requireCommittedOffsets(connected, checked.counts)
     this.#fills.push(...checked.fills)
     this.#changelogTopics = checked.changelogs
     await this.#prepare(checked.counts)

@@ -112,6 +112,11 @@ export interface StreamsSettings {
   'default.dsl.store': 'rocksDB' | 'in_memory'
   /** Rejects a topology whose stores or internal topics have generated names. Default false. */
   'ensure.explicit.internal.resource.naming': boolean
+  /**
+   * Refuses to start if the application has state but its committed offsets are gone, instead of processing its input a
+   * second time. Apache Kafka deletes them after `offsets.retention.minutes`. Default false.
+   */
+  'require.committed.offsets': boolean
   /** `onRecordFailure` also handles failures in the processors of global stores. Default false. */
   'processing.exception.handler.global.enabled': boolean
   /**
@@ -160,6 +165,7 @@ export const streamsSettings = defineSettings<StreamsSettings>(
     'dsl.store.format': setting.oneOf(['DEFAULT', 'HEADERS'], 'DEFAULT'),
     'default.dsl.store': setting.oneOf(['rocksDB', 'in_memory'], 'rocksDB'),
     'ensure.explicit.internal.resource.naming': setting.boolean(false),
+    'require.committed.offsets': setting.boolean(false),
     'processing.exception.handler.global.enabled': setting.boolean(false),
     'metrics.recording.level': setting.oneOf(['INFO', 'DEBUG', 'TRACE'], 'INFO'),
     'metrics.num.samples': setting.wholeNumber(2, { min: 1 }),

@@ -1,8 +1,9 @@
 // The first offset of a partition whose source has its own reset policy. Other partitions follow `auto.offset.reset` of
 // the consumer.
 import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
+import { WATCH_RESET } from '@odradek/client/offsets'
 import { ErrorCode } from '@odradek/protocol'
-import type { OffsetReset } from '../topology/topology-builder.ts'
+import type { OffsetReset, SourceNode } from '../topology/topology-builder.ts'
 
 export interface StartOptions {
   readonly policy: OffsetReset
@@ -24,10 +25,19 @@ export async function seekToStart(
     const message = `${key} has no valid committed offset, and the offsetReset of its source is none: set an offset (kafka-streams-application-reset) or another offsetReset`
     throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, { message, retriable: false })
   }
+
+  const report = consumer[WATCH_RESET](topicPartition, policy === 'latest' ? policy : 'by_duration', committed)
   const end = (await consumer.endOffsets([topicPartition])).get(key) ?? 0
   const times =
     policy === 'latest'
       ? undefined
       : await consumer.offsetsForTimes([{ ...topicPartition, timestamp: Math.max(0, nowMs - policy.byDurationMs) }])
-  consumer.seek(topicPartition, times?.get(key)?.offset ?? end)
+  const offset = times?.get(key)?.offset ?? end
+  consumer.seek(topicPartition, offset)
+  report?.(offset)
+}
+
+/** True if a partition without a committed offset can start after some of its records. */
+export function maySkipRecords(sources: readonly SourceNode[], defaultPolicy: unknown): boolean {
+  return sources.some(({ offsetReset = defaultPolicy }) => offsetReset !== 'earliest' && offsetReset !== 'none')
 }

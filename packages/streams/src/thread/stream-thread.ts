@@ -5,6 +5,7 @@
 import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import { HAS_LOST_PARTITIONS, type WorkTracker, workTracker } from '@odradek/client/health'
+import { RenewalTimer } from '@odradek/client/offsets'
 import { ErrorCode } from '@odradek/protocol'
 import { untilAborted } from '@odradek/world'
 import type { MemberHost } from '../assignment/group-member.ts'
@@ -18,7 +19,7 @@ import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts
 import { isRecoverable, memberLost, type OffsetToCommit, RecordCollector } from './record-collector.ts'
 import { RetryTimeout } from './retry-timeout.ts'
 import { SinkPartitions } from './sink-partitions.ts'
-import { seekToStart } from './start-offsets.ts'
+import { maySkipRecords, seekToStart } from './start-offsets.ts'
 import { TaskExecutor } from './task-executor.ts'
 import { ThreadCalls } from './thread-calls.ts'
 import { canCommit, isEnding, nextState, type ThreadEvent, type ThreadState } from './thread-state.ts'
@@ -84,6 +85,9 @@ export class StreamThread {
    */
   readonly #firstOffsets = new Map<string, { offset: number; inTopicId: string | undefined }>()
   readonly #committed = new Map<string, number>()
+  /** Undefined for a classic group, whose retention counts from its last member. */
+  readonly #renewal: RenewalTimer | undefined
+  readonly #commitsPositions: boolean
   #assignment: AssignmentDetails = { standbys: new Set(), isReady: false, nextRebalanceMs: Number.POSITIVE_INFINITY }
   /**
    * Assigned tasks whose folder another thread still holds. That thread may need a rebalance to release it, so this
@@ -145,6 +149,11 @@ export class StreamThread {
     })
 
     const { main } = options.consumers
+    this.#renewal = settings['group.protocol'] === 'streams' ? new RenewalTimer(world) : undefined
+    // A partition is committed before its first record if a restart could skip records, or if the idle time of
+    // downstream subtopologies waits for its commits.
+    this.#commitsPositions =
+      maySkipRecords(this.#tasks.sources(), main.autoOffsetReset) || settings['stream.time.idle.advance.ms'] >= 0
     this.#offsets = kafka.consumer({ ...options.consumers.restore, groupId: applicationId })
     this.#consumer = kafka.consumer({
       ...main,
@@ -479,13 +488,15 @@ export class StreamThread {
     const { hasRecords } = this.#collector
     // The coordinator checks the member's generation only if the transaction contains offsets.
     const needsFence = hasRecords && this.#isExactlyOnce
-    // The idle time of downstream subtopologies also waits for commits of partitions whose records were all skipped.
-    const isWatched = this.#host.options.settings['stream.time.idle.advance.ms'] >= 0
+    if (this.#renewal?.isDue && this.#committed.size > 0) {
+      this.#renewal.restart()
+      this.#committed.clear()
+    }
 
     const offsets: OffsetToCommit[] = []
     for (const { task, partitions } of running) {
       // Transaction markers follow the last record, and would otherwise count as consumer lag.
-      for (const topicPartition of needsFence || isWatched ? partitions : task.progress()) {
+      for (const topicPartition of needsFence || this.#commitsPositions ? partitions : task.progress()) {
         const skipsMarkers = needsFence || this.#consumer.currentLag(topicPartition) !== undefined
         if (skipsMarkers) task.queues.skipTo(topicPartition, await this.#consumer.position(topicPartition))
       }

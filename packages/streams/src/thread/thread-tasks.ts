@@ -20,7 +20,6 @@ import { type RestoredTask, readPositions, TaskChangelog } from '../restore/task
 import { RENEW_MS } from '../restore/verify-state.ts'
 import { ChangelogMaintenance } from '../retention/changelog-maintenance.ts'
 import type { ChangelogTopic } from '../retention/changelog-topic.ts'
-import { warnOfExpiredOffsets } from '../retention/expired-state.ts'
 import type { CacheBudget } from '../state/change-cache.ts'
 import { CustomStorage } from '../state/custom-storage.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
@@ -28,6 +27,7 @@ import { segmentedState } from '../state/segments.ts'
 import { StoreBase } from '../state/store-base.ts'
 import { MemoryStorage, type MemoryStore, type TaskStorage } from '../state/task-storage.ts'
 import type { NodeGroup, SourceNode, TopologyBuilder } from '../topology/topology-builder.ts'
+import { checkTaskWithoutOffsets } from '../upgrade/missing-offsets.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
 import { type CommittedOffsets, committedTime } from './offset-metadata.ts'
 import { SkippedRecords } from './skipped-records.ts'
@@ -303,11 +303,8 @@ export class ThreadTasks {
         if (signal.aborted) return
         await restoreStores(this.#host, restorations, signal)
         const hasOffsets = slot.partitions.some(({ topic, partition }) => committed.get(partitionKey(topic, partition)))
-        // The check only warns, so its failure must not stop the task.
         if (!hasOffsets)
-          await warnOfExpiredOffsets(this.#host, { id: slot.task.id, changelogs: restorations }, { signal }).catch(
-            () => {}
-          )
+          await checkTaskWithoutOffsets(this.#host, { id: slot.task.id, changelogs: restorations }, { signal })
         begin()
       } catch (error) {
         if (!signal.aborted) this.#events.onFailure(error)

@@ -305,7 +305,13 @@ scenario('an exactly-once application continues quietly after an idle month', as
 })
 
 scenario('state whose committed offsets have expired is reported', async (months) => {
-  await acrossRestart(months, { stopped: 30 * DAY })
+  const first = await months.start(hourly())
+  await months.send('till', 'sale')
+  await first.close()
+  // As on Apache Kafka.
+  await months.cluster.admin.deleteConsumerGroups(['app'])
+  await months.pause(30 * DAY)
+  await months.start(hourly())
   assert.equal(months.warnings.length, 1)
   assert.match(months.warnings[0], /^Task 0_0 has state in hourly, but no committed offsets/)
 })

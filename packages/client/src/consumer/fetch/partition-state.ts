@@ -51,6 +51,8 @@ export class PartitionState {
   /** The monotonic time in ms at which this partition's last records arrived. */
   arrivedAtMs = Number.NEGATIVE_INFINITY
   reset: ResetStrategy | undefined
+  /** Takes the result of `reset`, unless the application has asked for it. */
+  onReset: ((offset: number) => void) | undefined
   /** The first offset of the current range of skipped offsets, such as transaction markers and aborted records. */
   skippedFrom: number | undefined
   /**
@@ -147,13 +149,15 @@ export class PartitionState {
     this.dropFetched()
     this.phase = phase
     this.reset = undefined
+    this.onReset = undefined
     this.retryAtMs = 0
     this.version++
     this.unfinished.clear()
   }
 
-  requestReset(strategy: ResetStrategy): void {
+  requestReset(strategy: ResetStrategy, onReset?: (offset: number) => void): void {
     this.reset = strategy
+    this.onReset = onReset
     this.topicId = undefined
     this.phase = 'resetting'
     this.preferredReplica = -1

@@ -13,10 +13,12 @@ import type { OffsetStore } from '../group/offsets.ts'
 import type { TopicPartitionOffset } from '../types.ts'
 import { BackoffTimers } from './backoff-timers.ts'
 import type { PartitionState, ResetStrategy } from './partition-state.ts'
+import type { ResetWarnings } from './reset-warnings.ts'
 
 export interface PositionsOptions {
   readonly cluster: Cluster
   readonly offsets: OffsetStore | undefined
+  readonly warnings: ResetWarnings | undefined
   /** Returns undefined for `auto.offset.reset=none`. */
   readonly resetStrategyFor: (topic: string) => ResetStrategy | undefined
   readonly isReadCommitted: boolean
@@ -41,6 +43,8 @@ export class Positions {
   readonly #backoffTimers: BackoffTimers
   /** Partitions with no committed offset and no reset strategy. Each poll retries them, and reports the error again. */
   readonly #withoutOffset = new WeakSet<PartitionState>()
+  /** The `version` with which a partition started at its committed offset. */
+  readonly #committedVersions = new WeakMap<PartitionState, number>()
 
   constructor(options: PositionsOptions) {
     this.#options = options
@@ -124,7 +128,7 @@ export class Positions {
       this.#options.cluster.world.logger.log('INFO', 'odradek.client.Consumer', message)
       const notify = async () => this.#options.onReset?.({ topic, partition, offset })
       notify().catch((error) => warnAsConsumer(this.#options.cluster, 'onOffsetReset threw', error))
-      state.requestReset(strategy)
+      this.#resetInvalid(state, strategy)
       // Limits repeated requests to a broker that finds every position out of range.
       this.#retryLater([state])
       return
@@ -135,6 +139,16 @@ export class Positions {
         message: `${state.key} has no offset ${state.fetchOffset} (auto.offset.reset is none: seek to continue)`
       })
     )
+  }
+
+  /** Resets a position that the log does not have. A seek beyond the end is a way to skip records on purpose. */
+  #resetInvalid(state: PartitionState, strategy: ResetStrategy): void {
+    const previous = state.position.offset
+    const isCommitted = this.#committedVersions.get(state) === state.version
+    const report = this.#options.warnings?.watch(state, strategy.kind, previous)
+    state.requestReset(strategy, (offset) => {
+      if (isCommitted || offset > previous) report?.(offset)
+    })
   }
 
   close(): void {
@@ -195,7 +209,8 @@ export class Positions {
     if (committed !== undefined) {
       state.seek(committed.offset, committed.epoch, committed.epoch >= 0 ? 'validating' : 'fetching')
       if (offsets?.fetchesByTopicId) state.topicId = cluster.topicId(state.topic)
-    } else if (strategy !== undefined) state.requestReset(strategy)
+      this.#committedVersions.set(state, state.version)
+    } else if (strategy !== undefined) state.requestReset(strategy, this.#options.warnings?.watch(state, strategy.kind))
     else {
       state.retryAtMs = cluster.world.clock.monotonicMs() + cluster.backoff.initialMs
       this.#withoutOffset.add(state)
@@ -257,9 +272,10 @@ export class Positions {
 
       // There is no record at or after that timestamp, so reading starts at the end of the log.
       if (found.offset < 0) {
-        state.requestReset({ kind: 'latest' })
+        state.requestReset({ kind: 'latest' }, state.onReset)
         if (isLatest) this.#retryLater([state])
       } else {
+        state.onReset?.(found.offset)
         state.seek(found.offset, found.leaderEpoch ?? -1)
         // The topic may be recreated before the first fetch. A stale id also resets the position to the start of the
         // new topic, which would be wrong after a seek to the end.
@@ -393,6 +409,6 @@ export class Positions {
     } else if (isKnown) {
       state.seek(response.endOffset, response.leaderEpoch)
       state.validatedEpoch = leaderEpoch
-    } else state.requestReset(strategy)
+    } else this.#resetInvalid(state, strategy)
   }
 }

@@ -37,6 +37,12 @@ interface AssignedMember<Target, TResponse> {
   fence(): void
 }
 
+export interface ResolvedTarget {
+  readonly partitions: readonly TopicPartition[]
+  /** False if some topics are unknown, because they were deleted or the metadata lags behind the coordinator. */
+  readonly isComplete: boolean
+}
+
 interface HeartbeatResponse {
   readonly errorCode: number
   readonly memberEpoch: number
@@ -98,8 +104,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
     intervalMs: number
   ): void
   protected abstract sendLeave(options: CallOptions, leaves?: boolean): Promise<void>
-  /** Returns undefined while some of the topics are missing from the metadata. */
-  protected abstract resolvePartitions(target: Target): Promise<TopicPartition[] | undefined>
+  /** Returns undefined while no part of the target can be applied. */
+  protected abstract resolvePartitions(target: Target): Promise<ResolvedTarget | undefined>
   /** Records that the member now owns the target assignment, which the next heartbeat confirms. */
   protected abstract own(target: Target): void
   /** Runs after the revocation, before the new partitions are assigned. */
@@ -183,14 +189,13 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
 
     const resolved = await this.resolvePartitions(target)
     if (member.hasLostPartitions) return
-    if (resolved === undefined) {
-      // The names are not known yet: metadata lags behind the coordinator.
-      member.target ??= target
-      return
-    }
+    if (resolved?.isComplete !== true) member.target ??= target
+    if (resolved === undefined) return
 
-    const wanted = new Map(resolved.map((each) => [partitionKey(each.topic, each.partition), each]))
+    // The known part is applied at once, because the coordinator sends no new target until a revocation is confirmed.
+    const wanted = new Map(resolved.partitions.map((each) => [partitionKey(each.topic, each.partition), each]))
     const revoked = host.assigned().filter(({ topic, partition }) => !wanted.has(partitionKey(topic, partition)))
+    if (!resolved.isComplete && revoked.length === 0 && wanted.size === host.assigned().length) return
     if (revoked.length > 0) await host.revoke(revoked)
     if (member.hasLostPartitions) return
 

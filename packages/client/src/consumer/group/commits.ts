@@ -11,6 +11,7 @@ import { type Named, type TopicPartition, withNames } from '../../types.ts'
 import type { Assignment } from '../assignment.ts'
 import type { CommitCallback, TopicPartitionOffset } from '../types.ts'
 import type { CommitOptions, OffsetStore } from './offsets.ts'
+import { RenewalTimer } from './renewal-timer.ts'
 
 export interface CommitsOptions {
   readonly cluster: Cluster
@@ -20,7 +21,12 @@ export interface CommitsOptions {
   readonly store: OffsetStore | undefined
   /** True when records are read with poll, and not with stream or run. */
   readonly usesPoll: () => boolean
+  /** True when the group assigns the partitions. */
+  readonly isMember: () => boolean
 }
+
+/** The method of a consumer with which a framework that commits for its user keeps the offsets from expiring. */
+export const RENEW_OFFSETS = Symbol('renewOffsets')
 
 /** Longer than a coordinator takes to move to another broker. */
 const COORDINATOR_MOVE_MS = 8000
@@ -29,6 +35,7 @@ export class Commits {
   /** True if the consumer has a group and `enable.auto.commit` is on. */
   readonly isAutomatic: boolean
   readonly #options: CommitsOptions
+  readonly #renewal: RenewalTimer
   #nextCommitMs = 0
   /** While automatic commits fail with retriable errors: when to warn. Infinity after the warning. */
   #warnAtMs: number | undefined
@@ -36,6 +43,9 @@ export class Commits {
   constructor(options: CommitsOptions) {
     this.#options = options
     this.isAutomatic = options.store !== undefined && options.settings['enable.auto.commit']
+    this.#renewal = new RenewalTimer(options.cluster.world)
+    // The first automatic commit includes every partition.
+    if (this.isAutomatic) this.#renewal.restart()
     this.#startInterval()
   }
 
@@ -80,7 +90,28 @@ export class Commits {
   autoCommitWhenDue(): void {
     if (!this.isAutomatic || this.#options.cluster.world.clock.monotonicMs() < this.#nextCommitMs) return
     this.#startInterval()
+    this.renewWhenDue()
     this.autoCommit()
+  }
+
+  /** Keeps the offsets of quiet partitions from expiring. After a failure, the next renewal is early enough. */
+  renewWhenDue(): void {
+    if (!this.#renewal.isDue) return
+    const { assignment, cluster } = this.#options
+    const states = [...assignment.states()].filter(({ topic, partition }) => cluster.findPartition(topic, partition))
+    if (states.length === 0) return
+
+    this.#renewal.restart()
+    const isMember = this.#options.isMember()
+    const renewing = this.store.renew(states, (state, stored) => {
+      if (state.isGone || state.isLeaving) return undefined
+      const own = assignment.committedOffset(state)
+      // The offset has expired, for example while the machine slept.
+      if (stored === undefined) return own === undefined ? undefined : { offset: own }
+      // Without a membership, a tool or another consumer may commit for this partition too.
+      return isMember || stored.offset === own ? stored : undefined
+    })
+    renewing.catch(() => {})
   }
 
   autoCommit(): void {

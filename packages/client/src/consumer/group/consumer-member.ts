@@ -118,7 +118,7 @@ export class ConsumerMember {
     const mayRepeatAssignment = this.#isResponseLost || this.#resyncHeartbeats > 0
     this.#isResponseLost = false
 
-    switch (heartbeatError(response.errorCode, this.memberEpoch)) {
+    switch (memberError(response.errorCode, this.memberEpoch)) {
       case ErrorCode.NONE:
         this.memberEpoch = response.memberEpoch
         if (this.#sentTopics === this.#topics) this.#isSubscriptionSent = true
@@ -182,6 +182,6 @@ export class ConsumerMember {
 }
 
 /** A group that has expired or been deleted during a pause no longer knows its member, which rejoins and recreates it. */
-export function heartbeatError(errorCode: number, memberEpoch: number): number {
+export function memberError(errorCode: number, memberEpoch: number): number {
   return errorCode === ErrorCode.GROUP_ID_NOT_FOUND && memberEpoch > 0 ? ErrorCode.UNKNOWN_MEMBER_ID : errorCode
 }

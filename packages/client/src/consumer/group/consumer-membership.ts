@@ -1,11 +1,12 @@
 // Sends the requests of the consumer group protocol (KIP-848), and resolves the assigned topic ids to names.
 
+import type { Uuid } from '@odradek/base'
 import { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
 import { toKafkaError } from '../../errors.ts'
 import type { BackgroundHeartbeat } from '../../group/background-heartbeat.ts'
 import { warnAsConsumer } from '../../logging.ts'
 import type { CallOptions, TopicPartition } from '../../types.ts'
-import { AssignedMembership, type AssignedMembershipOptions } from './assigned-membership.ts'
+import { AssignedMembership, type AssignedMembershipOptions, type ResolvedTarget } from './assigned-membership.ts'
 import { ConsumerMember, type TopicIdPartitions } from './consumer-member.ts'
 import type { Subscription } from './membership.ts'
 
@@ -24,6 +25,8 @@ export class ConsumerMembership extends AssignedMembership<
   protected readonly member = new ConsumerMember()
   protected readonly groupsName = 'groups of the consumer protocol'
   readonly #options: ConsumerMembershipOptions
+  /** The names of the topics of the last target, which stay known when the metadata loses them. */
+  #topicNames = new Map<Uuid, string>()
 
   constructor(options: ConsumerMembershipOptions) {
     super(options, options.groupInstanceId, ConsumerGroupHeartbeatResponse)
@@ -36,27 +39,32 @@ export class ConsumerMembership extends AssignedMembership<
   }
 
   protected own(target: readonly TopicIdPartitions[]): void {
-    this.member.own(target.filter(({ topicId }) => this.#options.cluster.topicName(topicId) !== undefined))
+    this.member.own(target.filter(({ topicId }) => this.#topicNames.has(topicId)))
   }
 
-  protected async resolvePartitions(target: readonly TopicIdPartitions[]): Promise<TopicPartition[] | undefined> {
+  protected async resolvePartitions(target: readonly TopicIdPartitions[]): Promise<ResolvedTarget | undefined> {
     const { cluster } = this.#options
     const ids = target.map(({ topicId }) => topicId)
     try {
-      await cluster.metadataOfIds(ids, { signal: this.beats.signal, timeoutMs: cluster.requestTimeoutMs })
+      const unknown = ids.filter((id) => !this.#topicNames.has(id))
+      await cluster.metadataOfIds(unknown, { signal: this.beats.signal, timeoutMs: cluster.requestTimeoutMs })
     } catch (error) {
       // The names arrive with later metadata; the next heartbeat then wakes poll.
       if (this.beats.signal.aborted || toKafkaError(error).retriable) return undefined
       this.member.target ??= target
       throw error
     }
+
+    const names = new Map<Uuid, string>()
     const partitions: TopicPartition[] = []
     for (const { topicId, partitions: list } of target) {
-      const topic = cluster.topicName(topicId)
-      if (topic === undefined) return undefined
+      const topic = this.#topicNames.get(topicId) ?? cluster.topicName(topicId)
+      if (topic === undefined) continue
+      names.set(topicId, topic)
       for (const partition of list) partitions.push({ topic, partition })
     }
-    return partitions
+    this.#topicNames = names
+    return { partitions, isComplete: ids.every((id) => names.has(id)) }
   }
 
   /**

@@ -12,8 +12,10 @@ import { UNKNOWN_TOPIC_MS } from '../../admin/driver.ts'
 import { trace } from '../../diagnostics.ts'
 import { KafkaError, writeError } from '../../errors.ts'
 import type { Cluster, ClusterCallOptions } from '../../network/cluster.ts'
+import { findOmitted } from '../../partition-checks.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../../types.ts'
 import type { ConsumerGroupMetadata, OffsetAndMetadata, TopicPartitionOffset } from '../types.ts'
+import { memberError } from './consumer-member.ts'
 
 export interface OffsetStoreOptions {
   readonly cluster: Cluster
@@ -86,6 +88,8 @@ export class OffsetStore {
   readonly #options: OffsetStoreOptions
   #last: Promise<unknown> = Promise.resolve()
   #inDoubtUntilMs = -Infinity
+  /** The partitions of the running `renew` for which no commit has been requested since it began. */
+  #renewing = new Set<string>()
 
   constructor(options: OffsetStoreOptions) {
     this.#options = options
@@ -106,6 +110,7 @@ export class OffsetStore {
 
   commit(offsets: readonly TopicPartitionOffset[], options: CommitOptions = {}): Promise<void> {
     if (offsets.length === 0) return this.#last.then(() => {})
+    for (const { topic, partition } of offsets) this.#renewing.delete(partitionKey(topic, partition))
     const asked = this.#options.identity()
     const owned = offsets.map((each) => ({ ...each, topicId: this.#options.findTopicId(each) }))
     const commit = this.#last
@@ -113,6 +118,28 @@ export class OffsetStore {
       .then(() => this.#options.onCommitted(offsets))
     this.#last = commit.catch(() => {})
     return commit
+  }
+
+  /**
+   * Commits the stored offsets of these partitions again, with their metadata, except those that this consumer commits
+   * in the meantime. `choose` gets each stored offset, and returns the one to commit, if any.
+   */
+  async renew<P extends TopicPartition>(
+    partitions: readonly P[],
+    choose: (partition: P, stored: OffsetAndMetadata | undefined) => OffsetAndMetadata | undefined
+  ): Promise<void> {
+    const renewing = new Set(partitions.map(({ topic, partition }) => partitionKey(topic, partition)))
+    this.#renewing = renewing
+    await this.#last
+    const stored = await this.fetch(partitions, { isBackground: true })
+
+    const offsets = partitions.flatMap((each) => {
+      const { topic, partition } = each
+      const key = partitionKey(topic, partition)
+      const chosen = this.#renewing === renewing && renewing.has(key) ? choose(each, stored.get(key)) : undefined
+      return chosen === undefined ? [] : { ...chosen, topic, partition }
+    })
+    await this.commit(offsets, { tries: 1, isAutomatic: true })
   }
 
   async fetch(
@@ -135,7 +162,7 @@ export class OffsetStore {
       })
       this.fetchesByTopicId = version >= 10
       try {
-        return readFetched(response, version, groupId, cluster)
+        return readFetched(response, { version, groupId, partitions, ids })
       } catch (error) {
         cluster.noticeError(target, error)
         const isTopicUnknown = error instanceof KafkaError && unknownTopic.has(error.errorCode)
@@ -191,7 +218,9 @@ export class OffsetStore {
         if (unknown.length > 0) await cluster.metadata(distinctTopics(offsets), { refresh: true, signal })
         const goneTopics = new Set(offsets.filter((each) => isGone(cluster, each)).map(({ topic }) => topic))
         const isIgnoredTopic = (topic: string): boolean => options.isAutomatic === true && goneTopics.has(topic)
-        const error = commitError(response, this.#options.isConsumerProtocol(), isIgnoredTopic)
+        const sender = { isConsumerProtocol: this.#options.isConsumerProtocol(), generationId: current.generationId }
+        const error =
+          commitError(response, sender, isIgnoredTopic) ?? findOmitted(offsets, answeredPartitions(response))
         if (error === undefined) {
           trace(cluster.world, 'consumer:commit', { clientId: cluster.metrics.clientId, groupId, offsets })
           return
@@ -331,15 +360,22 @@ function withNewerEpoch(error: unknown): unknown {
   return isOld ? new KafkaError(error.errorCode, { message: error.message, cause: error, retriable: true }) : error
 }
 
+function answeredPartitions({ topics }: OffsetCommitResponse): Set<string> {
+  return new Set(
+    topics.flatMap(({ name, partitions }) => partitions.map(({ partitionIndex }) => partitionKey(name, partitionIndex)))
+  )
+}
+
 function commitError(
   response: OffsetCommitResponse,
-  isConsumerProtocol: boolean,
+  { isConsumerProtocol, generationId }: { readonly isConsumerProtocol: boolean; readonly generationId: number },
   isIgnoredTopic: (topic: string) => boolean
 ): KafkaError | undefined {
   let worst: KafkaError | undefined
   for (const { name, topicId, partitions } of response.topics) {
-    for (const { partitionIndex, errorCode } of partitions) {
-      if (errorCode === ErrorCode.NONE) continue
+    for (const { partitionIndex, errorCode: given } of partitions) {
+      if (given === ErrorCode.NONE) continue
+      const errorCode = memberError(given, generationId)
       const topic = name || topicId
       if (unknownTopic.has(errorCode) && isIgnoredTopic(topic)) continue
       const isFenced = fenced.has(errorCode)
@@ -358,11 +394,18 @@ function commitError(
   return worst
 }
 
+interface SentFetch {
+  readonly version: number
+  readonly groupId: string
+  readonly partitions: readonly TopicPartition[]
+  /** The topic ids in the request. The current metadata may have lost them. */
+  readonly ids: ReadonlyMap<string, string> | undefined
+}
+
+/** Has an entry for each partition. It is undefined only if the coordinator has stated that there is no offset. */
 function readFetched(
   response: OffsetFetchResponse,
-  version: number,
-  groupId: string,
-  cluster: Cluster
+  { version, groupId, partitions, ids }: SentFetch
 ): Map<string, OffsetAndMetadata | undefined> {
   const group = version < 8 ? response : response.groups.find((each) => each.groupId === groupId)
   if (group === undefined)
@@ -372,9 +415,10 @@ function readFetched(
     })
   if (group.errorCode !== ErrorCode.NONE) throw new KafkaError(group.errorCode)
 
+  const names = new Map(Array.from(ids ?? [], ([name, id]) => [id, name]))
   const offsets = new Map<string, OffsetAndMetadata | undefined>()
   for (const topic of group.topics) {
-    const name = version >= 10 && 'topicId' in topic ? cluster.topicName(topic.topicId) : topic.name
+    const name = version >= 10 && 'topicId' in topic ? names.get(topic.topicId) : topic.name
     if (name === undefined) continue
     for (const { partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode } of topic.partitions) {
       const key = partitionKey(name, partitionIndex)
@@ -394,5 +438,7 @@ function readFetched(
       )
     }
   }
+  const omitted = findOmitted(partitions, offsets)
+  if (omitted !== undefined) throw omitted
   return offsets
 }

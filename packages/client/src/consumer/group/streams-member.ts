@@ -5,7 +5,7 @@
 // next response contains the complete assignment.
 import { ErrorCode, type StreamsGroupHeartbeatResponse } from '@odradek/protocol'
 import { KafkaError } from '../../errors.ts'
-import { type HeartbeatVerdict, heartbeatError, RESYNC_HEARTBEATS } from './consumer-member.ts'
+import { type HeartbeatVerdict, memberError, RESYNC_HEARTBEATS } from './consumer-member.ts'
 import type { StreamsStatus, StreamsTaskIds, StreamsTasks } from './streams-group.ts'
 
 export interface StreamsHeartbeatBody {
@@ -90,7 +90,7 @@ export class StreamsMember {
 
   onResponse(response: StreamsResponse): HeartbeatVerdict {
     if (this.#sentMembershipVersion !== this.#membershipVersion) return { kind: 'ok' }
-    switch (heartbeatError(response.errorCode, this.memberEpoch)) {
+    switch (memberError(response.errorCode, this.memberEpoch)) {
       case ErrorCode.NONE:
         this.#accept(response)
         return { kind: 'ok' }

@@ -5,7 +5,7 @@ import { type Input, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse
 import type { KafkaError } from '../../errors.ts'
 import type { BackgroundHeartbeat } from '../../group/background-heartbeat.ts'
 import type { CallOptions, TopicPartition } from '../../types.ts'
-import { AssignedMembership, type AssignedMembershipOptions } from './assigned-membership.ts'
+import { AssignedMembership, type AssignedMembershipOptions, type ResolvedTarget } from './assigned-membership.ts'
 
 import type { StreamsApplication, StreamsTaskIds, StreamsTasks } from './streams-group.ts'
 import { StreamsMember } from './streams-member.ts'
@@ -38,10 +38,10 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
   }
 
   /**
-   * A task has one partition of each topic of its subtopology that has enough partitions. Undefined while some topics
-   * are unknown.
+   * A task has one partition of each topic of its subtopology that has enough partitions. Undefined while the metadata
+   * lacks a topic, or all partitions of a task.
    */
-  protected async resolvePartitions({ active: tasks }: StreamsTasks): Promise<TopicPartition[] | undefined> {
+  protected async resolvePartitions({ active: tasks }: StreamsTasks): Promise<ResolvedTarget | undefined> {
     const { cluster, application, host } = this.#options
     const sources = new Map(
       application.topology.subtopologies.map(({ subtopologyId, sourceTopics, repartitionSourceTopics }) => [
@@ -55,19 +55,25 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
     }))
     const names = [...new Set(read.flatMap(({ topics }) => topics))]
     const partitionCount = (topic: string): number => cluster.current.topics.get(topic)?.partitions.length ?? 0
-    if (names.some((name) => partitionCount(name) === 0)) {
+    const lacks = (partitions: readonly number[]) => (topic: string) =>
+      partitions.some((each) => each >= partitionCount(topic))
+
+    // The cached metadata may be from before a topic grew.
+    if (read.some(({ topics, partitions }) => topics.some(lacks(partitions)))) {
       const bounds = { signal: this.beats.signal, timeoutMs: cluster.requestTimeoutMs, refresh: true }
       await cluster.metadata(names, bounds).catch(() => {})
-      if (names.some((name) => partitionCount(name) === 0)) {
+      const hasEmptyTask = read.some(({ topics, partitions }) => topics.length > 0 && topics.every(lacks(partitions)))
+      if (hasEmptyTask || names.some((name) => partitionCount(name) === 0)) {
         cluster.world.timers.schedule(METADATA_PAUSE_MS, () => host.wake())
         return undefined
       }
     }
-    return read.flatMap(({ topics, partitions }) =>
+    const resolved = read.flatMap(({ topics, partitions }) =>
       topics.flatMap((topic) =>
         partitions.filter((each) => each < partitionCount(topic)).map((partition) => ({ topic, partition }))
       )
     )
+    return { partitions: resolved, isComplete: true }
   }
 
   protected override onAssigning(target: StreamsTasks): void {

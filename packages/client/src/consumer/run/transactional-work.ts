@@ -11,7 +11,8 @@ import { UNTIL_IDLE } from '../../producer/transaction-runner.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
 import type { Consumer } from '../consumer.ts'
 import type { ConsumerRecords } from '../consumer-records.ts'
-import type { PollOptions } from '../types.ts'
+import { RenewalTimer } from '../group/renewal-timer.ts'
+import type { PollOptions, TopicPartitionOffset } from '../types.ts'
 
 export interface ConsumeTransaction<K, V> extends Pick<Transaction, 'send' | 'sendBatch'> {
   readonly records: ConsumerRecords<K, V>
@@ -30,6 +31,8 @@ export interface ConsumeTransactionOptions extends PollOptions {
 const BACKOFF = { initialMs: 100, maxMs: 1000 }
 /** The default of transaction.timeout.ms, which the producer of these transactions always has. */
 const TRANSACTION_TIMEOUT_MS = 60_000
+/** Records that have been polled wait at most this long for the offsets that are renewed with them. */
+const RENEWAL_TIMEOUT_MS = 2000
 const expiredCodes: ReadonlySet<string> = new Set(['INVALID_PRODUCER_EPOCH', 'PRODUCER_FENCED', 'INVALID_TXN_STATE'])
 
 /** The transient errors: the group has rebalanced, or a broker requires an abort. */
@@ -54,6 +57,7 @@ export class TransactionalWork<K, V> {
   readonly #consumer: Consumer<K, V>
   readonly #world: World
   readonly #makeProducer: (transactionalId: string | undefined) => Producer
+  readonly #renewal: RenewalTimer
   #producer: Producer | undefined
   #isRunning = false
   #isStopped = false
@@ -64,6 +68,7 @@ export class TransactionalWork<K, V> {
     this.#consumer = consumer
     this.#world = world
     this.#makeProducer = makeProducer
+    this.#renewal = new RenewalTimer(world)
   }
 
   /** Prevents new transactions, and waits for the running one, which needs its consumer until the commit. */
@@ -114,18 +119,19 @@ export class TransactionalWork<K, V> {
         throw error
       }
       const records = await this.#consumer.poll({ signal, timeoutMs })
-      if (records.isEmpty || this.#isStopped) return 0
+      const renewed = this.#renewal.isDue ? await this.#findRenewed(records, signal) : []
+      if ((records.isEmpty && renewed.length === 0) || this.#isStopped) return 0
       this.#producer ??= this.#makeProducer(options.transactionalId)
       let isCommitting = false
       const startMs = this.#world.clock.monotonicMs()
       try {
         await this.#producer.transaction(
           async ({ sendOffsets, ...sending }) => {
-            await body({ records, ...sending })
+            if (!records.isEmpty) await body({ records, ...sending })
 
             // The offsets are sent first, so that a fenced member fails with the coordinator's error, which is retried.
             const offsets = this.#offsetsToCommit(records)
-            await sendOffsets(offsets, this.#consumer.groupMetadata(), { signal })
+            await sendOffsets([...offsets, ...renewed], this.#consumer.groupMetadata(), { signal })
             requireOffsetForEach(records.partitions, offsets)
             isCommitting = true
           },
@@ -136,6 +142,7 @@ export class TransactionalWork<K, V> {
         explainTimeout(error, records, this.#world.clock.monotonicMs() - startMs)
         if (isCommitting) await this.#skipCommitted(records, signal).catch(() => this.#rewind(records))
         else this.#rewind(records)
+        if (isPassing(error) && records.isEmpty) return 0
         if (isPassing(error) && failures < retries) {
           await sleep(this.#world, backoffMs(BACKOFF, failures, this.#world), signal)
           continue
@@ -147,6 +154,26 @@ export class TransactionalWork<K, V> {
         throw isError(error) ? error : toKafkaError(error)
       }
     }
+  }
+
+  /**
+   * The stored offsets of the partitions without records. They are renewed in a transaction, because a plain commit that
+   * arrived late could overwrite that of a later transaction.
+   */
+  async #findRenewed(records: ConsumerRecords<K, V>, signal: AbortSignal | undefined): Promise<TopicPartitionOffset[]> {
+    // Without a position, a partition may still have the open transaction of its previous owner.
+    const positions = this.#consumer.consumedOffsets()
+    if (positions.length === 0 || positions.length < this.#consumer.assignment().length) return []
+    this.#renewal.restart()
+
+    const quiet = positions.filter((each) => records.records(each).length === 0)
+    if (quiet.length === 0) return []
+    const stored = await this.#consumer.committed(quiet, { signal, timeoutMs: RENEWAL_TIMEOUT_MS }).catch(() => {})
+    return quiet.flatMap(({ topic, partition, offset }) => {
+      const found = stored?.get(partitionKey(topic, partition))
+      // A later offset was committed by someone else.
+      return found === undefined || found.offset > offset ? [] : { ...found, topic, partition }
+    })
   }
 
   #offsetsToCommit(records: ConsumerRecords<K, V>) {

@@ -1,0 +1,24 @@
+// Says when committed offsets are due to be committed again. With the consumer and streams protocols, and without a
+// membership, Apache Kafka counts an offset's retention from its last commit. The offset of a quiet partition would
+// then expire as soon as its consumer stops.
+import type { World } from '@odradek/world'
+
+const RENEWAL_INTERVAL_MS = 3_600_000
+
+export class RenewalTimer {
+  readonly #clock: World['clock']
+  #renewedAtMs = -Infinity
+
+  constructor({ clock }: Pick<World, 'clock'>) {
+    this.#clock = clock
+  }
+
+  /** True at first, and then hourly. Retention follows the wall clock, which also counts the sleep of a machine. */
+  get isDue(): boolean {
+    return Math.abs(this.#clock.now() - this.#renewedAtMs) >= RENEWAL_INTERVAL_MS
+  }
+
+  restart(): void {
+    this.#renewedAtMs = this.#clock.now()
+  }
+}

@@ -1,0 +1,4 @@
+// `@odradek/client/offsets`: for the packages that commit offsets on behalf of their users.
+export { WATCH_RESET } from './consumer/fetch/reset-warnings.ts'
+export { RENEW_OFFSETS } from './consumer/group/commits.ts'
+export { RenewalTimer } from './consumer/group/renewal-timer.ts'

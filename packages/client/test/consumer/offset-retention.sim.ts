@@ -1,0 +1,281 @@
+// Committed offsets that are in use do not expire, and a reset that skips records is reported.
+import assert from 'node:assert/strict'
+import { OffsetCommitRequest, OffsetCommitResponse, OffsetFetchResponse } from '@odradek/protocol'
+import type { Consumer, ConsumerOptions } from '../../src/index.ts'
+import { type Application, scenariosOn } from '../support/application.ts'
+
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+const [BUSY, QUIET] = [0, 1].map((partition) => ({ topic: 'a', partition }))
+const MANUAL = { enableAutoCommit: false }
+const settings = {
+  'offsets.retention.check.interval.ms': '500',
+  'log.retention.ms': '-1',
+  'group.consumer.min.heartbeat.interval.ms': '200',
+  'group.consumer.heartbeat.interval.ms': '200'
+}
+const scenario = scenariosOn({ topics: { a: 2 }, settings })
+
+async function read({ cluster }: Application, consumer: Consumer, ms = 1500): Promise<string[]> {
+  const values: string[] = []
+  for (const endMs = cluster.sim.nowMs + ms; cluster.sim.nowMs < endMs; )
+    for (const { value } of await consumer.poll(250)) values.push(String(value))
+  return values
+}
+
+function create({ kafka }: Application, options: ConsumerOptions = {}): Consumer {
+  return kafka.consumer({ groupId: 'g', autoCommitIntervalMs: 500, allowAutoCreateTopics: false, ...options })
+}
+
+async function join(app: Application, options: ConsumerOptions = {}): Promise<Consumer> {
+  const consumer = create(app, options)
+  consumer.subscribe('a')
+  await read(app, consumer)
+  return consumer
+}
+
+function pass({ cluster }: Application, ms: number): Promise<void> {
+  cluster.sim.jumpWallClocks(ms)
+  return cluster.sleep(1100)
+}
+
+const setOffsets = ({ cluster }: Application, offset: number, partitions = [BUSY, QUIET]) =>
+  cluster.admin.alterConsumerGroupOffsets(
+    'g',
+    partitions.map((each) => ({ ...each, offset }))
+  )
+
+const commitsSince = ({ wire }: Application, count: number) =>
+  wire
+    .sent(OffsetCommitRequest)
+    .slice(count)
+    .flatMap(({ topics }) => topics[0].partitions)
+    .map((each) => `${each.partitionIndex}: ${each.committedOffset}${each.committedMetadata}`)
+
+const skips = ({ machine }: Application) =>
+  machine.warnings.flatMap((warning) => /skips (\d+) offsets? of (\S+)/.exec(warning)?.slice(1).join(' in ') ?? [])
+
+// ---- renewal by the broker
+
+scenario('the broker keeps the offset of a quiet partition for seven days after its last use', async (app) => {
+  const consumer = await join(app, MANUAL)
+  await consumer.commitSync([{ ...QUIET, offset: 0, metadata: 'note' }])
+  await pass(app, 8 * DAY_MS)
+  await consumer.close()
+  assert.deepEqual(commitsSince(app, 1), [], 'the client of a program that commits by hand commits nothing')
+
+  await pass(app, 6.9 * DAY_MS)
+  const [{ offsets }] = (await app.cluster.admin.listConsumerGroupOffsets(['g'])).values()
+  assert.deepEqual([...offsets.values()], [{ ...QUIET, offset: 0, leaderEpoch: undefined, metadata: 'note' }])
+  await pass(app, 0.2 * DAY_MS)
+  assert.deepEqual(await app.cluster.admin.listGroups(), [])
+})
+
+scenario('an idle group costs the broker at most four writes a day for each offset', async (app) => {
+  await setOffsets(app, 0)
+  await join(app, MANUAL)
+  const log = [{ topic: '__consumer_offsets', partition: 0, spec: 'latest' as const }]
+  const readEnd = async () => [...(await app.cluster.admin.listOffsets(log)).values()][0].offset
+  const before = await readEnd()
+  for (let hour = 0; hour < 25; hour++) await pass(app, HOUR_MS)
+  assert.equal((await readEnd()) - before, 2 * 4)
+})
+
+scenario(
+  'a consumer that runs only between two checks of the broker keeps its offsets',
+  async (app) => {
+    await setOffsets(app, 0)
+    await pass(app, 6 * DAY_MS)
+    await (await join(app, MANUAL)).close()
+    await pass(app, 6 * DAY_MS)
+    await app.cluster.sleep(20_000)
+    assert.equal(await app.committed(QUIET), 0)
+  },
+  { settings: { 'offsets.retention.check.interval.ms': '20000' } }
+)
+
+scenario('the broker does not renew an offset over the commit of an open transaction', async (app) => {
+  await setOffsets(app, 0)
+  const consumer = await join(app, MANUAL)
+  await app.kafka.producer({ transactionalId: 't' }).transaction(async ({ sendOffsets }) => {
+    await sendOffsets([{ ...QUIET, offset: 5 }], consumer.groupMetadata())
+    await pass(app, DAY_MS)
+  })
+  await app.cluster.sleep(500)
+  assert.equal(await app.committed(QUIET), 5)
+})
+
+// ---- renewal by the client
+
+scenario('auto-commit repeats unchanged offsets hourly, with their metadata', async (app) => {
+  const consumer = await join(app)
+  await consumer.commitSync([{ ...QUIET, offset: 0, metadata: ' note' }])
+  const count = app.wire.sent(OffsetCommitRequest).length
+  await pass(app, HOUR_MS / 2)
+  await read(app, consumer)
+  assert.deepEqual(commitsSince(app, count), [])
+
+  await pass(app, HOUR_MS / 2)
+  await read(app, consumer, 3000)
+  assert.deepEqual(commitsSince(app, count), ['0: 0', '1: 0 note'])
+})
+
+scenario('a renewal does not overwrite a commit that overtakes it', async (app) => {
+  const consumer = await join(app)
+  await pass(app, HOUR_MS)
+  app.cluster.intercept = async (request, handle) => {
+    const response = await handle()
+    if (request.apiKey === OffsetFetchResponse.apiKey) await app.cluster.sleep(1000)
+    return response
+  }
+  await consumer.poll(0)
+  await app.cluster.sleep(100)
+  await consumer.commitSync([{ ...QUIET, offset: 7 }])
+  await app.cluster.sleep(1500)
+  assert.deepEqual(commitsSince(app, 1), ['1: 7', '0: 0'])
+})
+
+scenario('a consumer with assign() renews only its own commits, and restores those that have expired', async (app) => {
+  const consumer = create(app)
+  consumer.assign([BUSY, QUIET])
+  await read(app, consumer)
+  await setOffsets(app, 9, [BUSY])
+  await pass(app, HOUR_MS)
+  await read(app, consumer)
+  assert.deepEqual(commitsSince(app, 1), ['1: 0'])
+
+  await pass(app, 8 * DAY_MS)
+  assert.equal(await app.committed(QUIET), undefined)
+  await read(app, consumer)
+  assert.equal(await app.committed(QUIET), 0)
+})
+
+scenario('the transactions of an idle consumer renew its offsets', async (app) => {
+  await setOffsets(app, 0)
+  const consumer = create(app, MANUAL)
+  consumer.assign([BUSY, QUIET])
+  for (let day = 0; day < 3; day++) {
+    assert.equal(await app.kafka.transaction(consumer, () => assert.fail('no record'), { timeoutMs: 500 }), 0)
+    await pass(app, 3 * DAY_MS)
+  }
+  assert.deepEqual([await app.committed(BUSY), await app.committed(QUIET)], [0, 0])
+})
+
+// ---- responses that omit a partition
+
+scenario('a partition that OffsetFetch omits is requested again, and is not reset', async (app) => {
+  await app.fill(QUIET, 3)
+  await setOffsets(app, 1, [QUIET])
+  app.wire.rewriteOnce(OffsetFetchResponse, (response) => ({ ...response, groups: [{ groupId: 'g', topics: [] }] }))
+  const consumer = create(app)
+  consumer.assign([QUIET])
+  assert.deepEqual(await read(app, consumer), ['v1', 'v2'])
+})
+
+scenario('a commit that the response omits is sent again', async (app) => {
+  const consumer = await join(app, MANUAL)
+  app.wire.rewriteOnce(OffsetCommitResponse, () => ({ topics: [] }))
+  await consumer.commitSync([{ ...QUIET, offset: 3 }])
+  assert.deepEqual(commitsSince(app, 0), ['1: 3', '1: 3'])
+})
+
+// ---- resets
+
+for (const groupProtocol of ['consumer', 'classic'] as const) {
+  scenario(`the members of a new ${groupProtocol} group skip old records quietly`, async (app) => {
+    for (const partition of [BUSY, QUIET]) await app.fill(partition, 3)
+    const [first, second] = [0, 1].map(() => create(app, { groupProtocol, ...MANUAL }))
+    for (const member of [first, second]) member.subscribe('a')
+    // One member commits before the other has its partition.
+    const commitEarly = first.ready().then(() => first.commitSync(first.consumedOffsets().slice(0, 1)))
+    await Promise.all([read(app, first, 8000), read(app, second, 8000), commitEarly])
+    assert.deepEqual([first.assignment().length, second.assignment().length], [1, 1])
+    assert.deepEqual(app.machine.warnings, [])
+  })
+
+  scenario(`a ${groupProtocol} group warns when it skips the first records of an added partition`, async (app) => {
+    const consumer = await join(app, { groupProtocol, metadataMaxAgeMs: 1000 })
+    await app.cluster.admin.createPartitions({ a: 4 })
+    await app.fill({ topic: 'a', partition: 2 }, 3)
+    assert.deepEqual(await read(app, consumer, 5000), [])
+    assert.deepEqual(skips(app), ['3 in a-2'])
+  })
+}
+
+scenario('the warning about a partition without an offset has a command that recovers its records', async (app) => {
+  await app.fill(QUIET, 5)
+  await app.cluster.admin.deleteRecords([{ ...QUIET, beforeOffset: 2 }])
+  await app.cluster.admin.alterConsumerGroupOffsets("Ann's", [{ ...BUSY, offset: 0 }])
+  await join(app, { groupId: "Ann's" })
+  assert.deepEqual(skips(app), ['3 in a-1'])
+  assert.match(app.machine.warnings[0], /: odradek group reset 'Ann'\\''s' -t a:1 --to 2\. /)
+})
+
+for (const [committed, options, expected] of [
+  [1, {}, ['3 in a-1']],
+  [99, {}, ['3 in a-1']],
+  [1, { autoOffsetReset: 'by_duration:PT0S' }, ['3 in a-1']],
+  [1, { autoOffsetReset: 'earliest' }, []]
+] as const)
+  scenario(
+    `the offset ${committed} outside the log skips [${expected}] with ${JSON.stringify(options)}`,
+    async (app) => {
+      await app.fill(QUIET, 5)
+      await app.cluster.admin.deleteRecords([{ ...QUIET, beforeOffset: 2 }])
+      await setOffsets(app, committed, [QUIET])
+      await app.cluster.sleep(100)
+      await (await join(app, options)).close()
+      assert.deepEqual(skips(app), expected)
+    }
+  )
+
+scenario('a seek to or beyond the end is quiet', async (app) => {
+  await setOffsets(app, 0)
+  const consumer = await join(app)
+  for (const partition of [BUSY, QUIET]) await app.fill(partition, 3)
+  consumer.seekToEnd([BUSY])
+  consumer.seek(QUIET, 99)
+  assert.deepEqual(await read(app, consumer), [])
+  assert.deepEqual(app.machine.warnings, [])
+})
+
+scenario('a member whose group has expired while it was cut off warns of what it skips', async (app) => {
+  await app.fill(QUIET, 2)
+  const consumer = await join(app)
+  {
+    using _ = app.cluster.cutOff('application')
+    await app.cluster.sleep(46_000)
+    await app.fill(QUIET, 3)
+    await pass(app, 8 * DAY_MS)
+  }
+  await app.cluster.sleep(5000)
+  assert.deepEqual(await read(app, consumer), [])
+  assert.deepEqual(skips(app), ['3 in a-1'])
+})
+
+// ---- recovery
+
+scenario('a commit to a group that has expired fails as that of a removed member', async (app) => {
+  const consumer = await join(app, MANUAL)
+  app.cluster.inject('OffsetCommit', { error: 'GROUP_ID_NOT_FOUND', times: 1 })
+  await assert.rejects(consumer.commitSync(), { code: 'UNKNOWN_MEMBER_ID' })
+  await read(app, consumer)
+  await consumer.commitSync()
+  assert.equal(await app.committed(QUIET), 0)
+})
+
+scenario(
+  'a topic that is deleted during a rebalance does not block the revocation',
+  async (app) => {
+    const [first, second] = [create(app), create(app)]
+    for (const member of [first, second]) member.subscribe(['a', 'b'])
+    await read(app, first)
+    await read(app, second, 3000)
+    await app.cluster.admin.deleteTopics(['b'])
+    await first.listTopics()
+
+    await Promise.all([read(app, first, 4000), read(app, second, 4000)])
+    assert.deepEqual([first.assignment().length, second.assignment().length], [1, 1])
+  },
+  { topics: { a: 2, b: 2 } }
+)

@@ -1,0 +1,73 @@
+// Decides how long a committed offset is kept (offsets.retention.minutes, KIP-211).
+//
+// The retention period starts at the commit, or when a classic group becomes empty. An offset is in use while a member
+// subscribes to its topic. It is then renewed: written again, unchanged but for its time, so that its period counts from
+// the last use even if its partition is quiet. Some offsets last as long as their topic: the progress of a replay,
+// without which every dead letter would be repeated, and those of a Streams application whose state exists.
+import { isReplayProgressGroup, streamsDescriptionTopic } from '@odradek/base'
+import type { Group } from '../group/group.ts'
+import type { GroupState } from '../group/group-state.ts'
+import { presentTopicFilter } from './fetch.ts'
+import type { CommittedOffset } from './offset-store.ts'
+
+/** An offset that is in use is written this often per retention period: every six hours by default. */
+const RENEWALS_PER_PERIOD = 28
+
+/** The retention of one group's offsets at the current time. Like its `Group`, it must not be stored. */
+export class OffsetRetention {
+  readonly #state: GroupState
+  readonly #groupId: string
+  readonly #group: Group
+  #isPermanent: boolean | undefined
+
+  constructor(state: GroupState, groupId: string, group: Group) {
+    this.#state = state
+    this.#groupId = groupId
+    this.#group = group
+  }
+
+  /** OffsetCommit up to version 4 can state a period of its own. */
+  periodMs({ commitTimestampMs, expireTimestampMs }: CommittedOffset): number {
+    return expireTimestampMs === -1 ? this.#state.config.offsetsRetentionMs : expireTimestampMs - commitTimestampMs
+  }
+
+  /** The time until the offset expires, which is not positive if it has expired, and Infinity while it is kept. */
+  leftMs(committed: CommittedOffset): number {
+    const since = this.#group.retentionStart(committed)
+    if (since === undefined || this.#isUnstable(committed) || this.#lastsWithTopic(committed)) return Infinity
+    if (this.#group.isSubscribedTo(committed.topic)) return Infinity
+
+    const startMs = committed.expireTimestampMs === -1 ? since : committed.commitTimestampMs
+    return startMs + this.periodMs(committed) - this.#state.now
+  }
+
+  /** An offset with an open transaction is not renewed, because the later record would win over its commit. */
+  isRenewalDue(committed: CommittedOffset): boolean {
+    const isOld = this.#state.now - committed.commitTimestampMs > this.periodMs(committed) / RENEWALS_PER_PERIOD
+    return (
+      isOld && !this.#group.isRemovable && this.#group.isSubscribedTo(committed.topic) && !this.#isUnstable(committed)
+    )
+  }
+
+  #isUnstable({ topic, partition }: CommittedOffset): boolean {
+    return this.#state.offsets.isUnstable(this.#groupId, topic, partition)
+  }
+
+  /** The deletion of a topic misses its offsets if their coordinator is loading at the time. */
+  #lastsWithTopic(committed: CommittedOffset): boolean {
+    const state = this.#state
+    this.#isPermanent ??= isReplayProgressGroup(this.#groupId) || hasStreamsState(state, this.#groupId)
+    return this.#isPermanent && state.image().topicIds.has(committed.topic) && presentTopicFilter(state)(committed)
+  }
+}
+
+/** Odradek's applications have a topic that describes their state. A streams group also lists the changelogs of others. */
+function hasStreamsState(state: GroupState, groupId: string): boolean {
+  const { topicIds } = state.image()
+  const stored = state.groups.get(groupId)
+  const subtopologies = stored?.type === 'streams' ? (stored.topology?.subtopologies ?? []) : []
+  return (
+    topicIds.has(streamsDescriptionTopic(groupId)) ||
+    subtopologies.some(({ stateChangelogTopics }) => stateChangelogTopics.some(({ name }) => topicIds.has(name)))
+  )
+}

@@ -1,0 +1,82 @@
+// State is only correct together with the offsets of the input that it contains. Odradek's brokers keep those offsets
+// as long as the state, but Apache Kafka expires them. A task that finds state without offsets warns, or refuses to run
+// with `require.committed.offsets`.
+import { OdradekError, shellWord } from '@odradek/base'
+import type { CallOptions } from '@odradek/client'
+import type { TaskId } from '../processor/task-id.ts'
+import type { TaskChangelog } from '../restore/task-changelog.ts'
+import { type ExpiryHost, hasRecentRecord } from '../retention/expired-state.ts'
+import type { TopologyBuilder } from '../topology/topology-builder.ts'
+import { type ClusterHost, ClusterState } from './cluster-state.ts'
+import { describeTopologyState } from './describe-state.ts'
+
+/** With at_least_once, a crash before the first commit also leaves state without offsets, but that state is recent. */
+const RECENT_MS = 86_400_000
+
+const CAUSE = 'Apache Kafka deletes the offsets of a stopped application after offsets.retention.minutes'
+const REBUILD = 'To rebuild the state from the retained input, run kafka-streams-application-reset'
+
+/**
+ * Checks the whole application before any task starts, because a task without state would already write its input to
+ * the repartition topics again. `counts` has the partition counts of all topics.
+ */
+export async function requireCommittedOffsets(
+  host: ClusterHost & { readonly topology: TopologyBuilder },
+  counts: ReadonlyMap<string, number>
+): Promise<void> {
+  const { admin, options, topology } = host
+  const cluster = new ClusterState(host)
+  const { applicationId } = cluster
+  const hasOffsets = async (): Promise<boolean> => {
+    const [{ offsets }] = (await admin.listConsumerGroupOffsets([applicationId])).values()
+    return offsets.size > 0
+  }
+  if (await hasOffsets()) return
+
+  const names = new Set(describeTopologyState(topology, options).stores.map(({ changelog }) => changelog))
+  const changelogs = [...cluster.withinApplication(counts)].filter(([name]) => names.has(name))
+  const { isRunning, empty } = await cluster.readActivity(new Map(changelogs))
+  const written = changelogs.filter(([name]) => !empty.has(name))
+  // Another instance may have made its first commit in the meantime.
+  if (isRunning || written.length === 0 || (await hasOffsets())) return
+
+  const partitions = written.flatMap(([name, length]) =>
+    Array.from({ length }, (_, partition) => ({ topic: cluster.fullName(name), partition }))
+  )
+  const isExactlyOnce = options.settings['processing.guarantee'] === 'exactly_once_v2'
+  if (!isExactlyOnce && (await hasRecentRecord(host, partitions, RECENT_MS, {}))) return
+  throw refusal(
+    applicationId,
+    `The application ${applicationId} has state in ${written.map(([name]) => name).join(', ')}`
+  )
+}
+
+/** Call it for a restored task that has no committed offsets. */
+export async function checkTaskWithoutOffsets(
+  host: ExpiryHost,
+  { id, changelogs }: { readonly id: TaskId; readonly changelogs: readonly TaskChangelog[] },
+  options: CallOptions
+): Promise<void> {
+  const { settings } = host.options
+  const isRequired = settings['require.committed.offsets']
+  const written = changelogs.filter(({ isSource, position }) => !isSource && position > 0)
+  if (written.length === 0) return
+
+  const checking = hasRecentRecord(host, written, RECENT_MS, options)
+  // A check that only warns must not stop the task when it fails.
+  if (await (isRequired ? checking : checking.catch(() => true))) return
+
+  const subject = `Task ${id} has state in ${written.map(({ store }) => store.name).join(', ')}`
+  if (isRequired) throw refusal(settings['application.id'], subject)
+  const message = `${subject}, but no committed offsets. ${CAUSE}. Retained input may be processed a second time, and final results may be repeated; require.committed.offsets prevents that. ${REBUILD}`
+  host.world.logger.log('WARN', 'odradek.streams', message)
+}
+
+function refusal(applicationId: string, subject: string): OdradekError {
+  const command = `odradek group reset ${shellWord(applicationId)} -t TOPIC --to @TIME`
+  return new OdradekError(
+    'ILLEGAL_STATE',
+    `${subject}, but no committed offsets, and require.committed.offsets is set. ${CAUSE}. To keep the state, set the offsets of each input topic to the time of the stop: ${command}. ${REBUILD}`,
+    { reason: 'STATE_WITHOUT_OFFSETS', details: { applicationId } }
+  )
+}

@@ -1,0 +1,137 @@
+// An application's committed offsets last as long as its state. Where they do not, it warns or refuses to start.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
+import { KafkaStreams, StreamsBuilder, type StreamsOptions } from '../../src/index.ts'
+import { text } from '../simulated.ts'
+
+const DAY_MS = 86_400_000
+const settings = {
+  'offsets.retention.check.interval.ms': '500',
+  'log.retention.ms': '-1',
+  'group.streams.initial.rebalance.delay.ms': '0'
+}
+const EXACT = { processingGuarantee: 'exactly_once_v2' } as const
+
+class Shop {
+  readonly cluster: SimulatedCluster
+  readonly machine
+  readonly seen: string[] = []
+  total = 0
+
+  constructor(cluster: SimulatedCluster) {
+    this.cluster = cluster
+    this.machine = cluster.machine('shop')
+  }
+
+  async start(options: StreamsOptions, offsetReset?: 'latest'): Promise<KafkaStreams> {
+    const builder = new StreamsBuilder()
+    builder
+      .stream('sales', { ...text, offsetReset })
+      .peek((_, value) => void this.seen.push(value))
+      .groupBy(() => 'all', { name: 'all', ...text })
+      .count({ store: 'sold' })
+      .toStream()
+      .foreach((_, count) => void Object.assign(this, { total: count }))
+    const own = { applicationId: 'shop', brokers: this.cluster.brokers, world: this.machine.world }
+    const streams = new KafkaStreams(builder.build(), { ...own, commitIntervalMs: 300, pollMs: 300, ...options })
+    await streams.start().catch((error) => streams.close().then(() => Promise.reject(error)))
+    return streams
+  }
+
+  async run(options: StreamsOptions, offsetReset?: 'latest'): Promise<void> {
+    const streams = await this.start(options, offsetReset)
+    await this.cluster.sleep(2000)
+    await streams.close()
+  }
+
+  async sell(partition = 0): Promise<void> {
+    await using producer = this.cluster.kafka.producer()
+    await producer.send('sales', { partition, key: 'till', value: 'sale' })
+  }
+
+  pass(days: number): Promise<void> {
+    this.cluster.sim.jumpWallClocks(days * DAY_MS)
+    return this.cluster.sleep(1100)
+  }
+
+  async hasGroup(): Promise<boolean> {
+    return (await this.cluster.admin.listGroups()).length > 0
+  }
+}
+
+function scenario(title: string, run: (shop: Shop) => Promise<void>): void {
+  test(title, () => withCluster({ topics: { sales: 2 }, settings }, (cluster) => run(new Shop(cluster))))
+}
+
+scenario('a stop of a month counts no record twice, and the group expires after its state', async (shop) => {
+  await shop.sell()
+  await shop.run(EXACT)
+  await shop.pass(30)
+  await shop.sell()
+  await shop.run(EXACT)
+  assert.deepEqual([shop.total, shop.machine.warnings], [2, []])
+
+  await shop.cluster.admin.deleteTopics(['shop-odradek-topology', 'shop-sold-changelog'])
+  await shop.pass(8)
+  assert.equal(await shop.hasGroup(), false)
+})
+
+scenario('a streams group keeps its offsets while a changelog exists, even without a description', async (shop) => {
+  await shop.sell()
+  await shop.run({ groupProtocol: 'streams' })
+  await shop.cluster.admin.deleteTopics(['shop-odradek-topology'])
+  await shop.pass(30)
+  assert.equal(await shop.hasGroup(), true)
+
+  await shop.cluster.admin.deleteTopics(['shop-sold-changelog'])
+  await shop.pass(0)
+  assert.equal(await shop.hasGroup(), false)
+})
+
+for (const options of [EXACT, {}])
+  scenario(`requireCommittedOffsets refuses before any record is read: ${JSON.stringify(options)}`, async (shop) => {
+    const careful = { ...options, requireCommittedOffsets: true }
+    await shop.sell()
+    await shop.run(careful)
+    const { admin } = shop.cluster
+    const [{ offsets }] = (await admin.listConsumerGroupOffsets(['shop'])).values()
+    await admin.deleteConsumerGroups(['shop'])
+    await shop.pass(8)
+
+    await assert.rejects(shop.start(careful), { reason: 'STATE_WITHOUT_OFFSETS' })
+    assert.deepEqual(shop.seen, ['sale'])
+
+    await admin.alterConsumerGroupOffsets(
+      'shop',
+      [...offsets.values()].flatMap((each) => (each === null ? [] : { ...each, metadata: '' }))
+    )
+    await shop.sell()
+    await shop.run(careful)
+    assert.equal(shop.total, 2)
+  })
+
+scenario('an idle member of a streams group commits its offsets again every hour', async (shop) => {
+  await shop.sell()
+  const streams = await shop.start({ groupProtocol: 'streams' })
+  await shop.cluster.sleep(3000)
+  const commits = shop.cluster.inject('OffsetCommit', {})
+  await shop.pass(0.5 / 24)
+  assert.equal(commits.count, 0)
+  await shop.pass(0.5 / 24)
+  await shop.cluster.sleep(2000)
+  assert.equal(commits.count, 1)
+  await streams.close()
+})
+
+scenario('a source that starts at the end misses no record of a partition that was quiet', async (shop) => {
+  await shop.sell(1)
+  await shop.run({}, 'latest')
+  await shop.sell(1)
+  await shop.run({}, 'latest')
+  assert.deepEqual([shop.total, shop.machine.warnings], [1, []])
+
+  await shop.cluster.admin.deleteConsumerGroupOffsets('shop', [{ topic: 'sales', partition: 1 }])
+  await shop.run({}, 'latest')
+  assert.match(shop.machine.warnings.join(), /^The group shop skips 2 offsets of sales-1 /)
+})
