@@ -13,6 +13,7 @@ import {
   producedBatch,
   refusal,
   ScriptedBrokers,
+  TOPIC_ID,
   watch
 } from '../support/scripted-brokers.ts'
 import { about } from '../support/scripted-consumer.ts'
@@ -21,12 +22,12 @@ const OFFSETS = [{ ...A0, offset: 5, leaderEpoch: 2, metadata: 'm' }]
 const MEMBER = { groupId: 'g', generationId: 3, memberId: 'm', groupInstanceId: 'i' }
 const RESPONSES: Record<string, (code: Code) => object> = {
   AddPartitionsToTxn: (code) => {
-    const codes: Code[] = code === 'NONE' ? [] : ['NONE', 'OPERATION_NOT_ATTEMPTED', code]
-    return {
-      resultsByTopicV3AndBelow: [
-        { resultsByPartition: codes.map((each) => ({ partitionErrorCode: refusal(each).errorCode })) }
-      ]
-    }
+    const codes: Code[] = code === 'NONE' ? [code, code] : ['NONE', 'OPERATION_NOT_ATTEMPTED', code]
+    const resultsByPartition = codes.map((each, partitionIndex) => ({
+      partitionIndex,
+      partitionErrorCode: refusal(each).errorCode
+    }))
+    return { resultsByTopicV3AndBelow: [{ name: 'a', resultsByPartition }] }
   },
   Produce: (code) => ({ responses: [{ name: 'a', partitionResponses: [{ ...refusal(code), logStartOffset: 0 }] }] }),
   AddOffsetsToTxn: refusal,
@@ -423,10 +424,45 @@ test('a partition is sent only after its own AddPartitionsToTxn', async (t) => {
   await send()
   await start(() => producer.send('a', { partition: 1, value: 'v' }))
   assert.equal(brokers.count('Produce'), 0)
-  await brokers.respond('AddPartitionsToTxn')
+  await brokers.respond('AddPartitionsToTxn', RESPONSES.AddPartitionsToTxn('NONE'))
   assert.equal(brokers.count('Produce'), 1)
   assert.deepEqual(brokers.last('AddPartitionsToTxn').v3AndBelowTopics, [{ name: 'a', partitions: [1] }])
 })
+
+test('a partition that the response to AddPartitionsToTxn omits is added again before it is sent', async (t) => {
+  const { brokers, send } = await begun(t)
+  delete brokers.handlers.AddPartitionsToTxn
+  const sent = await send()
+  await brokers.respond('AddPartitionsToTxn', {
+    resultsByTopicV3AndBelow: [{ name: 'a', resultsByPartition: [{ partitionIndex: 1 }] }]
+  })
+  assert.equal(brokers.count('Produce'), 0)
+
+  await brokers.expectRetry('AddPartitionsToTxn')
+  await brokers.respond('AddPartitionsToTxn', RESPONSES.AddPartitionsToTxn('NONE'))
+  assert.equal(sent.state, 'done')
+})
+
+for (const version of [1, 2])
+  test(`with version ${version}, a commit waits until the response to TxnOffsetCommit includes every offset`, async (t) => {
+    const { brokers, producer, start, commit, ends } = await begun(t, version)
+    delete brokers.handlers.TxnOffsetCommit
+    const topic = version === 1 ? { name: 'a' } : { topicId: TOPIC_ID }
+    const respond = (...indexes: number[]) =>
+      brokers.respond('TxnOffsetCommit', {
+        topics: [{ ...topic, partitions: indexes.map((partitionIndex) => ({ partitionIndex })) }]
+      })
+
+    const offsets = [...OFFSETS, { ...OFFSETS[0], partition: 1 }]
+    const results = [await start(() => producer.sendOffsetsToTransaction(offsets, MEMBER)), await commit()]
+    await respond(0)
+    assert.deepEqual(ends(), [])
+
+    await brokers.expectRetry('TxnOffsetCommit')
+    await respond(0, 1)
+    assert.equal(results.map(({ state }) => state).join(), 'done,done')
+    assert.deepEqual(ends(), ['commit 0'])
+  })
 
 for (const code of ['UNSUPPORTED_VERSION', 'UNSUPPORTED_FOR_MESSAGE_FORMAT'] as const)
   test(`a record that gets ${code} ends the producer`, async (t) => {

@@ -23,7 +23,8 @@ async function begin(onRequest: (request: unknown) => unknown = () => undefined)
     requests.push(request)
     await onRequest(request)
     if (request === InitProducerIdRequest) producerEpoch++
-    return { producerId: 1, producerEpoch, topics: [] }
+    const partitions = [{ partitionIndex: 0, errorCode: ErrorCode.NONE }]
+    return { producerId: 1, producerEpoch, topics: [{ name: 'a', partitions }] }
   }
   const cluster = {
     world: { logger: toLogger({}) },

@@ -2,6 +2,7 @@
 // are distributed over them, and move on request. A request to the wrong node gets the error that a broker would send.
 import {
   AddOffsetsToTxnResponse,
+  type AddPartitionsToTxnRequest,
   AddPartitionsToTxnResponse,
   ApiKey,
   type ApiVersionsResponse,
@@ -46,7 +47,14 @@ const refusals: Readonly<Record<number, (body: never) => object>> = {
   [ApiKey.LEAVE_GROUP]: () => LeaveGroupResponse.create({ errorCode }),
   [ApiKey.CONSUMER_GROUP_HEARTBEAT]: () => ConsumerGroupHeartbeatResponse.create({ errorCode }),
   [ApiKey.INIT_PRODUCER_ID]: () => InitProducerIdResponse.create({ errorCode, producerId: -1, producerEpoch: -1 }),
-  [ApiKey.ADD_PARTITIONS_TO_TXN]: () => AddPartitionsToTxnResponse.create({ errorCode }),
+  [ApiKey.ADD_PARTITIONS_TO_TXN]: ({ v3AndBelowTopics }: AddPartitionsToTxnRequest) =>
+    AddPartitionsToTxnResponse.create({
+      errorCode,
+      resultsByTopicV3AndBelow: v3AndBelowTopics.map(({ name, partitions }) => ({
+        name,
+        resultsByPartition: partitions.map((partitionIndex) => ({ partitionIndex, partitionErrorCode: errorCode }))
+      }))
+    }),
   [ApiKey.ADD_OFFSETS_TO_TXN]: () => AddOffsetsToTxnResponse.create({ errorCode }),
   [ApiKey.END_TXN]: () => EndTxnResponse.create({ errorCode }),
   [ApiKey.OFFSET_COMMIT]: ({ topics }: OffsetCommitRequest) => OffsetCommitResponse.create({ topics: refused(topics) }),
