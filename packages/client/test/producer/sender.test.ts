@@ -104,8 +104,7 @@ for (const [known, isWritten] of [
   [{ lastSequence: 5 }, true],
   [{ lastSequence: 0 }, false],
   [{ producerId: 8 }, false],
-  [{ producerEpoch: 1 }, false],
-  [undefined, false]
+  [{ producerEpoch: 1 }, false]
 ] as const)
   test(`a retry that is out of order is ${isWritten ? 'done' : 'repeated'} when the broker's producer differs by ${JSON.stringify(known)}`, async (t) => {
     const { brokers, send, respond, results, inFlight } = await start(t)
@@ -115,13 +114,39 @@ for (const [known, isWritten] of [
     await respond('OUT_OF_ORDER_SEQUENCE_NUMBER')
     await send()
     assert.equal(inFlight(), '')
-    if (known)
-      await brokers.respond('DescribeProducers', {
-        topics: about({ activeProducers: [{ producerId: 7, producerEpoch: 0, lastSequence: 1, ...known }] })
-      })
+    await brokers.respond('DescribeProducers', {
+      topics: about({ activeProducers: [{ producerId: 7, producerEpoch: 0, lastSequence: 1, ...known }] })
+    })
     await brokers.advance(2000)
     assert.deepEqual([results(), inFlight()], isWritten ? ['-1 pending', '0:2'] : ['pending pending', '1:0'])
   })
+
+test('a retry that is out of order keeps its sequence until the broker reports whether it is written', async (t) => {
+  const { brokers, send, respond, results, inFlight } = await start(t)
+  await send()
+  await brokers.respond('Produce', LOST)
+  await brokers.expectRetry('Produce')
+  await respond('OUT_OF_ORDER_SEQUENCE_NUMBER')
+  await brokers.advance(2000)
+  assert.equal(inFlight(), '0:1')
+
+  await respond('OUT_OF_ORDER_SEQUENCE_NUMBER')
+  await brokers.respond('DescribeProducers', {
+    topics: about({ activeProducers: [{ producerId: 7, producerEpoch: 0, lastSequence: 1 }] })
+  })
+  assert.deepEqual([results(), inFlight()], ['-1', ''])
+})
+
+test('a retry that is out of order gets a new epoch if the producer may not ask whether it is written', async (t) => {
+  const { brokers, send, respond, inFlight } = await start(t)
+  await send()
+  await brokers.respond('Produce', LOST)
+  await brokers.expectRetry('Produce')
+  await respond('OUT_OF_ORDER_SEQUENCE_NUMBER')
+  await brokers.respond('DescribeProducers', { topics: about(refusal('TOPIC_AUTHORIZATION_FAILED')) })
+  await brokers.advance(2000)
+  assert.equal(inFlight(), '1:0')
+})
 
 test('the last epoch is followed by a new producer id, whose refusal fails only the waiting records', async (t) => {
   const { brokers, producer, send, respond, results, inFlight } = await start(t, { maxBlockMs: 500 }, 32_767)
