@@ -123,6 +123,26 @@ test('a stored checkpoint stands in for a group that is away, but not beyond a k
   assert.deepEqual(await groups.translate(), [])
 })
 
+test('no group is moved in a partition whose log start offset cannot be read', async () => {
+  let starts = outcomes({}, { 'west.orders-0': failure('AWAY', true) })
+  const moved: number[] = []
+  const target = {
+    listTopics: topics('west.orders'),
+    listOffsets: ([{ spec }]: { spec: string }[]) =>
+      spec === 'latest' ? outcomes({ 'west.orders-0': { offset: 50 } }) : starts,
+    listGroups: async () => [],
+    listConsumerGroupOffsets: () => outcomes(),
+    alterConsumerGroupOffsets: (_: string, [{ offset }]: { offset: number }[]) => moved.push(offset) && outcomes()
+  }
+  const groups = new Groups(world, createPair({}, {}, target), () => undefined)
+  groups.changed([checkpoint('g', 9, 5)])
+
+  await groups.syncLatest()
+  starts = outcomes({ 'west.orders-0': { offset: 20 } })
+  await groups.syncLatest()
+  assert.deepEqual(moved, [20])
+})
+
 test('checkpoints are overdue while a group, or the list of groups, is unavailable', async () => {
   let nowMs = 0
   let errors = {}
