@@ -29,7 +29,7 @@ import { errorForCode, KafkaError, toKafkaError, withOutcome } from '../errors.t
 import { findReadTopicIds, metadataSources } from '../metadata-sources.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import { unlessAborted } from '../network/retry.ts'
-import type { CallOptions } from '../types.ts'
+import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
 import type { SequenceManager } from './identity.ts'
 import { OffsetTopicIds } from './offset-topic-ids.ts'
 import type { PartitionQueue } from './partition-queue.ts'
@@ -397,7 +397,12 @@ export class TransactionManager implements SenderTransactions {
         )
         // OPERATION_NOT_ATTEMPTED only means that another partition failed, so report that partition's error.
         const code = codes.find((each) => each !== ErrorCode.NONE && each !== ErrorCode.OPERATION_NOT_ATTEMPTED)
-        return errorForCode(code ?? ErrorCode.NONE)
+        const added = resultsByTopicV3AndBelow.flatMap(({ name, resultsByPartition }) =>
+          resultsByPartition
+            .filter(({ partitionErrorCode }) => partitionErrorCode === ErrorCode.NONE)
+            .map(({ partitionIndex }) => partitionKey(name, partitionIndex))
+        )
+        return errorForCode(code ?? ErrorCode.NONE) ?? findUnconfirmed(queues, added)
       }
     })
   }
@@ -444,7 +449,9 @@ export class TransactionManager implements SenderTransactions {
       const codes = response.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode))
       const code = codes.find((each) => each !== ErrorCode.NONE) ?? ErrorCode.NONE
       // Unknown partitions are retried, as in the Java client, because they may be new.
-      const error = errorForCode(isNamed && outdatedMember.has(code) ? ErrorCode.ILLEGAL_GENERATION : code)
+      const error =
+        errorForCode(isNamed && outdatedMember.has(code) ? ErrorCode.ILLEGAL_GENERATION : code) ??
+        findUnconfirmed(offsets, listResultKeys(response, topics))
       if (error === undefined) return undefined
       if (code === ErrorCode.UNKNOWN_TOPIC_ID) this.#topicIds?.forget()
       cluster.noticeError(target, error)
@@ -679,6 +686,26 @@ function expiredError(transactionalId: string, cause: KafkaError): KafkaError {
     details: { transactionalId },
     cause
   })
+}
+
+/** Returns a retriable error if a response without errors does not confirm every partition of its request. */
+function findUnconfirmed(requested: readonly TopicPartition[], confirmedKeys: string[]): KafkaError | undefined {
+  const confirmed = new Set(confirmedKeys)
+  const keys = requested.map(({ topic, partition }) => partitionKey(topic, partition))
+  const missing = keys.find((key) => !confirmed.has(key))
+  if (missing === undefined) return undefined
+  return new KafkaError(ErrorCode.NETWORK_EXCEPTION, { message: `The broker's response has no result for ${missing}` })
+}
+
+/** Topic ids are looked up in the request, because the current metadata may lack them. */
+function listResultKeys(
+  response: TxnOffsetCommitResponse,
+  requested: readonly { readonly name: string; readonly topicId: string | undefined }[]
+): string[] {
+  const names = new Map(requested.map(({ topicId, name }) => [topicId, name]))
+  return response.topics.flatMap(({ name, topicId, partitions }) =>
+    partitions.map(({ partitionIndex }) => partitionKey(name || (names.get(topicId) ?? ''), partitionIndex))
+  )
 }
 
 function toPartition({ partition, offset, leaderEpoch = -1, metadata = '' }: OffsetToCommit) {
