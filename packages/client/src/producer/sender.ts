@@ -464,7 +464,8 @@ export class Sender {
   /**
    * After being killed, a broker may remember only a producer's last batch, because Apache Kafka's snapshots contain no
    * more. A batch that it reports as out of order may therefore be a duplicate of an earlier one, so this asks the
-   * broker for its last sequence number. Without a response, the batch counts as not written, as in the Java client.
+   * broker for its last sequence number. After a retriable failure, the batch is sent again with the same sequence. If
+   * the broker refuses the request, the batch counts as not written, as in the Java client.
    */
   #checkWhetherWritten(batch: ProducerBatch): void {
     const { queue, identity } = batch
@@ -475,7 +476,7 @@ export class Sender {
     batch.retryAtMs = Infinity
     this.#accumulator.requeue(batch)
 
-    const settle = (producers: readonly ProducerState[] | undefined): void => {
+    const settle = (producers: readonly ProducerState[] | undefined, failure?: KafkaError): void => {
       if (batch.isDone) return
       const isOurs = (each: ProducerState): boolean =>
         each.producerId === identity?.producerId && each.producerEpoch === identity.producerEpoch
@@ -485,16 +486,17 @@ export class Sender {
         this.#accumulator.remove(batch)
         this.#acknowledge(batch, -1, -1)
       } else {
-        this.#identity?.requestRestart(queue)
+        if (!failure?.retriable) this.#identity?.requestRestart(queue)
         batch.retryAtMs = this.#now() + backoffMs(this.#cluster.backoff, batch.attempts, this.#world)
       }
       this.wake()
     }
 
+    const key = partitionKey(topic, partition)
     describeProducers(this.#cluster, [{ topic, partition }], { timeoutMs: this.#options.requestTimeoutMs })
       .outcomes()
       .then(
-        ({ values }) => settle(values.get(partitionKey(topic, partition))),
+        ({ values, errors }) => settle(values.get(key), errors.get(key)),
         () => settle(undefined)
       )
   }
