@@ -288,9 +288,11 @@ export class Groups {
 
     // An offset below the log start would make the consumer follow auto.offset.reset, and perhaps skip records.
     const startOffset = await readOffsets(this.#target, copies, 'earliest')
-    return copies
-      .filter((checkpoint) => checkpoint.downstreamOffset <= (endOffset(checkpoint) ?? -1))
-      .map((each) => ({ ...each, downstreamOffset: Math.max(each.downstreamOffset, startOffset(each) ?? 0) }))
+    return copies.flatMap((checkpoint) => {
+      const [start, end] = [startOffset(checkpoint), endOffset(checkpoint)]
+      if (start === undefined || end === undefined || checkpoint.downstreamOffset > end) return []
+      return [{ ...checkpoint, downstreamOffset: Math.max(checkpoint.downstreamOffset, start) }]
+    })
   }
 
   /**
