@@ -5,7 +5,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import { type Consumer, type ConsumerRecord, type Kafka, KafkaError, type TopicPartition } from '@odradek/client'
 import type { World } from '@odradek/world'
-import type { ClusterPair } from './pair.ts'
+import { type ClusterPair, findPartitions } from './pair.ts'
 
 /** Short, because a poll that skips only transaction markers waits for its full timeout. */
 const POLL_MS = 10
@@ -81,8 +81,8 @@ export class LogReader {
   }
 
   async *readTopic(topic: string): AsyncGenerator<ConsumerRecord> {
-    const { length } = await this.#consumer.partitionsFor(topic, { timeoutMs: STALL_MS })
-    for (const range of await this.ranges(listPartitions(topic, Math.max(1, length)))) yield* this.read(range)
+    const partitions = await findPartitions(this.#consumer, topic, { timeoutMs: STALL_MS })
+    for (const range of await this.ranges(partitions)) yield* this.read(range)
   }
 
   /** Returns the first record of the range at or after the offset `from`. */

@@ -3,11 +3,14 @@
 import { topicPartitionKey } from '@odradek/base'
 import {
   type Admin,
+  type CallOptions,
   type Consumer,
   type ConsumerOptions,
   type ConsumerRecord,
   Kafka,
-  type Producer
+  KafkaError,
+  type Producer,
+  type TopicPartition
 } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { ConfigError, flag, list, oneOf, required, type Settings, wholePattern } from '@odradek/connect'
@@ -114,8 +117,7 @@ export class ClusterPair {
   async readInternalTopic(kafka: Kafka, topic: string, onRecord: (record: ConsumerRecord) => void): Promise<Consumer> {
     const consumer = this.consumer(kafka, { 'auto.offset.reset': 'earliest', 'isolation.level': 'read_committed' })
     try {
-      const count = Math.max(1, (await consumer.partitionsFor(topic)).length)
-      const topicPartitions = Array.from({ length: count }, (_, partition) => ({ topic, partition }))
+      const topicPartitions = await findPartitions(consumer, topic)
       consumer.assign(topicPartitions)
       consumer.seekToBeginning(topicPartitions)
       const ends = await consumer.endOffsets(topicPartitions)
@@ -244,4 +246,22 @@ function patternFilter(settings: Settings, name: 'topics' | 'groups'): (text: st
   const isIncluded = patternMatcher(settings, name)
   const isExcluded = patternMatcher(settings, `${name}.exclude`)
   return (text) => isIncluded(text) && !isExcluded(text)
+}
+
+/** Returns all partitions of a topic, or throws if it does not exist. */
+export async function findPartitions(
+  consumer: Consumer,
+  topic: string,
+  options: CallOptions = {}
+): Promise<TopicPartition[]> {
+  let found = await consumer.partitionsFor(topic, options)
+  if (found.length === 0) {
+    // A lagging broker may not know the topic. Unlike partitionsFor, an offset lookup waits for it.
+    await consumer.endOffsets([{ topic, partition: 0 }], options)
+    found = await consumer.partitionsFor(topic, options)
+  }
+  if (found.length > 0) return found.map((_, partition) => ({ topic, partition }))
+
+  const message = `The topic ${topic} is not known to every broker`
+  throw new KafkaError(-1, { code: 'UNKNOWN_TOPIC_OR_PARTITION', message, retriable: true })
 }
