@@ -7,6 +7,36 @@ const TESTS = 'packages/broker/test/produce/refused-batches.test.ts'
 
 export const producerMutants: readonly Mutant[] = [
   {
+    name: 'missing entries: an omitted offset counts as part of the transaction',
+    breaks: 'T1',
+    file: 'packages/client/src/producer/transactions.ts',
+    edits: [['findUnconfirmed(offsets, listResultKeys(response, topics))', 'undefined']],
+    killedBy: {
+      file: 'packages/client/test/producer/transaction-states.test.ts',
+      title: 'a commit waits until the response to TxnOffsetCommit includes every offset'
+    }
+  },
+  {
+    name: 'missing entries: an omitted partition counts as added',
+    breaks: 'T1',
+    file: 'packages/client/src/producer/transactions.ts',
+    edits: [[' ?? findUnconfirmed(queues, added)', '']],
+    killedBy: {
+      file: 'packages/client/test/producer/transaction-states.test.ts',
+      title: 'a partition that the response to AddPartitionsToTxn omits'
+    }
+  },
+  {
+    name: 'missing entries: a batch counts as not written after a timeout',
+    breaks: 'P1',
+    file: 'packages/client/src/producer/sender.ts',
+    edits: [['if (!failure?.retriable) this.#identity', 'this.#identity']],
+    killedBy: {
+      file: 'packages/client/test/producer/sender.test.ts',
+      title: 'a retry that is out of order keeps its sequence'
+    }
+  },
+  {
     name: 'refused batches: the batch behind a refused one reaches the log',
     breaks: 'D1',
     file: HANDLER,

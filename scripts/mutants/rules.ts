@@ -25,6 +25,23 @@ export const ruleMutants: readonly Mutant[] = [
     killedBy: { file: 'test/restricted/programs.sim.ts', title: 'ifNotExists accepts a topic that exists' }
   },
   {
+    name: 'missing entries: an unknown log start offset counts as 0',
+    breaks: 'a translated offset skips no record',
+    file: 'packages/mirror/src/checkpoints.ts',
+    edits: [['[startOffset(checkpoint), ', '[startOffset(checkpoint) ?? 0, ']],
+    killedBy: {
+      file: 'packages/mirror/test/checkpoints.test.ts',
+      title: 'no group is moved in a partition whose log start offset cannot be read'
+    }
+  },
+  {
+    name: 'missing entries: an unknown topic has one partition',
+    breaks: 'a read that cannot finish is never reported as empty',
+    file: 'packages/mirror/src/pair.ts',
+    edits: [['    found = await consumer.partitionsFor(topic, options)', '    found = [{}]']],
+    killedBy: { file: 'packages/mirror/test/log-reader.test.ts', title: 'a reader reads every partition of a topic' }
+  },
+  {
     name: 'a wildcard host opens the controller listener too',
     breaks: 'the controllers of an embedded cluster stay on loopback',
     file: 'packages/embedded/src/addresses.ts',
