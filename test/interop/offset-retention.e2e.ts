@@ -56,7 +56,7 @@ test('quiet consumers and Streams keep their offsets on Apache Kafka', { timeout
   const running = Promise.all([
     repeat(() => member.poll()),
     repeat(() => assigned.poll()),
-    repeat(() => manual.poll().then(({ count }) => count > 0 && manual.commitSync())),
+    repeat(() => manual.poll().then(({ count }) => (count > 0 ? manual.commitSync() : undefined))),
     repeat(() => kafka.transaction(atomic, async () => {}))
   ])
   const groupIds = ['assigned', 'atomic', 'manual', 'member', 'streams']
