@@ -10,7 +10,7 @@ export const producerMutants: readonly Mutant[] = [
     name: 'missing entries: an omitted offset counts as part of the transaction',
     breaks: 'T1',
     file: 'packages/client/src/producer/transactions.ts',
-    edits: [['findUnconfirmed(offsets, listResultKeys(response, topics))', 'undefined']],
+    edits: [['findOmitted(offsets, new Set(listResultKeys(response, topics)))', 'undefined']],
     killedBy: {
       file: 'packages/client/test/producer/transaction-states.test.ts',
       title: 'a commit waits until the response to TxnOffsetCommit includes every offset'
@@ -20,7 +20,7 @@ export const producerMutants: readonly Mutant[] = [
     name: 'missing entries: an omitted partition counts as added',
     breaks: 'T1',
     file: 'packages/client/src/producer/transactions.ts',
-    edits: [[' ?? findUnconfirmed(queues, added)', '']],
+    edits: [[' ?? findOmitted(queues, new Set(added))', '']],
     killedBy: {
       file: 'packages/client/test/producer/transaction-states.test.ts',
       title: 'a partition that the response to AddPartitionsToTxn omits'

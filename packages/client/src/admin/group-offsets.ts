@@ -62,7 +62,7 @@ export function listConsumerGroupOffsets(
     )
   )
   const requireStable = options.requireStable ?? false
-  const unknownTaggedFields = options.includeExpiry ? [extensionField(ExtensionTag.OFFSET_EXPIRY)] : undefined
+  const extensions = options.includeExpiry ? { unknownTaggedFields: [extensionField(ExtensionTag.OFFSET_EXPIRY)] } : {}
   return drive<GroupOffsets>(
     cluster,
     {
@@ -75,7 +75,7 @@ export function listConsumerGroupOffsets(
           const body = (version: number) => {
             isOne = version < MANY_GROUPS
             if (isOne) return { ...groups[0], requireStable }
-            return { groups: groups.map((group) => ({ ...group, unknownTaggedFields })), requireStable }
+            return { groups: groups.map((group) => ({ ...group, ...extensions })), requireStable }
           }
           const bounds = { signal, minVersion: requireStable ? 7 : undefined, maxVersion: BY_NAME }
           const response = await cluster.attempt(target, OffsetFetchRequest, OffsetFetchResponse, body, bounds)

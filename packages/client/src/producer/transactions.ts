@@ -29,7 +29,8 @@ import { errorForCode, KafkaError, toKafkaError, withOutcome } from '../errors.t
 import { findReadTopicIds, metadataSources } from '../metadata-sources.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import { unlessAborted } from '../network/retry.ts'
-import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
+import { findOmitted } from '../partition-checks.ts'
+import { type CallOptions, partitionKey } from '../types.ts'
 import type { SequenceManager } from './identity.ts'
 import { OffsetTopicIds } from './offset-topic-ids.ts'
 import type { PartitionQueue } from './partition-queue.ts'
@@ -402,7 +403,7 @@ export class TransactionManager implements SenderTransactions {
             .filter(({ partitionErrorCode }) => partitionErrorCode === ErrorCode.NONE)
             .map(({ partitionIndex }) => partitionKey(name, partitionIndex))
         )
-        return errorForCode(code ?? ErrorCode.NONE) ?? findUnconfirmed(queues, added)
+        return errorForCode(code ?? ErrorCode.NONE) ?? findOmitted(queues, new Set(added))
       }
     })
   }
@@ -451,7 +452,7 @@ export class TransactionManager implements SenderTransactions {
       // Unknown partitions are retried, as in the Java client, because they may be new.
       const error =
         errorForCode(isNamed && outdatedMember.has(code) ? ErrorCode.ILLEGAL_GENERATION : code) ??
-        findUnconfirmed(offsets, listResultKeys(response, topics))
+        findOmitted(offsets, new Set(listResultKeys(response, topics)))
       if (error === undefined) return undefined
       if (code === ErrorCode.UNKNOWN_TOPIC_ID) this.#topicIds?.forget()
       cluster.noticeError(target, error)
@@ -686,15 +687,6 @@ function expiredError(transactionalId: string, cause: KafkaError): KafkaError {
     details: { transactionalId },
     cause
   })
-}
-
-/** Returns a retriable error if a response without errors does not confirm every partition of its request. */
-function findUnconfirmed(requested: readonly TopicPartition[], confirmedKeys: string[]): KafkaError | undefined {
-  const confirmed = new Set(confirmedKeys)
-  const keys = requested.map(({ topic, partition }) => partitionKey(topic, partition))
-  const missing = keys.find((key) => !confirmed.has(key))
-  if (missing === undefined) return undefined
-  return new KafkaError(ErrorCode.NETWORK_EXCEPTION, { message: `The broker's response has no result for ${missing}` })
 }
 
 /** Topic ids are looked up in the request, because the current metadata may lack them. */

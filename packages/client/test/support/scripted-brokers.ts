@@ -224,7 +224,8 @@ export class ScriptedBrokers extends VirtualWorld {
           request.isOpen = false
         })
         if (response instanceof Error) throw response
-        return responseCodec.create(response)
+        // A response to a commit that states nothing accepts every partition.
+        return responseCodec.create(request.api === 'OffsetCommit' ? { ...body, ...response } : response)
       }
     } satisfies Some<ClientConnection>
     const handle = { host, hangUp: end(false) }

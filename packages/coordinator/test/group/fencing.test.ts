@@ -137,7 +137,9 @@ for (const [kind, { create, owning, invalid }] of Object.entries(kinds)) {
     await bench.advance(2_000)
     assert.deepEqual(await offsets(), [5, -1])
     await a.beat({ memberEpoch: -1 })
-    await bench.advance(2_000)
+    await bench.advance(3_000)
+    assert.deepEqual(await offsets(), [5, -1], 'the retention counts from the last use')
+    await bench.advance(3_000)
     assert.deepEqual([await offsets(), await group.delete()], [[-1, -1], ErrorCode.GROUP_ID_NOT_FOUND])
   })
 }

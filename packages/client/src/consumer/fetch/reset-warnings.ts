@@ -92,8 +92,8 @@ export class ResetWarnings {
   }
 
   async #lookUp(): Promise<History> {
-    const { values } = await listConsumerGroupOffsets(this.#cluster, [this.#groupId]).outcomes()
-    const offsets = values.get(this.#groupId)?.offsets.values()
+    const groups = await listConsumerGroupOffsets(this.#cluster, [this.#groupId]).catch(() => undefined)
+    const offsets = groups?.get(this.#groupId)?.offsets.values()
     const topics = offsets && new Set(offsets.flatMap((each) => (each === null ? [] : [each.topic])))
     return { topics, metadata: this.#cluster.current }
   }

@@ -189,8 +189,10 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
 
     const resolved = await this.resolvePartitions(target)
     if (member.hasLostPartitions) return
-    if (resolved?.isComplete !== true) member.target ??= target
-    if (resolved === undefined) return
+    if (resolved?.isComplete !== true) {
+      member.target ??= target
+      if (resolved === undefined || member.target !== target) return
+    }
 
     // The known part is applied at once, because the coordinator sends no new target until a revocation is confirmed.
     const wanted = new Map(resolved.partitions.map((each) => [partitionKey(each.topic, each.partition), each]))

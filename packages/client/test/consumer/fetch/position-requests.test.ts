@@ -22,6 +22,9 @@ async function asking(t: TestContext, api: string, options: ConsumerOptions = {}
       'OffsetFetch',
       committed({ committedOffset: api === EPOCHS ? 9 : -1, committedLeaderEpoch: 0 })
     )
+  // A reset to the end asks whether the group has read the topic.
+  if (brokers.waiting.includes('ListOffsets') && brokers.waiting.includes('OffsetFetch'))
+    await brokers.respond('OffsetFetch', committed())
   await brokers.advance(0)
   const respond = (offset: number, more = {}) => {
     const partition = { offset, committedOffset: offset, endOffset: offset, leaderEpoch: 0, ...more }
@@ -127,7 +130,7 @@ test('without a reset strategy, a recreated topic is not read from the old posit
   const { brokers, consumer, deliver, poll } = await assigned(t, { autoOffsetReset: 'none' })
   await deliver(batch(0))
   brokers.topics.a.topicId = OTHER_ID
-  brokers.handlers.OffsetFetch = () => committed()
+  brokers.handlers.OffsetFetch = () => committed({ committedOffset: -1 })
   await Promise.all([consumer.listTopics(), brokers.advance(BACKOFF_MS)])
   assert.equal(await poll(), 'NO_OFFSET_FOR_PARTITION')
   assert.deepEqual(consumer.consumedOffsets(), [])
