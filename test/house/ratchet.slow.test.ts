@@ -19,7 +19,13 @@ test('the ratchet refuses growth and asks for an update when a number fell', () 
 
 const LOOSE_FILES_MAX = 30
 /** Folders that are a list, with one file for each API, command, peer, area or port. */
-const LISTS = ['packages/broker/src/handlers', 'packages/cli/bin', 'packages/cli/src/commands', 'test/interop/java']
+const LISTS = [
+  'scripts/mutants',
+  'packages/broker/src/handlers',
+  'packages/cli/bin',
+  'packages/cli/src/commands',
+  'test/interop/java'
+]
 
 test(`a folder of code has at most ${LOOSE_FILES_MAX} loose files, unless it is a list`, () => {
   const files = globSync('{packages,scripts,test,bench}/**/*.{ts,mjs,java}', {
