@@ -30,3 +30,8 @@ export function samplePartitions(names: readonly string[], max: number): string[
   const chosenNames = new Set(chosen.map(({ name }) => name))
   return names.filter((name) => chosenNames.has(name))
 }
+
+/** Quotes a user's text for a command that a message suggests, unless a POSIX shell would leave it unchanged. */
+export function shellWord(text: string): string {
+  return /^\w[\w.,:=-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+}

@@ -37,6 +37,7 @@ import { TopicDeserializers } from './fetch/topic-deserializers.ts'
 import { type ConsumerAssignor, resolveAssignors } from './group/assignors/index.ts'
 import { Commits, RENEW_OFFSETS } from './group/commits.ts'
 import { createMembership } from './group/create-membership.ts'
+import { GroupWork } from './group/group-work.ts'
 import { Handover } from './group/handover.ts'
 import { HAS_LOST_PARTITIONS, type Membership, type MembershipHost } from './group/membership.ts'
 import { isFenced, OffsetStore } from './group/offsets.ts'
@@ -49,7 +50,7 @@ import { PollWait } from './poll-wait.ts'
 import { awaitReady } from './readiness.ts'
 import type { ConsumerRecord } from './record.ts'
 import { readBatchLimits } from './run/batches.ts'
-import { type ConsumerEngine, POLL_TIMED_OUT, type TakeOptions } from './run/engine.ts'
+import type { ConsumerEngine, TakeOptions } from './run/engine.ts'
 import { withFormerRetryTopics } from './run/former-retry-topics.ts'
 import { withRetryTopics } from './run/retry-topics.ts'
 import { type BatchHandler, type Batching, type Handler, runHandlers } from './run/run.ts'
@@ -98,15 +99,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   #polled: (() => Work[]) | undefined
   #pollCount = 0
   #unwatchPolls: (() => void) | undefined
-  /** The rebalance that the current poll is waiting for. */
-  #groupWork: Promise<void> | undefined
+  readonly #groupWork: GroupWork
   /** The group work that `ready` does while no poll runs. A poll that starts meanwhile waits for it. */
   #joining: Promise<void> | undefined
   #isUpdateDue = false
-  /**
-   * Aborts the next wait for group work. It is reused until then, because creating a signal for each poll is costly.
-   */
-  #groupWorkStop = new AbortController()
   #closed: Promise<void> | undefined
   readonly #pollTimer: PollTimer
   readonly #closing: CloseCoordinator
@@ -120,6 +116,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#cluster = cluster
     this.#world = cluster.world
     this.#wait = new PollWait(cluster.world)
+    this.#groupWork = new GroupWork(cluster, this.#wait)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
     this.#closing = new CloseCoordinator(cluster, settings['max.poll.interval.ms'])
     cluster.work.warnAfterMs = settings['max.poll.interval.ms']
@@ -759,31 +756,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /** Does the membership's pending work, such as a join, until the poll's deadline. The next poll continues it. */
-  async #workForGroup(deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
-    if (this.#membership === undefined || !this.#subscriber.isAutomatic) return
-
-    const stop = this.#groupWorkStop
-    const work = this.#membership.poll(stop.signal)
-    if (work === undefined) return
-
-    this.#groupWorkStop = new AbortController()
-    const onAbort = (): void => stop.abort(signal?.reason)
-    const timer = this.#world.timers.schedule(Math.max(0, deadlineMs - this.#now()), () => stop.abort(POLL_TIMED_OUT))
-    this.#wait.onWake(() => this.#wait.isWokenUp && stop.abort(POLL_TIMED_OUT))
-    signal?.addEventListener('abort', onAbort, { once: true })
-
-    try {
-      this.#groupWork = work
-      await work
-    } catch (error) {
-      if (error !== POLL_TIMED_OUT && !this.#cluster.isClosed) throw error
-    } finally {
-      this.#groupWork = undefined
-      this.#wait.onWake(undefined)
-      timer.cancel()
-      signal?.removeEventListener('abort', onAbort)
-    }
-    signal?.throwIfAborted()
+  #workForGroup(deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
+    if (this.#membership === undefined || !this.#subscriber.isAutomatic) return Promise.resolve()
+    return this.#groupWork.run(this.#membership, deadlineMs, signal)
   }
 
   #schemaWaitOptions(signal: AbortSignal | undefined): Parameters<typeof holdUntilLoaded>[3] {
@@ -903,7 +878,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   /** A poll that is inside a rebalance waits for its listener only until the shutdown deadline. */
   async #releasePoll(shutdown: ShutdownDeadline): Promise<void> {
-    const work = this.#groupWork?.catch(() => {})
+    const work = this.#groupWork.current?.catch(() => {})
     if (work === undefined || (await endsWithin(this.#world, work, shutdown.workMs))) return
     this.#abandon('Stopping the consumer')
   }

@@ -225,7 +225,7 @@ export class ScriptedBrokers extends VirtualWorld {
         })
         if (response instanceof Error) throw response
         // A response to a commit that states nothing accepts every partition.
-        return responseCodec.create(request.api === 'OffsetCommit' ? { ...body, ...response } : response)
+        return responseCodec.create(request.api === 'OffsetCommit' ? Object.assign({}, body, response) : response)
       }
     } satisfies Some<ClientConnection>
     const handle = { host, hangUp: end(false) }

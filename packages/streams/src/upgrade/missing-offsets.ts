@@ -1,8 +1,9 @@
 // State is only correct together with the offsets of the input that it contains. Odradek's brokers keep those offsets
 // as long as the state, but Apache Kafka expires them. A task that finds state without offsets warns, or refuses to run
 // with `require.committed.offsets`.
-import { OdradekError, shellWord } from '@odradek/base'
-import type { CallOptions } from '@odradek/client'
+import { shellWord } from '@odradek/base'
+import { type CallOptions, KafkaError } from '@odradek/client'
+import { ErrorCode } from '@odradek/protocol'
 import type { TaskId } from '../processor/task-id.ts'
 import type { TaskChangelog } from '../restore/task-changelog.ts'
 import { type ExpiryHost, hasRecentRecord } from '../retention/expired-state.ts'
@@ -72,11 +73,13 @@ export async function checkTaskWithoutOffsets(
   host.world.logger.log('WARN', 'odradek.streams', message)
 }
 
-function refusal(applicationId: string, subject: string): OdradekError {
+function refusal(applicationId: string, subject: string): KafkaError {
   const command = `odradek group reset ${shellWord(applicationId)} -t TOPIC --to @TIME`
-  return new OdradekError(
-    'ILLEGAL_STATE',
-    `${subject}, but no committed offsets, and require.committed.offsets is set. ${CAUSE}. To keep the state, set the offsets of each input topic to the time of the stop: ${command}. ${REBUILD}`,
-    { reason: 'STATE_WITHOUT_OFFSETS', details: { applicationId } }
-  )
+  return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
+    code: 'ILLEGAL_STATE',
+    retriable: false,
+    message: `${subject}, but no committed offsets, and require.committed.offsets is set. ${CAUSE}. To keep the state, set the offsets of each input topic to the time of the stop: ${command}. ${REBUILD}`,
+    reason: 'STATE_WITHOUT_OFFSETS',
+    details: { applicationId }
+  })
 }

@@ -130,7 +130,9 @@ test('without a reset strategy, a recreated topic is not read from the old posit
   const { brokers, consumer, deliver, poll } = await assigned(t, { autoOffsetReset: 'none' })
   await deliver(batch(0))
   brokers.topics.a.topicId = OTHER_ID
-  brokers.handlers.OffsetFetch = () => committed({ committedOffset: -1 })
+  brokers.handlers.OffsetFetch = () => ({
+    groups: [{ groupId: 'g', topics: [{ ...about({ committedOffset: -1 })[0], topicId: OTHER_ID }] }]
+  })
   await Promise.all([consumer.listTopics(), brokers.advance(BACKOFF_MS)])
   assert.equal(await poll(), 'NO_OFFSET_FOR_PARTITION')
   assert.deepEqual(consumer.consumedOffsets(), [])
