@@ -12,7 +12,7 @@ import {
 import { untilAborted, type World } from '@odradek/world'
 import { requireSynchronous } from '../errors.ts'
 import { mayLackEntries } from '../retention/expired-state.ts'
-import { withOwnTimestamp } from '../retention/maintenance-records.ts'
+import { isHeartbeat, withOwnTimestamp } from '../retention/maintenance-records.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import { toLatin1 } from '../state/bytes.ts'
 import { StoreBase } from '../state/store-base.ts'
@@ -139,6 +139,8 @@ export async function applyRecords(
       if (offset >= changelog.upTo || key === null) continue
       if (gap !== undefined && value !== null) gap.nextKey ??= toLatin1(key)
       const record = { key, value, timestamp, headers }
+      // A rewrite of all entries follows a heartbeat.
+      if (gap !== undefined && isHeartbeat(record)) changelog.task.gaps.delete(changelog.store.name)
       requireSynchronous(
         changelog.store.restore(changelog.expires ? withOwnTimestamp(record) : record),
         'the methods of a store'

@@ -37,6 +37,10 @@ export function tombstone(
   return { topic, partition, key, value: null, timestamp, headers: noHeaders }
 }
 
+export function isHeartbeat({ key, value }: ChangelogRecord): boolean {
+  return value === null && key.equals(HEARTBEAT_KEY)
+}
+
 /** For brokers that reject old timestamps. The timestamp of a value is part of the entry, so it moves to a header. */
 export function withTimestamp(record: OutgoingRecord, timestamp: number): OutgoingRecord {
   if (record.value === null || record.timestamp === null || record.timestamp === timestamp)

@@ -91,6 +91,18 @@ scenario('a retention that was restored stays, and rewrites protect the open win
   assert.deepEqual(months.warnings, [])
 })
 
+scenario('offsets that were deleted after a rewrite are not reported as a loss', async (months) => {
+  const friday = await months.start(hourly())
+  await months.send('till', 'sale')
+  await months.configure('hourly', JAVA)
+  await months.pause(3 * DAY)
+  await months.configure('hourly', { 'retention.ms': '-1' })
+  await friday.close()
+  await months.pause(3 * DAY)
+  await assertWindowSurvives(months)
+  assert.deepEqual(months.warnings, [])
+})
+
 scenario('a rewrite outlasts the expiry of its transactional id', async (months) => {
   const idle = await months.start(hourly(), exactlyOnce)
   await months.send('till', 'sale')
