@@ -32,6 +32,17 @@ test('without DescribeConfigs, the messages around an oversized one are not stor
   }
 })
 
+test('without Create, createTopics resolves to false for an existing topic, and rejects for a missing one', async (t) => {
+  const { broker, kafka } = await start(t, false)
+  const admin = kafka.admin()
+  await admin.connect()
+  t.after(admin.disconnect)
+
+  broker.inject('CreateTopics', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+  assert.equal(await admin.createTopics({ topics: [{ topic: 'plain' }] }), false)
+  await assert.rejects(admin.createTopics({ topics: [{ topic: 'plain' }, { topic: 'absent' }] }), /creation errors/)
+})
+
 test('after a denied abort, the next transaction aborts the interrupted one', async (t) => {
   const { broker, kafka, producer } = await start(t, false)
   const first = await producer.transaction()

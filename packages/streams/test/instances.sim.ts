@@ -10,8 +10,8 @@ import type { KafkaStreams } from '../src/runtime/kafka-streams.ts'
 import type { StreamsOptions } from '../src/runtime/options.ts'
 import { keyValueStore } from '../src/state/create-store.ts'
 import type { KeyValueStore } from '../src/state/key-value-store.ts'
-import { startRestricted } from './restricted.ts'
-import { type Program, SESSION_MS, SimulatedCluster, text } from './simulated.ts'
+import { startAnyCluster } from './restricted.ts'
+import { type Program, SESSION_MS, type SimulatedCluster, text } from './simulated.ts'
 
 const PARTITIONS = 3
 const KEYS = 6
@@ -130,9 +130,8 @@ async function upset(cluster: SimulatedCluster, name: string, options: StreamsOp
 }
 
 async function amongFaults(sim: Simulation, given: StreamsOptions): Promise<void> {
-  const topics = Object.fromEntries(['in', 'copies', 'refunds', 'lists'].map((name) => [name, PARTITIONS]))
-  const isRestricted = sim.prng.fork('cluster').chance(0.4)
-  const cluster = await (isRestricted ? startRestricted(sim, topics, ['in']) : SimulatedCluster.start(sim, topics))
+  const outputs = Object.fromEntries(['copies', 'refunds', 'lists'].map((name) => [name, PARTITIONS]))
+  const cluster = await startAnyCluster(sim, { in: PARTITIONS }, outputs)
   const random = sim.prng.fork('options')
   const options: StreamsOptions = {
     ...given,

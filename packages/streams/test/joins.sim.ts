@@ -5,7 +5,8 @@ import { sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
 import { JoinWindows, SessionWindows } from '../src/dsl/windows.ts'
 import type { StreamsOptions } from '../src/runtime/options.ts'
-import { exactlyOnce, type Program, SESSION_MS, SimulatedCluster, text } from './simulated.ts'
+import { startAnyCluster } from './restricted.ts'
+import { exactlyOnce, type Program, SESSION_MS, type SimulatedCluster, text } from './simulated.ts'
 
 type Rows = Record<string, string>
 
@@ -56,7 +57,7 @@ function joinedTables({ items, owners, prices }: Record<string, Rows>): Rows {
 }
 
 async function joinTables(sim: Simulation): Promise<void> {
-  const cluster = await SimulatedCluster.start(sim, { items: 2, owners: 2, prices: 2, out: 1 })
+  const cluster = await startAnyCluster(sim, { items: 2, owners: 2, prices: 2 }, { out: 1 })
   const random = sim.prng.fork('tables')
   const tables: Record<string, Rows> = { items: {}, owners: {}, prices: {} }
   const stores = Object.keys(tables).map((store) => ({ store, ...text, caching: random.below(3) > 0 }))
@@ -113,7 +114,7 @@ const payments: Program = (builder) => {
 
 /** Kills come long after the last commit, but with no record on its way: at_least_once promises no more. */
 async function replayWindows(sim: Simulation): Promise<void> {
-  const cluster = await SimulatedCluster.start(sim, { orders: 1, payments: 1, visits: 1, out: 1 })
+  const cluster = await startAnyCluster(sim, { orders: 1, payments: 1, visits: 1 }, { out: 1 })
   const random = sim.prng.fork('windows')
   const results = cluster.follow('out')
   const producer = cluster.kafka.producer()

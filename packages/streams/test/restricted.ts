@@ -6,16 +6,19 @@ import { SimulatedCluster } from './simulated.ts'
 /** A repartition topic has no retention by default, which the policy forbids. */
 const topicConfigs = { 'retention.ms': '604800000' }
 
-/** The topics that are not in `input` are outputs. */
-export async function startRestricted(
+/** The seed chooses between an ordinary and a restricted cluster. The topics come with their partition counts. */
+export async function startAnyCluster(
   sim: Simulation,
-  topics: Record<string, number>,
-  input: readonly string[]
+  inputs: Record<string, number>,
+  outputs: Record<string, number>
 ): Promise<SimulatedCluster> {
+  const topics = { ...inputs, ...outputs }
+  if (!sim.prng.fork('cluster').chance(0.4)) return await SimulatedCluster.start(sim, topics)
+
   const { settings, extraListener } = restrictedOptions(['app'])
   const cluster = await SimulatedCluster.start(sim, topics, 1, settings, extraListener)
 
-  const output = Object.keys(topics).filter((name) => !input.includes(name))
+  const [input, output] = [Object.keys(inputs), Object.keys(outputs)]
   const user = declareUser('app', [{ role: 'streams-application', names: { applicationId: ['app'], input, output } }])
   const restrictions = await sim.complete(Restrictions.start(cluster, user))
   cluster.login = (world) => ({ ...restrictions.login('app', world), topicConfigs })

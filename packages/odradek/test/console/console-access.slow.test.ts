@@ -156,3 +156,17 @@ test('a preset allows all that a producer or a consumer needs', async () => {
     ['CREATE', 'DESCRIBE', 'WRITE'].map((each) => `${each} TOPIC o LITERAL`)
   )
 })
+
+test("the form of a role has the role's names, and offers a prefix only if the role allows one", async () => {
+  const page = await shown.page('/access')
+  const listInputs = (role: string) => {
+    const [form] = new RegExp(`value="${role}">.*?</form>`, 's').exec(page) ?? assert.fail(role)
+    return Array.from(form.matchAll(/name="(\w+)"[^>]*?( required)?>/g), ([, name, required = '']) => name + required)
+  }
+  const names = ['principal required', 'APPLICATION_ID required', 'INPUT required', 'OUTPUT']
+  assert.deepEqual(listInputs('streams-application'), names)
+  assert.deepEqual(listInputs('producer'), ['principal required', 'TOPIC required', 'TRANSACTIONAL_ID', 'patternType'])
+
+  const form = { preset: 'queue-worker', principal: 'User:w', QUEUE: '*' }
+  assert.match(await shown.submit('/access/acls/preset', form), /^400 .*cannot be \* or a prefix/s)
+})
