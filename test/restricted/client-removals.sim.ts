@@ -1,4 +1,4 @@
-import { CLIENT_PROGRAMS } from './applications.ts'
-import { testRemovals } from './removals.ts'
+// The removals that are cheap enough for the gate. other-removals.sim.ts has the rest.
+import { CHEAP_PROGRAMS, testRemovals } from './removals.ts'
 
-for (const program of CLIENT_PROGRAMS) testRemovals(program)
+for (const program of CHEAP_PROGRAMS) testRemovals(program)

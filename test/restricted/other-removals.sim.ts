@@ -1,5 +1,4 @@
-import { QUEUE_PROGRAMS, STREAMS_PROGRAMS } from './applications.ts'
-import { testRemovals } from './removals.ts'
-import { SERVICES } from './services.ts'
+import { CHEAP_PROGRAMS, testRemovals } from './removals.ts'
+import { PROGRAMS } from './trial.ts'
 
-for (const program of [...QUEUE_PROGRAMS, ...STREAMS_PROGRAMS, ...SERVICES]) testRemovals(program)
+for (const program of PROGRAMS.filter((each) => !CHEAP_PROGRAMS.includes(each))) testRemovals(program)

@@ -3,7 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { RoleAcl } from '@odradek/security'
-import { type AnyProgram, declareAcls, listAcls, runTrial } from './trial.ts'
+import { type AnyProgram, declareAcls, listAcls, PROGRAMS, runTrial } from './trial.ts'
+
+export const CHEAP_PROGRAMS = PROGRAMS.filter(({ name }) => ['producer', 'classicMember'].includes(name))
 
 const IMPLIED: Readonly<Record<string, string>> = {
   READ: 'DESCRIBE',

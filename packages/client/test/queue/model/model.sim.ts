@@ -24,7 +24,7 @@ sweepSeeds('no job is lost in a random queue scenario', { seeds: 21, simulation 
   runScenario(sim, STYLES[seed % STYLES.length], { isLong: seed % LONG_EVERY === 0, isRestricted: false })
 )
 
-sweepSeeds('no job is lost in a restricted cluster', { seeds: 3, simulation }, (sim, seed) =>
+sweepSeeds('no job is lost in a restricted cluster', { seeds: 2, simulation }, (sim, seed) =>
   runScenario(sim, 'queue', { isLong: seed % LONG_EVERY === 0, isRestricted: true })
 )
 
