@@ -99,7 +99,7 @@ export const failoverMutants: MutantsBySimulation = {
       [' && areOtherLinksSteady(idsOn(host), collectLinks(state))', ''],
       'stays while the link of its successors flaps'
     ),
-    watchMutant('a link stays unsteady for ever', ['unsteadyMs - CHECK_MS', 'unsteadyMs'], 'a repaired link'),
+    watchMutant('a link stays unsteady for ever', ['unsteadyMs - FAILOVER.checkMs', 'unsteadyMs'], 'a repaired link'),
     watchMutant(
       'an unsteady link is reported only beside a broken one',
       [' && this.#unsteadyMs.size === 0', ''],
@@ -107,7 +107,7 @@ export const failoverMutants: MutantsBySimulation = {
     ),
     watchMutant(
       'a request to probe all peers never expires',
-      ['this.#requestedMs - CHECK_MS', 'this.#requestedMs'],
+      ['this.#requestedMs - FAILOVER.checkMs', 'this.#requestedMs'],
       'probes only while the controller asks'
     ),
     linkMutant(
@@ -176,6 +176,16 @@ export const failoverMutants: MutantsBySimulation = {
       ['this.#avoided[0] !== suspect', 'true'],
       'a client leaves two brokers that are cut off together'
     ),
+    {
+      name: 'failover: a follower that fetches is removed for failed probes',
+      breaks: 'a follower that keeps up stays in the ISR',
+      file: 'packages/broker/src/lifecycle/link-watch.ts',
+      edits: [['isSilent(id) ? brokenMs + FAILOVER.checkMs : 0', 'brokenMs + FAILOVER.checkMs']],
+      killedBy: {
+        file: 'packages/broker/test/lifecycle/link-watch.test.ts',
+        title: 'leaves the ISR only if it is silent'
+      }
+    },
     {
       name: 'failover: equal sequence numbers prove a retry',
       breaks: 'D1',

@@ -13,7 +13,7 @@ export const replicationMutants: MutantsBySimulation = {
       name: 'liveness: a cut-off broker keeps its clients',
       breaks: 'X3',
       file: 'packages/broker/src/lifecycle/isolation-rules.ts',
-      edits: [['facts.isolatedMs < REDIRECT_AFTER_MS', 'true']],
+      edits: [['facts.isolatedMs < FAILOVER.redirectAfterMs', 'true']],
       killedBy: { file: 'test/cluster/liveness/liveness.sim.ts', title: 'a broken link to the controller' }
     }
   ],

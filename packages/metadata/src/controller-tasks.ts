@@ -1,6 +1,7 @@
 // The active controller's periodic tasks: writing a NoOpRecord when idle (which shows that the leader is alive),
 // fencing brokers whose sessions have expired, electing preferred leaders, unclean elections, and removing leftover
 // throttles.
+
 import type { BrokerConfig } from '@odradek/config'
 import type { TimerHandle, World } from '@odradek/world'
 import type { BrokerSessions } from './controller/broker-sessions.ts'
@@ -9,6 +10,7 @@ import type { ControllerOutcome, ControllerState } from './controller/controller
 import { removeExpiredTokens } from './controller/delegation-tokens.ts'
 import { makeQuorumDynamic } from './controller/dynamic-quorum.ts'
 import { balanceLeaders, electUncleanLeaders, MAX_ELECTIONS } from './controller/elections.ts'
+import { FAILOVER } from './controller/failover/thresholds.ts'
 import { LeftoverThrottles, THROTTLE_CHECK_MS } from './controller/healing/leftover-throttles.ts'
 import { metadataRecord } from './records.ts'
 
@@ -24,8 +26,6 @@ export interface ControllerTasksOptions {
 /** The pause between two batches of elections. */
 const BATCH_PAUSE_MS = 10
 const QUORUM_CHECK_MS = 2000
-/** Brokers fetch the metadata log within this time, whereas finding a new controller can take them seconds. */
-const ANNOUNCE_MS = 500
 
 export class ControllerTasks {
   readonly #options: ControllerTasksOptions
@@ -103,7 +103,7 @@ export class ControllerTasks {
       })
       if (hasFenced) {
         this.#timers.get('expired')?.cancel()
-        this.#once('expired', ANNOUNCE_MS, () => this.#options.onExpired?.())
+        this.#once('expired', FAILOVER.announceMs, () => this.#options.onExpired?.())
       }
       this.#scheduleFencing()
     })

@@ -3,15 +3,12 @@
 //
 // It counts probes instead of measuring time. Each round is a separate turn of the event loop, so a controller that was
 // paused itself reads the pending answers before it can reach a decision.
+
 import type { TimerHandle, World } from '@odradek/world'
 import type { ControllerOutcome, ControllerState } from './controller/controller-state.ts'
 import { areOtherLinksSteady, collectLinks } from './controller/failover/broken-links.ts'
-import {
-  decideHostFencing,
-  fenceUnreachableBroker,
-  keepsMinIsr,
-  PROBE_INTERVAL_MS
-} from './controller/failover/unreachable-hosts.ts'
+import { FAILOVER } from './controller/failover/thresholds.ts'
+import { decideHostFencing, fenceUnreachableBroker, keepsMinIsr } from './controller/failover/unreachable-hosts.ts'
 import { type BrokerProcess, probePort } from './process-watch.ts'
 import type { QuorumMember } from './quorum-member.ts'
 
@@ -62,7 +59,7 @@ export class HostWatch {
   /** The rounds stop when there is no broker to watch, so a single node has no timer. */
   start(): void {
     if (this.#timer !== undefined || this.#owner.probeable().length === 0) return
-    this.#timer = this.#world.timers.schedule(PROBE_INTERVAL_MS, () => {
+    this.#timer = this.#world.timers.schedule(FAILOVER.hostProbeIntervalMs, () => {
       this.#timer = undefined
       this.#runRound()
       this.start()

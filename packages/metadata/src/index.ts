@@ -10,6 +10,7 @@ export { listableConfigResourceTypes, listConfigResources } from './controller/c
 export type { ControllerApi, ControllerRequest, ControllerResponse } from './controller/controller-api.ts'
 export { isExpired, type Requester, type Signed, tokenOwner, tokenSecret } from './controller/delegation-tokens.ts'
 export { encodeLinkReport, type LinkReport } from './controller/failover/link-reports.ts'
+export { FAILOVER } from './controller/failover/thresholds.ts'
 export {
   DISK_DECISIONS_MAX,
   encodeDiskDecisions,

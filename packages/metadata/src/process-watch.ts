@@ -4,8 +4,10 @@
 //
 // A pause or a slow network closes no connection, and after a proxy restart the address still accepts connections.
 // Standby controllers watch too, so that they know which brokers died together with the active controller.
+
 import { type ApiVersionsRequest, ExtensionTag, type UnknownTaggedField } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
+import { FAILOVER } from './controller/failover/thresholds.ts'
 
 export interface BrokerProcess {
   readonly brokerId: number
@@ -31,7 +33,6 @@ interface Owner {
 const HEAD_BYTES = 4 + 8 + 2
 const HOST_BYTES_MAX = 255
 const BROKERS_MAX = 10_000
-const PROBE_TIMEOUT_MS = 1000
 const SILENT_CODES: ReadonlySet<unknown> = new Set(['ETIMEDOUT', 'EHOSTUNREACH', 'EHOSTDOWN', 'ENETUNREACH'])
 /** The kernel may close a process's connections before its listeners. */
 const RETRIES_MS = [20, 100, 500]
@@ -124,7 +125,7 @@ export async function probePort(
   { host, port }: Pick<BrokerProcess, 'host' | 'port'>
 ): Promise<'accepted' | 'refused' | 'silent' | 'failed'> {
   try {
-    const socket = await network.connect({ host, port, timeoutMs: PROBE_TIMEOUT_MS })
+    const socket = await network.connect({ host, port, timeoutMs: FAILOVER.probeTimeoutMs })
     socket.setHandlers({ onData() {}, onDrain() {}, onClose() {}, onEnd() {} })
     socket.destroy()
     return 'accepted'

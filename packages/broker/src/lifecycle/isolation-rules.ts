@@ -1,12 +1,9 @@
 // Decides what a broker does when it cannot reach part of its cluster. docs/internals/metadata.md lists the invariants.
+
 import { METADATA_TOPIC } from '@odradek/base'
+import { FAILOVER } from '@odradek/metadata'
 import { ApiKey } from '@odradek/protocol'
 import { GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC } from '../cluster/internal-topics.ts'
-
-/** Silence is counted in checks, so a pause of this process counts as one check. */
-export const CHECK_MS = 250
-/** A peer is silent once a fetch or its response is overdue by this long. */
-export const GRACE_MS = 1500
 
 export interface RedirectFacts {
   /** How long `MetadataNode.isIsolated` has been true while the other voters may have had a quorum. */
@@ -19,17 +16,9 @@ export interface RedirectFacts {
   leadsBlockedPartition(): boolean
 }
 
-/**
- * Longer than a usual controller election, during which no broker hears the quorum. But a leader that was fenced early
- * must release its clients within 3 s (X4).
- */
-const REDIRECT_AFTER_MS = 3000
-/** A network that has worked for a moment gets as long as after its first failure, which took a second to notice. */
-const AFTER_RETURN_MS = REDIRECT_AFTER_MS + 1000
-
 export function shouldRedirect(facts: RedirectFacts): boolean {
-  if (facts.isolatedMs < REDIRECT_AFTER_MS || !facts.hasOtherBrokers) return false
-  if (facts.sinceReturnMs < AFTER_RETURN_MS) return false
+  if (facts.isolatedMs < FAILOVER.redirectAfterMs || !facts.hasOtherBrokers) return false
+  if (facts.sinceReturnMs < FAILOVER.redirectAfterReturnMs) return false
   return !facts.hearsFollower || facts.leadsBlockedPartition()
 }
 

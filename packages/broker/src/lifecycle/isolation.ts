@@ -4,8 +4,9 @@
 // A broker that hears the controller reports its broken links (link-watch.ts). One that does not cannot tell whether it
 // was replaced or is the last survivor; only a client can find that out. It therefore turns away only requests that it
 // cannot serve, and never disturbs a read that it can answer.
+
 import { METADATA_TOPIC } from '@odradek/base'
-import { isActive, type MetadataNode } from '@odradek/metadata'
+import { FAILOVER, isActive, type MetadataNode } from '@odradek/metadata'
 import { ApiKey, type ProduceRequest } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../cluster/cluster-view.ts'
@@ -15,7 +16,7 @@ import type { ReplicaFetchers } from '../replica/replica-fetchers.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { RequestContext } from '../request/handler.ts'
 import type { BrokerLifecycle } from './broker-lifecycle.ts'
-import { CHECK_MS, findWrittenTopic, GRACE_MS, needsDisconnect, shouldRedirect } from './isolation-rules.ts'
+import { findWrittenTopic, needsDisconnect, shouldRedirect } from './isolation-rules.ts'
 import { LinkWatch } from './link-watch.ts'
 import type { MetadataApplier } from './metadata-applier.ts'
 
@@ -32,11 +33,6 @@ interface IsolationOptions {
 }
 
 const LOGGER = 'kafka.server.BrokerLifecycleManager'
-const CONFIRM_TIMEOUT_MS = 1000
-/** Longer than the election of a new controller usually takes. */
-const OFFLINE_MS = 2000
-/** A consumer gets empty responses for this long before each redirect, so that it sees the end of its partitions. */
-const EMPTY_FETCHES_MS = 400
 
 export class Isolation {
   readonly links: LinkWatch
@@ -98,7 +94,7 @@ export class Isolation {
     const consumer = this.#consumers.get(connectionId)
     if (consumer === undefined) return undefined
     const sinceMs = consumer.emptySinceMs ?? this.#nowMs
-    const isDue = isStuck && this.#nowMs - sinceMs >= EMPTY_FETCHES_MS
+    const isDue = isStuck && this.#nowMs - sinceMs >= FAILOVER.emptyFetchesMs
     consumer.emptySinceMs = isStuck && !isDue ? sinceMs : undefined
     if (!isDue) return undefined
     return consumer.needsDisconnect ? 'disconnect' : 'error'
@@ -129,7 +125,7 @@ export class Isolation {
 
   #schedule(): void {
     if (this.#isClosed) return
-    this.#timer = this.#options.cluster.world.timers.schedule(CHECK_MS, () => {
+    this.#timer = this.#options.cluster.world.timers.schedule(FAILOVER.checkMs, () => {
       this.#countSilence()
       this.#reviewRedirect()
       this.links.check(new Set(this.#watchesLinks ? this.#silenceMs.keys() : []))
@@ -141,7 +137,8 @@ export class Isolation {
   /** Probes that fail while the quorum is silent too say nothing about links. A fenced broker keeps its report. */
   get #watchesLinks(): boolean {
     const { cluster, metadata } = this.#options
-    const isOffline = metadata.quorumSilenceMs >= OFFLINE_MS && isActive(cluster.image.brokers.get(cluster.nodeId))
+    const isOffline =
+      metadata.quorumSilenceMs >= FAILOVER.offlineMs && isActive(cluster.image.brokers.get(cluster.nodeId))
     return !isOffline && cluster.config.get('odradek.failover.rules.enable')
   }
 
@@ -149,10 +146,12 @@ export class Isolation {
     const { image, nodeId } = this.#options.cluster
     const { isIsolated, isQuorumDown } = this.#options.metadata
     const peers = [...image.brokers.values()].filter((broker) => broker.id !== nodeId && isActive(broker))
-    this.#silenceMs = new Map(peers.map(({ id }) => [id, (this.#silenceMs.get(id) ?? -this.#fetchWaitMs) + CHECK_MS]))
-    this.#sinceReturnMs += CHECK_MS
+    this.#silenceMs = new Map(
+      peers.map(({ id }) => [id, (this.#silenceMs.get(id) ?? -this.#fetchWaitMs) + FAILOVER.checkMs])
+    )
+    this.#sinceReturnMs += FAILOVER.checkMs
     // Without a quorum, clients have nowhere else to go, and some exit when their last connection closes.
-    this.#isolatedMs = isIsolated && !isQuorumDown ? this.#isolatedMs + CHECK_MS : 0
+    this.#isolatedMs = isIsolated && !isQuorumDown ? this.#isolatedMs + FAILOVER.checkMs : 0
   }
 
   get #fetchWaitMs(): number {
@@ -160,7 +159,7 @@ export class Isolation {
   }
 
   #isSilent(brokerId: number): boolean {
-    return (this.#silenceMs.get(brokerId) ?? 0) >= GRACE_MS
+    return (this.#silenceMs.get(brokerId) ?? 0) >= FAILOVER.graceMs
   }
 
   #missesFollower({ isLeader, isr }: Partition): boolean {
@@ -208,7 +207,7 @@ export class Isolation {
     if (this.#isConfirming || metadata.isIsolated) return
     this.#isConfirming = true
     const release = replicas.collectUnconfirmedWrites()
-    if (await metadata.whenCaughtUp(CONFIRM_TIMEOUT_MS)) {
+    if (await metadata.whenCaughtUp(FAILOVER.confirmTimeoutMs)) {
       await applier.whenApplied()
       release()
     }

@@ -4,11 +4,11 @@
 //
 // The controller gets the result with each heartbeat, and alone decides who is fenced. A fenced broker keeps probing,
 // so its report stays current. If nobody is fenced, this broker removes the peer from its ISRs (isolation-rules.ts).
-import { type LinkReport, probePort } from '@odradek/metadata'
+import { FAILOVER, type LinkReport, probePort } from '@odradek/metadata'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import type { ReplicaFetchers } from '../replica/replica-fetchers.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
-import { CHECK_MS, findDroppedFollowers, GRACE_MS } from './isolation-rules.ts'
+import { findDroppedFollowers } from './isolation-rules.ts'
 
 interface LinkWatchOptions {
   readonly cluster: ClusterView
@@ -20,12 +20,6 @@ interface LinkWatchOptions {
 }
 
 const LOGGER = 'kafka.server.BrokerLifecycleManager'
-/** A link has been broken for this long when its first probe times out. */
-const FIRST_PROBE_MS = GRACE_MS + 1000
-/** A probe that is still unanswered at the next round makes its link unsteady. */
-const ROUND_MS = 500
-/** The time that the controller gets to fence one end of a link, before the leaders shrink their ISRs. */
-const FENCING_MS = 2500
 
 export class LinkWatch {
   readonly #options: LinkWatchOptions
@@ -62,7 +56,7 @@ export class LinkWatch {
 
   /** The controller repeats its request with each heartbeat. */
   probeAllSoon(): void {
-    this.#requestedMs = 2 * this.#options.cluster.config.get('broker.heartbeat.interval.ms')
+    this.#requestedMs = FAILOVER.probeAllHeartbeats * this.#options.cluster.config.get('broker.heartbeat.interval.ms')
   }
 
   get #longestMs(): number {
@@ -75,17 +69,17 @@ export class LinkWatch {
     this.#peers = peers
     for (const [id, brokenMs] of this.#brokenMs) {
       // A peer that fetches can still connect to this broker, or its link has just recovered.
-      if (peers.has(id)) this.#brokenMs.set(id, isSilent(id) ? brokenMs + CHECK_MS : 0)
+      if (peers.has(id)) this.#brokenMs.set(id, isSilent(id) ? brokenMs + FAILOVER.checkMs : 0)
       else this.#brokenMs.delete(id)
     }
 
     for (const [id, unsteadyMs] of this.#unsteadyMs) {
-      if (peers.has(id) && unsteadyMs > CHECK_MS) this.#unsteadyMs.set(id, unsteadyMs - CHECK_MS)
+      if (peers.has(id) && unsteadyMs > FAILOVER.checkMs) this.#unsteadyMs.set(id, unsteadyMs - FAILOVER.checkMs)
       else this.#unsteadyMs.delete(id)
     }
 
-    this.#requestedMs = Math.max(0, this.#requestedMs - CHECK_MS)
-    this.#untilRoundMs -= CHECK_MS
+    this.#requestedMs = Math.max(0, this.#requestedMs - FAILOVER.checkMs)
+    this.#untilRoundMs -= FAILOVER.checkMs
     if (this.#untilRoundMs <= 0) this.#startRound(sessionTimeoutMs)
 
     const isOverdue = this.#longestMs >= sessionTimeoutMs
@@ -95,18 +89,18 @@ export class LinkWatch {
     this.#isOverdue = isOverdue
     this.#announced = announced
 
-    const overdue = this.#listBroken(sessionTimeoutMs + FENCING_MS)
+    const overdue = this.#listBroken(sessionTimeoutMs + FAILOVER.linkFencingMs)
     if (isOverdue && overdue.length > 0) this.#shrinkIsrs(overdue)
   }
 
   #startRound(sessionTimeoutMs: number): void {
-    this.#untilRoundMs = ROUND_MS
+    this.#untilRoundMs = FAILOVER.linkRoundMs
     for (const id of this.#peers) {
       const [isLate, hasFailed] = [this.#probing.has(id), this.#brokenMs.has(id)]
       // One lost packet fails one probe, so only a second one in a row is remembered for long.
       if (isLate && hasFailed) this.#unsteadyMs.set(id, sessionTimeoutMs)
       else if (isLate || hasFailed)
-        this.#unsteadyMs.set(id, Math.max(this.#unsteadyMs.get(id) ?? 0, ROUND_MS + CHECK_MS))
+        this.#unsteadyMs.set(id, Math.max(this.#unsteadyMs.get(id) ?? 0, FAILOVER.linkRoundMs + FAILOVER.checkMs))
     }
 
     const probesAll = this.#requestedMs > 0 || this.#brokenMs.size > 0
@@ -122,21 +116,21 @@ export class LinkWatch {
     this.#probing.delete(id)
 
     if (outcome !== 'silent' && outcome !== 'refused') this.#brokenMs.delete(id)
-    else if (this.#peers.has(id)) this.#brokenMs.set(id, this.#brokenMs.get(id) ?? FIRST_PROBE_MS)
+    else if (this.#peers.has(id)) this.#brokenMs.set(id, this.#brokenMs.get(id) ?? FAILOVER.firstLinkProbeMs)
   }
 
   /** The peers that leave a fetch unanswered, and the followers that a partition waits for in vain. */
   #findSuspects(): Set<number> {
     const { cluster, replicas, fetchers, isSilent } = this.#options
     const suspects = new Set<number>()
-    const overdueMs = cluster.config.get('replica.fetch.wait.max.ms') + GRACE_MS
+    const overdueMs = cluster.config.get('replica.fetch.wait.max.ms') + FAILOVER.graceMs
     for (const { leaderId, fetcher } of fetchers.all()) {
       if (fetcher.size > 0 && fetcher.unansweredMs >= overdueMs) suspects.add(Number(leaderId))
     }
 
     const silent = new Set(this.#peers.values().filter(isSilent))
     for (const partition of silent.size === 0 ? [] : replicas.partitions()) {
-      if (!partition.isLeader || partition.leaderEpochAgeMs < GRACE_MS) continue
+      if (!partition.isLeader || partition.leaderEpochAgeMs < FAILOVER.graceMs) continue
       for (const id of partition.replicas.filter((id) => silent.has(id))) suspects.add(id)
     }
     return suspects.intersection(this.#peers)
@@ -154,7 +148,7 @@ export class LinkWatch {
   }
 
   #shrinkIsrs(overdue: readonly number[]): void {
-    const reach = { unreachable: this.#listBroken(CHECK_MS), overdue, peerCount: this.#peers.size }
+    const reach = { unreachable: this.#listBroken(FAILOVER.checkMs), overdue, peerCount: this.#peers.size }
     for (const partition of this.#options.replicas.partitions()) {
       if (!partition.isLeader || !partition.isr.some((id) => overdue.includes(id))) continue
       const { isr, effectiveMinIsr: minIsr, log } = partition

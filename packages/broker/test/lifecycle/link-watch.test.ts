@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { FAILOVER } from '@odradek/metadata'
 import { partial } from '@odradek/testkit/partial'
-import { CHECK_MS } from '../../src/lifecycle/isolation-rules.ts'
 import { LinkWatch } from '../../src/lifecycle/link-watch.ts'
 import { VirtualNode } from '../support/virtual-node.ts'
 
+const CHECK_MS = FAILOVER.checkMs
 const SESSION_MS = 9000
 const HEARTBEAT_MS = 2000
 
@@ -14,7 +15,7 @@ function start() {
     'broker.session.timeout.ms': String(SESSION_MS),
     'broker.heartbeat.interval.ms': String(HEARTBEAT_MS)
   })
-  const state = { probeCount: 0, broken: new Set<number>() }
+  const state = { probeCount: 0, broken: new Set<number>(), silent: new Set<number>(), dropped: new Set<number>() }
   async function connect({ port, timeoutMs }: { port: number; timeoutMs: number }) {
     state.probeCount++
     if (!state.broken.has(port)) return { setHandlers() {}, destroy() {} }
@@ -23,11 +24,21 @@ function start() {
   }
 
   const brokers = { get: (id: number) => ({ listeners: { get: () => ({ host: 'peer', port: id }) } }) }
+  const partition = {
+    isLeader: true,
+    leaderEpochAgeMs: 0,
+    isr: [1, 2, 3],
+    effectiveMinIsr: 2,
+    log: { ackOffset: 5 },
+    replicaProgress: (id: number) => (id === 1 ? undefined : { endOffset: 4 }),
+    hasUnreplicatedAcks: false,
+    shrinkIsr: (ids: readonly number[]) => ids.map((id) => state.dropped.add(id))
+  }
   const links = new LinkWatch({
-    cluster: partial({ config, image: { brokers }, world: { network: { connect } } }),
-    replicas: partial({ partitions: () => [] }),
+    cluster: partial({ nodeId: 1, config, image: { brokers }, world: { network: { connect }, logger: { log() {} } } }),
+    replicas: partial({ partitions: () => [partition] }),
     fetchers: { all: () => [] },
-    isSilent: () => false,
+    isSilent: (id) => state.silent.has(id),
     onReportChanged() {}
   })
 
@@ -80,3 +91,13 @@ test('a single lost probe is soon forgotten', async () => {
   await pass(2000)
   assert.equal(links.report(), undefined)
 })
+
+for (const isSilent of [false, true])
+  test(`a follower whose probes fail leaves the ISR only if it is silent: ${isSilent}`, async () => {
+    const { links, state, pass } = start()
+    state.broken.add(3)
+    if (isSilent) state.silent.add(3)
+    links.probeAllSoon()
+    await pass(2 * SESSION_MS)
+    assert.deepEqual([links.unreachable, [...state.dropped]], [[3], isSilent ? [3] : []])
+  })

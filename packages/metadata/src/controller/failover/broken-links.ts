@@ -1,12 +1,14 @@
 // Decides which broker is fenced when brokers that the controller hears cannot reach each other. Each heartbeat asks
 // the same function whether its sender is fenced, from the current reports and metadata. Nothing remembers a decision,
 // so it ends with its reason, and the next controller reaches it again. docs/internals/metadata.md lists the invariants.
+
 import { abbreviateNames, type ClusterEvent, warning } from '../../events/cluster-event.ts'
 import { isActive } from '../../image/cluster.ts'
 import { NO_LEADER } from '../../image/partition-registration.ts'
 import type { ControllerState } from '../controller-state.ts'
 import { hostedPartitions, partitionChange } from '../leadership.ts'
 import type { LinkReport } from './link-reports.ts'
+import { FAILOVER } from './thresholds.ts'
 
 export interface PartitionFacts {
   readonly leader: number
@@ -59,9 +61,10 @@ export function isFencedForLinks(brokerId: number, facts: LinkFacts): boolean {
   return Iterator.from(facts.partitions(brokerId)).every((partition) => canSpare(partition, brokerId, unreachable))
 }
 
-/** A broker whose heartbeat is overdue may be paused, and probes cannot show that. By default, four fit into a session. */
+/** A broker whose heartbeat is overdue may be paused, and probes cannot show that. */
 function areOtherReportsCurrent(brokerId: number, { activeIds, reportAgeMs, sessionTimeoutMs }: LinkFacts): boolean {
-  return activeIds.values().every((id) => id === brokerId || reportAgeMs(id) <= sessionTimeoutMs / 4)
+  const ageMsMax = sessionTimeoutMs / FAILOVER.linkReportSessionDivisor
+  return activeIds.values().every((id) => id === brokerId || reportAgeMs(id) <= ageMsMax)
 }
 
 /** Leadership moves onto the links between the other active brokers, and does not return if one of them flaps. */

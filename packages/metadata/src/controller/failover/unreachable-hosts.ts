@@ -1,22 +1,13 @@
 // Decides whether the brokers of an unreachable host are fenced before their sessions expire.
 // docs/internals/metadata.md lists the invariants.
+
 import { warning } from '../../events/cluster-event.ts'
 import { noteRecord } from '../../events/notes.ts'
 import type { BrokerProcess } from '../../process-watch.ts'
 import { fenceRecords } from '../cluster-control.ts'
 import type { ControllerOutcome, ControllerState } from '../controller-state.ts'
 import { hostedPartitions, type LeadershipView, partitionChange, partitionsWhere } from '../leadership.ts'
-
-export const PROBE_INTERVAL_MS = 200
-/** The probes last for this part of a session, so a longer session also tolerates a longer network outage. */
-const SESSION_DIVISOR = 9
-const PROBES_MIN = 5
-/** A single unanswered probe may be a lost packet. */
-const SUSPECT_PROBES = 2
-/** Voters fetch twice in this time. */
-const QUORUM_SILENCE_MS = 1000
-/** Just above the default interval of heartbeats. */
-const OVERDUE_MS = 2200
+import { FAILOVER } from './thresholds.ts'
 
 export interface HostFacts {
   /** The unfenced brokers that can be probed, with the number of probes since each one's last sign of life. */
@@ -34,15 +25,20 @@ export type HostDecision = { readonly type: 'wait' | 'reset' } | { readonly type
 
 export function decideHostFencing(facts: HostFacts): HostDecision {
   const { brokers } = facts
-  const suspects = new Set(brokers.filter(({ unanswered }) => unanswered >= SUSPECT_PROBES).map(({ host }) => host))
+  const suspects = new Set(
+    brokers.filter(({ unanswered }) => unanswered >= FAILOVER.suspectProbes).map(({ host }) => host)
+  )
   if (suspects.size === 0) return { type: 'wait' }
 
-  const mayBeOwnFault = suspects.size > 1 || facts.quorumSilenceMs >= QUORUM_SILENCE_MS
+  const mayBeOwnFault = suspects.size > 1 || facts.quorumSilenceMs >= FAILOVER.quorumSilenceMs
   // With fewer than three voters, a replaced leader cannot tell that it is cut off, and keeps acknowledging acks=1.
   if (mayBeOwnFault || facts.hasApacheVoter || facts.voterCount < 3) return { type: 'reset' }
 
   const [host] = suspects
-  const required = Math.max(PROBES_MIN, facts.sessionTimeoutMs / SESSION_DIVISOR / PROBE_INTERVAL_MS)
+  const required = Math.max(
+    FAILOVER.hostProbesMin,
+    facts.sessionTimeoutMs / FAILOVER.hostProbeSessionDivisor / FAILOVER.hostProbeIntervalMs
+  )
   if (brokers.some((broker) => broker.host === host && broker.unanswered < required)) return { type: 'wait' }
   return facts.canSpare(host) ? { type: 'fence', host } : { type: 'reset' }
 }
@@ -59,7 +55,9 @@ export function keepsMinIsr(view: LeadershipView, brokerIds: readonly number[]):
 
 /** A successor gives every unfenced broker a new session, which would delay the fencing of an overdue one. */
 export function hasOverdueBroker({ image, sessions, now }: ControllerState): boolean {
-  return image.brokers.values().some(({ id, fenced }) => !fenced && sessions.msSinceHeartbeat(id, now) > OVERDUE_MS)
+  return image.brokers
+    .values()
+    .some(({ id, fenced }) => !fenced && sessions.msSinceHeartbeat(id, now) > FAILOVER.overdueHeartbeatMs)
 }
 
 /**
