@@ -102,5 +102,15 @@ export const registryHistoryMutants: readonly Mutant[] = [
     file: `${SOURCE}/matching.ts`,
     edits: [['alike.findLast((each) => identity(each)', 'alike.find((each) => identity(each)']],
     killedBy: { file: `${TESTS}/matching.test.ts`, title: 'without its own text gets the latest' }
+  },
+  {
+    name: 'the REST proxy drops unknown Avro fields by default',
+    breaks: 'input is stored whole or refused',
+    file: 'packages/schema-registry/src/avro/json.ts',
+    edits: [['!origin.isDefault && !this.#matchConfluent', 'false']],
+    killedBy: {
+      file: 'test/rest/match-confluent.slow.test.ts',
+      title: 'input that would lose data is accepted only with match.confluent'
+    }
   }
 ]
