@@ -1,6 +1,6 @@
 // Keeps the partition counts, settings and read ACLs of target topics in sync with their source topics.
 
-import type { Admin, KafkaError, NewTopic } from '@odradek/client'
+import { type Admin, KafkaError, type NewTopic } from '@odradek/client'
 import { explainError } from '@odradek/client/admin'
 import type { SourceContext } from '@odradek/connect'
 import { type Configs, chooseReplicationFactor, findUnsafeSettings, isLeftToTarget } from './copy-safety.ts'
@@ -221,7 +221,8 @@ export class Topics {
       .catch((error: KafkaError) => {
         if (error.code === 'SECURITY_DISABLED') return []
         if (error.code !== 'CLUSTER_AUTHORIZATION_FAILED') throw error
-        throw new Error(`Copying ACLs needs the permission Describe on the cluster ${source}`, { cause: error })
+        const message = `Copying ACLs needs the permission Describe on the cluster ${source}`
+        throw new KafkaError(error.errorCode, { message, cause: error })
       })
     const copies = acls
       .filter(
