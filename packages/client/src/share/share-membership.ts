@@ -1,6 +1,6 @@
 // Membership in a share group (KIP-932): heartbeats run in the background. A new assignment applies immediately,
 // because partitions are shared and nothing has to be revoked first.
-import { randomUuid } from '@odradek/base'
+import { randomUuid, type Uuid } from '@odradek/base'
 import {
   ErrorCode,
   ExtensionTag,
@@ -39,6 +39,7 @@ export class ShareMembership {
   #intervalMs = FIRST_INTERVAL_MS
   #failures = 0
   #hasPartitions = false
+  #topicIds: readonly Uuid[] = []
   #unassignedBeats = 0
 
   constructor(options: ShareMembershipOptions) {
@@ -109,9 +110,16 @@ export class ShareMembership {
   async #publish(signal: AbortSignal): Promise<boolean> {
     const { cluster, onAssignment } = this.#options
     const { target } = this.#member
-    if (target === undefined) return true
+    const bounds = { signal, timeoutMs: cluster.requestTimeoutMs }
+    if (target === undefined) {
+      // A broker with stale metadata can make the client forget an assigned topic, which is then not fetched.
+      cluster.metadataOfIds(this.#topicIds, bounds).catch(() => {})
+      return true
+    }
+
     const ids = target.map(({ topicId }) => topicId)
-    await cluster.metadataOfIds(ids, { signal, timeoutMs: cluster.requestTimeoutMs })
+    this.#topicIds = ids
+    await cluster.metadataOfIds(ids, bounds)
     if (signal.aborted || this.#member.target !== target || ids.some((id) => cluster.topicName(id) === undefined))
       return false
     this.#member.target = undefined
