@@ -303,8 +303,8 @@ export class ThreadTasks {
         if (signal.aborted) return
         await restoreStores(this.#host, restorations, signal)
         const hasOffsets = slot.partitions.some(({ topic, partition }) => committed.get(partitionKey(topic, partition)))
-        if (!hasOffsets)
-          await checkTaskWithoutOffsets(this.#host, { id: slot.task.id, changelogs: restorations }, { signal })
+        const restored = { id: slot.task.id, partitions: slot.partitions, changelogs: restorations }
+        if (!hasOffsets) await checkTaskWithoutOffsets(this.#host, restored, { signal })
         begin()
       } catch (error) {
         if (!signal.aborted) this.#events.onFailure(error)

@@ -2,7 +2,7 @@
 // as long as the state, but Apache Kafka expires them. A task that finds state without offsets warns, or refuses to run
 // with `require.committed.offsets`.
 import { shellWord } from '@odradek/base'
-import { type CallOptions, KafkaError } from '@odradek/client'
+import { type CallOptions, KafkaError, type TopicPartition } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { TaskId } from '../processor/task-id.ts'
 import type { TaskChangelog } from '../restore/task-changelog.ts'
@@ -34,7 +34,8 @@ export async function requireCommittedOffsets(
   }
   if (await hasOffsets()) return
 
-  const names = new Set(describeTopologyState(topology, options).stores.map(({ changelog }) => changelog))
+  const { stores, repartitions } = describeTopologyState(topology, options)
+  const names = new Set(stores.map(({ changelog }) => changelog))
   const changelogs = [...cluster.withinApplication(counts)].filter(([name]) => names.has(name))
   const { isRunning, empty } = await cluster.readActivity(new Map(changelogs))
   const written = changelogs.filter(([name]) => !empty.has(name))
@@ -48,14 +49,21 @@ export async function requireCommittedOffsets(
   if (!isExactlyOnce && (await hasRecentRecord(host, partitions, RECENT_MS, {}))) return
   throw refusal(
     applicationId,
-    `The application ${applicationId} has state in ${written.map(([name]) => name).join(', ')}`
+    `The application ${applicationId} has state in ${written.map(([name]) => name).join(', ')}`,
+    repartitions.map(({ name }) => cluster.fullName(name))
   )
+}
+
+interface RestoredTask {
+  readonly id: TaskId
+  readonly partitions: readonly TopicPartition[]
+  readonly changelogs: readonly TaskChangelog[]
 }
 
 /** Call it for a restored task that has no committed offsets. */
 export async function checkTaskWithoutOffsets(
   host: ExpiryHost,
-  { id, changelogs }: { readonly id: TaskId; readonly changelogs: readonly TaskChangelog[] },
+  { id, partitions, changelogs }: RestoredTask,
   options: CallOptions
 ): Promise<void> {
   const { settings } = host.options
@@ -68,17 +76,20 @@ export async function checkTaskWithoutOffsets(
   if (await (isRequired ? checking : checking.catch(() => true))) return
 
   const subject = `Task ${id} has state in ${written.map(({ store }) => store.name).join(', ')}`
-  if (isRequired) throw refusal(settings['application.id'], subject)
+  const topics = partitions.map(({ topic }) => topic)
+  if (isRequired) throw refusal(settings['application.id'], subject, topics)
   const message = `${subject}, but no committed offsets. ${CAUSE}. Retained input may be processed a second time, and final results may be repeated; require.committed.offsets prevents that. ${REBUILD}`
   host.world.logger.log('WARN', 'odradek.streams', message)
 }
 
-function refusal(applicationId: string, subject: string): KafkaError {
+/** `topics` are inputs that the user may not think of, such as repartition topics. */
+function refusal(applicationId: string, subject: string, topics: readonly string[]): KafkaError {
+  const including = topics.length === 0 ? '' : `, including ${topics.join(', ')},`
   const command = `odradek group reset ${shellWord(applicationId)} -t TOPIC --to @TIME`
   return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
     code: 'ILLEGAL_STATE',
     retriable: false,
-    message: `${subject}, but no committed offsets, and require.committed.offsets is set. ${CAUSE}. To keep the state, set the offsets of each input topic to the time of the stop: ${command}. ${REBUILD}`,
+    message: `${subject}, but no committed offsets, and require.committed.offsets is set. ${CAUSE}. To keep the state, set the offsets of each input topic${including} to the time of the stop: ${command}. ${REBUILD}`,
     reason: 'STATE_WITHOUT_OFFSETS',
     details: { applicationId }
   })

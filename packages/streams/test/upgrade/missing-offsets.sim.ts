@@ -111,6 +111,32 @@ for (const options of [EXACT, {}])
     assert.equal(shop.total, 2)
   })
 
+scenario('the refusal lists the repartition topics, whose offsets must be set too', async (shop) => {
+  const careful = { ...EXACT, requireCommittedOffsets: true }
+  const { admin } = shop.cluster
+  await shop.sell()
+  await shop.run(careful)
+  await admin.deleteConsumerGroups(['shop'])
+  await shop.pass(8)
+
+  /** Follows the advice. No record has arrived since the stop, so its time is the end of each partition. */
+  async function setToStop(topics: readonly string[]): Promise<void> {
+    const partitions = topics.flatMap((topic) => [0, 1].map((partition) => ({ topic, partition })))
+    const ends = await admin.listOffsets(partitions.map((each) => ({ ...each, spec: 'latest' as const })))
+    const offsets = partitions.map((each) => ({ ...each, offset: ends.get(`${each.topic}-${each.partition}`)?.offset ?? 0 }))
+    await admin.alterConsumerGroupOffsets('shop', offsets)
+  }
+  const message = /each input topic, including shop-all-repartition,/
+  await assert.rejects(shop.start(careful), { message })
+  await setToStop(['sales'])
+  await assert.rejects(shop.start(careful), { message })
+
+  await setToStop(['shop-all-repartition'])
+  await shop.sell()
+  await shop.run(careful)
+  assert.equal(shop.total, 2)
+})
+
 scenario('an idle member of a streams group commits its offsets again every hour', async (shop) => {
   await shop.sell()
   const streams = await shop.start({ groupProtocol: 'streams' })
