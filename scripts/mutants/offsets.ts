@@ -20,6 +20,13 @@ export const offsetMutants: readonly Mutant[] = [
     killedBy: { file: CONSUMER, title: 'a consumer that runs only between two checks' }
   },
   {
+    name: 'offsets: a fetch expires those of other topics',
+    breaks: 'G2',
+    file: 'packages/coordinator/src/offsets/expiration.ts',
+    edits: [['if (timer === TIMER) expireOffsets', 'expireOffsets']],
+    killedBy: { file: CONSUMER, title: 'the first member to start does not make the offsets' }
+  },
+  {
     name: 'offsets: a renewal overtakes a transaction',
     breaks: 'G2',
     file: 'packages/coordinator/src/offsets/retention.ts',
@@ -95,6 +102,13 @@ export const offsetMutants: readonly Mutant[] = [
     file: 'packages/client/src/consumer/fetch/reset-warnings.ts',
     edits: [['!topics.has(topic) && ', '']],
     killedBy: { file: CONSUMER, title: 'the warning about a partition without an offset' }
+  },
+  {
+    name: 'offsets: a new group skips an added partition silently',
+    breaks: 'G2',
+    file: 'packages/client/src/consumer/fetch/reset-warnings.ts',
+    edits: [[' && partition < partitionCount', '']],
+    killedBy: { file: CONSUMER, title: 'a group that has not committed yet warns' }
   },
   {
     name: 'offsets: a reset of a lost partition is silent',

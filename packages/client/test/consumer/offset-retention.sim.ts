@@ -94,6 +94,18 @@ scenario(
   { settings: { 'offsets.retention.check.interval.ms': '20000' } }
 )
 
+scenario(
+  'the first member to start does not make the offsets of the other members expire',
+  async (app) => {
+    const other = { topic: 'b', partition: 0 }
+    await setOffsets(app, 0, [QUIET, other])
+    await pass(app, 7 * DAY_MS)
+    await join(app, MANUAL)
+    assert.equal(await app.committed(other), 0)
+  },
+  { topics: { a: 2, b: 1 }, settings: { 'offsets.retention.check.interval.ms': '20000' } }
+)
+
 scenario('the broker does not renew an offset over the commit of an open transaction', async (app) => {
   await setOffsets(app, 0)
   const consumer = await join(app, MANUAL)
@@ -201,6 +213,14 @@ for (const groupProtocol of ['consumer', 'classic'] as const) {
     assert.deepEqual(skips(app), ['3 in a-2'])
   })
 }
+
+scenario('a group that has not committed yet warns about an added partition too', async (app) => {
+  const consumer = await join(app, { ...MANUAL, metadataMaxAgeMs: 1000 })
+  await app.cluster.admin.createPartitions({ a: 3 })
+  await app.fill({ topic: 'a', partition: 2 }, 3)
+  assert.deepEqual(await read(app, consumer, 5000), [])
+  assert.deepEqual(skips(app), ['3 in a-2'])
+})
 
 scenario('the warning about a partition without an offset has a command that recovers its records', async (app) => {
   await app.fill(QUIET, 5)

@@ -123,7 +123,10 @@ scenario('the refusal lists the repartition topics, whose offsets must be set to
   async function setToStop(topics: readonly string[]): Promise<void> {
     const partitions = topics.flatMap((topic) => [0, 1].map((partition) => ({ topic, partition })))
     const ends = await admin.listOffsets(partitions.map((each) => ({ ...each, spec: 'latest' as const })))
-    const offsets = partitions.map((each) => ({ ...each, offset: ends.get(`${each.topic}-${each.partition}`)?.offset ?? 0 }))
+    const offsets = partitions.map((each) => ({
+      ...each,
+      offset: ends.get(`${each.topic}-${each.partition}`)?.offset ?? 0
+    }))
     await admin.alterConsumerGroupOffsets('shop', offsets)
   }
   const message = /each input topic, including shop-all-repartition,/
