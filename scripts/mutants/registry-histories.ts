@@ -16,7 +16,7 @@ export const registryHistoryMutants: readonly Mutant[] = [
     name: 'registry: an override is inherited despite match.confluent',
     breaks: 'a migration changes nothing silently',
     file: `${SOURCE}/state.ts`,
-    edits: [['!this.matchConfluent && [...modes', '[...modes']],
+    edits: [['!this.traits.usesNearestScope && [...modes', '[...modes']],
     killedBy: { file: `${TESTS}/confluent.sim.ts`, title: 'histories get Confluent' }
   },
   {
@@ -30,7 +30,7 @@ export const registryHistoryMutants: readonly Mutant[] = [
     name: 'registry: other contexts are searched by default',
     breaks: 'a migration changes nothing silently',
     file: `${SOURCE}/routes.ts`,
-    edits: [['isSearched = state.matchConfluent && ', 'isSearched = ']],
+    edits: [['isSearched = state.traits.searchesOtherContexts && ', 'isSearched = ']],
     killedBy: { file: `${TESTS}/confluent.sim.ts`, title: 'a subject is not found in another context' }
   },
   {
@@ -107,7 +107,7 @@ export const registryHistoryMutants: readonly Mutant[] = [
     name: 'the REST proxy drops unknown Avro fields by default',
     breaks: 'input is stored whole or refused',
     file: 'packages/schema-registry/src/avro/json.ts',
-    edits: [['!origin.isDefault && !this.#matchConfluent', 'false']],
+    edits: [['!origin.isDefault && !this.#traits.dropsUnknownFields', 'false']],
     killedBy: {
       file: 'test/rest/match-confluent.slow.test.ts',
       title: 'input that would lose data is accepted only with match.confluent'

@@ -162,7 +162,7 @@ export const ruleMutants: readonly Mutant[] = [
     name: 'a migrated Protobuf key of 0 changes its bytes',
     breaks: "records that Confluent's converters and ours exchange",
     file: 'packages/connectors/src/converters/protobuf.ts',
-    edits: [['options.matchesConfluent && whole === 0n', 'false']],
+    edits: [['options.omitsLongZero && whole === 0n', 'false']],
     killedBy: {
       file: CONFLUENT_CONVERTERS,
       title: "with match.confluent, a source registers Confluent's schema and writes its bytes"
@@ -182,7 +182,7 @@ export const ruleMutants: readonly Mutant[] = [
     name: "Protobuf types have Confluent's spelling by default",
     breaks: "records that Confluent's converters and ours exchange",
     file: 'packages/connectors/src/converters/protobuf-schema.ts',
-    edits: [['this.#options.matchesConfluent ? type : ', 'true ? type : ']],
+    edits: [['this.#options.usesConfluentNames ? type : ', 'true ? type : ']],
     killedBy: { file: CONFLUENT_CONVERTERS, title: 'by default, schemas and bytes are stable' }
   },
   {
@@ -479,7 +479,7 @@ export const ruleMutants: readonly Mutant[] = [
     name: 'registry: a request without references misses a version that has some',
     breaks: 'a migrated request keeps its id',
     file: 'packages/registry-server/src/matching.ts',
-    edits: [['state.matchConfluent || isLoose ? find', 'isLoose ? find']],
+    edits: [['state.traits.matchesAttributesLeniently || isLoose ? find', 'isLoose ? find']],
     killedBy: {
       file: 'packages/registry-server/test/matching.test.ts',
       title: 'a request may omit unneeded references'
@@ -489,7 +489,7 @@ export const ruleMutants: readonly Mutant[] = [
     name: 'registry: the order of Avro properties matters with match.confluent',
     breaks: 'a migrated request keeps its id',
     file: 'packages/registry-server/src/formats/avro.ts',
-    edits: [['normalize || this.#matchConfluent', 'normalize']],
+    edits: [['normalize || this.#ignoresPropertyOrder', 'normalize']],
     killedBy: { file: 'packages/registry-server/test/matching.test.ts', title: 'the order of Avro properties' }
   },
   {
@@ -516,7 +516,7 @@ export const ruleMutants: readonly Mutant[] = [
   {
     name: 'REST proxy: every service prints JSON as Jackson does',
     breaks: 'the partitions of existing keys',
-    file: 'packages/rest-server/src/confluent/api.ts',
+    file: 'packages/rest-server/src/confluent/traits.ts',
     edits: [['matchConfluent ? JACKSON_STYLE : EXACT_STYLE', 'JACKSON_STYLE']],
     killedBy: {
       file: 'test/rest/match-confluent.slow.test.ts',

@@ -22,7 +22,7 @@ export function findVersion(
   name: VersionName,
   { deleted = false } = {}
 ): Version | undefined {
-  if (name === 'latest') return state.versions(subject, { deleted: deleted && !state.matchConfluent }).at(-1)
+  if (name === 'latest') return state.versions(subject, { deleted: deleted && !state.traits.skipsDeletedLatest }).at(-1)
   return state.versions(subject, { deleted }).findLast((each) => each.version === name)
 }
 
@@ -38,7 +38,7 @@ export function requireVersion(
 
 export function deleteVersion(state: State, subject: string, name: VersionName, permanent: boolean): Decision<number> {
   const found = requireVersion(state, subject, name, {
-    deleted: permanent || name !== 'latest' || state.matchConfluent
+    deleted: permanent || name !== 'latest' || state.traits.skipsDeletedLatest
   })
   const which = `Subject '${subject}' Version ${found.version}`
   if (found.deleted && !permanent)
@@ -100,7 +100,8 @@ export function updateConfig(state: State, scope: string, { config, nulls }: Con
   requireWritable(state, scope)
   const key = scopeKey('CONFIG', scope)
   const next = { ...state.ownConfig(scope), ...config }
-  if (!state.matchConfluent) return { records: [{ key, value: { subject: key.subject, ...next } }], response: config }
+  if (!state.traits.clearsNullConfigFields)
+    return { records: [{ key, value: { subject: key.subject, ...next } }], response: config }
   const response: Config = Object.fromEntries(
     Object.entries(next).filter(([name]) => name in config || !nulls.includes(name))
   )

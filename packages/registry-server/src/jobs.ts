@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { errorText } from '@odradek/base'
-import type { Import, Parse, Parsed, Reason, TextOptions } from './formats/format.ts'
+import type { FormatOptions, Import, Parse, Parsed, Reason, TextOptions } from './formats/format.ts'
 
 const LOADERS: Readonly<Record<string, () => Promise<{ parse: Parse }>>> = {
   AVRO: () => import('./formats/avro.ts'),
@@ -15,7 +15,7 @@ export interface Texts {
   readonly schemaType: string
   readonly schema: string
   readonly imports: readonly Import[]
-  readonly matchConfluent?: boolean
+  readonly traits?: FormatOptions
 }
 
 export type Question =
@@ -66,17 +66,18 @@ export class Jobs {
 
   #result({ question, schemas }: Job): Outcome['result'] {
     const [parsed, writer] = schemas.map((texts) => this.#parse(texts))
+    const [{ traits }] = schemas
     switch (question.kind) {
       case 'canonical':
-        return parsed.canonical({ form: schemas[0].matchConfluent ? 'stored' : 'own', ...question })
+        return parsed.canonical({ form: traits?.storesConfluentText ? 'stored' : 'own', ...question })
       case 'identity':
         return hash('sha256', parsed.identity(question))
       case 'validate':
         return void parsed.validate(question)
       case 'formatted':
-        return parsed.formatted(question.format, schemas[0])
+        return parsed.formatted(question.format, traits)
       case 'compare':
-        return parsed.reasonsNotToRead(writer, schemas[0])
+        return parsed.reasonsNotToRead(writer, traits)
     }
   }
 
@@ -84,7 +85,7 @@ export class Jobs {
     const parse = this.#parsers.get(texts.schemaType)
     if (parse === undefined) throw new Error('its format is not loaded: try again')
     const known = this.#recent.find((each) => isDeepStrictEqual(each.texts, texts))
-    const used = known ?? { texts, parsed: parse(texts.schema, texts.imports, texts) }
+    const used = known ?? { texts, parsed: parse(texts.schema, texts.imports, texts.traits) }
     this.#recent = [used, ...this.#recent.filter((each) => each !== used)].slice(0, RECENT_MAX)
     return used.parsed
   }

@@ -30,7 +30,7 @@ export function findMatch(search: Search, content: Located, versions: readonly V
   const normalize = search.normalize || state.config(subject).normalize === true
   const find = (isLenient: boolean) =>
     findSchema(search, content, { normalize, alike: versions.filter(attributeTest(content, { normalize, isLenient })) })
-  return find(false) ?? (state.matchConfluent || isLoose ? find(true) : undefined)
+  return find(false) ?? (state.traits.matchesAttributesLeniently || isLoose ? find(true) : undefined)
 }
 
 function findSchema(
@@ -49,7 +49,7 @@ function findSchema(
   }
 
   // Confluent normalizes only the request, and adds a version if the stored one is in another order.
-  const isSorted = normalize && (!state.matchConfluent || isLoose === true)
+  const isSorted = normalize && (!state.traits.normalizesOnlyRequest || isLoose === true)
   const identity = (each: Located) => schemas.identity(state, each, { normalize: isSorted })
   for (const form of forms) {
     const found = alike.findLast((each) => identity(each) === identity(form))
@@ -65,7 +65,11 @@ function* requestForms(search: Search, content: Located, { normalize }: { normal
   if (request.schema.trim() === '') return
 
   // By default, a registration that only adds an option to a descriptor creates a version.
-  const others: Form[] = state.matchConfluent ? ['exact', 'own'] : isLoose ? ['lossless', 'stored'] : ['lossless']
+  const others: Form[] = state.traits.storesConfluentText
+    ? ['exact', 'own']
+    : isLoose
+      ? ['lossless', 'stored']
+      : ['lossless']
   const sent = { ...content, schema: request.schema }
   try {
     for (const form of others)

@@ -101,7 +101,7 @@ function findKnown(
   const live = state.versions(subject)
   const wanted = (request.version === -1 ? live.slice(-1) : live).filter((each) => isWanted(request, each))
   const asGiven = addsMetadataOrRules(state, subject) ? [] : [given]
-  if (!state.matchConfluent || state.mode(subject) === 'IMPORT')
+  if (!state.traits.prefersGivenSchema || state.mode(subject) === 'IMPORT')
     return findFirst(candidate, [inherited, ...asGiven], wanted)
   // Confluent's registry prefers the schema as it was given, and takes a version number as a request for a new version.
   const own = request.schema.trim() === '' ? [] : asGiven
@@ -113,7 +113,7 @@ function findFirst(candidate: Candidate, forms: readonly Located[], versions: re
   for (const form of forms) {
     // Confluent's registry distinguishes empty metadata from none.
     const alike = versions.filter(
-      (each) => !candidate.state.matchConfluent || hasEmptyMetadata(each) === hasEmptyMetadata(form)
+      (each) => !candidate.state.traits.distinguishesEmptyMetadata || hasEmptyMetadata(each) === hasEmptyMetadata(form)
     )
     const found = findMatch(candidate, form, alike)
     if (found !== undefined) return found

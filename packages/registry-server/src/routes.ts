@@ -100,14 +100,14 @@ async function present(call: Call, stored: Version) {
     version,
     id,
     ...(await presentContent(call, stored)),
-    deleted: call.store.state.matchConfluent ? deleted : deleted || undefined
+    deleted: call.store.state.traits.hasConfluentResponses ? deleted : deleted || undefined
   }
 }
 
 /** Confluent's registry omits `deleted` when it responds to a schema. */
 async function presentMatch(call: Call, stored: Version) {
   const response = await present(call, stored)
-  return call.store.state.matchConfluent ? { ...response, deleted: undefined } : response
+  return call.store.state.traits.hasConfluentResponses ? { ...response, deleted: undefined } : response
 }
 
 /**
@@ -116,7 +116,7 @@ async function presentMatch(call: Call, stored: Version) {
  */
 function searchPath(state: State, subject: string): string[] {
   const { context, name } = splitSubject(subject)
-  const isSearched = state.matchConfluent && (context === DEFAULT_CONTEXT || context === ANY_CONTEXT)
+  const isSearched = state.traits.searchesOtherContexts && (context === DEFAULT_CONTEXT || context === ANY_CONTEXT)
   return isSearched ? state.contexts().map((each) => joinSubject(each, name)) : [subject]
 }
 
@@ -164,7 +164,7 @@ async function getById(call: Call) {
   const versions = readable(call, await findAllById(call, { mayBeStale: !hasMaxId }))
   const stored = versions.findLast(({ subject }) => subject === call.query.get('subject')) ?? versions[0]
   const maxId = hasMaxId ? call.store.state.maxId(splitSubject(stored.subject).context) : undefined
-  const deleted = call.store.state.matchConfluent ? stored.deleted : undefined
+  const deleted = call.store.state.traits.hasConfluentResponses ? stored.deleted : undefined
   return { subject: stored.subject, version: stored.version, ...(await presentContent(call, stored)), deleted, maxId }
 }
 
@@ -187,14 +187,14 @@ async function findByGuid(call: Call): Promise<readonly Version[]> {
 async function getByGuid(call: Call) {
   const [stored] = await findByGuid(call)
   const content = await presentContent(call, stored)
-  if (!call.store.state.matchConfluent) return { subject: stored.subject, ...content }
+  if (!call.store.state.traits.hasConfluentResponses) return { subject: stored.subject, ...content }
   const needsContext = content.references !== undefined && splitSubject(stored.subject).context !== DEFAULT_CONTEXT
   return { subject: needsContext ? stored.subject : undefined, ...content, deleted: stored.deleted }
 }
 
 async function listIdsOfGuid(call: Call) {
   const state = await currentState(call)
-  if (state.matchConfluent && state.byGuid(call.segments[0].toLowerCase()).length === 0) return []
+  if (state.traits.hasConfluentResponses && state.byGuid(call.segments[0].toLowerCase()).length === 0) return []
   const ids = new Map((await findByGuid(call)).map(({ subject, id }) => [splitSubject(subject).context, id]))
   return [...ids].map(([context, id]) => ({ context, id }))
 }
@@ -341,7 +341,7 @@ function deleteVersion(call: Call) {
 /** The config that a scope reports as its own. The widest scopes always have one. */
 function reportedConfig(state: State, scope: string): Config | undefined {
   const own = state.ownConfig(scope)
-  if (!state.matchConfluent) return scope === '' ? state.config(scope) : own
+  if (!state.traits.usesNearestScope) return scope === '' ? state.config(scope) : own
   return own !== undefined || scope === '' || scope === GLOBAL_SCOPE ? state.withLevel(own) : undefined
 }
 
@@ -372,7 +372,7 @@ function deleteConfig(call: Call) {
 
 /** The mode that a scope reports as its own. */
 function reportedMode(state: State, scope: string): string | undefined {
-  if (!state.matchConfluent) return scope === '' ? state.mode(scope) : state.ownMode(scope)
+  if (!state.traits.usesNearestScope) return scope === '' ? state.mode(scope) : state.ownMode(scope)
   return state.ownMode(scope) ?? (scope === '' || scope === GLOBAL_SCOPE ? 'READWRITE' : undefined)
 }
 

@@ -118,7 +118,7 @@ export class Schemas {
         schemaType: schemaTypeName(each),
         schema: each.schema,
         imports: collectImports(state, each),
-        matchConfluent: state.matchConfluent
+        traits: state.traits
       }))
     } catch (error) {
       return { failure: errorText(error) }

@@ -1,5 +1,6 @@
 // The state of a registry, which follows from the committed records of its topic. Only `replay` changes it,
 // synchronously and without parsing a schema. It is the same whether or not the topic was compacted.
+
 import { isObject, withoutNulls } from './json.ts'
 import {
   type Config,
@@ -12,6 +13,7 @@ import {
   type Version
 } from './records.ts'
 import { DEFAULT_CONTEXT, joinSubject, qualify, splitSubject } from './subjects.ts'
+import { type RegistryTraits, registryTraits } from './traits.ts'
 
 export const GLOBAL_SCOPE = ':.__GLOBAL:'
 
@@ -62,7 +64,7 @@ export interface StateOptions {
 }
 
 export class State {
-  readonly matchConfluent: boolean
+  readonly traits: RegistryTraits
   readonly #bySubject = new Index()
   readonly #byId = new Index<string | number>()
   readonly #byGuid = new Index()
@@ -77,7 +79,7 @@ export class State {
   #lastSequenced: { readonly seq: number; readonly offset: number } | undefined
 
   constructor({ defaultLevel = 'BACKWARD', matchConfluent = false }: StateOptions = {}) {
-    this.matchConfluent = matchConfluent
+    this.traits = registryTraits(matchConfluent)
     this.#defaultLevel = defaultLevel
   }
 
@@ -253,7 +255,9 @@ export class State {
   /** Each field comes from the nearest scope that sets it. In Confluent's registry, the nearest config is the whole. */
   config(subject: string): EffectiveConfig {
     const configs = widerScopes(subject).flatMap((scope) => this.#configs.get(scope) ?? [])
-    return this.withLevel(Object.assign({}, ...(this.matchConfluent ? configs.slice(0, 1) : configs.reverse())))
+    return this.withLevel(
+      Object.assign({}, ...(this.traits.usesNearestScope ? configs.slice(0, 1) : configs.reverse()))
+    )
   }
 
   withLevel(config: Config | undefined): EffectiveConfig {
@@ -280,7 +284,7 @@ export class State {
   /** The nearest mode applies. READONLY_OVERRIDE also overrides nearer ones, except in Confluent's registry. */
   mode(subject: string): string {
     const modes = widerScopes(subject).flatMap((scope) => this.#modes.get(scope) ?? [])
-    const isOverridden = !this.matchConfluent && [...modes, this.#modes.get('')].includes('READONLY_OVERRIDE')
+    const isOverridden = !this.traits.usesNearestScope && [...modes, this.#modes.get('')].includes('READONLY_OVERRIDE')
     return isOverridden ? 'READONLY_OVERRIDE' : (modes[0] ?? 'READWRITE')
   }
 }

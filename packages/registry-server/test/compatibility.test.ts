@@ -1,10 +1,12 @@
 // Edits whose verdict follows from what readers do with the writer's records.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Ajv } from 'ajv'
 import type { FormatOptions } from '../src/formats/format.ts'
 import * as json from '../src/formats/json-schema.ts'
 import * as protobuf from '../src/formats/protobuf.ts'
+import { registryTraits } from '../src/traits.ts'
 
 function jsonVerdict(writer: object, reader: object, options?: FormatOptions): string | undefined {
   const [written, read] = [writer, reader].map((schema) => json.parse(JSON.stringify(schema), []))
@@ -81,7 +83,7 @@ test("match.confluent reads a $ref of an old draft and an untyped object as Conf
     [{}, { type: 'object' }, false]
   ] as const) {
     assert.notEqual(jsonVerdict(writer, reader), undefined)
-    assert.equal(jsonVerdict(writer, reader, { matchConfluent: true }) === undefined, isAccepted)
+    assert.equal(jsonVerdict(writer, reader, registryTraits(true)) === undefined, isAccepted)
   }
 })
 
@@ -108,5 +110,5 @@ test('a Protobuf message may move into an import, except with match.confluent', 
     { name: 'm.proto', schema: money }
   ])
   assert.deepEqual(reader.reasonsNotToRead(writer), [])
-  assert.equal(reader.reasonsNotToRead(writer, { matchConfluent: true })[0].errorType, 'MESSAGE_REMOVED')
+  assert.equal(reader.reasonsNotToRead(writer, registryTraits(true))[0].errorType, 'MESSAGE_REMOVED')
 })

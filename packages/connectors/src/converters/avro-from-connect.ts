@@ -45,7 +45,7 @@ export interface AvroOptions {
   readonly scrubsNames: boolean
   readonly usesDefaults: boolean
   /** Prints float defaults as Java does, because a registry may tell 0 from 0.0. */
-  readonly matchesConfluent?: boolean
+  readonly printsJavaFloats?: boolean
   /** When reading, also supports types that Confluent's converter rejects. */
   readonly isExact?: boolean
   /** Adds a numeric suffix to a different type that reuses a name, instead of rejecting it. */
@@ -233,7 +233,7 @@ export class AvroSchemaBuilder {
     if (value instanceof Decimal) return value.toBytes().toString('latin1')
     if (value instanceof Uint8Array) return Buffer.from(value).toString('latin1')
     if (typeof value === 'bigint') return rawJson(String(value))
-    if (this.#options.matchesConfluent && schema.type.startsWith('FLOAT') && Number.isFinite(value))
+    if (this.#options.printsJavaFloats && schema.type.startsWith('FLOAT') && Number.isFinite(value))
       return rawJson(formatFloat(value as number, schema.type === 'FLOAT32' ? 32 : 64))
     if (typeof value !== 'object' || value === null) return value
     if (Array.isArray(value)) return value.map((item) => this.#default(itemSchema(schema.values), item))

@@ -26,9 +26,10 @@ import { avroSettings } from './settings.ts'
 const isDecimal = ({ kind, properties }: AvroType): boolean => kind === 'bytes' && properties.logicalType === 'decimal'
 
 export function avroFormat(settings: Settings, { isExact = false } = {}): Format {
+  const matchConfluent = avroSettings.get(settings, 'match.confluent')
   const options: AvroOptions = {
     isExact,
-    matchesConfluent: avroSettings.get(settings, 'match.confluent'),
+    printsJavaFloats: matchConfluent,
     hasMetadata: avroSettings.get(settings, 'connect.meta.data'),
     isEnhanced: avroSettings.get(settings, 'enhanced.avro.schema.support'),
     scrubsNames: avroSettings.get(settings, 'scrub.invalid.names'),
@@ -40,7 +41,7 @@ export function avroFormat(settings: Settings, { isExact = false } = {}): Format
   // ambiguous.
   const hasBareDecimals =
     settings['odradek.bare.decimals'] === undefined
-      ? options.matchesConfluent
+      ? matchConfluent
       : avroSettings.get(settings, 'odradek.bare.decimals')
   const withLength = (payload: Buffer): Buffer => {
     if (hasBareDecimals) return Buffer.concat([encodeLong(payload.length), payload])

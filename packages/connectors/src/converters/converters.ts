@@ -166,7 +166,7 @@ class RegistryConverter implements RecordConverter {
       const latest = schemaSource === 'latest' ? await registry.getLatest(subject) : undefined
       if (latest !== undefined && latest.schemaType !== format.schemaType)
         throw new ConfigError(`The subject ${subject} has a schema of the type ${latest.schemaType}`)
-      const mayNeedMatch = format.schemaType === 'PROTOBUF' && !this.#settings.matchesConfluent
+      const mayNeedMatch = format.schemaType === 'PROTOBUF' && !this.#settings.usesConfluentNames
       const id =
         latest?.id ??
         (schemaSource === 'register'

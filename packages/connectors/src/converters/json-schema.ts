@@ -65,7 +65,11 @@ interface Options {
   readonly isNumeric: boolean
   readonly isOpen: boolean
   readonly hasOptionals: boolean
-  readonly matchesConfluent: boolean
+  /** Keywords and properties are in the order of Confluent's converter. */
+  readonly usesConfluentOrder: boolean
+  readonly printsJavaNumbers: boolean
+  /** A constant string is a string, and not an enum with one symbol. */
+  readonly ignoresStringConstants: boolean
   /** Also reads undeclared properties, which Confluent's converter drops, and a whole schema without a type. */
   readonly isExact: boolean
 }
@@ -80,9 +84,12 @@ export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsVal
     ),
     usesDefaults
   )
+  const matchConfluent = jsonSchemaSettings.get(settings, 'match.confluent')
   const options: Options = {
     isExact,
-    matchesConfluent: jsonSchemaSettings.get(settings, 'match.confluent'),
+    usesConfluentOrder: matchConfluent,
+    printsJavaNumbers: matchConfluent,
+    ignoresStringConstants: matchConfluent,
     isNumeric: decimalFormat === 'NUMERIC',
     isOpen: jsonSchemaSettings.get(settings, 'object.additional.properties'),
     hasOptionals: jsonSchemaSettings.get(settings, 'use.optional.for.nonrequired')
@@ -93,7 +100,7 @@ export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsVal
       if (schema === null || withoutMark(schema) === null) throw unsupported('A value without a schema')
       if (hasRecursion(schema)) throw unsupported('Writing a recursive type')
       const node = describeNode(schema, { ...options, values })
-      return { text: JSON.stringify(options.matchesConfluent ? inConfluentOrder(node) : node), name: schema.name }
+      return { text: JSON.stringify(options.usesConfluentOrder ? inConfluentOrder(node) : node), name: schema.name }
     },
     writer: (schema) => (value) => Buffer.from(values.write(itemSchema(schema), value)),
     reader(registered, version) {
@@ -160,7 +167,7 @@ function describeNode(schema: Schema, options: Options & { values: JsonValues })
         ? undefined
         : parseExactJson(
             options.values.write(schema, schema.default),
-            options.matchesConfluent ? confluentNumber : keepLong
+            options.printsJavaNumbers ? confluentNumber : keepLong
           ),
     'connect.version': schema.version,
     'connect.parameters': parameters.length === 0 ? undefined : Object.fromEntries(parameters)
@@ -271,7 +278,7 @@ class SchemaReader {
         )
       }
     }
-    const isConstant = node.const !== undefined && !(this.#options.matchesConfluent && type === 'string')
+    const isConstant = node.const !== undefined && !(this.#options.ignoresStringConstants && type === 'string')
     const symbols = (node.enum ?? (isConstant ? [node.const] : undefined)) as unknown[] | undefined
     if (symbols?.every((symbol) => typeof symbol === 'string' || symbol === null)) {
       const entries = symbols.map((symbol) => [`${ENUM}.${symbol ?? NULL_SYMBOL}`, symbol ?? NULL_SYMBOL])
@@ -287,7 +294,7 @@ class SchemaReader {
     if (type === 'array') return { type: 'ARRAY', values: inner(node.items) }
     if (type === 'object' || node.properties !== undefined) {
       const names = Object.keys(properties)
-      const members = (this.#options.matchesConfluent ? stringsInHashOrder(names) : names).map((name, at) => ({
+      const members = (this.#options.usesConfluentOrder ? stringsInHashOrder(names) : names).map((name, at) => ({
         name,
         one: properties[name],
         index: Number(properties[name]['connect.index'] ?? at)

@@ -17,8 +17,12 @@ export interface ProtobufOptions {
   readonly unwraps: boolean
   /** How to distinguish a null primitive from its zero value. */
   readonly nullables: 'none' | 'optional' | 'wrapper'
-  /** Uses Confluent's spelling of type names and options, and its file for a key or value that is only a primitive. */
-  readonly matchesConfluent?: boolean
+  /** Uses Confluent's spelling of type names and options. */
+  readonly usesConfluentNames?: boolean
+  /** A key or value that is only a primitive is a message of the file of all wrappers. */
+  readonly usesWrappersFile?: boolean
+  /** A 64-bit zero is omitted, as in Java. */
+  readonly omitsLongZero?: boolean
   /** Reads times in microseconds, a uint64 as a decimal, and a Struct as JSON. */
   readonly isExact?: boolean
   /**
@@ -76,8 +80,8 @@ const WRAPPERS_FILE = [
 ].join('\n')
 
 /** The encoded message indexes that select the message for `schema` in its file. */
-export function messageIndexes({ type }: Schema, { matchesConfluent }: ProtobufOptions): Buffer {
-  const index = matchesConfluent && type !== 'STRUCT' ? WRAPPERS.indexOf(capitalized(SCALARS[type])) : 0
+export function messageIndexes({ type }: Schema, { usesWrappersFile }: ProtobufOptions): Buffer {
+  const index = usesWrappersFile && type !== 'STRUCT' ? WRAPPERS.indexOf(capitalized(SCALARS[type])) : 0
   // A count and an index as zigzag varints, or a single 0 for the first message.
   return index === 0 ? Buffer.of(0) : Buffer.of(2, index * 2)
 }
@@ -99,7 +103,7 @@ export class ProtoFileBuilder {
         throw unsupported(`A whole key or value of the type ${schema.name ?? schema.type}`)
       const name = `${capitalized(scalar)}Value`
       const alone = `syntax = "proto3";\npackage google.protobuf;\n\nmessage ${name} {\n  ${scalar} value = 1;\n}\n`
-      return { text: this.#options.matchesConfluent ? WRAPPERS_FILE : alone, name: `google.protobuf.${name}` }
+      return { text: this.#options.usesWrappersFile ? WRAPPERS_FILE : alone, name: `google.protobuf.${name}` }
     }
     const parts = this.#nameParts(schema)
     const message = this.#message(parts.at(-1) as string, schema.fields ?? [])
@@ -119,7 +123,7 @@ export class ProtoFileBuilder {
     return (name || `ConnectDefault${++this.#defaultNames}`).split('.').map((given, at, all) => {
       const part = protobufName(given, this.#options)
       // Confluent's converter keeps a dash in a package, although protoc cannot compile such a file.
-      const mayHaveDashes = this.#options.matchesConfluent && at < all.length - 1
+      const mayHaveDashes = this.#options.usesConfluentNames && at < all.length - 1
       return mayHaveDashes && /^[A-Za-z_][\w-]*$/.test(part) ? part : checkName(part)
     })
   }
@@ -149,7 +153,7 @@ export class ProtoFileBuilder {
     const small = schema.type === 'INT8' || schema.type === 'INT16' ? schema.type.toLowerCase() : undefined
     const params = Object.entries({ precision, scale, 'connect.type': small }).flatMap(([key, value]) => {
       const members = [`key: "${key}"`, `value: ${JSON.stringify(value)}`]
-      if (this.#options.matchesConfluent && schema.name === DECIMAL) members.reverse()
+      if (this.#options.usesConfluentNames && schema.name === DECIMAL) members.reverse()
       return value === undefined ? [] : [`{ ${members.join(', ')} }`]
     })
     const meta = params.length === 0 ? '' : ` [(confluent.field_meta) = { params: [${params.join(', ')}] }]`
@@ -159,7 +163,7 @@ export class ProtoFileBuilder {
   #type({ name: fieldName, schema }: Field, nested: Map<string, string[]>, isWrapped: boolean): string {
     const imported = (type: string, file: string): string => {
       this.#imports.add(file)
-      return this.#options.matchesConfluent ? type : `.${type}`
+      return this.#options.usesConfluentNames ? type : `.${type}`
     }
     const define = (name: string, lines: string[]): string => {
       if (String(nested.get(name) ?? lines) !== String(lines))
@@ -171,7 +175,7 @@ export class ProtoFileBuilder {
     if (logical !== undefined) return imported(...logical)
     if (schema.type === 'STRUCT' || schema.type === 'MAP') {
       const own = this.#nameParts(schema).at(-1) as string
-      const entryName = this.#options.matchesConfluent ? confluentEntryName(own) : capitalized(own)
+      const entryName = this.#options.usesConfluentNames ? confluentEntryName(own) : capitalized(own)
       const name = schema.type === 'MAP' ? `${entryName}Entry` : own === fieldName ? `${own}Message` : own
       const entry = (): Field[] => [
         { name: 'key', schema: itemSchema(schema.keys) },

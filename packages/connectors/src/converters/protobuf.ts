@@ -80,12 +80,15 @@ export function protobufOptions(settings: Settings): ProtobufOptions {
   const { 'optional.for.nullables': isOptional, 'wrapper.for.nullables': isWrapper } = protobufSettings.read(settings)
   if (isOptional && isWrapper)
     throw new ConfigError('optional.for.nullables and wrapper.for.nullables are mutually exclusive')
+  const matchConfluent = protobufSettings.get(settings, 'match.confluent')
   return {
     isEnhanced: protobufSettings.get(settings, 'enhanced.protobuf.schema.support'),
     scrubsNames: protobufSettings.get(settings, 'scrub.invalid.names'),
     usesDefaults: !protobufSettings.get(settings, 'ignore.default.for.nullables'),
     unwraps: isWrapper || protobufSettings.get(settings, 'wrapper.for.raw.primitives'),
-    matchesConfluent: protobufSettings.get(settings, 'match.confluent'),
+    usesConfluentNames: matchConfluent,
+    usesWrappersFile: matchConfluent,
+    omitsLongZero: matchConfluent,
     isExact: protobufSettings.get(settings, 'odradek.exact.types'),
     nullables: isOptional ? 'optional' : isWrapper ? 'wrapper' : 'none'
   }
@@ -166,7 +169,7 @@ function toField(field: ProtoField, schema: Schema, value: ConnectValue, options
     if (BigInt.asIntN(Number(schema.type.slice(3)), whole) !== whole)
       throw new DataError(`${whole} is too large for ${schema.type}`)
     // protobufjs omits the number 0 where Java does, but not the string '0'. A key's partition depends on those bytes.
-    return field.long && !(options.matchesConfluent && whole === 0n) ? String(whole) : Number(whole)
+    return field.long && !(options.omitsLongZero && whole === 0n) ? String(whole) : Number(whole)
   }
   const wanted = schema.type.startsWith('FLOAT') ? 'number' : schema.type.toLowerCase()
   return typeof value === wanted || (wanted === 'bytes' && value instanceof Uint8Array)

@@ -25,7 +25,7 @@ export interface RegistrySettings {
   readonly strategy: 'TopicName' | 'RecordName' | 'TopicRecordName'
   /** Whether the schemas of decoded values carry their version in the subject. */
   readonly hasVersions: boolean
-  readonly matchesConfluent?: boolean
+  readonly usesConfluentNames?: boolean
   readonly framing: Framing
   /** Only set for global ids, which the Confluent-compatible API does not know. */
   readonly apicurio?: ApicurioAccess | undefined
@@ -244,7 +244,7 @@ export function confluentSettings(settings: Settings, isKey: boolean): RegistryS
     normalize: confluent.get(settings, 'normalize.schemas'),
     strategy: strategy as RegistrySettings['strategy'],
     hasVersions: true,
-    matchesConfluent: protobufSettings.get(settings, 'match.confluent'),
+    usesConfluentNames: protobufSettings.get(settings, 'match.confluent'),
     framing: { idBytes: 4, confluentPart: isKey ? 'key' : 'value' }
   }
 }

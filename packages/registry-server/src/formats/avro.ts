@@ -26,11 +26,11 @@ const PROMOTIONS: Readonly<Record<string, readonly string[]>> = {
 export const parse: Parse = (schema, imports, options) => new AvroSchema(schema, imports, options)
 
 class AvroSchema extends AvroModel implements Parsed {
-  readonly #matchConfluent: boolean
+  readonly #ignoresPropertyOrder: boolean
 
-  constructor(schema: string, imports: readonly Import[], { matchConfluent = false } = {}) {
+  constructor(schema: string, imports: readonly Import[], { ignoresAvroPropertyOrder = false } = {}) {
     super({ schema, imports })
-    this.#matchConfluent = matchConfluent
+    this.#ignoresPropertyOrder = ignoresAvroPropertyOrder
   }
 
   canonical({ normalize, form = 'own' }: TextOptions): string {
@@ -40,7 +40,7 @@ class AvroSchema extends AvroModel implements Parsed {
 
   /** In Confluent's registry, the order of properties never matters. */
   identity({ normalize }: { normalize: boolean }): string {
-    return avroIdentity(this.root, normalize || this.#matchConfluent ? sortKeys : undefined)
+    return avroIdentity(this.root, normalize || this.#ignoresPropertyOrder ? sortKeys : undefined)
   }
 
   formatted(format: string): string | undefined {

@@ -1,4 +1,5 @@
 import type { Fidelity } from '@odradek/schema-registry/confluent-form'
+import type { RegistryTraits } from '../traits.ts'
 
 /** This registry's own text of a schema, or Confluent's. */
 export type Form = 'own' | Fidelity
@@ -22,9 +23,7 @@ export interface Reason {
   readonly description: string
 }
 
-export interface FormatOptions {
-  readonly matchConfluent?: boolean
-}
+export type FormatOptions = Partial<RegistryTraits>
 
 export interface Parsed {
   /** The text that is stored. */
@@ -43,7 +42,7 @@ export interface Parsed {
 }
 
 /** Throws for a string that is not a schema. */
-export type Parse = (schema: string, imports: readonly Import[], options?: { matchConfluent?: boolean }) => Parsed
+export type Parse = (schema: string, imports: readonly Import[], options?: FormatOptions) => Parsed
 
 const STEPS_MAX = 1_000_000
 const DEPTH_MAX = 400

@@ -134,8 +134,8 @@ class Comparison {
     if (!isObject(schema) || seen.has(schema)) return schema === false ? [[]] : []
     seen.add(schema)
     // Drafts before 2019-09 ignore the keywords beside a `$ref`, but Ajv and this project's serde apply them.
-    const { resolve, draft, matchConfluent } = this.#options
-    if (matchConfluent && typeof schema.$ref === 'string' && draft(schema) < 2019)
+    const { resolve, draft, hasConfluentJsonRules } = this.#options
+    if (hasConfluentJsonRules && typeof schema.$ref === 'string' && draft(schema) < 2019)
       return this.#parts(resolve(schema), seen)
     const included = [...asList(schema.allOf), ...(typeof schema.$ref === 'string' ? [resolve(schema)] : [])]
     const lists = [schema.anyOf, schema.oneOf].filter((each) => Array.isArray(each))
@@ -164,7 +164,7 @@ class Comparison {
           return isRead ? [] : reasons
         })
       )
-    const isUntypedObject = this.#options.matchConfluent && writer.type === undefined && 'properties' in writer
+    const isUntypedObject = this.#options.hasConfluentJsonRules && writer.type === undefined && 'properties' in writer
     const types = isUntypedObject && allowedValues(writer) === undefined ? ['object'] : allowedTypes(writer)
     if (!Array.isArray(reader)) return this.#keywords({ reader, writer }, types, path)
     return types.flatMap((type) => {

@@ -61,14 +61,14 @@ class JsonSchema extends JsonSchemaModel implements Parsed {
     }
   }
 
-  reasonsNotToRead(writer: this, { matchConfluent }: FormatOptions = {}): Reason[] {
+  reasonsNotToRead(writer: this, { hasConfluentJsonRules }: FormatOptions = {}): Reason[] {
     const model = (schema: JsonObject) => (this.origins.has(schema) ? this : writer)
     return compareSchemas(
       { reader: this.root, writer: writer.root },
       {
         resolve: (schema) => model(schema).resolve(schema),
         draft: (schema) => model(schema).draft(schema),
-        matchConfluent
+        hasConfluentJsonRules
       }
     )
   }

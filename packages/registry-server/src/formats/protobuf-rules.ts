@@ -34,14 +34,14 @@ class Comparison {
     }
   }
 
-  files({ matchConfluent }: FormatOptions): Reason[] {
+  files({ ignoresImportedMessages }: FormatOptions): Reason[] {
     const writer = this.#writer
     const read = this.#reader.file.package ?? ''
     const written = writer.file.package ?? ''
     if (read !== written)
       return [{ errorType: 'PACKAGE_CHANGED', description: `The package '${written}' is now '${read}'` }]
     // Confluent's registry does not look for a message in the reader's imports.
-    const symbols = matchConfluent ? new Map(listSymbols(this.#reader.file)) : this.#reader.symbols
+    const symbols = ignoresImportedMessages ? new Map(listSymbols(this.#reader.file)) : this.#reader.symbols
     return [...listSymbols(writer.file)].flatMap(([name, old]) => {
       if (!isMessage(old) || hasFlag(old, 'map_entry')) return []
       const next = symbols.get(name)

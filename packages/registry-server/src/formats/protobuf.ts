@@ -51,9 +51,9 @@ class ProtobufSchema extends ProtobufModel implements Parsed {
     return this.isPrintable ? protobufIdentity(this.file, this, { isSorted: normalize }) : this.#text
   }
 
-  formatted(format: string, { matchConfluent }: FormatOptions = {}): string | undefined {
+  formatted(format: string, { hasConfluentDescriptors }: FormatOptions = {}): string | undefined {
     if (format !== 'serialized' || isDescriptor(this.#text)) return undefined
-    return matchConfluent ? encodeConfluentDescriptor(this.#text, this) : encodeFile(this.file, this)
+    return hasConfluentDescriptors ? encodeConfluentDescriptor(this.#text, this) : encodeFile(this.file, this)
   }
 
   validate(): void {

@@ -1,10 +1,10 @@
 // The API of Confluent's REST proxy, which serves all paths outside /api. The v3 routes also exist below /kafka.
+
 import { FairShare, REQUESTS } from '@odradek/base'
 import type { KafkaOptions } from '@odradek/client'
 import { HttpError, Router, readHeader } from '@odradek/http'
 import type { RegistryAuth } from '@odradek/schema-registry'
 import type { Api, Call } from '../call.ts'
-import { EXACT_STYLE, JACKSON_STYLE } from '../json/values.ts'
 import type { ClientOptions, Principal } from '../principals.ts'
 import type { ProxyCall, ProxyRoute } from './call.ts'
 import { Consumers } from './consumers.ts'
@@ -14,6 +14,7 @@ import { listRoutes } from './lists.ts'
 import type { Schemas } from './schemas.ts'
 import { sendV2 } from './send-v2.ts'
 import { sendV3 } from './send-v3.ts'
+import { proxyTraits } from './traits.ts'
 
 /** Confluent's routes that this service lacks, by their path below /v3/clusters/ID. */
 const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
@@ -29,7 +30,7 @@ const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
 
 export function createConfluentApi(options: ClientOptions): Api {
   const { settings, world } = options
-  const matchConfluent = settings['match.confluent']
+  const traits = proxyTraits(settings['match.confluent'])
   const consumers = new Consumers({
     world,
     idleMs: settings['consumer.instance.timeout.ms'],
@@ -62,8 +63,8 @@ export function createConfluentApi(options: ClientOptions): Api {
       const { route, params } = router.find(method, segments) ?? refuse(router, method, segments)
       const extend = (call: Call): ProxyCall => ({
         ...call,
-        matchConfluent,
-        style: matchConfluent ? JACKSON_STYLE : EXACT_STYLE,
+        traits,
+        style: traits.style,
         signal: call.request.signal,
         get baseUrl() {
           return findBaseUrl(call) + (isBelowKafka ? '/kafka' : '')
@@ -71,14 +72,14 @@ export function createConfluentApi(options: ClientOptions): Api {
         schemas: () => findSchemas(call)
       })
       const handle = (call: Call) => {
-        if (matchConfluent && !/^\/(v3|consumers)\//.test(route.path)) requireV2Accepted(call)
+        if (traits.checksAcceptHeader && !/^\/(v3|consumers)\//.test(route.path)) requireV2Accepted(call)
         return route.handle(extend(call))
       }
       return { route: { ...route, handle }, params }
     },
     toResponse(failure, error, { url }) {
       const own = failure.code === 'UNEXPECTED' ? new ProxyError(500, failure.message) : toProxyError(error)
-      const known = matchConfluent ? own.asConfluent() : own
+      const known = traits.hasConfluentErrors ? own.asConfluent() : own
       const type = /^(\/kafka)?\/v3\//.test(url) ? 'application/json' : V2_JSON
       return { status: known.status, headers: { 'content-type': type }, body: JSON.stringify(known) }
     },

@@ -8,10 +8,10 @@ import { ProxyCode, ProxyError } from './errors.ts'
 import { Fields, INT_MAX } from './fields.ts'
 import { V2_JSON } from './formats.ts'
 import type { Schemas } from './schemas.ts'
+import type { ProxyTraits } from './traits.ts'
 
 export interface ProxyCall extends Call {
-  /** The setting match.confluent. */
-  readonly matchConfluent: boolean
+  readonly traits: ProxyTraits
   readonly style: JsonStyle
   /** Aborted when the response is sent or the client has disconnected. */
   readonly signal: AbortSignal

@@ -65,9 +65,9 @@ export class Consumers {
       { method: 'POST', path: '/consumers/{group}', handle: (call) => this.#create(call) },
       route('DELETE', '', (_, call) => this.#end(instanceKey(call, call.params.instance)).then(() => NO_CONTENT)),
       route('POST', '/subscription', subscribe),
-      route('GET', '/subscription', async (instance, { matchConfluent }) => {
+      route('GET', '/subscription', async (instance, { traits }) => {
         const names = instance.consumer.subscription()
-        const listsAssigned = names.length === 0 && (instance.hasSubscription || !matchConfluent)
+        const listsAssigned = names.length === 0 && (instance.hasSubscription || !traits.hidesManualAssignment)
         return respondV2({ topics: listsAssigned ? topicNames(instance.consumer.assignment()) : names })
       }),
       route('DELETE', '/subscription', (instance) => instance.unsubscribe().then(() => NO_CONTENT)),
@@ -296,7 +296,7 @@ async function seekToEdge(instance: ConsumerInstance, call: ProxyCall, to: 'begi
 const readRecords: Handler = async (instance, call) => {
   const { format, waitMs } = instance.settings
   const accepted = namedFormats(call.request.headers.accept)
-  if (accepted.length === 0 && call.matchConfluent) accepted.push('binary')
+  if (accepted.length === 0 && call.traits.checksAcceptHeader) accepted.push('binary')
   const fits = (each: V2Format) => each === format || (hasSchema(each) && hasSchema(format))
   if (accepted.length > 0 && !accepted.some(fits))
     throw new ProxyError(
@@ -351,7 +351,7 @@ async function printRecord(record: ConsumerRecord, format: V2Format, call: Proxy
 
   const [key, value] = [await print('key', record.rawKey), await print('value', record.rawValue)]
   // A client with a strict parser would fail on a headers field that no sender has asked for.
-  const usual = call.matchConfluent ? [] : splitSendId(record.headers).headers
+  const usual = call.traits.hasConfluentFields ? [] : splitSendId(record.headers).headers
   const shown = call.query.get('send_ids') === 'true' ? record.headers : usual
   const headers = shown.map((each) => ({ name: each.key, value: each.value?.toString('base64') ?? null }))
   const rest = headers.length === 0 ? '' : `,"headers":${JSON.stringify(headers)}`

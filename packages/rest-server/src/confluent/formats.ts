@@ -6,6 +6,7 @@ import type { JsonStyle } from '../json/values.ts'
 import type { Work } from '../limits/work.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { decodeBase64, decodeUtf8 } from './fields.ts'
+import type { ProxyTraits } from './traits.ts'
 
 export const V2_FORMATS = ['binary', 'json', 'avro', 'jsonschema', 'protobuf'] as const
 export const SCHEMA_TYPES = { avro: 'AVRO', jsonschema: 'JSON', protobuf: 'PROTOBUF' } as const
@@ -17,7 +18,7 @@ export type PlainFormat = 'binary' | 'json' | 'string'
 export type Part = 'key' | 'value'
 
 interface PlainOptions {
-  readonly matchConfluent: boolean
+  readonly traits: Pick<ProxyTraits, 'repairsText'>
   readonly style: JsonStyle
   readonly work: Work
 }
@@ -33,15 +34,10 @@ export function namedFormats(header: unknown): V2Format[] {
 }
 
 /** `data` is not null. A string keeps its quotes in the format `json`. */
-export function encodePlain(
-  format: PlainFormat,
-  data: unknown,
-  part: Part,
-  { style, matchConfluent }: PlainOptions
-): Buffer {
+export function encodePlain(format: PlainFormat, data: unknown, part: Part, { style, traits }: PlainOptions): Buffer {
   if (format === 'binary') return decodeBase64(data, `The ${part}`)
   if (format === 'json') return Buffer.from(style.print(data))
-  if (typeof data === 'string' && (matchConfluent || data.isWellFormed())) return Buffer.from(limitToUtf8(data))
+  if (typeof data === 'string' && (traits.repairsText || data.isWellFormed())) return Buffer.from(limitToUtf8(data))
   throw new ProxyError(ProxyCode.BAD_REQUEST, `The ${part} is not a string`)
 }
 
@@ -53,7 +49,7 @@ export async function printPlain(format: 'binary' | 'json', bytes: Buffer, optio
   try {
     JSON.parse(text)
   } catch (error) {
-    if (!options.matchConfluent) throw error
+    if (!options.traits.repairsText) throw error
     return await takeFirstJson(text, options.work.pause).catch(() => Promise.reject(error))
   }
   return text

@@ -11,7 +11,8 @@ const limits = ({ signal }: ProxyCall) => ({ signal, timeoutMs: TIMEOUT_MS })
 const describeCluster = (call: ProxyCall) => call.principal.admin.describeCluster(limits(call))
 
 async function describeTopics(call: ProxyCall, names: readonly string[]): Promise<TopicDescription[]> {
-  const includeAuthorizedOperations = call.matchConfluent && call.query.get('include_authorized_operations') === 'true'
+  const includeAuthorizedOperations =
+    call.traits.hasConfluentFields && call.query.get('include_authorized_operations') === 'true'
   const options = { ...limits(call), includeAuthorizedOperations }
   const { values, errors } = await call.principal.admin.describeTopics(names, options).outcomes()
   for (const error of errors.values()) {
@@ -81,10 +82,10 @@ const v2 = (path: string, find: (call: ProxyCall) => Promise<unknown>): ProxyRou
 class Resources {
   readonly #id: string
   readonly #url: string
-  readonly #matchConfluent: boolean
+  readonly #hasConfluentFields: boolean
 
-  constructor({ baseUrl, matchConfluent }: ProxyCall, clusterId: string) {
-    this.#matchConfluent = matchConfluent
+  constructor({ baseUrl, traits }: ProxyCall, clusterId: string) {
+    this.#hasConfluentFields = traits.hasConfluentFields
     this.#id = clusterId
     this.#url = `${baseUrl}/v3/clusters/${clusterId}`
   }
@@ -113,7 +114,7 @@ class Resources {
       broker_id: id,
       host,
       port,
-      rack: rack ?? (this.#matchConfluent ? null : undefined),
+      rack: rack ?? (this.#hasConfluentFields ? null : undefined),
       configs: this.#link(`${path}/configs`),
       partition_replicas: this.#link(`${path}/partition-replicas`)
     }
@@ -130,7 +131,7 @@ class Resources {
       partitions: this.#link(`${path}/partitions`),
       configs: this.#link(`${path}/configs`),
       partition_reassignments: this.#link(`${path}/partitions/-/reassignment`),
-      authorized_operations: this.#matchConfluent ? authorizedOperations : undefined
+      authorized_operations: this.#hasConfluentFields ? authorizedOperations : undefined
     }
   }
 

@@ -1,5 +1,6 @@
 // Encodes and decodes keys and values with a schema, for one caller, using the JSON encoding of Confluent's tools. This
 // module and the format libraries are loaded lazily.
+
 import { errorText, Lru, OdradekError, SerialQueue } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import {
@@ -12,10 +13,10 @@ import {
 } from '@odradek/schema-registry'
 import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import type { Clock } from '@odradek/world'
-import { EXACT_STYLE, JACKSON_STYLE } from '../json/values.ts'
 import type { ClientOptions, EncodingJob } from '../principals.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { type Part, SCHEMA_TYPES, type SchemaFormat } from './formats.ts'
+import { proxyTraits } from './traits.ts'
 
 /** Without an id, a version or a schema string, this selects the subject's latest version. */
 export interface SchemaChoice {
@@ -91,16 +92,17 @@ export class Schemas {
     const { subject, id, version, schemaType } = registered
     const schema = await this.#registry.resolve(registered)
     const matchConfluent = this.#matchConfluent
+    const { encodesJsonNull, style } = proxyTraits(matchConfluent)
     const encode = jsonEncoder(schema, { id, form: 'java', matchConfluent })
     return {
       subject,
       id,
       version,
       format: FORMATS[schemaType],
-      nullBytes: matchConfluent && schemaType === 'JSON' ? encodeNullIfValid(encode) : null,
+      nullBytes: encodesJsonNull && schemaType === 'JSON' ? encodeNullIfValid(encode) : null,
       encode: async (data) => {
         try {
-          const json = (matchConfluent ? JACKSON_STYLE : EXACT_STYLE).print(data)
+          const json = style.print(data)
           if (json.length <= INLINE_CHARS_MAX) return encode(json)
           return (await this.#encodeLarge({ schema, id, json, matchConfluent })) ?? encode(json)
         } catch (error) {

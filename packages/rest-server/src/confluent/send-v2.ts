@@ -28,7 +28,7 @@ export async function sendV2(call: ProxyCall): Promise<ServedResponse> {
   const request = await readFields(call, REQUEST_FIELDS)
   const given = request.list('records') ?? []
   if (given.length === 0) throw unprocessable('records must not be empty')
-  const recordsMax = call.matchConfluent ? RECORDS_MAX.matched : RECORDS_MAX.own
+  const recordsMax = call.traits.limitsBatches ? RECORDS_MAX.matched : RECORDS_MAX.own
   if (given.length > recordsMax) throw new ProxyError(413, `A request may have at most ${recordsMax} records`)
 
   const fields = await call.work.map(given, (each) => new Fields(each, 'A record', RECORD_FIELDS))

@@ -34,7 +34,8 @@ export async function sendV3(call: ProxyCall, memory: FairShare): Promise<Served
   requireJson(call)
   const records = sendEach(call, memory)
   const first = await records.next()
-  if (first.done && !call.matchConfluent) throw new ProxyError(ProxyCode.INVALID_PAYLOAD, 'The request has no record')
+  if (first.done && !call.traits.acceptsEmptyStream)
+    throw new ProxyError(ProxyCode.INVALID_PAYLOAD, 'The request has no record')
   const body = first.done ? '' : report(first.value, records)
   return { status: 200, headers: { 'content-type': 'application/json' }, body }
 }
@@ -107,8 +108,8 @@ async function* sendEach(call: ProxyCall, memory: FairShare): AsyncGenerator<Sen
 }
 
 /** Confluent reports an invalid record as 400, and a failed request to the registry by its status alone. */
-function reportError({ matchConfluent }: ProxyCall, error: unknown): ProxyError {
-  if (!matchConfluent) return toProxyError(error)
+function reportError({ traits }: ProxyCall, error: unknown): ProxyError {
+  if (!traits.hasConfluentErrors) return toProxyError(error)
   const known = toProxyError(error).asConfluent()
   if (known.errorCode === ProxyCode.UNPROCESSABLE) return badRequest(known.message)
   return known.status === ProxyCode.UNPROCESSABLE ? new ProxyError(known.status, known.message) : known
@@ -152,7 +153,7 @@ async function encode(call: ProxyCall, given: unknown, part: Part): Promise<Enco
   const fields = new Fields(given, `The ${part}`, ['type', 'data', ...SCHEMA_FIELDS])
   const type = fields.text('type')?.toLowerCase()
   const data = fields.get('data')
-  const nullSize = call.matchConfluent ? -1 : 0
+  const nullSize = call.traits.hasConfluentFields ? -1 : 0
 
   if (type === 'binary' || type === 'json' || type === 'string') {
     const needless = SCHEMA_FIELDS.find((name) => fields.get(name) !== undefined)

@@ -1,5 +1,6 @@
 // Avro records as JSON. A union is written as its plain value, or as `{"branch": value}` if the value alone does not
 // identify the branch.
+
 import { isJsonObject, type JsonObject, parseExactJson } from '@odradek/base'
 import {
   type FoundValue,
@@ -12,6 +13,7 @@ import {
   showJavaFloat,
   showScalar
 } from '../json-values.ts'
+import { type MappingTraits, mappingTraits } from '../mapping-traits.ts'
 import { parseOrderedJson } from '../ordered-json.ts'
 import type { SchemaTexts } from '../types.ts'
 import { AvroInput, encodeFloat, encodeItems, encodeLong, encodeSized } from './binary.ts'
@@ -28,8 +30,9 @@ const nonNull = (type: AvroType): AvroType[] =>
   type.kind === 'union' ? type.inner.filter(({ kind }) => kind !== 'null') : [type]
 
 export function avroMapping(schema: SchemaTexts, options: MappingOptions = {}): JsonMapping {
-  const { form = 'logical', matchConfluent = false } = options
-  const parse = matchConfluent ? parseOrderedJson : parseExactJson
+  const { form = 'logical' } = options
+  const traits = mappingTraits(options.matchConfluent ?? false)
+  const parse = traits.keepsInputOrder ? parseOrderedJson : parseExactJson
   const { root } = new AvroModel(schema, { isLenient: true })
   // Java's serializer writes bare bytes without their length.
   const isBare = root.kind === 'bytes'
@@ -38,17 +41,17 @@ export function avroMapping(schema: SchemaTexts, options: MappingOptions = {}): 
     print(payload) {
       const input = new AvroInput(isBare ? encodeSized(payload) : payload)
       // Confluent's proxy does not name the branch of a union at the top level.
-      const type = matchConfluent && root.kind === 'union' ? input.choice(root.inner) : root
-      const value = new Conversion(payload.length, options).show(type, input)
+      const type = traits.namesUnionBranches && root.kind === 'union' ? input.choice(root.inner) : root
+      const value = new Conversion(payload.length, form, traits).show(type, input)
       if (!input.isAtEnd) throw new Error('trailing data')
       return JSON.stringify(value)
     },
     find(payload, path) {
       const input = new AvroInput(isBare ? encodeSized(payload) : payload)
-      return new Conversion(payload.length, options).find(root, input, path)
+      return new Conversion(payload.length, form, traits).find(root, input, path)
     },
     encode(text) {
-      const bytes = new Conversion(text.length, options).encode(root, parse(text), { path: '' })
+      const bytes = new Conversion(text.length, form, traits).encode(root, parse(text), { path: '' })
       return [isBare ? new AvroInput(bytes).take() : bytes]
     },
     readCell(field, cell) {
@@ -75,12 +78,12 @@ class Misfit extends Error {}
 /** One instance for each record. */
 class Conversion {
   readonly #form: JsonForm
-  readonly #matchConfluent: boolean
+  readonly #traits: MappingTraits
   #stepsLeft: number
 
-  constructor(size: number, { form = 'logical', matchConfluent = false }: MappingOptions) {
+  constructor(size: number, form: JsonForm, traits: MappingTraits) {
     this.#form = form
-    this.#matchConfluent = matchConfluent
+    this.#traits = traits
     this.#stepsLeft = STEPS.least + STEPS.perByte * size
   }
 
@@ -98,7 +101,7 @@ class Conversion {
       case 'float':
       case 'double': {
         const number = kind === 'float' ? input.take(4).readFloatLE() : input.take(8).readDoubleLE()
-        if (this.#form === 'java') return showJavaFloat(number, this.#matchConfluent ? 'double' : kind)
+        if (this.#form === 'java') return showJavaFloat(number, this.#traits.printsFloatsAsDoubles ? 'double' : kind)
         return kind === 'float' ? showFloat(number) : showScalar(number)
       }
       case 'string':
@@ -164,16 +167,16 @@ class Conversion {
     const path = origin.path || 'the value'
     const item = (each: unknown, step: string) => this.encode(inner[0], each, { ...origin, path: path + step })
     if (kind === 'union')
-      return this.#matchConfluent ? this.#namedUnion(type, value, origin) : this.#union(type, value, origin)
+      return this.#traits.namesUnionBranches ? this.#namedUnion(type, value, origin) : this.#union(type, value, origin)
     if (kind === 'record' && isJsonObject(value)) return this.#record(type, value, origin)
     if (kind === 'array' && Array.isArray(value)) return encodeItems(value.map((each, at) => item(each, `[${at}]`)))
     if (kind === 'map' && isJsonObject(value)) {
-      const entries = this.#matchConfluent ? orderMapEntries(type, value) : Object.entries(value)
+      const entries = this.#traits.keepsInputOrder ? orderMapEntries(type, value) : Object.entries(value)
       return encodeItems(
         entries.map(([key, each]) => Buffer.concat([encodeSized(Buffer.from(key)), item(each, `.${key}`)]))
       )
     }
-    const scalar = this.#matchConfluent ? coerceScalar(type, value) : value
+    const scalar = this.#traits.coercesScalars ? coerceScalar(type, value) : value
     const bytes = encodeScalar(type, scalar, this.#form, origin.isDefault)
     if (bytes !== undefined) return bytes
     throw new Misfit(
@@ -191,7 +194,7 @@ class Conversion {
     })
     const names = new Set(givenNames)
     const unknown = Object.keys(value).find((key) => !names.has(key))
-    if (unknown !== undefined && !origin.isDefault && !this.#matchConfluent)
+    if (unknown !== undefined && !origin.isDefault && !this.#traits.dropsUnknownFields)
       throw new Misfit(`${prefix}${unknown} is not a field of ${fullName ?? 'its record'}`)
 
     return Buffer.concat(
@@ -199,7 +202,7 @@ class Conversion {
         const path = prefix + name
         const givenName = givenNames[index]
         if (givenName !== undefined) return this.encode(type, value[givenName], { ...origin, path })
-        if (!('default' in properties) || this.#matchConfluent) throw new Misfit(`${path} is missing`)
+        if (!('default' in properties) || this.#traits.ignoresFieldDefaults) throw new Misfit(`${path} is missing`)
         return this.encode(type, properties.default, { path, isDefault: true })
       })
     )

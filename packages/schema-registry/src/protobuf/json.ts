@@ -1,5 +1,6 @@
 // Protobuf records in ProtoJSON. protobufjs maps the well-known types. Other messages are mapped here, because users
 // search for fields with default values, and a validation error must include the field's path.
+
 import { isJsonObject, type JsonObject, numberDigits, parseExactJson } from '@odradek/base'
 import { limitToUtf8 } from '@odradek/java'
 import protobufjs from 'protobufjs'
@@ -17,6 +18,7 @@ import {
   showJavaFloat,
   showScalar
 } from '../json-values.ts'
+import { type MappingTraits, mappingTraits } from '../mapping-traits.ts'
 import { orderedObject, parseOrderedJson } from '../ordered-json.ts'
 import type { SchemaTexts } from '../types.ts'
 import { CompiledFile } from './serde.ts'
@@ -36,12 +38,16 @@ const findField = ({ fieldsArray }: protobufjs.Type, key: string): protobufjs.Fi
   fieldsArray.find((field) => printedName(field) === key) ??
   fieldsArray.find(({ name, protoName }) => name === key || protoName === key)
 
-export function protobufMapping(schema: SchemaTexts, options: MappingOptions = {}): JsonMapping {
+type ResolvedOptions = MappingOptions & { readonly traits: MappingTraits }
+
+export function protobufMapping(schema: SchemaTexts, given: MappingOptions = {}): JsonMapping {
+  const traits = mappingTraits(given.matchConfluent ?? false)
+  const options = { ...given, traits }
   const file = new CompiledFile(schema)
   const { type: written, write } = file.writer(options.message)
-  const { form, matchConfluent = false } = options
-  const parse = matchConfluent ? parseOrderedJson : parseExactJson
-  const origin = { path: '', isRaw: form === 'raw', isJava: form === 'java', matchConfluent }
+  const { form } = options
+  const parse = traits.keepsInputOrder ? parseOrderedJson : parseExactJson
+  const origin = { path: '', isRaw: form === 'raw', isJava: form === 'java', traits }
   return {
     print(payload) {
       const { type, bytes } = file.message(payload)
@@ -61,10 +67,10 @@ export function protobufMapping(schema: SchemaTexts, options: MappingOptions = {
   }
 }
 
-function showMessage(type: protobufjs.Type, message: JsonObject, options: MappingOptions): unknown {
+function showMessage(type: protobufjs.Type, message: JsonObject, options: ResolvedOptions): unknown {
   if (FREE_FORM.test(type.fullName)) {
     const json = protojson.toJson(type, message)
-    if (!options.matchConfluent) return json
+    if (!options.traits.printsFloatsAsDoubles) return json
     return parseExactJson(JSON.stringify(json), (_, number) => showJavaFloat(number, 'double'))
   }
   try {
@@ -88,12 +94,14 @@ function fieldValue(
   type: protobufjs.Type,
   message: JsonObject,
   field: protobufjs.Field,
-  options: MappingOptions
+  options: ResolvedOptions
 ): unknown {
   const value = Object.hasOwn(message, field.name) ? message[field.name] : undefined
   if (field.map || field.repeated) return value ?? (field.map ? {} : [])
   // Confluent's proxy also prints the defaults of proto2's optional fields.
-  const isOptional = options.matchConfluent ? Boolean(field.partOf || field.declaringField) : field.hasPresence
+  const isOptional = options.traits.printsProto2Defaults
+    ? Boolean(field.partOf || field.declaringField)
+    : field.hasPresence
   const hasPresence = isOptional || field.resolvedType instanceof protobufjs.Type
   if (value === undefined && hasPresence && !WRAPPER.test(type.fullName)) return undefined
   if (value !== undefined && value !== null) return value
@@ -105,7 +113,7 @@ function findInMessage(
   type: protobufjs.Type,
   message: JsonObject,
   path: readonly string[],
-  options: MappingOptions
+  options: ResolvedOptions
 ): FoundValue[] {
   if (path.length === 0 && WRAPPER.test(type.fullName)) return findInMessage(type, message, ['value'], options)
   const isOpaque = FREE_FORM.test(type.fullName) || type.fullName === '.google.protobuf.Any'
@@ -129,7 +137,7 @@ function findInField(
   field: protobufjs.Field,
   value: unknown,
   path: readonly string[],
-  options: MappingOptions
+  options: ResolvedOptions
 ): FoundValue[] {
   const { resolvedType, type, long } = field
   if (resolvedType instanceof protobufjs.Type)
@@ -139,7 +147,7 @@ function findInField(
   return [{ shown, rest: path, isFloat: type === 'float', ...(hasNumber && { number: String(value) }) }]
 }
 
-function showField({ resolvedType, type, long }: protobufjs.Field, value: unknown, options: MappingOptions): unknown {
+function showField({ resolvedType, type, long }: protobufjs.Field, value: unknown, options: ResolvedOptions): unknown {
   if (resolvedType instanceof protobufjs.Type) return showMessage(resolvedType, (value ?? {}) as JsonObject, options)
   if (options.form === 'java' && long) return String(value)
   if (options.form === 'java' && /^(float|double)$/.test(type)) return showJavaFloat(value as number, type)
@@ -152,14 +160,14 @@ interface Origin {
   /** Each message is given by its fields, and null leaves a field unset. */
   readonly isRaw: boolean
   readonly isJava: boolean
-  readonly matchConfluent: boolean
+  readonly traits: MappingTraits
 }
 
 /** Only converts; the writer validates. A time or a wrapper may also be given as an object of its fields. */
 function readMessage(type: protobufjs.Type, value: unknown, origin: Origin): unknown {
   const { path, isRaw } = origin
   const isFreeForm = FREE_FORM.test(type.fullName)
-  if (isFreeForm && origin.matchConfluent) return readFreeForm(type.name, value, path)
+  if (isFreeForm && origin.traits.readsFreeFormAsJava) return readFreeForm(type.name, value, path)
   if (!isRaw && (isFreeForm || (SPECIAL.test(type.fullName) && (!isJsonObject(value) || '@type' in value)))) {
     const keepLong = (digits: string, number: number) =>
       isFreeForm || digits === String(number) || !/^-?\d{16,}$/.test(digits) ? number : digits
@@ -211,15 +219,15 @@ function readFreeForm(typeName: string, value: unknown, path: string): unknown {
 }
 
 /** Java's parser reads a scalar by its text, whatever its JSON type, and also from a list of one. */
-function coerceScalar({ resolvedType, type }: protobufjs.Field, given: unknown, { matchConfluent }: Origin): unknown {
+function coerceScalar({ resolvedType, type }: protobufjs.Field, given: unknown, { traits }: Origin): unknown {
   const value = Array.isArray(given) && given.length === 1 ? given[0] : given
   const text = typeof value === 'string' || typeof value === 'boolean' ? String(value) : numberDigits(value)
   if (text === undefined) return given
-  if (type === 'string' || type === 'bytes') return matchConfluent ? limitToUtf8(text) : text
+  if (type === 'string' || type === 'bytes') return traits.coercesScalars ? limitToUtf8(text) : text
   if (type === 'bool') return text === 'true' || text === 'false' ? text === 'true' : value
   if (resolvedType !== null) return readScaled(text) === undefined ? text : Number(readScaled(text))
   // A double passes through a decimal, which has no negative zero.
-  return matchConfluent && type === 'double' && readFloat(text, type) === 0 ? 0 : value
+  return traits.coercesScalars && type === 'double' && readFloat(text, type) === 0 ? 0 : value
 }
 
 function readField(field: protobufjs.Field, given: unknown, origin: Origin): unknown {
@@ -232,7 +240,9 @@ function readField(field: protobufjs.Field, given: unknown, origin: Origin): unk
   if (type === 'float' || type === 'double') {
     const number = readFloat(value, type)
     // A number that is rounded to zero is omitted like a zero.
-    return number !== undefined && type === 'float' && origin.matchConfluent ? Math.fround(number) : (number ?? false)
+    return number !== undefined && type === 'float' && origin.traits.coercesScalars
+      ? Math.fround(number)
+      : (number ?? false)
   }
   if (type !== 'bytes' || typeof value !== 'string') return value
   return (
