@@ -140,8 +140,10 @@ export class ClusterPair {
   topicFilter(): (topic: string) => boolean {
     const isConfigured = patternFilter(this.settings, 'topics')
     const withHeartbeats = mirrorSettings.get(this.settings, 'heartbeats.replication.enabled')
+    const skipsCycles = mirrorSettings.get(this.settings, 'odradek.cycles.skip')
     const { policy } = this
     return (topic) => {
+      if (skipsCycles && this.looksCyclic(topic)) return false
       const isWanted = isConfigured(topic) || (withHeartbeats && policy.isHeartbeats(topic))
       return isWanted && !policy.isInternal(topic) && !this.comesFromTarget(topic)
     }
@@ -152,15 +154,29 @@ export class ClusterPair {
   }
 
   comesFromTarget(topic: string): boolean {
+    return this.#listOrigins(topic).includes(this.target)
+  }
+
+  /**
+   * Returns whether the name is that of a copy which has left the source and returned, as when two flows use different
+   * aliases for one cluster. An ordinary topic can have such a name too.
+   */
+  looksCyclic(topic: string): boolean {
+    return this.#listOrigins(topic).includes(this.source, 1)
+  }
+
+  /** The aliases of the clusters that a topic was copied from, according to its name. The latest is first. */
+  #listOrigins(topic: string): string[] {
+    const origins: string[] = []
     for (let name: string | undefined = topic; name !== undefined; ) {
       const source = this.policy.topicSource(name)
-      if (source === undefined) return false
-      if (source === this.target) return true
+      if (source === undefined) break
+      origins.push(source)
       const upstream: string | undefined = this.policy.upstreamTopic(name)
-      if (upstream === name) return false
+      if (upstream === name) break
       name = upstream
     }
-    return false
+    return origins
   }
 
   /** Creates one of MirrorMaker's internal topics, which is compacted. */

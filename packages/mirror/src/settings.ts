@@ -36,6 +36,8 @@ export const mirrorSettings = defineSettings(
     'use.defaults.from': setting.oneOf(SIDES, 'target'),
     /** `odradek mirror status` omits the gaps that were detected up to this time, in ms since the epoch. */
     'odradek.gaps.accepted.until': signedNumber(0),
+    /** Skips topics whose names repeat the source's alias. Without the setting, they are copied with a warning. */
+    'odradek.cycles.skip': setting.boolean(false),
     'offset.lag.max': setting.wholeNumber(100),
     /** 0 keeps the admin client's own timeouts. */
     'admin.timeout.ms': setting.wholeNumber(0),

@@ -1,7 +1,7 @@
 // MirrorSourceConnector: copies the records of topics into partitions with the same number, and publishes offset syncs.
 
 import { hasReason, topicPartitionKey } from '@odradek/base'
-import type { Consumer, ConsumerRecord, Producer, TopicPartition } from '@odradek/client'
+import { type Consumer, type ConsumerRecord, KafkaError, type Producer, type TopicPartition } from '@odradek/client'
 import {
   type ConnectObject,
   lagMetrics,
@@ -369,8 +369,13 @@ class Replicator {
   }
 
   refused(refusal: Refusal): void {
+    const { error, record } = refusal
+    const mayRecover =
+      error instanceof KafkaError &&
+      error.code === 'INVALID_TIMESTAMP' &&
+      this.#refresher.onTimestampRejected(String(record.partition.topic), record.timestamp ?? Infinity)
     // A flow with no other partition to replicate fails, which is noticed sooner than a warning.
-    if (refusal.error !== undefined && this.#partitionCount === 1) throw refusal.error
+    if (error !== undefined && !mayRecover && this.#partitionCount === 1) throw error
     this.#inFlight--
     this.#held.onRefused(refusal)
   }

@@ -32,6 +32,10 @@ export class TopicRefresher {
    * The source topics with stalled deliveries. Each stays here until a refresh has found or created its target topic.
    */
   readonly #stalled = new Set<string>()
+  /** By source topic, the age of the oldest record that was rejected for its timestamp since the last check. */
+  readonly #rejectedAgesMs = new Map<string, number>()
+  /** The source topics whose last check found no limit to lift. */
+  readonly #stillLimited = new Set<string>()
   #copied: ReadonlyMap<string, number> | undefined
   #found: ReadonlyMap<string, number> | undefined
   #nextStallCheckMs = 0
@@ -81,11 +85,28 @@ export class TopicRefresher {
     return found
   }
 
+  /** Takes a record that the target rejected for its timestamp. Returns whether a retry may succeed without help. */
+  onTimestampRejected(topic: string, timestamp: number): boolean {
+    const ageMs = this.#world.clock.now() - timestamp
+    if (ageMs <= 0) return false
+    this.#rejectedAgesMs.set(topic, Math.max(ageMs, this.#rejectedAgesMs.get(topic) ?? 0))
+    return !this.#stillLimited.has(topic)
+  }
+
+  async #liftAgeLimits(): Promise<void> {
+    for (const [topic, ageMs] of [...this.#rejectedAgesMs]) {
+      this.#rejectedAgesMs.delete(topic)
+      if (await this.#topics.liftAgeLimit(topic, ageMs)) this.#stillLimited.delete(topic)
+      else this.#stillLimited.add(topic)
+    }
+  }
+
   async #run(): Promise<void> {
     const { signal } = this.#stopping
     for (; !signal.aborted; await sleep(this.#world, TICK_MS, signal)) {
       this.#checkDeliveries()
       await this.#refreshTopics()
+      await this.#liftAgeLimits()
       const copied = this.#copied
       if (copied === undefined || this.#pair.task !== 0) continue
       await this.#runIfDue('sync.topic.configs', () => this.#topics.syncConfigs(copied.keys()))

@@ -13,6 +13,8 @@ import { parseTopicId } from './topic-ids.ts'
 const SETTING_ERRORS: ReadonlySet<string> = new Set(['INVALID_CONFIG', 'INVALID_REQUEST', 'POLICY_VIOLATION'])
 /** A broker may set this for new topics, and rejects requests to remove it. */
 const TIERED = 'remote.storage.enable'
+const AGE_LIMIT = 'message.timestamp.before.max.ms'
+const UNLIMITED = '9223372036854775807'
 
 type Config = [name: string, value: string | null]
 
@@ -33,6 +35,7 @@ export class Topics {
   readonly #pair: ClusterPair
   #partitionCounts = new Map<string, number>()
   readonly #replicationFactors = new Map<string, number>()
+  #cyclic: ReadonlySet<string> = new Set()
   readonly #source: Admin
   readonly #target: Admin
   readonly #isWanted: (topic: string) => boolean
@@ -51,6 +54,7 @@ export class Topics {
     const all = [...(await this.#source.listTopics()).keys()]
     this.unmatched = unmatchedPatterns(this.#pair.settings, 'topics', all)
     const names = all.filter(this.#isWanted)
+    this.#reportCycles(names)
     if (names.length === 0) return new Map()
     const { values, errors } = await this.#source.describeTopics(names).outcomes()
     this.report('cannot be described', errors)
@@ -63,6 +67,40 @@ export class Topics {
       this.#replicationFactors.set(name, Math.min(...partitions.map(({ replicas }) => replicas.length)))
     }
     return this.#partitionCounts
+  }
+
+  #reportCycles(topics: readonly string[]): void {
+    const { settings, source, target, task } = this.#pair
+    if (task !== 0 || 'odradek.cycles.skip' in settings) return
+    const cyclic = new Set(topics.filter((topic) => this.#pair.looksCyclic(topic)))
+    for (const topic of cyclic.difference(this.#cyclic)) {
+      this.#log(
+        `${topic} looks like a copy that has returned to ${source}. Flows that use different aliases for one cluster copy ` +
+          `their copies forever. Set ${source}->${target}.odradek.cycles.skip to true to skip such topics, or to false if this is an ordinary topic`,
+        'WARN'
+      )
+    }
+    this.#cyclic = cyclic
+  }
+
+  /**
+   * Lifts the copy's limit on the age of records until the next sync, if the limit was copied from the source and is
+   * below `ageMs`. The source accepted those records when they were younger. Returns whether the limit is lifted.
+   */
+  async liftAgeLimit(topic: string, ageMs: number): Promise<boolean> {
+    const limit = new Map((await this.#readConfigs([topic])).configs.get(topic)).get(AGE_LIMIT)
+    if (!limit || ageMs <= Number(limit)) return false
+
+    const copy = this.#pair.copyName(topic)
+    const [described] = (await this.#target.describeConfigs([{ type: 'TOPIC', name: copy }]).outcomes()).values.values()
+    const current = described?.entries.get(AGE_LIMIT)
+    if (current?.source !== 'DYNAMIC_TOPIC_CONFIG' || current.value !== limit) return current?.value === UNLIMITED
+
+    const errors = await this.#alter([[copy, [[AGE_LIMIT, UNLIMITED]]]])
+    this.report(`keeps ${AGE_LIMIT}=${limit}, which rejects older records`, errors)
+    if (errors.size === 0)
+      this.#log(`${copy} has no ${AGE_LIMIT} until its settings are synced, to accept older records`)
+    return errors.size === 0
   }
 
   /** Logs errors instead of throwing, because one topic's error must not block the other topics. */

@@ -220,3 +220,46 @@ scenario(
     assert.equal(await flow.machine.openConnections(), 0)
   }
 )
+
+const AGE = 'message.timestamp.before.max.ms'
+const readAgeLimit = async (flow: Flow, name: string) =>
+  (await flow.east.admin.describeConfigs([{ type: 'TOPIC', name }])).get(`TOPIC:${name}`)?.entries.get(AGE)?.value
+
+/** The records of `a` have outlived the limit of their topic, and those of `young` have not. */
+async function sendAgedRecords(flow: Flow): Promise<void> {
+  await flow.west.admin.createTopics([
+    { name: 'a', configs: { [AGE]: '5000' } },
+    { name: 'young', configs: { [AGE]: '600000' } }
+  ])
+  await using producer = flow.west.kafka.producer()
+  for (const topic of ['a', 'young']) await producer.sendBatch(topic, [{ value: 'a' }, { value: 'b' }, { value: 'c' }])
+  await flow.west.sleep(6000)
+}
+
+for (const [mode, more] of Object.entries({ 'at least once': {}, 'exactly once': EXACTLY_ONCE })) {
+  scenario(`a copied limit on the age of records is lifted only while it blocks the copy, ${mode}`, async (flow) => {
+    await sendAgedRecords(flow)
+    await flow.start({ ...more, 'sync.topic.configs.interval.seconds': '60' })
+    await flow.expectCopy('a', 'abc')
+    await flow.expectCopy('young', 'abc')
+    assert.equal(await readAgeLimit(flow, 'west.young'), '600000')
+
+    await flow.west.sleep(61_000)
+    assert.equal(await readAgeLimit(flow, 'west.a'), '5000')
+  })
+}
+
+scenario('a flow with one partition lifts a copied limit on the age of records instead of failing', async (flow) => {
+  await sendAgedRecords(flow)
+  await flow.start({ topics: 'a' })
+  await flow.expectCopy('a', 'abc')
+})
+
+scenario("a limit on the age of records that the target's administrator has set is not lifted", async (flow) => {
+  await sendAgedRecords(flow)
+  await flow.east.admin.createTopics([{ name: 'west.a', configs: { [AGE]: '4000' } }])
+  await flow.start({ 'sync.topic.configs.enabled': 'false' })
+  await flow.west.until(() => flow.warnings(/a-0 waits at offset 0/).length > 0)
+  await flow.west.sleep(5000)
+  assert.equal(await readAgeLimit(flow, 'west.a'), '4000')
+})

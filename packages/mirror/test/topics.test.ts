@@ -243,3 +243,24 @@ test('only ACLs for single topics are copied, because a prefix would open other 
   await new Topics(createPair({}, { describeAcls }), () => undefined).syncAcls()
   assert.deepEqual(describeAcls.mock.calls[0].arguments, [{ resourceType: 'TOPIC', patternType: 'LITERAL' }])
 })
+
+test("a name that repeats the source's alias gets one warning, and is skipped only on request", async () => {
+  const plain = ['orders', 'west.orders', 'north.orders', 'north.west']
+  const cyclic = ['north.west.orders', 'north.west.heartbeats']
+  for (const [settings, copied, warned] of [
+    [{}, [...plain, ...cyclic], cyclic],
+    [{ 'odradek.cycles.skip': 'true' }, plain, []],
+    [{ 'odradek.cycles.skip': 'false' }, [...plain, ...cyclic], []],
+    [{ 'replication.policy.class': 'IdentityReplicationPolicy' }, [...plain, ...cyclic], ['north.west.heartbeats']]
+  ] as const) {
+    const source = {
+      listTopics: topics(...plain, ...cyclic),
+      describeTopics: (names: string[]) => outcomes(Object.fromEntries(names.map((name) => [name, partitions(1)])))
+    }
+    const warnings: string[] = []
+    const found = new Topics(createPair(settings, source), (message) => warnings.push(message.split(' ')[0]))
+    await found.find()
+    assert.deepEqual([...(await found.find()).keys()], copied)
+    assert.deepEqual(warnings, warned)
+  }
+})
