@@ -65,7 +65,7 @@ export function checkOptionNames(): void {
     table: [1, { ...consumed, ...table }],
     globalTable: [1, { ...consumed, ...table }],
     addGlobalStore: [3, consumed],
-    build: [0, { topologyOptimization: true, 'topology.optimization': true }]
+    build: [0, { topologyOptimization: true, 'topology.optimization': true, repartitionAfterProcessors: true }]
   })
   check(Topology.prototype, {
     addSource: [2, consumed],

@@ -24,6 +24,8 @@ export interface Repartition {
 export interface NodeTraits {
   changesKey?: boolean
   changesValue?: boolean
+  /** A processor of the application, which may change the value, and in `process` the key. */
+  isCustom?: boolean
   isMerge?: boolean
   /** True for a join that also accepts records without a key. */
   joinsNullKeys?: boolean

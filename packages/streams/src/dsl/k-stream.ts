@@ -318,7 +318,12 @@ export class KStream<K, V> {
     ...options: readonly (ProcessOptions | string)[]
   ): KStream<KOut, VOut> {
     const { name, stores } = processOptions(options)
-    const node = this.#add(name ?? this[part].graph.nextName('KSTREAM-PROCESSOR-'), userSupplier(supplier), {}, stores)
+    const node = this.#add(
+      name ?? this[part].graph.nextName('KSTREAM-PROCESSOR-'),
+      userSupplier(supplier),
+      { isCustom: true },
+      stores
+    )
     return new KStream<KOut, VOut>({
       ...this[part],
       node,
@@ -338,7 +343,7 @@ export class KStream<K, V> {
     const node = this.#add(
       name ?? this[part].graph.nextName('KSTREAM-PROCESSVALUES-'),
       userSupplier(supplier),
-      {},
+      { isCustom: true },
       stores
     )
     return new KStream<K, VOut>({ ...this[part], node, name: node.name, value: undefined })

@@ -45,6 +45,11 @@ export interface BuildOptions {
    */
   readonly topologyOptimization?: string | readonly string[]
   readonly 'topology.optimization'?: string | readonly string[]
+  /**
+   * Keeps `merge.repartition.topics` from moving a repartition topic in front of `process` or `processValues`. Set it
+   * in new applications. It can change the repartition topics of an application that has run.
+   */
+  readonly repartitionAfterProcessors?: boolean
 }
 
 export class StreamsBuilder {
@@ -160,6 +165,9 @@ export class StreamsBuilder {
   build(options: BuildOptions = {}): Topology {
     if (this.#topology === undefined) {
       const requested = options.topologyOptimization ?? options['topology.optimization'] ?? 'none'
+      for (const { traits } of options.repartitionAfterProcessors ? this.#graph.nodes : []) {
+        if (traits.isCustom) traits.changesValue = true
+      }
       optimise(this.#graph, readOptimisations(requested))
       this.#graph.write()
       this.#topology = new Topology(this.#graph.topology)

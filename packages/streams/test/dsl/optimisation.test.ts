@@ -1,0 +1,59 @@
+// Merged repartition topics behind custom processors.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { json, string, topic } from 'odradek'
+import { type FixedKeyProcessorContext, type FixedKeyRecord, StreamsBuilder, TopologyTestDriver } from 'odradek/streams'
+
+interface Sale {
+  readonly customer: string
+  readonly item: string
+}
+
+const text = { key: string(), value: string() }
+const sales = topic('sales', { key: string(), value: json<Sale>() })
+const baskets = topic('baskets', text)
+const AFTER = { topologyOptimization: 'all', repartitionAfterProcessors: true }
+
+function pickItem() {
+  let context: FixedKeyProcessorContext<string, string>
+  return {
+    init(given: typeof context) {
+      context = given
+    },
+    process: (record: FixedKeyRecord<string, Sale>) => context.forward(record.withValue(record.value.item))
+  }
+}
+
+function byCustomer() {
+  const builder = new StreamsBuilder()
+  return { builder, stream: builder.stream(sales).selectKey((_, sale) => sale.customer) }
+}
+
+test('with repartitionAfterProcessors, the repartition topic gets the values that processValues returns', () => {
+  const { builder, stream } = byCustomer()
+  stream
+    .processValues(pickItem)
+    .groupByKey(text)
+    .reduce((items, item) => `${items}+${item}`, { caching: false })
+    .toStream()
+    .to(baskets)
+
+  const driver = new TopologyTestDriver(builder.build(AFTER))
+  for (const item of ['tea', 'cake']) driver.createInputTopic(sales).pipeInput('till', { customer: 'c', item })
+  assert.deepEqual(driver.createOutputTopic(baskets).readValuesToList(), ['tea', 'tea+cake'])
+})
+
+test('repartition topics behind a processor stay merged unless the option is set', () => {
+  for (const method of ['process', 'processValues'] as const) {
+    const topics = [{ topologyOptimization: 'all' }, AFTER].map((options) => {
+      const { builder, stream } = byCustomer()
+      const supplier = () => ({ process() {} })
+      for (const name of ['first', 'second']) {
+        if (method === 'process') stream.process(supplier).groupByKey({ name }).count()
+        else stream.processValues(supplier).groupByKey({ name }).count()
+      }
+      return [...new Set(String(builder.build(options).describe()).match(/\w+(?=-repartition)/g))].sort()
+    })
+    assert.deepEqual(topics, [['first'], ['first', 'second']], method)
+  }
+})
