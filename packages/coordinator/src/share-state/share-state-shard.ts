@@ -113,7 +113,8 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
     if (problem !== undefined) return unchanged(problem)
     // A former group coordinator can repeat its creation of the state after members have begun to consume.
     const isInUse = before?.stateEpoch === stateEpoch && (before.updatesSinceSnapshot > 0 || before.batches.length > 0)
-    if (isInUse && startOffset === UNSET) return unchanged(SUCCESS)
+    // A group coordinator of Kafka 4.3 also resets offsets without a new epoch.
+    if (isInUse && (startOffset === UNSET || this.#image().hasKafka44Rules)) return unchanged(SUCCESS)
 
     const now = this.#environment.now()
     const value = ShareSnapshotValue.create({

@@ -9,7 +9,8 @@ import {
   ErrorCode,
   type Input,
   type messages,
-  ShareGroupMetadataValue
+  ShareGroupMetadataValue,
+  ShareGroupTargetAssignmentMetadataValue
 } from '@odradek/protocol'
 import type { Partitions } from '../consumer/member.ts'
 import type { GroupState } from '../group/group-state.ts'
@@ -73,16 +74,21 @@ export function beginAlter(
     new Map(Array.from(offsets, ([id, known]) => [id, new Set(known.keys())]))
   )
   const deleting = new Set([...shared.deleting].filter((id) => !offsets.has(id)))
-  const records = offsets.size === 0 ? [] : [sharedRecord(groupId, { ...shared, initializing, deleting }, image)]
-  // A group that is created by altering its offsets needs its own record, so that it exists after a restart.
-  if (stored === undefined && records.length > 0)
-    records.unshift(
-      shareRecord('group', groupId, '', ShareGroupMetadataValue.create({ epoch: group.epoch, metadataHash: 0n }))
-    )
-  return {
-    records,
-    response: { response: AlterShareGroupOffsetsResponse.create({ responses }), stateEpoch: group.epoch, offsets }
+  const response = AlterShareGroupOffsetsResponse.create({ responses })
+  if (offsets.size === 0) return respondWith({ response, stateEpoch: group.epoch, offsets })
+
+  // The new epoch fences late writes of the previous state. A new group has none, but needs its own record too.
+  const epoch = stored === undefined ? group.epoch : group.epoch + 1
+  const records = [
+    shareRecord('group', groupId, '', ShareGroupMetadataValue.create({ epoch, metadataHash: group.metadataHash })),
+    sharedRecord(groupId, { ...shared, initializing, deleting }, image)
+  ]
+  // As after the removal of the last member, an empty group has nothing to assign.
+  if (stored !== undefined && image.hasKafka44Rules) {
+    const assigned = ShareGroupTargetAssignmentMetadataValue.create({ assignmentEpoch: epoch })
+    records.push(shareRecord('targetEpoch', groupId, '', assigned))
   }
+  return { records, response: { response, stateEpoch: epoch, offsets } }
 }
 
 export interface LeavingOffsets {

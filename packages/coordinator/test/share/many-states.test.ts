@@ -175,6 +175,34 @@ test('a creation that is repeated late keeps the progress, but a reset to no off
   assert.equal(await readStart(), -1)
 })
 
+test('from level 4.4, a repeated creation at offset 0 keeps the acknowledged records', async () => {
+  const { bench, shareState, finish } = await prepare()
+  bench.upgradeToKafka44()
+  const creation = { stateEpoch: 1, leaderEpoch: 0, startOffset: 0, deliveryCompleteCount: 0 }
+  const readStart = async () => (await finish(shareState.readSummary(KEYS[0]))).state?.startOffset
+  await finish(shareState.initialize(KEYS[0], creation))
+  await finish(shareState.write(KEYS[0], { ...creation, startOffset: 2, batches: [] }))
+
+  assert.equal((await finish(shareState.initialize(KEYS[0], creation))).errorCode, ErrorCode.NONE)
+  assert.equal(await readStart(), 2)
+  await finish(shareState.initialize(KEYS[0], { ...creation, stateEpoch: 2 }))
+  assert.equal(await readStart(), 0)
+})
+
+test('each change of the offsets fences the writers of the state before it', async () => {
+  const { bench, shareState, finish } = await prepare()
+  const alter = async (startOffset: number) => {
+    const topics = [{ topicName: 'x', partitions: [{ partitionIndex: 0, startOffset }] }]
+    await finish(bench.coordinator.share.alterOffsets(AlterShareGroupOffsetsRequest.create({ groupId: 'g', topics })))
+    return (await finish(shareState.readSummary(KEYS[0]))).state ?? assert.fail('no state')
+  }
+  const earlier = await alter(9)
+  await alter(2)
+
+  assert.equal((await finish(shareState.write(KEYS[0], earlier))).errorCode, ErrorCode.FENCED_STATE_EPOCH)
+  assert.equal((await finish(shareState.readSummary(KEYS[0]))).state?.startOffset, 2)
+})
+
 test('a reset forgets the acknowledged records', async () => {
   const { shareState, finish } = await prepare()
   const start = { stateEpoch: 1, leaderEpoch: 0, startOffset: 0, deliveryCompleteCount: 1 }

@@ -223,3 +223,14 @@ test('a feature does not change while a voter has not registered, unless the met
   controller.call('registerController', { ...registration(), controllerId: 2, zkMigrationReady: false })
   assert.deepEqual(update(controller, 'metadata.version', 25), ['NONE', null])
 })
+
+test('unregistering a voter does not let a feature change without it', () => {
+  const controller = new TestController({ brokers: [1] })
+  controller.voters = [{ id: 1 }, { id: 2 }]
+  const features = [{ name: 'metadata.version', minSupportedVersion: 7, maxSupportedVersion: 33 }]
+  controller.call('registerController', { ...registration(), controllerId: 2, zkMigrationReady: false, features })
+  assert.deepEqual(update(controller, 'metadata.version', 33), ['NONE', null])
+
+  assert.equal(errorName(controller.call('unregisterController', { controllerId: 2 }).errorCode), 'NONE')
+  assert.match(String(update(controller, 'share.version', 1)), /controller 2 has not registered/)
+})
