@@ -24,6 +24,8 @@ import { Stopped } from './slicer.ts'
 
 /** Clients write batches of up to 1 MB before compression by default. */
 const ROOM_BYTES = 1024 * 1024
+/** Half of a segment's maximum size, because a batch can grow when it is compressed again. */
+const MERGED_BYTES_MAX = 1024 ** 3
 const INT32_MAX = 2147483647
 
 export interface CleanOptions {
@@ -213,7 +215,7 @@ function lastRecordsByProducer(log: PartitionLog): Map<number, LastRecord> {
 /** Neighbouring segments are merged while the result stays within the limits. */
 function groupSegments(log: PartitionLog, segments: readonly Segment[]): Segment[][] {
   const { segmentIndexBytes } = log.config
-  const segmentBytes = Math.min(log.config.segmentBytes, log.directory.backgroundRoomBytes)
+  const segmentBytes = Math.min(log.config.segmentBytes, log.directory.backgroundRoomBytes, MERGED_BYTES_MAX)
 
   // No group spans an unverified gap, because a hole could no longer be found within a segment.
   const unverified = log.damage.hasUnverifiedGaps ? log.damage.gaps : []

@@ -7,6 +7,8 @@ import { LogFile } from '../segment/file-pool.ts'
 import { Segment } from '../segment/segment.ts'
 import { removeFiles, unlinkIfThere } from '../segment/segment-files.ts'
 
+/** An index stores positions in 32 bits. */
+export const SEGMENT_BYTES_MAX = 2147483647
 const OUTPUT_BYTES = 1024 * 1024
 const CLEANED_SUFFIXES = SEGMENT_SUFFIXES.map((suffix) => suffix + CLEANED_SUFFIX)
 
@@ -44,6 +46,9 @@ export class SegmentOutput {
   /** Adds the bytes of one batch, and copies them if they are borrowed. Returns true when a write is due. */
   add(bytes: Buffer, source: RecordBatch): boolean {
     const { segment } = this
+    if (segment.size + bytes.length > SEGMENT_BYTES_MAX)
+      throw new Error(`${segment.file.path} would exceed 2 GiB, because its batches grow when they are rewritten`)
+
     const owned = bytes.buffer === source.buffer.buffer ? Buffer.from(bytes) : bytes
     segment.addBatch(source.lastOffset, readBatchHeader(owned).maxTimestamp, owned.length, this.#log.indexIntervalBytes)
     this.nextOffset = source.nextOffset

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { iterateBatches, type KafkaRecord } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
+import { SegmentOutput } from '../../src/cleaner/segment-output.ts'
 import type { LogConfig } from '../../src/log/log-config.ts'
 import type { PartitionLog } from '../../src/log/partition-log.ts'
 import { deleteOldSegments } from '../../src/log/retention.ts'
@@ -419,4 +420,28 @@ test('segments that were deleted during the cleaning do not come back', async ()
   assert.equal(log.logEndOffset, 8)
   await clean()
   assert.deepEqual((await content(log)).sort(), ['4:k2=1', '6:k3=1', '7:same=3'])
+})
+
+test('a cleaned segment cannot outgrow the positions of its index', async () => {
+  const { log } = await fixture()
+  const [batch] = iterateBatches(batchOf([{ key: 'a', value: '1', timestamp: NOW }]))
+  const output = await SegmentOutput.open(log, 0)
+  output.segment.size = 2 ** 31 - 1 - batch.sizeInBytes
+  output.add(batch.bytes(), batch)
+  assert.throws(() => output.add(batch.bytes(), batch), /2 GiB/)
+})
+
+test('segments are merged only up to 1 GiB, which leaves room for batches that grow', async () => {
+  const { log, clean } = await fixture({ segmentBytes: 2 ** 31 - 1 })
+  for (const key of 'abc') {
+    put(log, key, '1')
+    await seal(log)
+  }
+  await log.whenIdle()
+  for (const segment of log.state.segments.slice(0, 3)) segment.size = 2 ** 29
+  await clean()
+  assert.deepEqual(
+    log.state.segments.map(({ baseOffset }) => baseOffset),
+    [0, 2, 3]
+  )
 })

@@ -3,7 +3,7 @@
 
 import { assert, type OffsetSpan } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
-import { SegmentOutput } from '../../cleaner/segment-output.ts'
+import { SEGMENT_BYTES_MAX, SegmentOutput } from '../../cleaner/segment-output.ts'
 import { swapSegments } from '../../cleaner/segment-swap.ts'
 import { writeCleanerOffsets } from '../../directory/directory-files.ts'
 import { CLEANED_SUFFIX, LOG_SUFFIX } from '../../directory/layout.ts'
@@ -16,8 +16,6 @@ import { abortedTxnsIn } from '../../segment/txn-index-files.ts'
 import { watchSegment } from '../detect/inspection.ts'
 import { COMPACTED_MARK } from '../log-damage.ts'
 import { NoCopy } from './copies.ts'
-
-const SEGMENT_BYTES_MAX = 2147483647
 
 interface Rewrite {
   /**
