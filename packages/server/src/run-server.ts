@@ -281,9 +281,9 @@ export function loadConfig(options: RunServerOptions): { config: BrokerConfig; w
   const { config } = loadBrokerConfig(sources)
 
   const absolute = new Map(options.overrides)
-  for (const name of ['log.dir', 'log.dirs', 'metadata.log.dir'] as const) {
-    const paths = [config.get(name)].flat()
-    if (config.isSet(name)) absolute.set(name, paths.map((path) => resolve(path)).join(','))
+  for (const name of ['log.dir', 'log.dirs', 'metadata.log.dir', 'cordoned.log.dirs'] as const) {
+    const paths = [config.get(name)].flat().map((path) => (path === '*' ? path : resolve(path)))
+    if (config.isSet(name)) absolute.set(name, paths.join(','))
   }
   return loadBrokerConfig({ ...sources, overrides: absolute })
 }

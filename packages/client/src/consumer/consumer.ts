@@ -445,7 +445,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    * yet. With `read_committed`, the end is the last stable offset.
    */
   currentLag(target: Named<TopicPartition>): number | undefined {
-    return this.#assignment.require(target).lag(this.#isolation)
+    return this.#positions.lag(this.#assignment.require(target))
   }
 
   /**

@@ -45,6 +45,7 @@ export class Positions {
   readonly #withoutOffset = new WeakSet<PartitionState>()
   /** The `version` with which a partition started at its committed offset. */
   readonly #committedVersions = new WeakMap<PartitionState, number>()
+  #isRequestingEnds = false
 
   constructor(options: PositionsOptions) {
     this.#options = options
@@ -89,6 +90,37 @@ export class Positions {
     if (due.initializing.length > 0 && canStart) this.#initialize(due.initializing)
     this.#resetAll(due.resetting)
     if (due.validating.length > 0) this.#validateAll(due.validating)
+  }
+
+  /** No fetch reports the end of a partition that was paused from the start, so it is requested for a later call. */
+  lag(state: PartitionState): number | undefined {
+    const lag = state.lag(this.#isolation)
+    if (lag === undefined && state.isPaused && state.hasPosition && !this.#isRequestingEnds) {
+      this.#isRequestingEnds = true
+      // After a failure the lag stays unknown, and the next call repeats the request.
+      this.#requestEnds()
+        .catch(() => {})
+        .finally(() => {
+          this.#isRequestingEnds = false
+        })
+    }
+    return lag
+  }
+
+  get #isolation(): 'read_committed' | 'read_uncommitted' {
+    return this.#options.isReadCommitted ? 'read_committed' : 'read_uncommitted'
+  }
+
+  async #requestEnds(): Promise<void> {
+    const { cluster, states, isReadCommitted } = this.#options
+    const end = isReadCommitted ? 'lastStableOffset' : 'highWatermark'
+    const paused = [...states()].filter((state) => state.isPaused && state[end] < 0)
+    const queries = paused.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const }))
+    const options = { ...this.#callOptions, isolationLevel: this.#isolation }
+    const { values } = await listOffsets(cluster, queries, options).outcomes()
+    for (const state of paused) {
+      if (state[end] < 0) state[end] = values.get(state.key)?.offset ?? -1
+    }
   }
 
   /** Handles new metadata, in which leaders may have changed and topics may have been recreated. */
@@ -248,7 +280,7 @@ export class Positions {
   }
 
   async #reset(states: readonly PartitionState[]): Promise<void> {
-    const { cluster, isReadCommitted, resetStrategyFor } = this.#options
+    const { cluster, resetStrategyFor } = this.#options
     const { topics } = cluster.current
     const now = cluster.world.clock.now()
     const resetOffsetSpec = (strategy: ResetStrategy | undefined): OffsetSpec =>
@@ -258,7 +290,7 @@ export class Positions {
 
     const versions = new Map(states.map((state) => [state, state.version]))
     const queries = states.map(({ topic, partition, reset }) => ({ topic, partition, spec: resetOffsetSpec(reset) }))
-    const isolationLevel = isReadCommitted ? 'read_committed' : 'read_uncommitted'
+    const isolationLevel = this.#isolation
     const { values, errors } = await listOffsets(cluster, queries, { ...this.#callOptions, isolationLevel }).outcomes()
     const failure = [...errors.values()].find(({ fatal }) => fatal) ?? [...errors.values()][0]
 

@@ -258,3 +258,26 @@ test('the validation by a leader that was replaced meanwhile is repeated with th
   await respond(9)
   assert.deepEqual([brokers.waiting, brokers.requests(EPOCHS)[1]?.nodeId], [EPOCHS, 2])
 })
+
+for (const [isolationLevel, level] of [
+  ['read_uncommitted', 0],
+  ['read_committed', 1]
+] as const) {
+  test(`currentLag requests the end of a partition that is paused before its first fetch: ${isolationLevel}`, async (t) => {
+    const { brokers, consumer } = scriptedConsumer(t, { isolationLevel })
+    const levels: number[] = []
+    brokers.handlers.ListOffsets = (request: ListOffsetsRequest) => {
+      levels.push(request.isolationLevel)
+      return { topics: about({ offset: 7 }) }
+    }
+    consumer.assign([A0])
+    consumer.pause([A0])
+    await brokers.advance(0)
+    assert.deepEqual([consumer.currentLag(A0), consumer.currentLag(A0)], [undefined, undefined])
+
+    await brokers.advance(0)
+    assert.equal(consumer.currentLag(A0), 7)
+    await brokers.advance(0)
+    assert.deepEqual(levels, [level])
+  })
+}
