@@ -28,7 +28,7 @@ import { allowedClasses } from '../../packages/config/src/allow-list.ts'
 import { toDefinitions } from '../../packages/config/src/definition.ts'
 import { clientDocs } from '../../packages/config/src/docs/client.ts'
 import { limitedSettings } from '../../packages/config/src/next-settings.ts'
-import { conformanceSection } from './conformance-counts.ts'
+import { conformanceSection, upstreamFixesSection } from './conformance-counts.ts'
 
 const root = join(import.meta.dirname, '../..')
 
@@ -102,6 +102,8 @@ A new cluster starts at feature level 4.3, so that both releases can open its da
 See also the [intended differences](docs/reference/differences.md), the [commands](docs/guides/commands.md) and the [settings reference](docs/reference/settings.md).
 
 ${conformanceSection()}
+
+${upstreamFixesSection()}
 
 ## APIs
 

@@ -1,8 +1,10 @@
-// The section of COMPATIBILITY.md about Apache Kafka's own tests, from the counts of `npm run conformance -- --count`.
+// The sections of COMPATIBILITY.md about Apache Kafka's own tests, from the counts of `npm run conformance -- --count`,
+// and about its bug fixes.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { COLUMNS, type Counts } from '../../test/conformance/counts.ts'
+import { readUpstreamFixes } from '../../test/conformance/upstream-fixes.ts'
 
 export function conformanceSection(): string {
   const file = join(import.meta.dirname, '../../test/conformance/counts.json')
@@ -52,4 +54,16 @@ ${controls}
 When a test inspects a broker's internal state, an adapter supplies that state from the node's metadata log, files and metrics. The adapter replaces the tests' principal builders with SASL logins or
 mapping rules, and their no-op share persister and remote storage with real implementations. It also reports that unreleased API versions are disabled.
 The conformance page lists [everything that the adapter substitutes](docs/internals/conformance.md#the-adapter).`
+}
+
+export function upstreamFixesSection(): string {
+  const fixes = readUpstreamFixes()
+  const [newest] = fixes.toSorted((a, b) => b.date.localeCompare(a.date))
+  const ran = fixes.filter(({ method }) => method === 'ran').length
+  const open = fixes.filter(({ verdict }) => verdict === 'affected').length
+
+  return `## Apache Kafka's bug fixes
+
+Odradek follows Apache Kafka's design, so it can share its bugs. \`test/conformance/upstream-fixes.tsv\` has model-labelled verdicts for a sample of ${fixes.length} of Apache's fixes and reports:
+${ran} were run on Odradek, and ${fixes.length - ran} were decided by reading the code. Of these faults, ${open} still affect Odradek. The newest one that was reviewed is ${newest.id} (${newest.date}).`
 }

@@ -21,6 +21,7 @@ import { stallMutants } from './stalls.ts'
 import { storageMutants } from './storage.ts'
 import { changelogMutants, streamsMutants } from './streams.ts'
 import { tieredMutants } from './tiered.ts'
+import { upstreamMutants } from './upstream.ts'
 
 const simulationMutants = [
   quorumMutants,
@@ -52,6 +53,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...offsetMutants,
   ...leadershipMutants,
   ...stallMutants,
+  ...upstreamMutants,
   ...producerMutants,
   ...loadMutants
 ]
