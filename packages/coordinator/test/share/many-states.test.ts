@@ -147,7 +147,7 @@ test('a failed partition is reported with its own topic, whose deletion stays du
   for (const epoch of [0, -1]) await beat('a', 'x', epoch)
   const epoch = share.describe(['g'])[0].groupEpoch
   await alter(1)
-  assert.equal((await finish(shareState.readSummary(KEYS[0]))).state?.stateEpoch, epoch)
+  assert.equal((await finish(shareState.readSummary(KEYS[0]))).state?.stateEpoch, epoch + 1)
   await remove(1)
   await bench.failOver()
   await finish(bench.coordinator.deleteGroups({ apiVersion: 2, clientId: '', clientHost: '' }, ['g']))
