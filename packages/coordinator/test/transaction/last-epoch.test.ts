@@ -171,10 +171,10 @@ test('a new coordinator completes a decision with the version and the next id of
   }
 })
 
-test('every field of a transaction but its last epoch is in its record', () => {
+test('every field of a transaction is in its record', () => {
   const record = transactionRecord(
     't',
-    { ...ongoing, previousProducerId: 6, nextProducerId: 8, startMs: 3, updatedMs: 4 },
+    { ...ongoing, previousProducerId: 6, nextProducerId: 8, lastProducerEpoch: 5, startMs: 3, updatedMs: 4 },
     2
   )
   const { key, value } = transactionRecordSerde.encode(record)

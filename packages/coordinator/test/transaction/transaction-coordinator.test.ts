@@ -256,6 +256,29 @@ describe('InitProducerId', () => {
     await bench.expect(bench.init('t', producer), ErrorCode.PRODUCER_FENCED)
   })
 
+  test('can be repeated at the next coordinator, until another producer takes the id', async () => {
+    for (const isExhausted of [false, true]) {
+      const bench = await TransactionBench.start()
+      const producer = await (isExhausted ? atLastEpoch(bench) : bench.expect(bench.init()))
+      const next = await bench.expect(bench.init('t', producer))
+      await bench.failOver()
+      assert.deepEqual(await bench.expect(bench.init('t', producer)), next)
+
+      await bench.expect(bench.init())
+      await bench.failOver()
+      for (const fenced of [producer, next]) await bench.expect(bench.init('t', fenced), ErrorCode.PRODUCER_FENCED)
+    }
+  })
+
+  test('resumes a producer whose transaction timed out at the previous coordinator', async () => {
+    const bench = await TransactionBench.start()
+    const producer = await bench.expect(bench.init())
+    await bench.expect(bench.add(producer, [0]))
+    await bench.world.advance(80_000)
+    await bench.failOver()
+    assert.equal((await bench.expect(bench.init('t', producer))).producerEpoch, 1)
+  })
+
   test('refuses invalid ids and timeouts', async () => {
     const bench = await TransactionBench.start()
     await bench.expect(bench.init(''), ErrorCode.INVALID_REQUEST)
