@@ -160,7 +160,13 @@ export const ExtensionTag = {
    * Writer: the admin client asks, and the coordinator responds. Reader: the doctor.
    * Without it: the doctor cannot tell when the offsets of a stopped group expire.
    */
-  OFFSET_EXPIRY: 20_350
+  OFFSET_EXPIRY: 20_350,
+  /**
+   * A value of `__transaction_state`: the producer's epoch before its last epoch bump (int16).
+   * Writer: the transaction coordinator. Reader: the next transaction coordinator.
+   * Without it: a producer that repeats InitProducerId after the coordinator has moved gets PRODUCER_FENCED.
+   */
+  LAST_PRODUCER_EPOCH: 20_360
 } as const
 
 export type ExtensionTag = (typeof ExtensionTag)[keyof typeof ExtensionTag]

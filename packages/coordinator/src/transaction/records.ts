@@ -1,10 +1,13 @@
-// The records of `__transaction_state`, in the versions that Apache Kafka 4.3 writes.
+// The records of `__transaction_state`, in the versions that Apache Kafka 4.3 writes, with one tagged field of our own.
 import { DecodeError } from '@odradek/base'
 import {
   decodeRecordType,
   decodeVersioned,
+  ExtensionTag,
   encodeRecordKey,
   encodeVersioned,
+  extensionField,
+  readExtension,
   TransactionLogKey,
   TransactionLogValue
 } from '@odradek/protocol'
@@ -38,7 +41,7 @@ export function transactionRecord(
 
 export const transactionRecordSerde: RecordSerde<TransactionRecord> = {
   encode({ transactionalId, metadata, valueVersion }) {
-    const value = metadata === null ? null : encodeVersioned(TransactionLogValue, toLogValue(metadata), valueVersion)
+    const value = metadata === null ? null : encodeValue(metadata, valueVersion)
     return { key: encodeRecordKey(TransactionLogKey, { transactionalId }), value }
   },
 
@@ -53,6 +56,19 @@ export const transactionRecordSerde: RecordSerde<TransactionRecord> = {
       valueVersion: decoded.version === 0 ? 0 : 1
     }
   }
+}
+
+/** Version 0 has no tagged fields, so it cannot store the last epoch. */
+function encodeValue(metadata: TransactionMetadata, version: 0 | 1): Buffer {
+  const value = toLogValue(metadata)
+  const { lastProducerEpoch } = metadata
+  if (version === 0 || lastProducerEpoch === NO_PRODUCER_EPOCH)
+    return encodeVersioned(TransactionLogValue, value, version)
+
+  const data = Buffer.alloc(2)
+  data.writeInt16BE(lastProducerEpoch)
+  const unknownTaggedFields = [extensionField(ExtensionTag.LAST_PRODUCER_EPOCH, data)]
+  return encodeVersioned(TransactionLogValue, { ...value, unknownTaggedFields }, version)
 }
 
 function toLogValue(metadata: TransactionMetadata): TransactionLogValue {
@@ -75,13 +91,14 @@ function toLogValue(metadata: TransactionMetadata): TransactionLogValue {
 function toTransactionMetadata(value: TransactionLogValue): TransactionMetadata {
   const state = TRANSACTION_STATES[value.transactionStatus]
   if (state === undefined) throw new DecodeError(`${value.transactionStatus} is not a transaction state`)
+  const lastEpoch = readExtension(value, ExtensionTag.LAST_PRODUCER_EPOCH)
   return {
     state,
     producerId: value.producerId,
     previousProducerId: value.previousProducerId,
     nextProducerId: value.nextProducerId,
     producerEpoch: value.producerEpoch,
-    lastProducerEpoch: NO_PRODUCER_EPOCH,
+    lastProducerEpoch: lastEpoch?.length === 2 ? lastEpoch.readInt16BE() : NO_PRODUCER_EPOCH,
     timeoutMs: value.transactionTimeoutMs,
     partitions: new Map((value.transactionPartitions ?? []).map(({ topic, partitionIds }) => [topic, partitionIds])),
     startMs: value.transactionStartTimestampMs,

@@ -37,7 +37,7 @@ export interface TransactionMetadata {
    */
   readonly nextProducerId: number
   readonly producerEpoch: number
-  /** The epoch in the request that caused the last epoch bump, which the producer may retry. -1 after a load. */
+  /** The epoch in the request that caused the last epoch bump, which the producer may retry; -1 if unknown. */
   readonly lastProducerEpoch: number
   readonly timeoutMs: number
   readonly partitions: TransactionPartitions
