@@ -80,6 +80,7 @@ test('dead letters cover exactly the remaining records of their range, with thei
       answering(ProduceRequest, ProduceResponse, ({ acks, topicData }) => {
         assert.equal(acks, -1)
         const [batch] = iterateBatches(topicData[0].partitionData[0].records as Buffer)
+        assert.ok(Math.abs(batch.maxTimestamp - world.clock.now()) <= 1000, 'retention counts from the write')
         sent.push(decodeRecords(batch).map(({ key, headers }) => `${headers[2].value} ${key}`))
         return WRITTEN
       })

@@ -43,6 +43,16 @@ replicaTest(
   }
 )
 
+replicaTest("a new leader does not count its predecessor's copies twice", 'ab|cd|e', async (replica) => {
+  const { log } = replica
+  await replica.copyFromPeer('ab|cd|')
+  const start = (retentionBytes: number): number => {
+    replica.configure({ retentionBytes, isDelete: true })
+    return retainedStartOffset(replica.segments, log, { now: 2000, overdueOffset: 0 })
+  }
+  assert.deepEqual([start(log.state.sizeInBytes), start(69 * 3)], [0, 2])
+})
+
 replicaTest('an expired copy takes no uncopied records before it along', 'ab|cd|e', async (replica) => {
   await replica.copier.copy(replica.log.state.segments[1])
   replica.configure({ retentionMs: 0 })
