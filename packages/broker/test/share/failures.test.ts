@@ -168,3 +168,31 @@ test('a dead letter is repeated while that can help, and one that is given up is
     assertFields(letters.counts.get('g'), reason ? { records: 0, failures: 1 } : { records: 1, failures: 0 })
   }
 })
+
+test('a dead letter waits for a remote record that cannot be read for a moment', async () => {
+  const { world, state, cluster, request, finish } = scriptedCluster([ErrorCode.NONE], (errorCode) => ({
+    responses: [{ partitionResponses: [{ errorCode }] }]
+  }))
+  state.groupConfigs = { g: { 'errors.deadletterqueue.topic.name': 'dlq.g' } }
+  state.topicConfigs = { 'dlq.g': { 'errors.deadletterqueue.group.enable': 'true' } }
+  const failed = (errorCode: number) => ({ errorCode, buffers: [], nextOffset: 0 })
+  let reads = 0
+  const readRemote = async () => {
+    if (++reads === 1) throw new Error('the store is away')
+    if (reads === 2) return failed(ErrorCode.KAFKA_STORAGE_ERROR)
+    const buffers = [encodeBatch({ records: [{ value: 'v' }], timestamp: 1 })]
+    return { errorCode: ErrorCode.NONE, buffers, nextOffset: 1 }
+  }
+  const log = {
+    logStartOffset: 0,
+    read: () => failed(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE),
+    remote: { read: readRemote }
+  }
+  const peers = peersWith(answering(ProduceRequest, ProduceResponse, request))
+  const letters = new DeadLetters(cluster, peers, { create: async () => new Map() })
+  const from = partial<Partition>({ topic: 't', partition: 0, log })
+
+  await finish(letters.write('g', from, [{ ...RANGE, deliveryCount: 1, isRejected: true }], () => true))
+  assert.deepEqual(world.errors, [])
+  assertFields(letters.counts.get('g'), { records: 1, failures: 0 })
+})
