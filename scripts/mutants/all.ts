@@ -1,6 +1,7 @@
 import { addingAndStoppingMutants } from './adding-and-stopping.ts'
 import { applyMutants } from './apply.ts'
 import { clientMutants } from './client.ts'
+import { deadLetterMutants } from './dead-letters.ts'
 import { failoverMutants } from './failover.ts'
 import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
@@ -45,6 +46,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...scheduleMutants,
   ...addingAndStoppingMutants,
   ...retryMutants,
+  ...deadLetterMutants,
   ...registryHistoryMutants,
   ...changelogMutants,
   ...removalMutants,

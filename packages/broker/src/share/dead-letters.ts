@@ -1,7 +1,7 @@
 // Dead letters of share groups (KIP-1191): records that a group archives without an acknowledgement are written to its
 // dead letter topic, with headers for their origin and the reason. Without such a topic nothing is read or written. A
-// write is repeated while the topic has no leader or too few replicas. After a minute, and after any other failure, an
-// error is logged and the record is archived anyway.
+// write is repeated while the topic has no leader or too few replicas, and a read while the storage fails. After a
+// minute, and after any other failure, an error is logged and the record is archived anyway.
 
 import { errorText } from '@odradek/base'
 import { resolveGroupConfig, resolveTopicConfig } from '@odradek/config'
@@ -16,7 +16,7 @@ import {
   ProduceRequest,
   ProduceResponse
 } from '@odradek/protocol'
-import { readAnyTier } from '@odradek/storage'
+import { type ReadResult, readAnyTier } from '@odradek/storage'
 import { RateLimitedLog } from '@odradek/transport'
 import { backoffMs, sleep } from '@odradek/world'
 import type { Peers } from '../cluster/broker-peers.ts'
@@ -54,6 +54,12 @@ interface Destination {
   readonly topicId: string
   readonly index: number
   readonly batchBytesMax: number
+}
+
+interface LetterOptions {
+  readonly hasContent: boolean
+  readonly batchBytesMax: number
+  readonly readAt: (offset: number) => Promise<ReadResult>
 }
 
 export interface DeadLetterCounts {
@@ -98,8 +104,9 @@ export class DeadLetters {
       if (config.get('errors.deadletterqueue.auto.create.topics.enable')) await this.#createTopic(name, mayRetry)
       const destination = this.#destinationIn(name, from.partition)
       const { batchBytesMax } = destination
+      const readAt = (offset: number) => this.#read(from, offset, mayRetry)
       for (const letter of letters) {
-        for await (const batch of buildDeadLetters(groupId, from, letter, { hasContent, batchBytesMax }))
+        for await (const batch of buildDeadLetters(groupId, from, letter, { hasContent, batchBytesMax, readAt }))
           await this.#deliver(destination, batch, mayRetry, counts)
       }
     } catch (error) {
@@ -139,6 +146,20 @@ export class DeadLetters {
       throw new Error('the topic does not have errors.deadletterqueue.group.enable=true')
     const index = from % topic.partitions.size
     return { name, topicId: topic.id, index, batchBytesMax: topicConfig.get('max.message.bytes') }
+  }
+
+  /** A remote store reports a failure by throwing, and a local log by an error code. */
+  async #read({ log }: Partition, offset: number, mayRetry: () => boolean): Promise<ReadResult> {
+    const { world } = this.#cluster
+    for (let failures = 0; ; failures++) {
+      const read = await readAnyTier(log, offset, { maxBytes: READ_BYTES, minOneBatch: true }).catch(errorText)
+      if (typeof read !== 'string' && read.errorCode === ErrorCode.NONE) return read
+
+      const { name, retriable } =
+        typeof read === 'string' ? { name: read, retriable: true } : errorByCode(read.errorCode)
+      if (!retriable || !mayRetry()) throw new Error(`offset ${offset} of ${log.name} cannot be read: ${name}`)
+      await sleep(world, backoffMs(BACKOFF, failures, world))
+    }
   }
 
   async #deliver(
@@ -184,13 +205,11 @@ async function* buildDeadLetters(
   groupId: string,
   from: Partition,
   letter: DeadLetter,
-  { hasContent, batchBytesMax }: { readonly hasContent: boolean; readonly batchBytesMax: number }
+  { hasContent, batchBytesMax, readAt }: LetterOptions
 ): AsyncGenerator<readonly Letter[]> {
   const headersBytes = HEADERS_BYTES + Buffer.byteLength(groupId)
   for (let offset = Math.max(letter.firstOffset, from.log.logStartOffset); offset <= letter.lastOffset; ) {
-    const read = await readAnyTier(from.log, offset, { maxBytes: READ_BYTES, minOneBatch: true })
-    if (read.errorCode !== ErrorCode.NONE)
-      throw new Error(`offset ${offset} of ${from.log.name} cannot be read: ${errorByCode(read.errorCode).name}`)
+    const read = await readAt(offset)
     if (read.nextOffset === offset) return
     const batches = read.buffers.flatMap((buffer) => [...iterateBatches(buffer)]).filter(({ isControl }) => !isControl)
     const isMeant = (record: KafkaRecord): boolean => record.offset >= offset && record.offset <= letter.lastOffset
