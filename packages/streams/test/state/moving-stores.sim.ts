@@ -103,3 +103,23 @@ for (const groupProtocol of ['classic', 'streams'] as const) {
     await sim.complete(cluster.until(() => ask('nobody').every((result) => result === 'missing')))
   })
 }
+
+for (const groupProtocol of ['classic', 'streams'] as const) {
+  test(`an instance is the host of the keys of all its threads: ${groupProtocol}`, async () => {
+    const sim = createSimulation({ seed: 1, logLevel: 'ERROR' })
+    const cluster = await SimulatedCluster.start(sim, { users: 4 })
+    const own = cluster.instance('own', (builder) => builder.table('users', { ...text, store: 'users' }), {
+      groupProtocol,
+      applicationServer: 'own:80',
+      numStreamThreads: 2
+    })
+    const isSpread = (): boolean => own.threads().every(({ activeTasks }) => activeTasks.length === 2)
+
+    await sim.complete(own.start().then(() => cluster.until(isSpread)))
+    // The hosts arrive with the next heartbeats.
+    await sim.advance(11_000)
+
+    const hosts = [0, 1, 2, 3].map((partition) => own.metadataForKey('users', 'k', () => partition)?.activeHost)
+    assert.deepEqual(hosts, Array(4).fill('own:80'))
+  })
+}
