@@ -200,8 +200,10 @@ class GroupApplication implements StreamsApplication {
   }
 
   onServed(served: readonly ServedPartitions[]): void {
+    // Each thread is a member of its own, and the threads of an instance have the same endpoint.
+    const instances = [...Map.groupBy(served, ({ endpoint }) => formatAddress(endpoint))]
     const byHost = (kind: 'active' | 'standby') =>
-      new Map(served.map((each) => [formatAddress(each.endpoint), each[kind]]))
+      new Map(instances.map(([address, threads]) => [address, threads.flatMap((each) => each[kind])]))
     this.#host.onAssignment({ partitionsByHost: byHost('active'), standbyPartitionsByHost: byHost('standby') })
   }
 
