@@ -1,7 +1,7 @@
 // Foreign-key joins whose subscriptions and responses are delayed, overtake each other, or fail.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { StreamsBuilder } from '../../src/index.ts'
+import { type FixedKeyProcessor, type FixedKeyRecord, StreamsBuilder } from '../../src/index.ts'
 import type { OutgoingRecord } from '../../src/processor/record.ts'
 import { SentSubscriptions } from '../../src/serdes/sent-subscriptions.ts'
 import { text } from '../simulated.ts'
@@ -104,6 +104,47 @@ test('a row that loses its partner is deleted, even when it changes again before
   assert.equal(await pipe('La=z1 La=z2'), 'a=null')
   assert.equal(await pipe('Lb=-1 Lb=-2'), 'b=null')
   assert.equal(await pipe('Rx=X2 Rz=Z'), 'a=z2+Z')
+})
+
+/** Forwards each record from a punctuation, which has no input record and so no partition. */
+function delaying(): FixedKeyProcessor<string, string, string> {
+  const held: FixedKeyRecord<string, string>[] = []
+  return {
+    init(context) {
+      context.schedule(1, 'STREAM_TIME', () => {
+        for (const record of held.splice(0)) context.forward(record)
+      })
+    },
+    process: (record) => void held.push(record)
+  }
+}
+
+test('the responses for a row that a punctuator has written go to the partition of its task', async () => {
+  const builder = new StreamsBuilder()
+  builder
+    .stream('L', text)
+    .processValues(delaying)
+    .toTable({ ...text, store: 'rows' })
+    .join(
+      builder.table('R', text),
+      (_: unknown, value: unknown) => String(value),
+      (left: unknown, right: unknown) => `${left}+${right}`
+    )
+  const run = new TaskRun(builder.build())
+  run.task.start()
+  const write = (topic: string, key: Buffer | string | null, value: Buffer | string | null, timestamp: number) => {
+    run.add(topic, key, value, timestamp)
+    return run.work()
+  }
+  const take = (suffix: string) => run.sent.splice(0).filter(({ topic }) => topic.endsWith(suffix))
+
+  await write('L', 'a', 'x', 10)
+  await write('R', 'x', 'X', 20)
+  for (const { topic, key, value } of take('-topic')) await write(topic, key, value, 20)
+  await write('R', 'x', 'X2', 30)
+
+  const partitions = take('-topic').map(({ partition }) => (typeof partition === 'function' ? partition(1) : partition))
+  assert.deepEqual(partitions, [0, 0])
 })
 
 test('unstable hashes are detected even if a task resubscribes more rows than it can remember', () => {
