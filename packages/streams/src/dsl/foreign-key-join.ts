@@ -104,8 +104,11 @@ export function joinByForeignKey(
     foreignTableJoin(join, store as StoreBuilder<SubscriptionStore>)
   )
 
-  const byPartition: StreamPartitioner = (_topic, _key, response) =>
-    (response as SubscriptionResponse<unknown>).primaryPartition ?? undefined
+  // Stored subscriptions may have the partition -1 of a punctuation. Their responses are partitioned by key.
+  const byPartition: StreamPartitioner = (_topic, _key, response) => {
+    const { primaryPartition } = response as SubscriptionResponse<unknown>
+    return primaryPartition === null || primaryPartition < 0 ? undefined : primaryPartition
+  }
   const back = { name: names.responseTopic, sink: names.responseSink, source: names.responseSource }
   const responseSource = addTopic(graph, [response, foreignResponse], back, {
     key,

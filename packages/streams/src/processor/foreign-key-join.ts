@@ -67,11 +67,14 @@ export function subscribe(join: ForeignKeyJoin): Operator {
     let sent: SentSubscriptions
     let values: Serde<unknown>
     let keys: Serde<unknown>
+    let primaryPartition: number
     const isSame = (a: unknown, b: unknown): boolean =>
       a === b || (a !== null && b !== null && toBytes(keys, a, `${topic}-fk`).equals(toBytes(keys, b, `${topic}-fk`)))
     return {
       init(given) {
         context = taskContext(given)
+        // A change that a punctuator has caused has no input record whose partition could be used.
+        primaryPartition = Number(context.taskId.split('_')[1])
         sent = openSent(join, context)
         values = resolveSerde(valueSource, context.serdes, 'value')
         keys = resolveSerde(foreignKey, context.serdes, 'key')
@@ -87,7 +90,6 @@ export function subscribe(join: ForeignKeyJoin): Operator {
         const fresh = keyIn(newValue)
         const hash = newValue === null ? null : murmur3(toBytes(values, newValue, `${topic}-vh`))
         const emit = (to: unknown, instruction: Instruction): void => {
-          const primaryPartition = context.record.partition
           context.forward(
             record.withKey(to).withValue({ hash, instruction, primaryKey: key, primaryPartition, version: 1 })
           )
