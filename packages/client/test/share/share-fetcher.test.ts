@@ -518,6 +518,25 @@ test('a session forgets a revoked partition, and the next one names all others a
   assertFields(brokers.last(FETCH).topics, [{ partitions: [{ partitionIndex: 1 }] }])
 })
 
+test('a late acknowledgement does not put a forgotten partition back into the session', async (t) => {
+  const { brokers, consumer, deliver, poll, sent } = await start(t)
+  const polled = poll(5000)
+  await brokers.advance(1000)
+  await brokers.respond(BEAT, heartbeat(2, [1]))
+  await deliver()
+  // Stands for a record that is held across fetches, as by a renewal or a worker.
+  await deliver(acquired(0))
+  assert.equal(await polled, '0')
+
+  consumer.acknowledge(at(0))
+  await poll()
+  assert.equal(sent(FETCH), 'accept 0-0')
+  assert.deepEqual(
+    brokers.last<ShareFetchRequest>(FETCH).forgottenTopicsData.flatMap(({ partitions }) => partitions),
+    [0]
+  )
+})
+
 test('a signal ends a poll that has records, a commit, and a waiting stream without an error', async (t) => {
   const { brokers, consumer, deliver, poll } = await start(t, { shareAcknowledgementMode: 'implicit' })
   const stop = new AbortController()
