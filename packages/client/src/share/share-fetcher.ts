@@ -517,7 +517,8 @@ export class ShareFetcher {
     const { session } = leader
     if (!session.isOpen) this.#fail(leader.outbox.takeAll(), lostSession())
     const batches = leader.outbox.takeAll()
-    const { added, forgotten } = session.next(wanted)
+    const acknowledged = batches.map(({ partition }) => partition.location)
+    const { added, forgotten } = session.next(wanted, acknowledged)
     leader.fetched = wanted
     const topics = toRequestTopics(added, batches, this.#servesWorker)
     const locks = this.locks.select(leader.id)

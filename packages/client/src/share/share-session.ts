@@ -29,16 +29,23 @@ export class ShareSession {
     return FINAL_EPOCH
   }
 
-  /** The changes that the next fetch must contain, so that the broker knows exactly these partitions. */
-  next(wanted: readonly SharePartitionId[]): { added: SharePartitionId[]; forgotten: SharePartitionId[] } {
+  /**
+   * The changes that the next fetch must contain, so that the broker knows exactly the wanted partitions. The broker also
+   * adds the partitions whose records that fetch acknowledges, unless the fetch forgets them.
+   */
+  next(
+    wanted: readonly SharePartitionId[],
+    acknowledged: readonly SharePartitionId[] = []
+  ): { added: SharePartitionId[]; forgotten: SharePartitionId[] } {
     const next = new Map(
       wanted.filter(({ topicId }) => topicId !== ZERO_UUID).map((each) => [topicIdPartitionKey(each), each])
     )
     const known = this.isOpen ? this.#partitions : new Map<string, SharePartitionId>()
+    const listed = new Map([...known, ...acknowledged.map((each) => [topicIdPartitionKey(each), each] as const)])
     this.#partitions = next
     return {
       added: [...next].filter(([key]) => !known.has(key)).map(([, each]) => each),
-      forgotten: [...known].filter(([key]) => !next.has(key)).map(([, each]) => each)
+      forgotten: [...listed].filter(([key]) => !next.has(key)).map(([, each]) => each)
     }
   }
 
