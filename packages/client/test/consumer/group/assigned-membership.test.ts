@@ -439,6 +439,13 @@ test('tasks wait for all their topics, and read only partitions that exist', asy
   }
 })
 
+test('a task of an unknown subtopology fails the member, which does not accept it', async (t) => {
+  const { respond, poll, events } = await joined(t, STREAMS)
+  await respond({ ...STREAMS.ok(2), activeTasks: [{ subtopologyId: 'other', partitions: [0] }] })
+  await poll()
+  assert.equal(events(), 'PROTOCOL_VIOLATION')
+})
+
 const OF_OTHER_TOPIC = { ...heartbeat(2), assignment: { topicPartitions: [{ topicId: OTHER_ID, partitions: [0] }] } }
 
 test('the same partition of another topic is a new assignment, which no heartbeat confirms during the revocation', async (t) => {
