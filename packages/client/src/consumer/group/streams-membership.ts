@@ -1,8 +1,8 @@
 // The protocol of streams groups (KIP-1071): the coordinator assigns tasks, and the consumer reads their partitions.
 // Heartbeats run in the background; tasks change only inside poll.
 
-import { type Input, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
-import type { KafkaError } from '../../errors.ts'
+import { ErrorCode, type Input, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
+import { KafkaError } from '../../errors.ts'
 import type { BackgroundHeartbeat } from '../../group/background-heartbeat.ts'
 import type { CallOptions, TopicPartition } from '../../types.ts'
 import { AssignedMembership, type AssignedMembershipOptions, type ResolvedTarget } from './assigned-membership.ts'
@@ -49,6 +49,15 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
         [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)]
       ])
     )
+    const unknown = tasks.find(({ subtopologyId, partitions }) => partitions.length > 0 && !sources.has(subtopologyId))
+    if (unknown !== undefined) {
+      const message = `The group has assigned a task of subtopology ${unknown.subtopologyId}, which this application does not have. Check the group's assignor, and that all instances run the same topology`
+      this.fail(
+        new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: 'PROTOCOL_VIOLATION', message, retriable: false })
+      )
+      return undefined
+    }
+
     const read = tasks.map(({ subtopologyId, partitions }) => ({
       topics: sources.get(subtopologyId) ?? [],
       partitions
