@@ -30,8 +30,8 @@ export class ShareSession {
   }
 
   /**
-   * The changes that the next fetch must contain, so that the broker knows exactly the wanted partitions. The broker also
-   * adds the partitions whose records that fetch acknowledges, unless the fetch forgets them.
+   * The changes that the next fetch must contain, so that the broker knows exactly the wanted partitions. The broker
+   * also adds the partitions whose records that fetch acknowledges, unless the fetch forgets them.
    */
   next(
     wanted: readonly SharePartitionId[],
