@@ -125,6 +125,21 @@ test('nothing is fetched before onAssigned has returned', async (t) => {
   assert.equal(fetching(), '0@7')
 })
 
+test('a poll returns no buffered record of a partition that was lost', async (t) => {
+  const { brokers, consumer, deliver, poll } = scriptedConsumer(t, { maxPollRecords: 1, enableAutoCommit: false })
+  const onLost = t.mock.fn(() => {})
+  const responses: object[] = [heartbeat(1, [0])]
+  brokers.handlers[BEAT] = () => responses.shift() ?? heartbeat(1)
+  consumer.subscribe('a', { onLost })
+  const first = consumer.poll(500)
+  await deliver(batch(0, 'kkk'))
+  assert.equal((await first).toArray().length, 1)
+
+  responses.push(refusal('FENCED_MEMBER_EPOCH'), heartbeat(2, []))
+  await brokers.advance(1000)
+  assert.deepEqual([await poll(), onLost.mock.callCount(), consumer.assignment()], ['', 1, []])
+})
+
 test('a close during a revocation does not call the listener a second time', async (t) => {
   const { promise, resolve } = Promise.withResolvers<void>()
   const onRevoked = t.mock.fn(() => promise)

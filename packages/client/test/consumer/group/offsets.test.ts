@@ -13,7 +13,7 @@ import {
   TOPIC_ID,
   watch
 } from '../../support/scripted-brokers.ts'
-import { about, assigned, batch, committed } from '../../support/scripted-consumer.ts'
+import { about, assigned, batch, committed, scriptedConsumer } from '../../support/scripted-consumer.ts'
 
 const OFFSETS = [{ ...A0, offset: 5, leaderEpoch: 0, metadata: 'm' }]
 const refused = (...codes: Code[]) => ({ topics: about(...codes.map(refusal)) })
@@ -192,6 +192,25 @@ test('close waits for a commit in the background, whose callback gets the first 
   assert.deepEqual(errors, ['NOT_COORDINATOR'])
   assert.equal(closed.state, 'done')
   assert.throws(() => consumer.commitAsync(OFFSETS), { code: 'CLIENT_CLOSED' })
+})
+
+test('close fails a commit in the background that finds no coordinator', async (t) => {
+  const { brokers, consumer } = scriptedConsumer(t, { enableAutoCommit: false })
+  delete brokers.handlers.FindCoordinator
+  const failures: boolean[] = []
+  consumer.commitAsync(OFFSETS, (error) => failures.push(error !== undefined))
+  const closed = watch(consumer.close({ timeoutMs: 500 }))
+  await brokers.advance(1000)
+  assert.notEqual(closed.state, 'pending')
+  assert.deepEqual([failures, brokers.count('OffsetCommit')], [[true], 0])
+})
+
+test('no fetch repeats the records of a response that is consumed in several polls', async (t) => {
+  const { brokers, consumer, deliver, poll, fetching } = await assigned(t, { maxPollRecords: 2 })
+  await deliver(batch(0, 'kkk'))
+  assert.deepEqual([await poll(), await poll(), await poll()], ['0 1', '2', ''])
+  await brokers.advance(0)
+  assert.deepEqual([brokers.count('Fetch'), fetching(), await consumer.position(A0)], [2, '0@3', 3])
 })
 
 test('a new assignment commits up to a manual commit within the last poll, and a partition that returns is committed anew', async (t) => {
