@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { gunzipSync } from 'node:zlib'
+import { SimpleHeaderConverter } from '../src/converters/header-converter.ts'
 import { JsonConverter } from '../src/converters/json-converter.ts'
 import { StringConverter } from '../src/converters/simple-converters.ts'
 import { Decimal } from '../src/data/decimal.ts'
@@ -68,4 +69,24 @@ test('a timestamp that a Date cannot hold is refused', () => {
   const schema = '{"type":"int64","name":"org.apache.kafka.connect.data.Timestamp"}'
   const bytes = Buffer.from(`{"schema":${schema},"payload":9223372036854775807}`)
   assert.throws(() => new JsonConverter().toConnect(bytes), { name: 'DataException', message: /beyond the year/ })
+})
+
+test('a null struct field keeps its null with replace.null.with.default=false', () => {
+  const field = '{"type":"string","optional":true,"default":"x","field":"a"}'
+  const bytes = Buffer.from(`{"schema":{"type":"struct","fields":[${field}]},"payload":{"a":null}}`)
+  const converter = new JsonConverter({ 'replace.null.with.default': 'false' })
+  const { schema, value } = converter.toConnect(bytes)
+
+  assert.deepEqual(value, { a: null })
+  assert.match(String(converter.fromConnect(schema, value)), /"payload":\{"a":null\}/)
+  assert.deepEqual(new JsonConverter().toConnect(bytes).value, { a: 'x' })
+})
+
+test('a header keeps the elements of a mixed list in any order, and a huge exponent is not expanded', () => {
+  const converter = new SimpleHeaderConverter()
+  for (const text of ['[1,"a",2]', '["a",1,2]', '[1,2,"a"]', '{"a":1,"b":"x","c":2}', '1E+100000000']) {
+    const { schema, value } = converter.toConnect(Buffer.from(text))
+    assert.equal(String(converter.fromConnect(schema, value)), text)
+    assert.equal(schema?.values ?? null, null, text)
+  }
 })

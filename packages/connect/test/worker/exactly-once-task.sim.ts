@@ -239,3 +239,15 @@ scenario(
     await assertCommitted(bench, { values: ['slow', 1, 2], offsets: [21, 2] })
   }
 )
+
+scenario('an abort without an open transaction has no effect', async (bench) => {
+  const read: Read = async function* ({ transaction }) {
+    await transaction?.abort()
+    yield record(1)
+    await transaction?.commit()
+    await transaction?.abort()
+  }
+
+  assert.equal(await start(bench, read, BY_CONNECTOR).ended, undefined)
+  await assertCommitted(bench, { values: [1], offsets: [1] })
+})

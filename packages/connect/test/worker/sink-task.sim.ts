@@ -678,3 +678,19 @@ scenario(
     assert.deepEqual(await allCommitted(bench), { 'in-0': 1 })
   }
 )
+
+scenario('a sink receives the headers that a transform has added', async (bench) => {
+  const settings = {
+    transforms: 'add',
+    'transforms.add.type': 'org.apache.kafka.connect.transforms.InsertHeader',
+    'transforms.add.header': 'origin',
+    'transforms.add.value.literal': 'west'
+  }
+  const { written } = await start(bench, ['1'], {}, settings)
+  await untilCommitted(bench, 1)
+
+  assert.deepEqual(
+    written[0].headers.map(({ name, value }) => [name, value]),
+    [['origin', 'west']]
+  )
+})

@@ -257,3 +257,45 @@ scenario(
     assert.equal((await cluster.values('out')).length, 50)
   }
 )
+
+scenario('a tolerated refusal does not skip the record that is being converted meanwhile', async (bench, cluster) => {
+  bench.addSlowConverter()
+  await bench.createRefusingTopic('refusing')
+  const records = [record(1, 'refusing'), { ...record(2), value: 'slow' }, record(3)]
+  start(bench, yielding(records), { 'errors.tolerance': 'all', 'value.converter': 'slow' })
+
+  await cluster.until(() => stored(bench))
+  assert.deepEqual(stored(bench), { at: 3 })
+  assert.deepEqual(await cluster.values('out'), ['slow', '3'])
+})
+
+scenario('a batch with a filtered record is written once, although one of its topics is late', async (bench, cluster) => {
+  start(bench, yielding([{ ...record(1), value: null }, record(2), record(3, 'late')]), {
+    transforms: 'drop',
+    'transforms.drop.type': 'org.apache.kafka.connect.transforms.Filter',
+    'transforms.drop.predicate': 'tombstone',
+    predicates: 'tombstone',
+    'predicates.tombstone.type': 'org.apache.kafka.connect.transforms.predicates.RecordIsTombstone'
+  })
+  await bench.settle()
+  assert.equal(stored(bench), undefined)
+
+  await cluster.admin.createTopics([{ name: 'late' }])
+  await cluster.until(() => stored(bench))
+  assert.deepEqual([await cluster.values('out'), await cluster.values('late')], [['2'], ['3']])
+})
+
+scenario('the last commit of a task waits for a periodic commit that is in progress', async (bench, cluster) => {
+  bench.writeDelayMs = 700
+  const task = start(bench, async function* () {
+    yield record(1)
+    await cluster.sleep(1200)
+    // An overlapping write would now finish first, and the older offset would replace it.
+    bench.writeDelayMs = 0
+    yield record(2)
+  })
+
+  assert.equal(await task.ended, undefined)
+  await bench.settle()
+  assert.deepEqual(stored(bench), { at: 2 })
+})
