@@ -1,6 +1,7 @@
 import { addingAndStoppingMutants } from './adding-and-stopping.ts'
 import { applyMutants } from './apply.ts'
 import { clientMutants } from './client.ts'
+import { connectLookupMutants } from './connect-lookups.ts'
 import { deadLetterMutants } from './dead-letters.ts'
 import { failoverMutants } from './failover.ts'
 import { httpMutants } from './http.ts'
@@ -54,6 +55,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...pauseMutants,
   ...offsetMutants,
   ...leadershipMutants,
+  ...connectLookupMutants,
   ...stallMutants,
   ...upstreamMutants,
   ...producerMutants,

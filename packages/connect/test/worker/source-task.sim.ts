@@ -269,21 +269,24 @@ scenario('a tolerated refusal does not skip the record that is being converted m
   assert.deepEqual(await cluster.values('out'), ['slow', '3'])
 })
 
-scenario('a batch with a filtered record is written once, although one of its topics is late', async (bench, cluster) => {
-  start(bench, yielding([{ ...record(1), value: null }, record(2), record(3, 'late')]), {
-    transforms: 'drop',
-    'transforms.drop.type': 'org.apache.kafka.connect.transforms.Filter',
-    'transforms.drop.predicate': 'tombstone',
-    predicates: 'tombstone',
-    'predicates.tombstone.type': 'org.apache.kafka.connect.transforms.predicates.RecordIsTombstone'
-  })
-  await bench.settle()
-  assert.equal(stored(bench), undefined)
+scenario(
+  'a batch with a filtered record is written once, although one of its topics is late',
+  async (bench, cluster) => {
+    start(bench, yielding([{ ...record(1), value: null }, record(2), record(3, 'late')]), {
+      transforms: 'drop',
+      'transforms.drop.type': 'org.apache.kafka.connect.transforms.Filter',
+      'transforms.drop.predicate': 'tombstone',
+      predicates: 'tombstone',
+      'predicates.tombstone.type': 'org.apache.kafka.connect.transforms.predicates.RecordIsTombstone'
+    })
+    await bench.settle()
+    assert.equal(stored(bench), undefined)
 
-  await cluster.admin.createTopics([{ name: 'late' }])
-  await cluster.until(() => stored(bench))
-  assert.deepEqual([await cluster.values('out'), await cluster.values('late')], [['2'], ['3']])
-})
+    await cluster.admin.createTopics([{ name: 'late' }])
+    await cluster.until(() => stored(bench))
+    assert.deepEqual([await cluster.values('out'), await cluster.values('late')], [['2'], ['3']])
+  }
+)
 
 scenario('the last commit of a task waits for a periodic commit that is in progress', async (bench, cluster) => {
   bench.writeDelayMs = 700
