@@ -694,3 +694,14 @@ scenario('a sink receives the headers that a transform has added', async (bench)
     [['origin', 'west']]
   )
 })
+
+scenario('a sink is given the current partition count of a topic that has just grown', async (bench, cluster) => {
+  const { contexts } = await start(bench, ['1'])
+  await untilCommitted(bench, 1)
+  assert.equal(await contexts[0].countPartitions?.('in'), 1)
+
+  await cluster.admin.createPartitions({ in: { totalCount: 3 } })
+  await cluster.sleep(200)
+  assert.equal(await contexts[0].countPartitions?.('in'), 3)
+  assert.equal(await contexts[0].countPartitions?.('missing'), 0)
+})
