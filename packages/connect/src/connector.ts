@@ -247,7 +247,7 @@ export interface SinkContext {
   readonly valueConverter?: string
   /** Returns the partition's current end offset. Absent without a broker, as in `writeTo`. */
   endOffset?(partition: SinkPartition): Promise<number>
-  /** Returns the topic's current partition count. Absent in `writeTo`. */
+  /** Returns the topic's current partition count, or 0 if the topic is unknown. Absent in `writeTo`. */
   countPartitions?(topic: string): Promise<number>
   /**
    * For an upsert sink: whether the record is delivered after all earlier records in the topic's other partitions, and

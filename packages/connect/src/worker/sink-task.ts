@@ -21,6 +21,7 @@ import { createSinkNotes } from './sink-notes.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, taskName } from './task.ts'
 import { createDeadLetterQueue } from './topic-creation.ts'
+import { countSinkPartitions } from './topic-lookups.ts'
 
 const POLL_MS = 500
 const PUT: FailedStage = { name: 'TASK_PUT', type: 'org.apache.kafka.connect.sink.SinkTask' }
@@ -197,7 +198,7 @@ export class SinkTask implements RunningTask {
         const ends = await this.#consumer.endOffsets([{ topic, partition }], { signal })
         return ends.get(`${topic}-${partition}`) ?? Number.POSITIVE_INFINITY
       },
-      countPartitions: async (topic) => (await this.#consumer.partitionsFor(topic)).length,
+      countPartitions: (topic) => countSinkPartitions(this.#host, topic, { settings: this.#settings, signal }),
       isInOrder: async (record) => (await this.#keyed?.isInOrder(rawRecordOf(record) ?? record)) === true,
       notes: createSinkNotes(this.#host.offsets, this.#id.connector, (message) => this.#warn(message)),
       progress: this.#keyed?.progress,

@@ -1,6 +1,6 @@
-// Lets a source look up the ids and partition counts of its topics.
+// Lets a connector look up the ids and partition counts of its topics.
 
-import type { SourceContext } from '../connector.ts'
+import { RetriableError, type SourceContext } from '../connector.ts'
 import type { Settings } from '../settings.ts'
 import { createAdminLike, type TaskHost } from './task.ts'
 
@@ -21,4 +21,21 @@ export function createTopicLookups(
     partitionCounts: async (topics) =>
       new Map((await describe(topics)).map(([name, { partitions }]) => [name, partitions.length]))
   }
+}
+
+/**
+ * Returns 0 for an unknown topic. It asks a broker, because the consumer's metadata can be minutes old, and a sink
+ * trusts the order of a topic that has one partition.
+ */
+export async function countSinkPartitions(
+  host: TaskHost,
+  topic: string,
+  { settings, signal }: { settings: Settings; signal: AbortSignal }
+): Promise<number> {
+  await using admin = createAdminLike(host, settings, 'consumer')
+  const { values, errors } = await admin.describeTopics([topic], { signal }).outcomes()
+  const error = errors.get(topic)
+  if (error !== undefined && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+    throw error.retriable ? new RetriableError(error.message, { cause: error }) : error
+  return values.get(topic)?.partitions.length ?? 0
 }
