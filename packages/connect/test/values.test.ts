@@ -90,3 +90,14 @@ test('a header keeps the elements of a mixed list in any order, and a huge expon
     assert.equal(schema?.values ?? null, null, text)
   }
 })
+
+test('the JsonConverter reads numbers with leading zeros, and leaves strings as they are', () => {
+  const read = (text: string) => plain.toConnect(Buffer.from(text)).value
+  assert.deepEqual(read('{"a":007,"b":[-01,00,100,00.05],"é":"\\" 007"}'), {
+    a: 7,
+    b: [-1, 0, 100, 0.05],
+    é: '" 007'
+  })
+  assert.equal(read('009007199254740993'), 9007199254740993n)
+  for (const text of ['{"a":007', '00x1', '"007']) assert.throws(() => read(text), { reason: 'JSON_MALFORMED' }, text)
+})
