@@ -22,7 +22,8 @@ import {
   parseJson,
   quote,
   untypedMark,
-  untypedValue
+  untypedValue,
+  withoutLeadingZeros
 } from './json-text.ts'
 
 export const jsonConverterSettings = definePluginSettings({
@@ -119,7 +120,21 @@ export class JsonConverter implements Converter {
   toConnect(bytes: Uint8Array | null): SchemaAndValue {
     if (bytes === null || (bytes.length === 0 && !this.#hasEnvelope)) return { schema: null, value: null }
     if (bytes.length === 0) return this.readDocument(null)
-    return this.readDocument(this.#isExact ? parseExactly(bytes) : parseJson(bytes, this.#hasDecimals))
+    return this.readDocument(this.#parse(bytes))
+  }
+
+  #parse(bytes: Uint8Array): Json {
+    try {
+      return this.#parseStrictly(bytes)
+    } catch (error) {
+      const repaired = withoutLeadingZeros(bytes)
+      if (repaired.length === bytes.length) throw error
+      return this.#parseStrictly(repaired)
+    }
+  }
+
+  #parseStrictly(bytes: Uint8Array): Json {
+    return this.#isExact ? parseExactly(bytes) : parseJson(bytes, this.#hasDecimals)
   }
 
   /** Like `toConnect`, for JSON that is already parsed. */

@@ -52,6 +52,14 @@ export function parseJson(bytes: Uint8Array, isExact = false): Json {
   }
 }
 
+/** Matches a string, which may be unterminated, or the leading zeros of a number. */
+const STRING_OR_ZEROS = /("[^"\\]*(?:\\.[^"\\]*)*"?)|(?<![\w.])0+(?=\d)/gs
+
+/** JSON does not allow numbers such as 007, but Java's JsonConverter reads them. */
+export function withoutLeadingZeros(bytes: Uint8Array): Buffer {
+  return Buffer.from(Buffer.from(bytes).toString('latin1').replace(STRING_OR_ZEROS, '$1'), 'latin1')
+}
+
 /**
  * Converts parsed JSON to Connect values, adding float markers. Like Java, keeps the low 64 bits of an integer and
  * rounds other numbers to a double, unless `keepsDigits` is set.
