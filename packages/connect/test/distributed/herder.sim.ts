@@ -62,6 +62,18 @@ scenario('startup fails when a request of it is denied, and its stop leaves no c
   }
 })
 
+scenario('startup waits a minute for the brokers that its topics need', async (workers, cluster) => {
+  const shortage = cluster.inject('CreateTopics', { error: 'INVALID_REPLICATION_FACTOR' })
+  const early = workers.create('early')
+  await assert.rejects(early.herder.start(), /cannot be created/)
+  await early.herder.stop()
+
+  void cluster.sleep(5000).then(() => shortage.remove())
+  const worker = await workers.start('w')
+  assert.ok((await cluster.admin.listTopics()).has('configs'))
+  assert.deepEqual(worker.machine.errors, [])
+})
+
 scenario('a config topic needs one partition', async (workers, cluster) => {
   await cluster.admin.createTopics([{ name: 'configs', numPartitions: 2, configs: { 'cleanup.policy': 'compact' } }])
   await assert.rejects(workers.start('w'), /needs exactly one/)
