@@ -34,7 +34,7 @@ import { type ConfigChange, type ConfigSnapshot, configRecords } from './config-
 import { ConfigStore } from './config-store.ts'
 import { Fencing } from './fencing.ts'
 import type { Assignment } from './group-protocol.ts'
-import { ensureTopic } from './internal-topics.ts'
+import { ensureWorkerTopics } from './internal-topics.ts'
 import { LocalWork } from './local-work.ts'
 import { buildStatus, restartPlan } from './reports.ts'
 import { REBALANCING, RequestQueue } from './request-queue.ts'
@@ -177,10 +177,10 @@ export class DistributedHerder implements Herder {
 
   /** Resolves when the worker has joined the group. */
   async start(): Promise<void> {
-    const { kafka, worker } = this.options
+    const { world, kafka, worker } = this.options
     const admin = kafka.admin()
     try {
-      await Promise.all((['config', 'offset', 'status'] as const).map((purpose) => ensureTopic(admin, worker, purpose)))
+      await ensureWorkerTopics(admin, worker, { world, signal: this.#stopping.signal })
     } finally {
       await admin.close()
     }

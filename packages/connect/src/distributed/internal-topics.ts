@@ -1,15 +1,20 @@
 // The compacted topics in which a cluster's workers store configs, offsets and statuses. The first worker creates them
 // from its `config.storage.*`, `offset.storage.*` and `status.storage.*` settings.
 
-import type { Admin, NewTopic } from '@odradek/client'
+import { type Admin, KafkaError, type NewTopic } from '@odradek/client'
+import type { World } from '@odradek/world'
 import type { Settings } from '../settings.ts'
 import { ConfigError, required } from '../settings.ts'
+import { sleep } from '../worker/waiting.ts'
 import { workerFlag } from '../worker-settings.ts'
 
 export type Purpose = 'config' | 'offset' | 'status'
 
 const PARTITIONS: Readonly<Record<Purpose, number>> = { config: 1, offset: 25, status: 5 }
 const REPLICAS = 3
+const BROKERS_WAIT_MS = 60_000
+const RETRY_MS = 1000
+const LOGGER = 'org.apache.kafka.connect.util.TopicAdmin'
 
 export const internalTopicName = (worker: Settings, purpose: Purpose): string =>
   required(worker, `${purpose}.storage.topic`)
@@ -72,4 +77,30 @@ export async function ensureTopic(
     throw new ConfigError(
       `${prefix}topic: ${name} has cleanup.policy=${policy}, which would delete state of the connectors; set cleanup.policy=compact`
     )
+}
+
+/** Ensures a worker's three topics. Waits for missing brokers, which may be starting at the same time as the worker. */
+export async function ensureWorkerTopics(
+  admin: Admin,
+  worker: Settings,
+  { world, signal }: { world: World; signal: AbortSignal }
+): Promise<void> {
+  const endMs = world.clock.monotonicMs() + BROKERS_WAIT_MS
+  for (let attempt = 0; ; attempt++) {
+    try {
+      await Promise.all((['config', 'offset', 'status'] as const).map((purpose) => ensureTopic(admin, worker, purpose)))
+      return
+    } catch (error) {
+      if (!lacksBrokers(error) || signal.aborted || world.clock.monotonicMs() >= endMs) throw error
+      if (attempt === 0)
+        world.logger.log('WARN', LOGGER, `Waiting up to ${BROKERS_WAIT_MS} ms for more brokers: ${error.message}`)
+      await sleep(world, RETRY_MS, signal)
+    }
+  }
+}
+
+function lacksBrokers(error: unknown): error is Error {
+  return (
+    error instanceof Error && error.cause instanceof KafkaError && error.cause.code === 'INVALID_REPLICATION_FACTOR'
+  )
 }
