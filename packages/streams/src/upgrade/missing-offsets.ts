@@ -89,7 +89,7 @@ function refusal(applicationId: string, subject: string, topics: readonly string
   return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
     code: 'ILLEGAL_STATE',
     retriable: false,
-    message: `${subject}, but no committed offsets, and require.committed.offsets is set. ${CAUSE}. To keep the state, set the offsets of each input topic${including} to the time of the stop: ${command}. ${REBUILD}`,
+    message: `${subject}, but no committed offsets, and require.committed.offsets is set. ${CAUSE}. To keep the state, set the offsets of each input topic${including} to the time of the stop, or earlier if the application had lag: ${command}. ${REBUILD}`,
     reason: 'STATE_WITHOUT_OFFSETS',
     details: { applicationId }
   })
