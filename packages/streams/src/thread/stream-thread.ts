@@ -80,10 +80,10 @@ export class StreamThread {
   readonly #work: WorkTracker
   readonly #isExactlyOnce: boolean
   /**
-   * The first offset that was read from each partition. After an aborted transaction, tasks restart there if nothing
-   * has been committed yet.
+   * The first offset that was read from each partition, and then the last one that this thread committed. After an
+   * aborted transaction, tasks restart there if the coordinator reports no offset.
    */
-  readonly #firstOffsets = new Map<string, { offset: number; inTopicId: string | undefined }>()
+  readonly #restartOffsets = new Map<string, { offset: number; inTopicId: string | undefined }>()
   readonly #committed = new Map<string, number>()
   /** Undefined for a classic group, whose retention counts from its last member. */
   readonly #renewal: RenewalTimer | undefined
@@ -366,7 +366,7 @@ export class StreamThread {
     for (const [{ topic, partition }, own] of taken) {
       const key = partitionKey(topic, partition)
       const [{ offset, topicId }] = own
-      if (!this.#firstOffsets.has(key)) this.#firstOffsets.set(key, { offset, inTopicId: topicId })
+      if (!this.#restartOffsets.has(key)) this.#restartOffsets.set(key, { offset, inTopicId: topicId })
     }
     for (const [topicPartition, own] of taken) await this.#take(topicPartition, own)
 
@@ -416,7 +416,12 @@ export class StreamThread {
     this.#nextCommitMs = end + Math.min(retryMs, options.settings['commit.interval.ms'])
     if (!isCommitted) return
 
-    for (const { topic, partition, offset } of offsets) this.#committed.set(partitionKey(topic, partition), offset)
+    for (const { topic, partition, offset } of offsets) {
+      const key = partitionKey(topic, partition)
+      this.#committed.set(key, offset)
+      const restart = this.#restartOffsets.get(key)
+      if (restart !== undefined) restart.offset = offset
+    }
     this.#host.onCommitted(offsets)
 
     // Progress resets the `task.timeout.ms` timer. A commit without offsets counts as progress only if no work is
@@ -633,7 +638,7 @@ export class StreamThread {
         await this.#seek(slot, topicPartition, found?.offset)
       }
 
-      if (isNew) this.#tasks.restore(slot, committed)
+      if (isNew) this.#tasks.restore(slot, committed, this.#restartOffsets)
       if (slot.state === 'restoring') this.#consumer.pause(own)
     }
 
@@ -673,18 +678,23 @@ export class StreamThread {
 
   /** A source may have its own reset policy, and repartition topics are read from the beginning. */
   async #seek({ task }: TaskSlot, topicPartition: TopicPartition, committed: number | undefined): Promise<void> {
-    const { topology, world } = this.#host
+    const { topology, world, options } = this.#host
     const key = partitionKey(topicPartition.topic, topicPartition.partition)
     if (committed !== undefined) {
       this.#committed.set(key, committed)
       task.queues.skipTo(topicPartition, committed)
     }
-    const first = this.#firstOffsets.get(key)
-    if (first !== undefined) return this.#consumer.seek(topicPartition, committed ?? first)
+    const restart = this.#restartOffsets.get(key)
+    if (restart !== undefined) return this.#consumer.seek(topicPartition, committed ?? restart)
     const source = sourceFor(this.#tasks.sources(), topicPartition.topic, (name) => this.#tasks.qualifiedName(name))
     const policy = source?.topics.some((name) => topology.internalTopics.has(name)) ? 'earliest' : source?.offsetReset
     if (policy !== undefined)
-      await seekToStart(this.#consumer, topicPartition, { policy, committed, nowMs: world.clock.now() })
+      return seekToStart(this.#consumer, topicPartition, { policy, committed, nowMs: world.clock.now() })
+
+    // Nothing is restored into this table. The consumer's own lookup could still find an offset, and skip its rows.
+    const isEmptyTable = committed === undefined && [...topology.sourceChangelogs.values()].includes(topicPartition.topic)
+    if (isEmptyTable && options.consumers.main.autoOffsetReset === 'earliest')
+      this.#consumer.seekToBeginning([topicPartition])
   }
 
   async #revoked(partitions: readonly TopicPartition[]): Promise<void> {
@@ -702,7 +712,7 @@ export class StreamThread {
   async #drop(partitions: readonly TopicPartition[]): Promise<void> {
     for (const topicPartition of partitions) {
       await this.#tasks.remove(topicPartition)
-      this.#firstOffsets.delete(partitionKey(topicPartition.topic, topicPartition.partition))
+      this.#restartOffsets.delete(partitionKey(topicPartition.topic, topicPartition.partition))
       this.#committed.delete(partitionKey(topicPartition.topic, topicPartition.partition))
     }
     this.#host.onChange()

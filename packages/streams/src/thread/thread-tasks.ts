@@ -268,15 +268,20 @@ export class ThreadTasks {
     this.#byPartition.set(topicPartition.topic, slots)
   }
 
-  /** Restores the stores in the background, then starts the task. */
-  restore(slot: TaskSlot, committed: CommittedOffsets): void {
+  /**
+   * Restores the stores in the background, then starts the task. An input without a committed offset resumes at its
+   * entry in `restartOffsets`, so a table that uses it as its changelog is restored up to there.
+   */
+  restore(slot: TaskSlot, committed: CommittedOffsets, restartOffsets: CommittedOffsets): void {
     const time = committedTime(slot.partitions, committed)
     if (this.#canReplay) slot.task.committedTime = time
     // The time of a checkpoint applies only with the task's own offsets, which a tool or their expiry may have removed.
     if (time < 0 || time === Number.POSITIVE_INFINITY) {
       for (const [, store] of slot.task.stores()) segmentedState(store)?.forgetCheckpointTime()
     }
-    const restorations = this.#restorations(slot, committed)
+    const keys = slot.partitions.map(({ topic, partition }) => partitionKey(topic, partition))
+    const resumeOffsets = new Map(keys.map((key) => [key, committed.get(key) ?? restartOffsets.get(key)]))
+    const restorations = this.#restorations(slot, resumeOffsets)
 
     const begin = (): void => {
       if (this.#slots.get(slot.task.id) !== slot || slot.task.isCancelled) return
