@@ -165,3 +165,34 @@ test('a complete commit to another table says nothing about the files of this on
   const commit = event({ snapshot_id: 1, valid_through_ts: 1, table_reference: { ...TABLE, name: 'u' } })
   assert.equal(await (await open()).adopt([written('a'), commit]), 'a')
 })
+
+test('a control topic that a lagging broker does not know yet is awaited if it has been used', async () => {
+  const unknown = { code: 'UNKNOWN_TOPIC_OR_PARTITION' }
+  for (const [evidence, expected] of [
+    ['snapshot', 'a'],
+    ['group', 'a'],
+    ['none', ''],
+    ['denied', '']
+  ]) {
+    const { adopt, commitAsApache } = await open()
+    if (evidence === 'snapshot') await commitAsApache(0)
+    let isKnown = false
+    const adopted = await adopt([written('a')], {
+      partitionsFor: async () => (isKnown ? [{ partition: 0 }] : []),
+      async committed() {
+        if (evidence === 'denied') return Promise.reject({ code: 'GROUP_AUTHORIZATION_FAILED' })
+        return new Map([['control-iceberg-0', evidence === 'group' ? { offset: 0 } : undefined]])
+      },
+      async endOffsets() {
+        isKnown = true
+        return new Map([['control-iceberg-0', 1]])
+      }
+    })
+    assert.deepEqual([adopted, isKnown], [expected, expected !== ''], evidence)
+  }
+
+  const { adopt, commitAsApache, warnings } = await open()
+  await commitAsApache(0)
+  await adopt([], { partitionsFor: async () => [], endOffsets: () => Promise.reject(unknown) })
+  assert.match(warnings.join(), /^there is no topic control-iceberg/)
+})
