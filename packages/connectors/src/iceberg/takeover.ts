@@ -3,7 +3,7 @@
 // committed here, with the control topic as one more source in the table's offsets, so that only one task adopts them.
 
 import { topicPartitionKey } from '@odradek/base'
-import type { ConsumerRecord } from '@odradek/client'
+import type { Consumer, ConsumerRecord, KafkaError } from '@odradek/client'
 import { RetriableError } from '@odradek/connect'
 import { AvroInput } from '@odradek/schema-registry/avro-model'
 import { type Range, type Source, TableOffsets } from './offsets.ts'
@@ -76,7 +76,7 @@ async function* readControlTopic(environment: SinkEnvironment): AsyncGenerator<C
   const client = { 'group.id': `${groupId(environment)}-coord` }
   await using uncommitted = context.createConsumer?.({ ...client, 'isolation.level': 'read_uncommitted' })
   if (uncommitted === undefined) return
-  const found = await uncommitted.partitionsFor(topic, { signal }).catch((error) => {
+  const found = await findControlPartitions(environment, uncommitted).catch((error) => {
     if (error.code !== 'TOPIC_AUTHORIZATION_FAILED') throw error
   })
   if (!found?.length) return await checkUnreadTopic(environment, { isDenied: found === undefined })
@@ -96,13 +96,52 @@ async function* readControlTopic(environment: SinkEnvironment): AsyncGenerator<C
   }
 }
 
-async function checkUnreadTopic(environment: SinkEnvironment, { isDenied }: { isDenied: boolean }): Promise<void> {
-  const { routes, forTable, 'iceberg.control.topic': topic } = environment.settings
-  const risk = `files that Apache's sink has announced in ${topic} but not committed cannot be adopted`
-  if (isDenied && routes.length === 0) environment.context.log(`${topic} may not be read, so ${risk}`, 'WARN')
+/**
+ * A lagging broker may not know the topic. Most clusters have no control topic, so only a trace of Apache's sink
+ * justifies waiting for it.
+ */
+async function findControlPartitions(
+  environment: SinkEnvironment,
+  consumer: Consumer
+): Promise<readonly { readonly partition: number }[]> {
+  const { signal } = environment.context
+  const { 'iceberg.control.topic': topic } = environment.settings
+  const found = await consumer.partitionsFor(topic, { signal })
+  if (found.length > 0) return found
+
+  const first = { topic, partition: 0 }
+  try {
+    const wasUsed =
+      (await listTablesOfApache(environment)).length > 0 ||
+      (await consumer.committed([first], { signal })).get(topicPartitionKey(first)) !== undefined
+    if (!wasUsed) return []
+    // Unlike partitionsFor, an offset lookup retries an unknown topic for a few seconds.
+    await consumer.endOffsets([first], { signal })
+  } catch (error) {
+    const { code } = error as KafkaError
+    if (code === 'GROUP_AUTHORIZATION_FAILED' || code === 'UNKNOWN_TOPIC_OR_PARTITION') return []
+    throw error
+  }
+  return await consumer.partitionsFor(topic, { signal })
+}
+
+/** The configured tables whose latest snapshot has the offsets of Apache's sink. */
+async function listTablesOfApache(environment: SinkEnvironment): Promise<string[]> {
+  const { routes, forTable } = environment.settings
+  const names: string[] = []
   for (const { name } of routes) {
     const table = await loadTable(environment, name)
-    if (!table || !branchHead(table.metadata, forTable(name).branch)?.summary?.[summaryName(environment)]) continue
+    if (table && branchHead(table.metadata, forTable(name).branch)?.summary?.[summaryName(environment)])
+      names.push(name)
+  }
+  return names
+}
+
+async function checkUnreadTopic(environment: SinkEnvironment, { isDenied }: { isDenied: boolean }): Promise<void> {
+  const { routes, 'iceberg.control.topic': topic } = environment.settings
+  const risk = `files that Apache's sink has announced in ${topic} but not committed cannot be adopted`
+  if (isDenied && routes.length === 0) environment.context.log(`${topic} may not be read, so ${risk}`, 'WARN')
+  for (const name of await listTablesOfApache(environment)) {
     if (isDenied)
       throw new Error(`${risk}: let the task's consumer read that topic, and the group ${groupId(environment)}-coord`)
     environment.context.log(`there is no topic ${topic}, so for ${name} ${risk}`, 'WARN')
