@@ -65,6 +65,14 @@ test('punctuations skip missed intervals, and stay due while those of another pr
   assert.equal(punctuations.next, 53)
 })
 
+test('a punctuation is called once at a time so large that its interval does not advance it', () => {
+  const punctuations = new Punctuations()
+  let count = 0
+  punctuations.schedule({ owner: 'a', time: 0, intervalMs: 1 }, () => assert.equal(++count, 1))
+  punctuations.call(2 ** 63)
+  assert.equal(count, 1)
+})
+
 test('the idle time runs from the latest record, and a late one only makes it wait', () => {
   const time = new IdleTime(100)
   assert.equal(time.streamTime(5000), -1)
