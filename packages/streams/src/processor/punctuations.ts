@@ -51,7 +51,8 @@ export class Punctuations {
       due.punctuate(now)
       hasCalled = true
       due.time += (Math.floor((now - due.time) / due.intervalMs) + 1) * due.intervalMs
-      if (!due.isCancelled) this.#queue.add(due)
+      // Near the largest timestamp, rounding can swallow the interval, and the punctuation would be due forever.
+      if (!due.isCancelled && due.time > now) this.#queue.add(due)
     }
     for (const other of others) this.#queue.add(other)
     return hasCalled
