@@ -135,6 +135,7 @@ const REFUSALS: [RegExp, () => unknown][] = [
   [/has a list of -1/, () => decodeAssignmentInfo(hex('00000001 ffffffff'))],
   [/has a list of 255/, () => decodeAssignmentInfo(hex('00000001 000000ff'))],
   [/cannot end with 6/, () => changeSerde(string()).deserialize(hex('06'), 't')],
+  [/cannot have a new value of 5 bytes/, () => changeSerde(string()).deserialize(hex('0a 61 62 02'), 't')],
   [/a list begins with 0/, () => readList('00')],
   [/cannot have 255 entries/, () => readList('01 000000ff')],
   [/ends within an entry/, () => readList('01 00000001 00000002 61')]
