@@ -42,6 +42,8 @@ function decodeChange<V>(bytes: Buffer, read: (part: Buffer) => V): Change<V> {
   if (kind === OLD) return { newValue: null, oldValue: read(data), isLatest }
   if (kind === NEW) return { newValue: read(data), oldValue: null, isLatest }
   const { value: length, end } = readVarint(data, 0)
+  if (length < 0 || end + length > data.length)
+    throw new DecodeError(`a change of a table with ${data.length} bytes cannot have a new value of ${length} bytes`)
   return { newValue: read(data.subarray(end, end + length)), oldValue: read(data.subarray(end + length)), isLatest }
 }
 
