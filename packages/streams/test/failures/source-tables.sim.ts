@@ -1,8 +1,8 @@
-// A table whose source topic is its changelog, when the coordinator reports no offset although it has one.
+// A table whose source topic is its changelog, when its committed offset is reported as missing or a query fails.
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import type { Consumer } from '@odradek/client'
-import { StreamsBuilder, type Topology } from '../../src/index.ts'
+import { KeyQuery, StreamsBuilder, type Topology } from '../../src/index.ts'
 import { exactlyOnce, text } from '../simulated.ts'
 import { type App, scenario } from './app.ts'
 
@@ -58,4 +58,13 @@ scenario('a table that starts without offsets reads its topic from the beginning
   await cluster.send('in', [['other', 'b']])
   await cluster.until(async () => (await cluster.values('out')).includes('b'))
   assert.equal(streams.keyValueStore('s').get('k'), 'a')
+})
+
+scenario('a query that fails in the store is not reported as a missing key', async (app) => {
+  const streams = await startWithRow(app)
+  const query = KeyQuery.withKey<string, string>('k')
+  assert.equal(streams.query({ store: 's', query }).onlyPartitionResult, 'a')
+
+  query.run = () => assert.fail('the value is unreadable')
+  assert.throws(() => streams.query({ store: 's', query }).onlyPartitionResult, { code: 'STORE_UNAVAILABLE' })
 })
