@@ -273,8 +273,17 @@ class Results<R> implements StateQueryResult<R> {
   get onlyPartitionResult(): R | undefined {
     const found = [...this.partitionResults.values()].filter((each) => each.isSuccess && each.result !== undefined)
     if (found.length > 1) throw storeUnavailable(`${found.length} partitions have a result: read partitionResults`)
-    if (found.length === 0) this.#onUnprovenMiss?.()
-    return found[0]?.isSuccess ? found[0].result : undefined
+    if (found[0]?.isSuccess) return found[0].result
+
+    if (this.#onUnprovenMiss !== undefined) {
+      this.#onUnprovenMiss()
+      return undefined
+    }
+    for (const [partition, each] of this.partitionResults) {
+      if (!each.isSuccess && each.failureReason === 'STORE_EXCEPTION')
+        throw storeUnavailable(`The query failed in partition ${partition}: ${each.failureMessage}`)
+    }
+    return undefined
   }
 
   get position(): Position {
