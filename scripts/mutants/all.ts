@@ -7,6 +7,7 @@ import { failoverMutants } from './failover.ts'
 import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
 import { loadMutants } from './load.ts'
+import { missingAnswerMutants } from './missing-answers.ts'
 import type { Mutant } from './mutant.ts'
 import { offsetMutants } from './offsets.ts'
 import { pauseMutants } from './pauses.ts'
@@ -54,6 +55,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...replayMutants,
   ...pauseMutants,
   ...offsetMutants,
+  ...missingAnswerMutants,
   ...leadershipMutants,
   ...connectLookupMutants,
   ...stallMutants,
