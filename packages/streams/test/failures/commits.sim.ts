@@ -1,6 +1,14 @@
 // What a thread commits, repeats and writes to its stores when requests fail and partitions move.
 import assert from 'node:assert/strict'
-import { keyValueStore, StreamRecord, StreamsBuilder, type StreamsOptions, Topology } from '../../src/index.ts'
+import {
+  type KeyValueStore,
+  keyValueStore,
+  type ProcessorContext,
+  StreamRecord,
+  StreamsBuilder,
+  type StreamsOptions,
+  Topology
+} from '../../src/index.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from '../../src/thread/offset-metadata.ts'
 import { exactlyOnce, text } from '../simulated.ts'
 import { App, CLASSIC, failureOf, scenario, TIMESTAMP } from './app.ts'
@@ -590,3 +598,28 @@ scenario(
   },
   { topics: { x: 2, y: 3 } }
 )
+
+scenario('the changes of putAll are rolled back with their transaction', async (app, cluster) => {
+  const appender = () => {
+    let store: KeyValueStore<string, string>
+    return {
+      init(context: ProcessorContext<string, string>) {
+        store = context.getStateStore<KeyValueStore<string, string>>('s')
+      },
+      process(record: StreamRecord<string, string>) {
+        store.putAll([['k', (store.get('k') ?? '') + record.value]])
+      }
+    }
+  }
+  const topology = new Topology()
+    .addSource('source', 'in', text)
+    .addProcessor('p', appender, 'source')
+    .addStateStore(keyValueStore('s', { ...text, storeSupplier: app.storeSupplier }), 'p')
+  const streams = await app.start(exactlyOnce, topology)
+  const refusal = cluster.inject('TxnOffsetCommit', { error: 'ILLEGAL_GENERATION', times: 1 })
+  await app.send('a')
+  await app.untilCommitted(1)
+
+  assert.equal(refusal.count, 1)
+  assert.equal(streams.keyValueStore('s').get('k'), 'a')
+})
