@@ -31,6 +31,6 @@ export const missingAnswerMutants: readonly Mutant[] = [
     breaks: 'I1',
     file: 'packages/connectors/src/iceberg/takeover.ts',
     edits: [['if (!wasUsed) return []', 'return []']],
-    killedBy: { file: 'test/iceberg/takeover.test.ts', title: 'a control topic that a lagging broker does not know yet' }
+    killedBy: { file: 'test/iceberg/takeover.test.ts', title: 'a control topic that a lagging broker does not know' }
   }
 ]

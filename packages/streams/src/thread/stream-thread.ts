@@ -692,7 +692,8 @@ export class StreamThread {
       return seekToStart(this.#consumer, topicPartition, { policy, committed, nowMs: world.clock.now() })
 
     // Nothing is restored into this table. The consumer's own lookup could still find an offset, and skip its rows.
-    const isEmptyTable = committed === undefined && [...topology.sourceChangelogs.values()].includes(topicPartition.topic)
+    const isEmptyTable =
+      committed === undefined && [...topology.sourceChangelogs.values()].includes(topicPartition.topic)
     if (isEmptyTable && options.consumers.main.autoOffsetReset === 'earliest')
       this.#consumer.seekToBeginning([topicPartition])
   }

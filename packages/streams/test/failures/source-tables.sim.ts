@@ -32,7 +32,7 @@ async function hideOffsets({ cluster }: App): Promise<Disposable> {
 }
 
 for (const writer of ['this instance', 'an earlier instance']) {
-  scenario(`a task that restarts without offsets keeps the rows of ${writer}, and repeats none`, async (app, cluster) => {
+  scenario(`a task that restarts without offsets keeps the rows of ${writer}`, async (app, cluster) => {
     let streams = await startWithRow(app)
     if (writer === 'an earlier instance') {
       await streams.close()
