@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { COLUMNS, type Counts } from '../../test/conformance/counts.ts'
-import { readUpstreamFixes } from '../../test/conformance/upstream-fixes.ts'
+import { LAST_REVIEWED, readUpstreamFixes } from '../../test/conformance/upstream-fixes.ts'
 
 export function conformanceSection(): string {
   const file = join(import.meta.dirname, '../../test/conformance/counts.json')
@@ -58,12 +58,12 @@ The conformance page lists [everything that the adapter substitutes](docs/intern
 
 export function upstreamFixesSection(): string {
   const fixes = readUpstreamFixes()
-  const [newest] = fixes.toSorted((a, b) => b.date.localeCompare(a.date))
   const ran = fixes.filter(({ method }) => method === 'ran').length
   const open = fixes.filter(({ verdict }) => verdict === 'affected').length
 
   return `## Apache Kafka's bug fixes
 
 Odradek follows Apache Kafka's design, so it can share its bugs. \`test/conformance/upstream-fixes.tsv\` has model-labelled verdicts for a sample of ${fixes.length} of Apache's fixes and reports:
-${ran} were run on Odradek, and ${fixes.length - ran} were decided by reading the code. Of these faults, ${open} still affect Odradek. The newest one that was reviewed is ${newest.id} (${newest.date}).`
+${ran} were run on Odradek, and ${fixes.length - ran} were decided by reading the code. Of these faults, ${open} still affect Odradek.
+The last commit of Apache that was reviewed is \`${LAST_REVIEWED.commit}\` (${LAST_REVIEWED.date}).`
 }

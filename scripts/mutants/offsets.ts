@@ -121,7 +121,7 @@ export const offsetMutants: readonly Mutant[] = [
     name: 'offsets: a share group skips an added partition',
     breaks: 'G2',
     file: 'packages/coordinator/src/share/initialize.ts',
-    edits: [['shared.initialized.has(topicId) ? 0', 'false ? 0']],
+    edits: [['isAdded(key) ? 0', 'false ? 0']],
     killedBy: {
       file: 'packages/client/test/share/added-partitions.sim.ts',
       title: 'a stopped share group reads an added partition'

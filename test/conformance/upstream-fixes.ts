@@ -2,6 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
+/** The next review continues after this commit of Apache Kafka. */
+export const LAST_REVIEWED = { commit: 'd79bd502ec', date: '2026-08-22' }
+
 const COLUMN_COUNT = 7
 const VERDICTS = ['fixed', 'has the fix', 'immune by design', 'not applicable', 'affected']
 const NAMED_TEST = /^(\S+\.(?:test|sim|fuzz|e2e|long)\.ts): (.+)$/

@@ -96,7 +96,9 @@ test('no copied ACL allows writing, and denials stay whole', async () => {
 test('an internal topic that another process has just created is not an error', async () => {
   const admin = (code: string) => ({
     listTopics: topics(),
-    createTopics: () => outcomes({}, { t: failure(code, false) })
+    createTopics: async (_: unknown, options?: { ifNotExists?: boolean }) => {
+      if (code !== 'TOPIC_ALREADY_EXISTS' || !options?.ifNotExists) throw failure(code, false)
+    }
   })
   const create = (code: string) => {
     const pair = createPair({}, admin(code))

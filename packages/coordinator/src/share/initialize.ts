@@ -59,11 +59,16 @@ export function initializePartitions(
   if (missing.size === 0) return undefined
   const deleting = new Set([...shared.deleting].filter((id) => !missing.has(id)))
   records.push(sharedRecord(groupId, { ...shared, initializing: union(shared.initializing, missing), deleting }, image))
-  // A group gets state for all partitions of a topic at once, so a further partition was added since. It starts at offset
-  // 0, because `latest` would skip the records between its creation and its first fetch.
-  const initialState = (topicId: Uuid) => ({
+  // A group gets state for all partitions of a topic at once, so one above them was added since. It starts at offset 0,
+  // because `latest` would skip the records between its creation and its first fetch.
+  const isAdded = ({ topicId, partition }: SharePartitionKey): boolean =>
+    shared.initialized
+      .get(topicId)
+      ?.values()
+      .some((known) => known < partition) === true
+  const initialState = (key: SharePartitionKey) => ({
     stateEpoch: epoch,
-    startOffset: shared.initialized.has(topicId) ? 0 : UNSET_START_OFFSET
+    startOffset: isAdded(key) ? 0 : UNSET_START_OFFSET
   })
   return () => start(state, groupId, missing, initialState)
 }
@@ -76,11 +81,10 @@ function start(
   state: GroupState,
   groupId: string,
   partitions: Partitions,
-  initialState: (topicId: Uuid) => Pick<ShareStateWrite, 'stateEpoch' | 'startOffset'>
+  initialState: (key: SharePartitionKey) => Pick<ShareStateWrite, 'stateEpoch' | 'startOffset'>
 ): void {
   const { shareState } = state
-  const work = () =>
-    forEachPartition(groupId, partitions, (key) => shareState.initialize(key, initialState(key.topicId)))
+  const work = () => forEachPartition(groupId, partitions, (key) => shareState.initialize(key, initialState(key)))
   state.environment.tasks.start(initializeTaskName(groupId), work, (outcome) => {
     const results = outcome.status === 'fulfilled' ? outcome.value : []
     const failed = results.find(({ outcome: { errorCode } }) => errorCode !== ErrorCode.NONE)
