@@ -21,10 +21,11 @@ for (const [title, sentinel] of Object.entries<Record<string, string>>({
       const files = [
         declared('compact,delete', 90_000_000),
         declared('delete', 90_000_000),
-        declared('compact,delete', '31536000000001')
+        declared('compact,delete', '31536000000001'),
+        topic(NAME, 'config: { retention.ms: 172800000 }')
       ]
       for (const file of files) {
-        for (const flags of ['--complete --allow-loss', '--complete --check']) await apply(file, flags)
+        for (const flags of ['--complete', '--complete --check']) await apply(file, flags)
         assert.deepEqual(await configsOf(NAME), sentinel)
       }
 
@@ -32,4 +33,21 @@ for (const [title, sentinel] of Object.entries<Record<string, string>>({
       assert.equal((await configsOf(NAME))['retention.ms'], '-1')
     }
   )
+
+  scenario(`--allow-loss replaces a sentinel with the declared retention: ${title}`, async (scene) => {
+    const { apply, configure, configsOf } = scene
+    await apply(declared('compact,delete', 90_000_000), '--last-applied shop')
+
+    for (const [retentionMs, flags] of [
+      [90_000_000, '--complete'],
+      [100_000_000, '--last-applied shop']
+    ] as const) {
+      const file = declared('compact,delete', retentionMs)
+      await configure(NAME, sentinel)
+      assert.match(await apply(file, `${flags} --dry-run`), /open windows: use --allow-loss/)
+
+      await apply(file, `${flags} --allow-loss`)
+      assert.equal((await configsOf(NAME))['retention.ms'], String(retentionMs))
+    }
+  })
 }

@@ -70,15 +70,16 @@ export async function apply(argv: readonly string[], io: CommandIo): Promise<num
     input: args.rest.includes('-') ? io.input : undefined
   })
 
+  const allowsLoss = args.has('allow-loss')
   const needsRegistry = () => declarations.subjects.length > 0
   return await withApplyClients(args, io, needsRegistry, async (clients, address, kafka) => {
     const plan =
       name === undefined
-        ? await planApply(clients, declarations, { isComplete: args.has('complete'), isCheck: args.has('check') })
+        ? await planApply(clients, declarations, { isComplete: args.has('complete'), isCheck: args.has('check'), allowsLoss })
         : await planSinceLastApplied(
             { ...clients, producer: kafka.producer(), openConsumer: (options) => kafka.consumer(options) },
             declarations,
-            { name, isAdditive: args.has('additive'), isNewCluster: args.has('new-cluster'), signal: io.signal }
+            { name, isAdditive: args.has('additive'), isNewCluster: args.has('new-cluster'), allowsLoss, signal: io.signal }
           )
     io.out(formatPlan(plan, { address }))
     return await runPlan(plan, { args, io, throttle, files })

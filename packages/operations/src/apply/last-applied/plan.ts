@@ -12,6 +12,7 @@ interface Options {
   readonly isAdditive: boolean
   /** Existing topics were auto-created by clients, so even the first run changes them. */
   readonly isNewCluster: boolean
+  readonly allowsLoss?: boolean
   readonly signal: AbortSignal
 }
 
@@ -25,12 +26,12 @@ export async function planSinceLastApplied(
   declarations: Declarations,
   options: Options
 ): Promise<Plan> {
-  const { name, isAdditive, isNewCluster, signal } = options
+  const { name, isAdditive, isNewCluster, allowsLoss, signal } = options
   const text = '--last-applied supports only topics, users and subjects'
   requireNoProblems([...declarations.queues, ...declarations.connectors].map(({ place }) => ({ place, text })))
 
   // Read the record second. If a concurrent first run has begun to create a user, its baseline then exists.
-  const survey = await planApply(clients, declarations, { onlyMissing: true })
+  const survey = await planApply(clients, declarations, { onlyMissing: true, allowsLoss })
   if (survey.problems.length > 0) return survey
   const missing = new Set(survey.changes.map(changeKey))
   const stored = await readLastApplied(clients, name, signal)
@@ -45,7 +46,8 @@ export async function planSinceLastApplied(
   const isPending = (key: string) => missing.has(key) || (isNewCluster && !stored && key.startsWith('topic '))
   const last = Object.fromEntries(Object.entries(stored?.entries ?? declared).filter(([key]) => !isPending(key)))
   const next = isAdditive ? selectAdditions({ last, next: declared, missing }) : { ...last, ...declared }
-  const plan = await planApply(clients, selectChanges(declarations, { last, next, missing }), { isPartial: true })
+  const selected = selectChanges(declarations, { last, next, missing })
+  const plan = await planApply(clients, selected, { isPartial: true, allowsLoss })
 
   // The baseline is written first, so that the next run completes a user whose creation was interrupted.
   const generation = stored?.generation ?? 0

@@ -1,5 +1,6 @@
 // A Streams application turns off the retention of its windowed changelogs with a sentinel, so that the brokers delete
-// no open windows. A file that was exported earlier still has the previous retention, and must not restore it.
+// no open windows. A file that was exported earlier still has the previous retention, and restores it only with
+// --allow-loss.
 import { hasChangelogSentinel } from '@odradek/base'
 import type { DeclaredTopic } from '../declarations.ts'
 import type { TopicState } from './topic-state.ts'
@@ -18,7 +19,8 @@ export function keepSentinel(
   if (!topic.name.endsWith('-changelog') || !hasChangelogSentinel(current)) return undefined
 
   const after = { ...current, ...topic.configs }
-  const keepsEveryWindow = after['cleanup.policy'] === 'compact' || Number(after['retention.ms']) < 0
+  // The policy must be declared, because `compact` may be part of the sentinel.
+  const keepsEveryWindow = topic.configs['cleanup.policy'] === 'compact' || Number(after['retention.ms']) < 0
   if (keepsEveryWindow && !hasChangelogSentinel(after)) return undefined
 
   // The brokers' default size limit could delete open windows too.
@@ -28,6 +30,6 @@ export function keepSentinel(
 
   const configs = { ...topic.configs, ...Object.fromEntries(kept.map((name) => [name, current[name]])) }
   const listed = kept.map((name) => `${name}=${current[name]}`).join(', ')
-  const note = `keeps ${listed}, with which a Streams application protects its open windows: use odradek config set to override this`
+  const note = `keeps ${listed}, with which a Streams application protects its open windows: use --allow-loss with odradek apply to override this`
   return { topic: { ...topic, configs }, note }
 }

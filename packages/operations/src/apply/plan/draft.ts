@@ -108,6 +108,8 @@ export interface PlanOptions {
   readonly isPartial?: boolean
   /** The plan only reports drift and is never executed, so it needs no passwords. */
   readonly isCheck?: boolean
+  /** The user has consented to losses in advance, so a declared retention also replaces a changelog's sentinel. */
+  readonly allowsLoss?: boolean
 }
 
 export class Draft {
@@ -124,16 +126,18 @@ export class Draft {
   readonly isComplete: boolean
   readonly isPartial: boolean
   readonly isCheck: boolean
+  readonly allowsLoss: boolean
 
   constructor(
     clients: ApplyClients,
-    { onlyMissing = false, isComplete = false, isPartial = false, isCheck = false }: PlanOptions
+    { onlyMissing = false, isComplete = false, isPartial = false, isCheck = false, allowsLoss = false }: PlanOptions
   ) {
     this.clients = clients
     this.onlyMissing = onlyMissing
     this.isComplete = isComplete
     this.isPartial = isPartial
     this.isCheck = isCheck
+    this.allowsLoss = allowsLoss
   }
 
   /** Returns whether the run makes the change. If not, it is listed as a difference. */

@@ -59,7 +59,7 @@ export async function planTopics(draft: Draft, topics: readonly DeclaredTopic[])
     const queue = await findOwningQueue(draft.clients.admin, each.topic.name).catch(operational)
     each.topic = addResets(each.topic, { overrides: each.state.own, belongsToQueue: queue !== undefined })
   }
-  for (const each of kept) {
+  for (const each of draft.allowsLoss ? [] : kept) {
     const changelog = keepSentinel(each.topic, each.state)
     if (changelog === undefined) continue
     each.topic = changelog.topic
