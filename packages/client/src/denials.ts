@@ -81,6 +81,10 @@ export function nameReadPermission(error: KafkaError, groupId: string | null | u
   return namePermission(error, { topic: ['Read', topic], group: ['Read', groupId ?? undefined] })
 }
 
+export function nameDescribePermission(error: KafkaError, topic: string): KafkaError {
+  return namePermission(error, { topic: ['Describe', topic] })
+}
+
 export function nameWritePermission(error: KafkaError, topic: string): KafkaError {
   // A user who may not write to any topic is refused a producer id, before the topic is checked.
   const resourceType = error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED ? 'topic' : undefined

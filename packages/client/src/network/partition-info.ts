@@ -1,5 +1,6 @@
 // The results of partitionsFor and listTopics, like Java's PartitionInfo.
 import { ErrorCode } from '@odradek/protocol'
+import { nameDescribePermission } from '../denials.ts'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { CallOptions, TopicPartition } from '../types.ts'
 import type { Cluster, MetadataOptions } from './cluster.ts'
@@ -50,7 +51,7 @@ export function fetchPartitionInfos(
       if (each === undefined || each.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
       const message = `${name}: ${new KafkaError(each.errorCode).message}`
       const error = errorForCode(each.errorCode, message)
-      if (error !== undefined) throw error
+      if (error !== undefined) throw nameDescribePermission(error, name)
       found.set(name, partitionInfos(metadata, each))
     }
     return found

@@ -9,6 +9,7 @@ import {
   OffsetFetchResponse
 } from '@odradek/protocol'
 import { UNKNOWN_TOPIC_MS } from '../../admin/driver.ts'
+import { nameReadPermission } from '../../denials.ts'
 import { trace } from '../../diagnostics.ts'
 import { KafkaError, writeError } from '../../errors.ts'
 import type { Cluster, ClusterCallOptions } from '../../network/cluster.ts'
@@ -218,7 +219,7 @@ export class OffsetStore {
         if (unknown.length > 0) await cluster.metadata(distinctTopics(offsets), { refresh: true, signal })
         const goneTopics = new Set(offsets.filter((each) => isGone(cluster, each)).map(({ topic }) => topic))
         const isIgnoredTopic = (topic: string): boolean => options.isAutomatic === true && goneTopics.has(topic)
-        const sender = { isConsumerProtocol: this.#options.isConsumerProtocol(), generationId: current.generationId }
+        const sender = { ...current, groupId, isConsumerProtocol: this.#options.isConsumerProtocol() }
         const error =
           commitError(response, sender, isIgnoredTopic) ?? findOmitted(offsets, answeredPartitions(response))
         if (error === undefined) {
@@ -368,7 +369,7 @@ function answeredPartitions({ topics }: OffsetCommitResponse): Set<string> {
 
 function commitError(
   response: OffsetCommitResponse,
-  { isConsumerProtocol, generationId }: { readonly isConsumerProtocol: boolean; readonly generationId: number },
+  { isConsumerProtocol, groupId, generationId }: ConsumerGroupMetadata & { readonly isConsumerProtocol: boolean },
   isIgnoredTopic: (topic: string) => boolean
 ): KafkaError | undefined {
   let worst: KafkaError | undefined
@@ -387,7 +388,7 @@ function commitError(
       const message = isFenced
         ? fencedMessage(errorCode)
         : `${partitionKey(topic, partitionIndex)}: ${new KafkaError(errorCode).message}`
-      const error = new KafkaError(errorCode, { message, retriable })
+      const error = nameReadPermission(new KafkaError(errorCode, { message, retriable }), groupId, topic)
       if (worst === undefined || (worst.retriable && error.fatal)) worst = error
     }
   }
