@@ -17,6 +17,7 @@ import { registryHistoryMutants } from './registry-histories.ts'
 import { removalMutants } from './removals.ts'
 import { replayMutants } from './replays.ts'
 import { leadershipMutants, pausedLeaderMutants, replicationMutants } from './replication.ts'
+import { restrictedMutants } from './restricted.ts'
 import { retryMutants } from './retries.ts'
 import { ruleMutants } from './rules.ts'
 import { scheduleMutants } from './schedules.ts'
@@ -44,6 +45,7 @@ const simulationMutants = [
 
 export const allMutants: readonly (Mutant & { readonly simulation?: string })[] = [
   ...simulationMutants,
+  ...restrictedMutants,
   ...ruleMutants,
   ...scheduleMutants,
   ...addingAndStoppingMutants,

@@ -38,6 +38,7 @@ test('a grant is refused if a name is missing, superfluous, or would match other
     [{ role: 'queue-worker', names: { queue: ['a'], topic: ['a'] } }, /takes no topic: it takes queue/],
     [{ role: 'consumer', names: { topic: ['a'], group: [''] } }, /empty group/],
     [{ role: 'queue-worker', names: { queue: ['*'] } }, /cannot be \* or a prefix/],
+    [{ role: 'queue-worker', names: { queue: ['a', '*'] } }, /cannot be \* or a prefix/],
     [{ role: 'queue-worker', names: { queue: ['a'] }, isPrefix: true }, /cannot be \* or a prefix/],
     [{ role: 'streams-application', names: { applicationId: ['*'], input: ['a'] } }, /cannot be \* or a prefix/],
     [{ role: 'producer', names: { topic: ['a*'] } }, /"a\*" as topic/],

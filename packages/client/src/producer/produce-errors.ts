@@ -1,6 +1,6 @@
 // A pure function that decides how the producer reacts to an error in a Produce response.
 import { ErrorCode } from '@odradek/protocol'
-import type { KafkaError } from '../errors.ts'
+import { KafkaError } from '../errors.ts'
 import type { SequenceManager } from './identity.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 
@@ -26,6 +26,15 @@ const metadataErrors: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_ID,
   ErrorCode.INCONSISTENT_TOPIC_ID
 ])
+
+/** The error of a batch or of one record. A broker reports a rejected timestamp without the topic or its limit. */
+export function toProduceError(errorCode: number, message: string | null, topic: string): KafkaError {
+  const error = new KafkaError(errorCode, { message })
+  if (errorCode !== ErrorCode.INVALID_TIMESTAMP) return error
+
+  const limits = `the topic ${topic} limits timestamps with message.timestamp.before.max.ms and message.timestamp.after.max.ms`
+  return new KafkaError(errorCode, { message: `${error.message} (${limits})` })
+}
 
 /** True for errors that mean that the cached leader of the partition is stale. */
 export function isMetadataError(errorCode: number): boolean {

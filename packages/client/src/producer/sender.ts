@@ -21,7 +21,7 @@ import { partitionKey } from '../types.ts'
 import type { Accumulator } from './accumulator.ts'
 import { isAfter, type SequenceManager } from './identity.ts'
 import type { PartitionQueue } from './partition-queue.ts'
-import { classifyProduceError, isMetadataError, isRefusal } from './produce-errors.ts'
+import { classifyProduceError, isMetadataError, isRefusal, toProduceError } from './produce-errors.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 import type { ProducerMetrics } from './producer-metrics.ts'
 import { sendsLargeBatchesInTurn } from './sharing.ts'
@@ -365,7 +365,7 @@ export class Sender {
       } else if (reply.errorCode === ErrorCode.NONE) {
         this.#acknowledge(batch, reply.baseOffset, reply.logAppendTimeMs)
       } else {
-        const error = new KafkaError(reply.errorCode, { message: reply.errorMessage })
+        const error = toProduceError(reply.errorCode, reply.errorMessage, topic)
         if (isRefusal(reply.errorCode)) batch.attemptsInDoubt--
         const isNewLeader = moved?.has(partitionKey(topic, partition)) ?? false
         if (isMetadataError(error.errorCode) && !isNewLeader) stale.add(topic)
@@ -415,7 +415,7 @@ export class Sender {
     batch.recordErrors = new Map(
       response?.recordErrors.map(({ batchIndex, batchIndexErrorMessage: message }) => [
         batchIndex,
-        new KafkaError(error.errorCode, { message: message ?? error.message })
+        toProduceError(error.errorCode, message ?? response.errorMessage, queue.topic)
       ])
     )
     // A rejection proves only that this attempt wrote nothing. The outcome of an earlier attempt, or of a request on a

@@ -75,11 +75,21 @@ export async function apply(argv: readonly string[], io: CommandIo): Promise<num
   return await withApplyClients(args, io, needsRegistry, async (clients, address, kafka) => {
     const plan =
       name === undefined
-        ? await planApply(clients, declarations, { isComplete: args.has('complete'), isCheck: args.has('check'), allowsLoss })
+        ? await planApply(clients, declarations, {
+            isComplete: args.has('complete'),
+            isCheck: args.has('check'),
+            allowsLoss
+          })
         : await planSinceLastApplied(
             { ...clients, producer: kafka.producer(), openConsumer: (options) => kafka.consumer(options) },
             declarations,
-            { name, isAdditive: args.has('additive'), isNewCluster: args.has('new-cluster'), allowsLoss, signal: io.signal }
+            {
+              name,
+              isAdditive: args.has('additive'),
+              isNewCluster: args.has('new-cluster'),
+              allowsLoss,
+              signal: io.signal
+            }
           )
     io.out(formatPlan(plan, { address }))
     return await runPlan(plan, { args, io, throttle, files })

@@ -1,8 +1,14 @@
 // Creates the internal topics of an application. A topic that exists needs no permission to create it.
-import { assert, errorText } from '@odradek/base'
+import { assert, counted, errorText } from '@odradek/base'
 import { type Admin, type CreateTopicsOptions, KafkaError } from '@odradek/client'
 import { type InternalTopicPlan, planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
-import { firstAccepted, protectiveChanges, refusesSettings, type TopicConfigs } from '../retention/changelog-policy.ts'
+import {
+  firstAccepted,
+  formatSettings,
+  protectiveChanges,
+  refusesSettings,
+  type TopicConfigs
+} from '../retention/changelog-policy.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { toProblem, topologyIncompatible } from '../upgrade/problems.ts'
 import type { ReadOptions } from './options.ts'
@@ -64,7 +70,7 @@ export class InternalTopics {
     const { partitions } = topic
     const found = await this.#create(name, topic, { ifNotExists: true }).then(
       ({ result }) => result.get(name)?.numPartitions ?? partitions,
-      (error) => this.#countDespite(error, name)
+      (error) => this.#countDespite(error, name, topic)
     )
     if (found !== partitions && found !== -1) {
       const id = this.#options.settings['application.id']
@@ -83,7 +89,7 @@ export class InternalTopics {
   }
 
   /** Returns the partition count of a topic whose creation was refused. Brokers check permissions before existence. */
-  async #countDespite(error: unknown, name: string): Promise<number> {
+  async #countDespite(error: unknown, name: string, { partitions, configs }: InternalTopicPlan): Promise<number> {
     if (!(error instanceof KafkaError)) throw error
     const isDenied = error.code.endsWith('AUTHORIZATION_FAILED')
     if (!isDenied && !refusesSettings(error)) throw error
@@ -93,7 +99,8 @@ export class InternalTopics {
     const remedy = isDenied
       ? 'Grant the application Create, Read and Write on that topic'
       : "Set values that the cluster accepts in topicConfigs or the store's logging"
-    const message = `The internal topic ${name} could not be created (${errorText(error)}). ${remedy}, or have an administrator create it`
+    const shape = `${counted(partitions, 'partition')} and the closest allowed settings to ${formatSettings(configs)}`
+    const message = `The internal topic ${name} could not be created (${errorText(error)}). ${remedy}, or have an administrator create it with ${shape}`
     throw new KafkaError(error.errorCode, { message, cause: error })
   }
 }

@@ -9,17 +9,20 @@ export interface StartOptions {
   readonly policy: OffsetReset
   readonly committed: number | undefined
   readonly nowMs: number
+  /** Called if the record at the committed offset was deleted. */
+  readonly onDeleted?: (committed: number) => void
 }
 
 /** The policy applies without a committed offset, and when the record at that offset was deleted. */
 export async function seekToStart(
   consumer: Consumer,
   topicPartition: TopicPartition,
-  { policy, committed, nowMs }: StartOptions
+  { policy, committed, nowMs, onDeleted }: StartOptions
 ): Promise<void> {
   const key = partitionKey(topicPartition.topic, topicPartition.partition)
   if (committed !== undefined && committed >= ((await consumer.beginningOffsets([topicPartition])).get(key) ?? 0))
     return
+  if (committed !== undefined) onDeleted?.(committed)
   if (policy === 'earliest') return consumer.seekToBeginning([topicPartition])
   if (policy === 'none') {
     const message = `${key} has no valid committed offset, and the offsetReset of its source is none: set an offset (kafka-streams-application-reset) or another offsetReset`

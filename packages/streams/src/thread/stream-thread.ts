@@ -17,6 +17,7 @@ import type { TaskId } from '../processor/task-id.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import { isRecoverable, memberLost, type OffsetToCommit, RecordCollector } from './record-collector.ts'
+import { findRepartitionLoss } from './repartition-losses.ts'
 import { RetryTimeout } from './retry-timeout.ts'
 import { SinkPartitions } from './sink-partitions.ts'
 import { maySkipRecords, seekToStart } from './start-offsets.ts'
@@ -160,6 +161,10 @@ export class StreamThread {
       groupId: applicationId,
       // Threads with the same id would fence each other.
       groupInstanceId: main.groupInstanceId ? `${main.groupInstanceId}-${index}` : undefined,
+      onOffsetReset: (position) => {
+        this.#reportDeleted(position)
+        return main.onOffsetReset?.(position)
+      },
       ...this.#member.options
     })
 
@@ -688,14 +693,32 @@ export class StreamThread {
     if (restart !== undefined) return this.#consumer.seek(topicPartition, committed ?? restart)
     const source = sourceFor(this.#tasks.sources(), topicPartition.topic, (name) => this.#tasks.qualifiedName(name))
     const policy = source?.topics.some((name) => topology.internalTopics.has(name)) ? 'earliest' : source?.offsetReset
+    const onDeleted = (offset: number): void => this.#reportDeleted({ ...topicPartition, offset })
     if (policy !== undefined)
-      return seekToStart(this.#consumer, topicPartition, { policy, committed, nowMs: world.clock.now() })
+      return seekToStart(this.#consumer, topicPartition, { policy, committed, nowMs: world.clock.now(), onDeleted })
 
     // Nothing is restored into this table. The consumer's own lookup could still find an offset, and skip its rows.
     const isEmptyTable =
       committed === undefined && [...topology.sourceChangelogs.values()].includes(topicPartition.topic)
     if (isEmptyTable && options.consumers.main.autoOffsetReset === 'earliest')
       this.#consumer.seekToBeginning([topicPartition])
+  }
+
+  /** Runs beside the reset of the position, which a failed lookup must not stop. */
+  #reportDeleted(position: TopicPartition & { readonly offset: number }): void {
+    const names = [...this.#host.topology.internalTopics.keys()]
+    if (!names.some((name) => this.#tasks.qualifiedName(name) === position.topic)) return
+
+    const { logger } = this.#host.world
+    findRepartitionLoss(this.#offsets, position).then(
+      (warning) => {
+        if (warning !== undefined) logger.log('WARN', 'odradek.streams', warning)
+      },
+      (error) => {
+        const message = `The brokers may have deleted unprocessed records of ${position.topic}`
+        if (!isEnding(this.#state)) logger.log('WARN', 'odradek.streams', message, error)
+      }
+    )
   }
 
   async #revoked(partitions: readonly TopicPartition[]): Promise<void> {

@@ -65,7 +65,8 @@ const ROWS: [title: string, row: Row, duties: string][] = [
   ['a failed request', { current: 'unknown', hadSentinel: true }, 'rewrite 12/6.00'],
   ['rejected timestamps', { current: 'denied', oldTimestamps: true }, 'rewrite 12/6.00, now'],
   ['rejected rewrites', { current: 'denied', rewrites: 'error' }, 'rewrite 12/6.00, Open windows'],
-  ['rejected tombstones', { current: SENTINEL, tombstones: 'error' }, 'delete 25, roll 168, Expired windows']
+  ['rejected tombstones', { current: SENTINEL, tombstones: 'error' }, 'delete 25, roll 168, Expired windows'],
+  ['rejected tombstones that are no longer due', { current: settings('compact', 25), tombstones: 'error' }, 'nothing']
 ]
 
 test('the duties follow from the settings and the refusals', () => {
