@@ -46,6 +46,8 @@ const COMMIT_POLL_MS = 1000
 /** Changes to stores on disk stay in memory until the commit. The thread commits early when they exceed this size. */
 const UNWRITTEN_BYTES_MAX = 32_000_000
 const RETRY_MS = 100
+/** An application that never runs for an hour must renew its offsets too. */
+const FIRST_RENEWAL_MS = 60_000
 /** The default of max.poll.interval.ms. */
 const POLL_INTERVAL_MS = 300_000
 /** The default of fetch.max.wait.ms. */
@@ -150,7 +152,7 @@ export class StreamThread {
     })
 
     const { main } = options.consumers
-    this.#renewal = settings['group.protocol'] === 'streams' ? new RenewalTimer(world) : undefined
+    this.#renewal = settings['group.protocol'] === 'streams' ? new RenewalTimer(world, FIRST_RENEWAL_MS) : undefined
     // A partition is committed before its first record if a restart could skip records, or if the idle time of
     // downstream subtopologies waits for its commits.
     this.#commitsPositions =

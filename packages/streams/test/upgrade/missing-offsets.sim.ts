@@ -144,6 +144,7 @@ scenario('an idle member of a streams group commits its offsets again every hour
   await shop.sell()
   const streams = await shop.start({ groupProtocol: 'streams' })
   await shop.cluster.sleep(3000)
+  await shop.pass(2 / 24 / 60)
   const commits = shop.cluster.inject('OffsetCommit', {})
   await shop.pass(0.5 / 24)
   assert.equal(commits.count, 0)

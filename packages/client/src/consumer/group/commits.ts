@@ -11,7 +11,7 @@ import { type Named, type TopicPartition, withNames } from '../../types.ts'
 import type { Assignment } from '../assignment.ts'
 import type { CommitCallback, TopicPartitionOffset } from '../types.ts'
 import type { CommitOptions, OffsetStore } from './offsets.ts'
-import { RenewalTimer } from './renewal-timer.ts'
+import { RENEWAL_INTERVAL_MS, RenewalTimer } from './renewal-timer.ts'
 
 export interface CommitsOptions {
   readonly cluster: Cluster
@@ -43,9 +43,8 @@ export class Commits {
   constructor(options: CommitsOptions) {
     this.#options = options
     this.isAutomatic = options.store !== undefined && options.settings['enable.auto.commit']
-    this.#renewal = new RenewalTimer(options.cluster.world)
     // The first automatic commit includes every partition.
-    if (this.isAutomatic) this.#renewal.restart()
+    this.#renewal = new RenewalTimer(options.cluster.world, this.isAutomatic ? RENEWAL_INTERVAL_MS : 0)
     this.#startInterval()
   }
 

@@ -3,17 +3,18 @@
 // then expire as soon as its consumer stops.
 import type { World } from '@odradek/world'
 
-const RENEWAL_INTERVAL_MS = 3_600_000
+export const RENEWAL_INTERVAL_MS = 3_600_000
 
 export class RenewalTimer {
   readonly #clock: World['clock']
-  #renewedAtMs = -Infinity
+  #renewedAtMs: number
 
-  constructor({ clock }: Pick<World, 'clock'>) {
+  constructor({ clock }: Pick<World, 'clock'>, firstDelayMs = 0) {
     this.#clock = clock
+    this.#renewedAtMs = clock.now() - RENEWAL_INTERVAL_MS + firstDelayMs
   }
 
-  /** True at first, and then hourly. Retention follows the wall clock, which also counts the sleep of a machine. */
+  /** True after the first delay, and then hourly. Retention follows the wall clock, which also counts the sleep of a machine. */
   get isDue(): boolean {
     return Math.abs(this.#clock.now() - this.#renewedAtMs) >= RENEWAL_INTERVAL_MS
   }
