@@ -21,6 +21,7 @@ import { restrictedMutants } from './restricted.ts'
 import { retryMutants } from './retries.ts'
 import { ruleMutants } from './rules.ts'
 import { scheduleMutants } from './schedules.ts'
+import { serviceListenerMutants } from './service-listeners.ts'
 import { stallMutants } from './stalls.ts'
 import { storageMutants } from './storage.ts'
 import { changelogMutants, streamsMutants } from './streams.ts'
@@ -61,6 +62,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...leadershipMutants,
   ...connectLookupMutants,
   ...stallMutants,
+  ...serviceListenerMutants,
   ...upstreamMutants,
   ...producerMutants,
   ...loadMutants

@@ -256,6 +256,9 @@ const ofBrokers = {
     ...text('Each new value makes the brokers check all their logs at full speed. odradek doctor --scrub sets it.'),
     dynamic: 'cluster-wide' as const
   },
+  'odradek.services.listener.names': list(
+    'The listeners whose users the console, the schema registry and the HTTP service accept. The first one with TLS provides the certificate. If unset, the node chooses them and logs its choice.'
+  ),
   'odradek.throttle.earlier.rates': {
     ...text(
       'The previous throttle rates of a broker, as LEADER,FOLLOWER, saved by a command with --throttle. The controller restores them when the reassignments finish.'

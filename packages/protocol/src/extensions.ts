@@ -353,11 +353,17 @@ export const ClusterMetric = {
    */
   INHERITED: 'inherited',
   /**
-   * The certificates in the chains of the broker's listeners that have expired or will expire soon.
+   * The certificates in the chains of the broker's listeners and services that have expired or will expire soon.
    * Writer: each broker. Reader: the doctor.
    * Without it: that broker's certificates are not checked.
    */
   CERTIFICATES: 'certificates',
+  /**
+   * The services of the broker's node that accept callers without credentials, although no client listener does.
+   * Writer: each broker. Reader: the doctor.
+   * Without it: that node's services are not checked.
+   */
+  SERVICES: 'services',
   /**
    * The damaged ranges of logs, and the last request that the scrubber has served.
    * Writer: each broker. Reader: the doctor.
@@ -434,6 +440,13 @@ export interface ExpiringCertificate {
   readonly subject: string
   readonly isAuthority: boolean
   readonly expiresAtMs: number
+}
+
+/** An entry of the metric `services`. */
+export interface OpenService {
+  readonly name: string
+  /** The principal whose ACLs limit callers without credentials. Absent if no ACLs are known to limit them. */
+  readonly principal?: string
 }
 
 interface Extensible {

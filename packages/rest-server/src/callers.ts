@@ -3,7 +3,7 @@
 // are rejected, unless the service has no authentication at all.
 import type { KafkaOptions } from '@odradek/client'
 import { HttpError, parseBasicCredentials, readHeader } from '@odradek/http'
-import { Logins } from '@odradek/operations/logins'
+import { Logins, onListener } from '@odradek/operations/logins'
 import type { ServedRequest } from '@odradek/world'
 import { keyRefused, ServiceError } from './failure.ts'
 import type { ClientOptions } from './principals.ts'
@@ -55,10 +55,13 @@ export class Callers {
     const open = (takesTokens: boolean) =>
       new Logins<Login>({
         brokers: shared.brokers,
+        otherListeners: options.otherListeners?.[takesTokens ? 'tokens' : 'passwords'],
         client: { ...shared, world: options.world },
         // A broker delays repeated authentication failures by up to 5 s, which must not look like a timeout.
         settings: { 'default.api.timeout.ms': '10000', 'request.timeout.ms': '8000' },
-        clientsOf: (_kafka, _credentials, sasl) => ({ client: { ...shared, sasl } }),
+        clientsOf: (_kafka, _credentials, sasl, listener) => ({
+          client: { ...onListener(shared, listener), brokers: listener?.brokers ?? shared.brokers, sasl }
+        }),
         visitsMax: LOGINS_MAX,
         takesTokens
       })
@@ -72,14 +75,17 @@ export class Callers {
     return this.#methods.includes('BASIC') && !hasToken ? 'Basic realm="Kafka", charset="UTF-8"' : 'Bearer'
   }
 
-  /** Throws status 401. `queryToken` is a signed token from the URL, for an EventSource, which has no headers. */
-  async identify(request: ServedRequest, queryToken?: string): Promise<Caller> {
+  /**
+   * Throws status 401. `queryToken` is a signed token from the URL, for an EventSource, which has no headers. `trustMs`
+   * limits the age of a cached login.
+   */
+  async identify(request: ServedRequest, queryToken?: string, trustMs?: number): Promise<Caller> {
     const { settings, client } = this.#options
     const header = readHeader(request, 'authorization')
     const bearer = header === undefined ? undefined : /^Bearer +(\S+)$/i.exec(header)?.[1]
-    if (queryToken !== undefined) return this.#bySignedToken(queryToken, request)
-    if (bearer !== undefined) return this.#byBearer(bearer, request)
-    if (header !== undefined && this.#methods.includes('BASIC')) return this.#byPassword(header, request)
+    if (queryToken !== undefined) return this.#bySignedToken(queryToken, request, trustMs)
+    if (bearer !== undefined) return this.#byBearer(bearer, request, trustMs)
+    if (header !== undefined && this.#methods.includes('BASIC')) return this.#byPassword(header, request, trustMs)
 
     // A proxy in front of a service without a login may pass on the credentials that it has checked.
     const hasLogin = this.#methods.length > 0 || settings.tokenKeys.length > 0
@@ -100,39 +106,40 @@ export class Callers {
     return `Log in with ${methods.filter(Boolean).join(', or ')}`
   }
 
-  async #byBearer(token: string, request: ServedRequest): Promise<Caller> {
+  async #byBearer(token: string, request: ServedRequest, trustMs?: number): Promise<Caller> {
     const { settings, client, world } = this.#options
     const takesOauth = this.#methods.includes('OAUTH')
-    if (!takesOauth && settings.tokenKeys.length > 0) return this.#bySignedToken(token, request)
+    if (!takesOauth && settings.tokenKeys.length > 0) return this.#bySignedToken(token, request, trustMs)
 
     // A signed token is never ignored, because its holder would get more than its grants.
     const claims = readClaims(token, OAUTH_CHARS_MAX)
-    if ([claims?.aud].flat().includes(TOKEN_AUDIENCE)) return this.#bySignedToken(token, request)
+    if ([claims?.aud].flat().includes(TOKEN_AUDIENCE)) return this.#bySignedToken(token, request, trustMs)
     if (this.#methods.length === 0) return { name: ANONYMOUS, client }
     if (!takesOauth || typeof claims?.exp !== 'number') throw new HttpError(401, this.#loginHint)
 
     const expiresAtMs = claims.exp * 1000
     if (expiresAtMs <= world.clock.now()) throw tokenExpired()
     const username = JSON.stringify([claims.iss, claims.sub ?? token])
-    const login = await this.#oauth.clientsFor({ username, password: token }, request)
+    const login = await this.#oauth.clientsFor({ username, password: token }, request, trustMs)
     if (login === undefined) throw new HttpError(401, 'The cluster rejected this token')
     return { name: `oauth ${username}`, client: login.client, expiresAtMs }
   }
 
-  async #byPassword(header: string, request: ServedRequest): Promise<Caller> {
+  async #byPassword(header: string, request: ServedRequest, trustMs?: number): Promise<Caller> {
     const given = header.length > CREDENTIALS_CHARS_MAX ? undefined : parseBasicCredentials(header)
     const fitsSasl = given !== undefined && [given.username, given.password].every((text) => /^[^\0]+$/.test(text))
     if (!fitsSasl) throw new HttpError(401, this.#loginHint)
 
-    const login = await this.#passwords.clientsFor(given, request)
+    const login = await this.#passwords.clientsFor(given, request, trustMs)
     if (login === undefined) throw new HttpError(401, 'The cluster rejected this username or password')
     return { name: `user ${given.username}`, client: login.client }
   }
 
-  async #bySignedToken(text: string, request: ServedRequest): Promise<Caller> {
+  async #bySignedToken(text: string, request: ServedRequest, trustMs?: number): Promise<Caller> {
     const tokens = await this.#tokenKeys.load()
     const { key, subject, grants, expiresAtMs } = tokens.check(text, this.#options.world.clock.now())
-    const login = key.login === undefined ? this.#options : await this.#passwords.clientsFor(key.login, request)
+    const login =
+      key.login === undefined ? this.#options : await this.#passwords.clientsFor(key.login, request, trustMs)
     if (login === undefined) throw new ServiceError(keyRefused(key.name))
     return {
       name: `token ${key.name} ${subject}`,

@@ -11,6 +11,7 @@ import {
 } from '@odradek/client'
 import { createSeparation, SHARING } from '@odradek/client/world'
 import { HttpError } from '@odradek/http'
+import type { Listener } from '@odradek/operations/logins'
 import type { ResolvedSchema, SchemaRegistryOptions } from '@odradek/schema-registry'
 import type { TimerHandle, World } from '@odradek/world'
 import type { RestSettings } from './settings.ts'
@@ -27,6 +28,8 @@ export type EncodingResult = { readonly bytes: Uint8Array } | { readonly error: 
 export interface ClientOptions {
   /** The addresses, TLS and the service's own login. */
   readonly client: KafkaOptions
+  /** Other listeners of the cluster, at which credentials that the listener of `client` rejects are tried. */
+  readonly otherListeners?: Readonly<Record<'passwords' | 'tokens', readonly Listener[] | undefined>> | undefined
   readonly producer?: Readonly<Record<string, string>> | undefined
   readonly consumer?: Readonly<Record<string, string>> | undefined
   /** For the formats of Confluent's routes. With `inheritsLogin` it gets the credentials of each caller. */

@@ -3,6 +3,7 @@
 import { FairShare, REQUESTS } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import { HttpError, type OriginGuard } from '@odradek/http'
+import { STREAM_TRUST_MS } from '@odradek/operations/logins'
 import type { HttpHandler, HttpServerOptions, ServedRequest, ServedResponse } from '@odradek/world'
 import { describeApi } from './api/openapi.ts'
 import { createOwnApi } from './api/routes.ts'
@@ -155,8 +156,9 @@ export class RestService {
     query: URLSearchParams
   ): Promise<ServedResponse> {
     if (this.#closed !== undefined) throw new HttpError(503, 'The service is stopping: try again')
-    const checkAgain = () => this.#callers.identify(request, query.get('token') ?? undefined)
-    const caller = await checkAgain()
+    const token = query.get('token') ?? undefined
+    const checkAgain = () => this.#callers.identify(request, token, STREAM_TRUST_MS)
+    const caller = await this.#callers.identify(request, token)
     if (caller.grants !== undefined && api.checksGrants !== true)
       throw new HttpError(403, 'A signed token is valid only for the routes below /api')
 

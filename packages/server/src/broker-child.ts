@@ -3,7 +3,7 @@ import { errorText, OdradekError } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
 import { createMemoryDisk, signalStop } from '@odradek/world/node'
 import type { FromBroker, NodeTask, ToBroker } from './broker-process.ts'
-import { planConsole } from './console/node-console.ts'
+import { planConsole, watchPlan } from './console/node-console.ts'
 import { formatNewDirectories } from './format.ts'
 import { writeAudit } from './registry/audit.ts'
 import { makePrivateFolder, type RunServerOptions, runServer } from './run-server.ts'
@@ -25,6 +25,7 @@ export async function runNode(): Promise<number> {
     if (!('type' in message)) given.resolve(message)
     else if ('brokerIds' in message) void retire(server, message)
     else if (message.type === 'serve') mayServe.resolve()
+    else if (message.type === 'services') server?.authentication.listeners.reportServices(message.status)
     else if (message.type !== 'audit') signalStop()
     else if (server !== undefined) writeAudit(server, message.event)
   }
@@ -39,6 +40,7 @@ export async function runNode(): Promise<number> {
       onStarted: (started) => {
         server = started
         report({ type: 'started', plan: planConsole(started) })
+        watchPlan(started, (plan) => report({ type: 'changed', plan }))
       }
     })
   } finally {

@@ -1,7 +1,7 @@
 // A broker as a child process, for `--brokers` and `--cores`. The child's side is broker-child.ts.
 
 import { createInterface } from 'node:readline'
-import type { AuditEvent } from '@odradek/broker'
+import type { AuditEvent, ServicesStatus } from '@odradek/broker'
 import type { LogLevel } from '@odradek/world'
 import type { ConsolePlan } from './console/node-console.ts'
 import type { StartTopics } from './declared/topic-creator.ts'
@@ -25,13 +25,14 @@ export interface NodeTask {
 export type ToBroker =
   | { readonly type: 'serve' | 'stop' }
   | { readonly type: 'audit'; readonly event: AuditEvent }
+  | { readonly type: 'services'; readonly status: ServicesStatus }
   | { readonly type: 'drain' | 'unregister'; readonly brokerIds: readonly number[] }
 
 export type FromBroker =
   | { readonly type: 'loaded' }
   | { readonly type: 'metrics'; readonly port: number }
   | { readonly type: 'registered'; readonly clusterId: string; readonly voters: readonly string[] }
-  | { readonly type: 'started'; readonly plan: ConsolePlan }
+  | { readonly type: 'started' | 'changed'; readonly plan: ConsolePlan }
   /** The response to `drain` and `unregister`. The step is complete if there is no `obstacle`. */
   | { readonly type: 'progress'; readonly obstacle?: string }
 

@@ -1,7 +1,16 @@
 // The console, the schema registry and the HTTP service of the brokers that one command runs.
-import { type ConsoleAddress, type ConsolePlan, type NodeConsole, serveNodeConsole } from './console/node-console.ts'
+import type { ServicesStatus } from '@odradek/broker'
+import {
+  type ConsoleAddress,
+  type ConsolePlan,
+  mergePlans,
+  type NodeConsole,
+  serveNodeConsole
+} from './console/node-console.ts'
 import type { Audit } from './registry/audit.ts'
 import { serveNodeRegistry } from './registry/node-registry.ts'
+import type { PlanFeed } from './services/plan-feed.ts'
+import { StatusReporter } from './services/status.ts'
 
 export interface NodeServices {
   readonly console: NodeConsole | undefined
@@ -11,36 +20,44 @@ export interface NodeServices {
   close(): Promise<unknown>
 }
 
+/** The connection to the first broker, whose settings the services follow. */
+export interface BrokerLink {
+  readonly plans: PlanFeed
+  report(status: ServicesStatus): void
+}
+
 /** Call after the brokers have bound their ports, so that a service's default port cannot take a broker's port. */
 export async function serveNodeServices(
   plans: readonly ConsolePlan[],
   defaults: { readonly console?: ConsoleAddress; readonly registry?: ConsoleAddress },
-  audit?: Audit
+  audit?: Audit,
+  broker?: BrokerLink
 ): Promise<NodeServices> {
-  // Bootstrap from all brokers, so that the services can reach the cluster while any one broker is down.
-  const [plan] = plans
-  const forVisitors = plans.flatMap(({ access }) => (typeof access === 'string' ? [] : access.brokers)).join()
-  const access = typeof plan.access === 'string' ? plan.access : { ...plan.access, brokers: forVisitors }
-  const brokers = plans.flatMap((each) => each.registry.client?.brokers ?? []).join()
-  const client = plan.registry.client && { ...plan.registry.client, brokers }
-  const tokens = plan.registry.tokens?.map((listener, index) => ({
-    ...listener,
-    brokers: plans.flatMap((each) => each.registry.tokens?.[index]?.brokers ?? []).join()
-  }))
-  const registry = await serveNodeRegistry(
-    { access, audit, registry: { ...plan.registry, client, tokens } },
-    defaults.registry
-  )
+  const plan = mergePlans(plans)
+  const registry = await serveNodeRegistry({ ...plan, audit }, defaults.registry)
 
+  let reporter: StatusReporter | undefined
   let http: NodeConsole | undefined
   let shown: NodeConsole | undefined
-  // The other two services are clients of the registry, so it stops last.
-  const close = () => Promise.all([shown?.close?.(), http?.close?.()]).finally(() => registry?.close?.())
+  const close = () => {
+    reporter?.close()
+    // The other two services are clients of the registry, so it stops last.
+    return Promise.all([shown?.close?.(), http?.close?.()]).finally(() => registry?.close?.())
+  }
   try {
     const { listener } = plan.http
     if (listener !== undefined)
       http = await (await import('./rest/node-rest.ts')).serveNodeRest(plans, { listener, registry: registry?.access })
-    shown = await serveNodeConsole({ ...plan, access }, defaults.console, registry?.access)
+    shown = await serveNodeConsole(plan, defaults.console, registry?.access)
+
+    reporter =
+      broker && new StatusReporter(plan, { CONSOLE: shown, SCHEMA_REGISTRY: registry, HTTP: http }, broker.report)
+    await reporter?.watchKeyStores()
+    broker?.plans.subscribe((first) => {
+      const next = mergePlans(plans.with(0, first))
+      for (const service of [registry, http, shown]) service?.follow?.(next)
+      reporter?.report(next)
+    })
     return { console: shown, registry, http, close }
   } catch (error) {
     await close()

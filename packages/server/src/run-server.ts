@@ -29,18 +29,25 @@ import {
   nodeDisk,
   threadCpuMs
 } from '@odradek/world/node'
-import { type ConsoleAddress, type ConsolePlan, type NodeConsole, planConsole } from './console/node-console.ts'
+import {
+  type ConsoleAddress,
+  type ConsolePlan,
+  type NodeConsole,
+  planConsole,
+  watchPlan
+} from './console/node-console.ts'
 import type { CoreNode } from './cores/core-node.ts'
 import { markedCores } from './cores/markers.ts'
 import { watchSaturation } from './cores/saturation.ts'
 import { type Declared, readDeclared } from './declared/read-declared.ts'
 import type { StartTopics } from './declared/topic-creator.ts'
 import { copyInheritedUntil, readJoined } from './join/joined-files.ts'
-import { type NodeServices, serveNodeServices, stopAfterServices } from './node-services.ts'
+import { type BrokerLink, type NodeServices, serveNodeServices, stopAfterServices } from './node-services.ts'
 import { type Audit, writeAudit } from './registry/audit.ts'
 import { createBatchChecker } from './registry/batch-checker.ts'
 import { registerServer } from './running-servers.ts'
 import { createServerWorld } from './server-world.ts'
+import { PlanFeed } from './services/plan-feed.ts'
 
 export interface RunServerOptions {
   readonly properties: ReadonlyMap<string, string> | Readonly<Record<string, string>>
@@ -155,9 +162,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   let services: NodeServices | undefined
   const stopSaturationWatch = options.onServing !== undefined && config.isBroker ? watchSaturation(logger) : undefined
   try {
-    if (options.console !== false) {
-      services = await openServices([planConsole(server)], options, logger, (event) => writeAudit(server, event))
-    }
+    if (options.console !== false) services = await openServices([planConsole(server)], options, logger, linkTo(server))
     options.onStarted?.(server, services?.console, services?.registry)
     const address = server.listeners.find(({ isController }) => !isController) ?? server.listeners[0]
     const isReady =
@@ -197,13 +202,32 @@ async function runWithJoinedSettings(options: RunServerOptions, config: BrokerCo
   }
 }
 
-async function openServices(plans: readonly ConsolePlan[], options: RunServerOptions, logger: Logger, audit: Audit) {
+function linkTo(server: BrokerServer): BrokerLink & { audit: Audit } {
+  const plans = new PlanFeed()
+  watchPlan(server, (plan) => plans.publish(plan))
+  return {
+    plans,
+    audit: (event) => writeAudit(server, event),
+    report: (status) => server.authentication.listeners.reportServices(status)
+  }
+}
+
+async function openServices(
+  plans: readonly ConsolePlan[],
+  options: RunServerOptions,
+  logger: Logger,
+  broker: BrokerLink & { audit: Audit }
+) {
   const services = await serveNodeServices(
     plans,
     { console: options.console || undefined, registry: options.registry },
-    audit
+    broker.audit,
+    broker
   )
   const { console: shown, registry, http } = services
+  const [{ followed }] = plans
+  if (followed !== undefined && (shown ?? registry ?? http) !== undefined)
+    logger.log('INFO', 'kafka.server.Services', `The services follow listener ${followed}`)
   if (shown !== undefined) logger.log('INFO', 'kafka.server.Console', `Console: ${shown.text}`)
   if (registry !== undefined) logger.log('INFO', 'kafka.server.SchemaRegistry', `Schema registry: ${registry.text}`)
   if (http !== undefined) logger.log('INFO', 'kafka.server.Http', `HTTP service: ${http.text}`)
@@ -243,7 +267,7 @@ async function runCores(
   try {
     const plans = await Promise.race([node.start(), ended])
     if (plans === undefined) return 0
-    services = await openServices(plans, options, logger, (event) => node.audit(event))
+    services = await openServices(plans, options, logger, { ...node.link, audit: (event) => node.audit(event) })
     const { config } = node
     const isReady =
       (await declared?.complete({ plan: plans[0], registry: services.registry, logger, stopped: ended })) ?? true

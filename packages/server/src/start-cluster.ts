@@ -21,8 +21,9 @@ import { checkClusterData } from './cluster-data.ts'
 import { type ConsoleAddress, type ConsolePlan, clientAddressOf } from './console/node-console.ts'
 import { type Declared, readDeclared } from './declared/read-declared.ts'
 import { freePort } from './free-port.ts'
-import { type NodeServices, serveNodeServices, stopAfterServices } from './node-services.ts'
+import { type BrokerLink, type NodeServices, serveNodeServices, stopAfterServices } from './node-services.ts'
 import { registerServer } from './running-servers.ts'
+import { PlanFeed } from './services/plan-feed.ts'
 import type { Child } from './services/supervisor.ts'
 import type { Started } from './start-options.ts'
 
@@ -91,7 +92,8 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
       services = await serveNodeServices(
         plans,
         { console: options.defaultConsole, registry: options.defaultRegistry },
-        (event) => nodes.find(({ isUp }) => isUp)?.audit(event)
+        (event) => nodes.find(({ isUp }) => isUp)?.audit(event),
+        nodes[0].link
       )
       const texts = { console: services.console?.text, registry: services.registry?.text, http: services.http?.text }
       const logger = createNodeLogger({ level: logLevel })
@@ -139,6 +141,10 @@ class NodeProcess {
   #isStopping = false
   #isRestarted = false
   readonly #failure = Promise.withResolvers<false>()
+  readonly link: BrokerLink = {
+    plans: new PlanFeed(),
+    report: (status) => this.#child?.send({ type: 'services', status } satisfies ToBroker)
+  }
   isUp = false
   hasFailed = false
   /** Resolves if the broker exits during startup. */
@@ -155,6 +161,7 @@ class NodeProcess {
     this.#startedMs = undefined
     return new Promise((resolve) => {
       const onMessage = (message: FromBroker): void => {
+        if ('plan' in message) this.link.plans.publish(message.plan)
         if (message.type !== 'started') return
         this.#startedMs = performance.now()
         this.isUp = true

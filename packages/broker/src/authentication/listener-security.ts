@@ -9,6 +9,7 @@ import { checkCertificateChange } from './certificate-change.ts'
 import { GSSAPI, type KerberosListener, readKerberosListener } from './gssapi-server.ts'
 import { ListenerTls, loadListenerTls } from './listener-tls.ts'
 import { checkInterBrokerChange } from './peer-security.ts'
+import type { ServicesStatus } from './service-status.ts'
 import { OAUTHBEARER, readKeySource, TokenKeys } from './token-keys.ts'
 
 const built: readonly string[] = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', OAUTHBEARER, GSSAPI]
@@ -25,6 +26,7 @@ export class ListenerSecurity {
   readonly #plainUsers = new Map<string, { dynamic: BrokerConfig['dynamic']; users: PlainUsers }>()
   readonly #kerberos = new Map<string, KerberosListener & { dynamic: BrokerConfig['dynamic'] }>()
   readonly #unsubscribe: () => void
+  #services: ServicesStatus = { open: [], certificates: {} }
   #reloads: Promise<unknown> = Promise.resolve()
 
   constructor(world: World, config: BrokerConfig) {
@@ -56,9 +58,23 @@ export class ListenerSecurity {
     }
   }
 
-  /** By the name of each TLS listener. */
-  get certificates(): ReadonlyMap<string, ListenerTls> {
-    return this.#certificates
+  /** By the name of each TLS listener, and of each service that has its own keystore. */
+  get certificates(): ReadonlyMap<string, Pick<ListenerTls, 'expiries' | 'expiring'>> {
+    const nowMs = this.#world.clock.now()
+    const ofServices = Object.entries(this.#services.certificates).map(([name, expiries]) => {
+      const expiring = expiries.find(({ warnAtMs }) => warnAtMs <= nowMs)
+      // A listener may have the name of a service, and metrics need distinct labels.
+      return [this.#certificates.has(name) ? `${name}_SERVICE` : name, { expiries, expiring }] as const
+    })
+    return new Map([...this.#certificates, ...ofServices])
+  }
+
+  get services(): ServicesStatus {
+    return this.#services
+  }
+
+  reportServices(status: ServicesStatus): void {
+    this.#services = status
   }
 
   tokenKeys(listenerName: string): TokenKeys | undefined {

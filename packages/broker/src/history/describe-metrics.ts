@@ -119,6 +119,8 @@ function readClusterMetric(node: HistorySources, entryName: string, gate: Gate |
       return node.scrubber && damageReport(node.scrubber, gate)
     case ClusterMetric.CERTIFICATES:
       return expiringCertificates(node)
+    case ClusterMetric.SERVICES:
+      return node.authentication?.listeners.services.open
     case ClusterMetric.BUSIEST:
       return busiestTopics(node, gate)
     default:

@@ -183,11 +183,23 @@ function checkLimits(config: BrokerConfig): void {
   void config.registryListener
   void config.httpListener
   void config.metricsListener
+  checkServiceListeners(config)
   const overrides = config.connectionsPerIpOverrides
   requireThat(
     config.get('max.connections.per.ip') !== 0 || overrides.size > 0,
     'max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set.'
   )
+}
+
+/** A controller has no services, and may share its settings with the brokers. */
+function checkServiceListeners(config: BrokerConfig): void {
+  const known = config.brokerListeners.map(({ listenerName }) => listenerName)
+  for (const name of config.isBroker ? config.get('odradek.services.listener.names') : []) {
+    requireThat(
+      known.includes(name.toUpperCase()),
+      `odradek.services.listener.names contains ${name}, which is not the name of a broker listener of this node: choose from ${known.join(', ')}`
+    )
+  }
 }
 
 /** Settings with a value between a minimum and a maximum. */

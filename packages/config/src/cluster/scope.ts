@@ -28,7 +28,8 @@ const FAMILIES: Readonly<Record<Scope, readonly string[]>> = {
     ...['connection', 'connections', 'fetch', 'follower', 'max', 'num', 'queued', 'quota', 'replication', 'request'],
     ...['socket', 'log.cleaner.dedupe', 'log.cleaner.io', 'odradek.cores', 'odradek.frame', 'odradek.request'],
     // Services and features of the process
-    ...['telemetry', 'odradek.console', 'odradek.http', 'odradek.metrics', 'odradek.schema.registry', 'odradek.zero']
+    ...['telemetry', 'odradek.console', 'odradek.http', 'odradek.metrics', 'odradek.schema.registry', 'odradek.zero'],
+    'odradek.services'
   ]
 }
 

@@ -12,6 +12,7 @@ import { damageFindings } from './damage.ts'
 import type { Finding, Notice } from './finding.ts'
 import { groupFindings } from './groups.ts'
 import { majorityFindings } from './majority.ts'
+import { openServiceFindings } from './open-services.ts'
 import { partitionFindings, unreachableLeaderFindings } from './partitions.ts'
 import { passwordHashNotices } from './password-hashes.ts'
 import { queueNotices } from './queues.ts'
@@ -86,6 +87,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
     'damaged records': (onUnchecked) => damageFindings(clients, reachable, onUnchecked),
     'tiered storage': (onUnchecked) => tierFindings(clients, reachable, onUnchecked),
     certificates: (onUnchecked) => certificateFindings(clients, reachable, onUnchecked),
+    services: (onUnchecked) => openServiceFindings(clients, reachable, onUnchecked),
     backups: async () => [...(await backupFindings(clients, reachable)), ...(await heldBackupFindings(clients))],
     restores: () =>
       restoreFindings(

@@ -1,24 +1,32 @@
 // Caches the Kafka clients of a service's logged-in users. Each user's clients authenticate with that user's password,
 // so the cluster's ACLs, quotas and audit log apply. The number of cached users is limited, and a password is verified
-// again after a minute.
+// again after a minute, or sooner for an open stream.
 import { createHash } from 'node:crypto'
 import { OdradekError, Shares } from '@odradek/base'
 import { Kafka, type KafkaOptions, type SaslOptions } from '@odradek/client'
 import { worldOf } from '@odradek/client/world'
-import type { Clock } from '@odradek/world'
+import type { Clock, TimerHandle, World } from '@odradek/world'
 
 interface Credentials {
   readonly username: string
   readonly password: string
 }
 
+export interface Listener {
+  readonly brokers: string
+  /** `security.protocol` and the truststore. */
+  readonly settings: Readonly<Record<string, string>>
+}
+
 export interface LoginOptions<Clients> {
   readonly brokers: KafkaOptions['brokers']
+  /** Other listeners of the cluster, which are tried in order if `brokers` rejects the credentials. */
+  readonly otherListeners?: readonly Listener[] | undefined
   /** Additional options for each `Kafka` instance, such as `tls` and `world`. */
   readonly client?: KafkaOptions
   /** The settings of an admin client, without credentials. */
   readonly settings: Readonly<Record<string, string>>
-  readonly clientsOf: (kafka: Kafka, credentials: Credentials, sasl: SaslOptions) => Clients
+  readonly clientsOf: (kafka: Kafka, credentials: Credentials, sasl: SaslOptions, listener?: Listener) => Clients
   /** Default 64. */
   readonly visitsMax?: number
   /** The passwords are tokens for OAUTHBEARER. */
@@ -50,7 +58,22 @@ const CHECKS_PER_USER_MAX = 32
 /** Exceeds the server's connection limit. */
 const WAITING_MAX = 2048
 const TRUST_MS = 60_000
+/** A deleted user's stream must end within a minute, which includes the wait for the next check and its duration. */
+export const STREAM_TRUST_MS = 20_000
+const WATCH_MS = 10_000
+/** The node may be unable to reach the address that it advertises to clients. */
+const OTHER_LISTENER_CALL = { timeoutMs: 10_000 }
 const silent = { isEnabled: () => false, log: () => {} }
+
+const sessionKey = (credentials: Credentials): string =>
+  createHash('sha256').update(JSON.stringify(credentials)).digest('hex')
+
+/** Replaces the protocol and the truststore in a client's options with those of `listener`. */
+export function onListener<Options extends object>(options: Options, listener: Listener | undefined) {
+  if (listener === undefined) return options
+  const kept = Object.entries(options).filter(([name]) => !name.startsWith('ssl.truststore.'))
+  return { ...Object.fromEntries(kept), ...listener.settings }
+}
 
 export class Logins<Clients extends object> implements AsyncDisposable {
   readonly #options: LoginOptions<Clients>
@@ -66,22 +89,26 @@ export class Logins<Clients extends object> implements AsyncDisposable {
    * valid logins with other mechanisms.
    */
   readonly #unsupportedAtMs = new Map<string, number>()
+  readonly #watches = new Map<AbortSignal, TimerHandle>()
   readonly #clock: Clock
+  readonly #timers: World['timers']
   #isClosed = false
 
   constructor(options: LoginOptions<Clients>) {
     this.#options = options
-    this.#clock = worldOf({ world: options.client?.world }).clock
+    const { clock, timers } = worldOf({ world: options.client?.world })
+    this.#clock = clock
+    this.#timers = timers
   }
 
   /** Undefined if the cluster rejects the password. */
-  async clientsFor(credentials: Credentials, visitor: Visitor = {}): Promise<Clients | undefined> {
-    const key = createHash('sha256').update(JSON.stringify(credentials)).digest('hex')
+  async clientsFor(credentials: Credentials, visitor: Visitor = {}, trustMs = TRUST_MS): Promise<Clients | undefined> {
+    const key = sessionKey(credentials)
     const known = this.#sessions.get(key)
     if (known !== undefined) {
       this.#sessions.delete(key)
       this.#sessions.set(key, known)
-      if (Math.abs(this.#clock.now() - known.checkedAtMs) < TRUST_MS) return known.clients
+      if (Math.abs(this.#clock.now() - known.checkedAtMs) < trustMs) return known.clients
     }
     if (!this.#checks.has(key)) {
       // A logged-in user does not compete with unauthenticated requests.
@@ -104,8 +131,24 @@ export class Logins<Clients extends object> implements AsyncDisposable {
     return (await this.#checks.get(key))?.clients
   }
 
+  /** Checks the password until `signal` aborts. A rejection closes the user's clients, which ends their streams. */
+  watch(credentials: Credentials, signal: AbortSignal): void {
+    if (this.#isClosed || signal.aborted || this.#watches.has(signal)) return
+    const check = (): void => {
+      this.#watches.set(signal, this.#timers.schedule(WATCH_MS, check))
+      // If the cluster does not respond, the next check decides.
+      if (this.#sessions.has(sessionKey(credentials))) this.clientsFor(credentials, {}, STREAM_TRUST_MS).catch(() => {})
+    }
+    this.#watches.set(signal, this.#timers.schedule(WATCH_MS, check))
+    signal.addEventListener('abort', () => {
+      this.#watches.get(signal)?.cancel()
+      this.#watches.delete(signal)
+    })
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
+    for (const timer of this.#watches.values()) timer.cancel()
     for (const retry of this.#waiting) retry()
     await Promise.allSettled(this.#checks.values())
     await Promise.all([...this.#sessions.keys()].map((key) => this.#closeSession(key)))
@@ -142,32 +185,52 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   }
 
   async #open(key: string, credentials: Credentials): Promise<Session<Clients> | undefined> {
+    const failures: unknown[] = []
+    let isRejected = false
+    for (const listener of [undefined, ...(this.#options.otherListeners ?? [])]) {
+      const outcome = await this.#logIn(credentials, listener).catch((error) => {
+        if (listener === undefined) throw error
+        failures.push(error)
+        return 'unchecked' as const
+      })
+      isRejected ||= outcome === 'rejected'
+      if (typeof outcome === 'string') continue
+
+      this.#sessions.set(key, outcome)
+      const [oldest] = this.#sessions.keys()
+      if (this.#sessions.size > (this.#options.visitsMax ?? VISITS_MAX)) await this.#closeSession(oldest)
+      return outcome
+    }
+
+    // A listener that is permanently unreachable must not turn every wrong password into a server error.
+    if (!isRejected && failures.length > 0) throw failures[0]
+    return undefined
+  }
+
+  async #logIn(credentials: Credentials, listener?: Listener): Promise<Session<Clients> | 'rejected' | 'unchecked'> {
     const { brokers, client, settings, clientsOf, takesTokens } = this.#options
+    let outcome: 'rejected' | 'unchecked' = 'unchecked'
     for (const mechanism of takesTokens ? (['OAUTHBEARER'] as const) : MECHANISMS) {
-      if (Math.abs(this.#clock.now() - (this.#unsupportedAtMs.get(mechanism) ?? -Infinity)) < TRUST_MS) continue
+      const use = `${mechanism} ${listener?.brokers}`
+      if (Math.abs(this.#clock.now() - (this.#unsupportedAtMs.get(use) ?? -Infinity)) < TRUST_MS) continue
       const sasl =
         mechanism === 'OAUTHBEARER' ? { mechanism, token: () => credentials.password } : { mechanism, ...credentials }
       const kafka = new Kafka({
-        ...settings,
-        ...client,
-        brokers,
+        ...onListener({ ...settings, ...client }, listener),
+        brokers: listener?.brokers ?? brokers,
         ...(client?.world === undefined && { logger: silent }),
         sasl
       })
-      const refusal = await this.#findAuthenticationError(kafka)
-      if (refusal === 'UNSUPPORTED_SASL_MECHANISM') this.#unsupportedAtMs.set(mechanism, this.#clock.now())
-      if (refusal !== undefined) continue
-      const session = {
-        kafka,
-        clients: { ...clientsOf(kafka, credentials, sasl), user: credentials.username },
-        checkedAtMs: this.#clock.now()
+
+      const refusal = await this.#findAuthenticationError(kafka, listener && OTHER_LISTENER_CALL)
+      if (refusal === undefined) {
+        const clients = { ...clientsOf(kafka, credentials, sasl, listener), user: credentials.username }
+        return { kafka, clients, checkedAtMs: this.#clock.now() }
       }
-      this.#sessions.set(key, session)
-      const [oldest] = this.#sessions.keys()
-      if (this.#sessions.size > (this.#options.visitsMax ?? VISITS_MAX)) await this.#closeSession(oldest)
-      return session
+      if (refusal === 'UNSUPPORTED_SASL_MECHANISM') this.#unsupportedAtMs.set(use, this.#clock.now())
+      else outcome = 'rejected'
     }
-    return undefined
+    return outcome
   }
 
   async #renew(key: string, session: Session<Clients>): Promise<Session<Clients> | undefined> {
@@ -177,10 +240,10 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   }
 
   /** Uses a new connection, because a broker keeps existing connections open after a password change. */
-  async #findAuthenticationError(kafka: Kafka): Promise<string | undefined> {
+  async #findAuthenticationError(kafka: Kafka, call?: { readonly timeoutMs: number }): Promise<string | undefined> {
     await using admin = kafka.admin()
     try {
-      await admin.describeCluster()
+      await admin.describeCluster(call)
       return undefined
     } catch (error) {
       const { code } = error as OdradekError

@@ -14,7 +14,7 @@ import type { Readers } from './readers.ts'
 /** The interval of position events on an idle stream, which also keep proxies from closing it. */
 const HEARTBEAT_MS = 15_000
 /** The interval at which the caller's credentials are checked again. */
-const CHECK_MS = 60_000
+const CHECK_MS = 10_000
 const CHUNK_CHARS = 32 * 1024
 /** `x-accel-buffering` stops nginx from buffering events. */
 const HEADERS = {

@@ -4,7 +4,10 @@ import { createConsoleServer } from './server.ts'
 import { type ConsoleHostOptions, Visits } from './visits.ts'
 
 interface Options
-  extends Pick<ConsoleHostOptions, 'brokers' | 'settings' | 'hasLogin' | 'hostNames' | 'isReadOnly' | 'registry'> {
+  extends Pick<
+    ConsoleHostOptions,
+    'brokers' | 'settings' | 'otherListeners' | 'hasLogin' | 'hostNames' | 'isReadOnly' | 'registry'
+  > {
   /** The key and the certificates for TLS. */
   readonly pem: string | undefined
   readonly keyStore: string | undefined

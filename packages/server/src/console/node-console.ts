@@ -2,7 +2,7 @@
 // credentials, so if the node authenticates clients, the console either requires a login or is disabled.
 import { isLoopback, isWildcard, OdradekError } from '@odradek/base'
 import { subjectClaim } from '@odradek/broker'
-import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
+import type { HostPort } from '@odradek/config'
 import {
   advertisedHost,
   clientAddressOf,
@@ -10,8 +10,18 @@ import {
   planRegistry,
   type RegistryPlan,
   type ServingNode,
-  type TokenListener
+  tlsSettings
 } from '../registry/node-client.ts'
+import {
+  describeListeners,
+  type FollowedListeners,
+  followedListeners,
+  type ListenerFacts,
+  readListenerFacts,
+  requiresCredentials
+} from '../services/followed-listeners.ts'
+import type { KeySource } from '../services/key-store.ts'
+import { lazyChild } from '../services/lazy-child.ts'
 import { type ConsoleAddress, type ConsoleListener, listenForConsole } from '../services/listener.ts'
 import type { RegistryAccess } from './schemas.ts'
 
@@ -24,7 +34,16 @@ export interface ConsolePlan {
   readonly listener: HostPort | 'off' | undefined
   readonly registry: RegistryPlan
   /** The value of odradek.http.listener, and the other settings of the HTTP service without their prefix. */
-  readonly http: { readonly listener: HostPort | undefined; readonly properties: Readonly<Record<string, string>> }
+  readonly http: {
+    readonly listener: HostPort | undefined
+    readonly properties: Readonly<Record<string, string>>
+    /** The `ssl.*` settings of the listener whose certificate the service presents. */
+    readonly listenerTls?: Readonly<Record<string, string>> | undefined
+  }
+  /** For display: the listeners that the services follow. */
+  readonly followed?: string | undefined
+  /** No client listener of the node accepts anonymous clients. */
+  readonly requiresCredentials?: boolean
   /** How the console connects to the node, or the reason why it cannot. */
   readonly access: Access | string
   readonly hasAcls: boolean
@@ -38,11 +57,19 @@ interface Access {
   readonly brokers: string
   readonly settings: Readonly<Record<string, string>>
   readonly hasLogin: boolean
+  /** The other listeners at which a password is tried. */
+  readonly otherListeners?: readonly NodeClient[] | undefined
 }
 
 export interface NodeConsole extends Partial<ConsoleListener> {
   /** For display: the console's URL and whether it requires a login, or the reason why it is disabled. */
   readonly text: string
+  /** The user as whom callers without credentials may attempt changes. Empty if the name is unknown. */
+  readonly anonymousUser?: string | undefined
+  /** The service's own keystore. */
+  readonly ownKey?: KeySource | undefined
+  /** Applies the listeners' current settings. */
+  follow?(plan: ConsolePlan): void
 }
 
 const TRUST = [
@@ -53,13 +80,35 @@ const TRUST = [
   'ssl.endpoint.identification.algorithm'
 ] as const
 
-export function planConsole(server: ServingNode): ConsolePlan {
+export const planConsole = (server: ServingNode): ConsolePlan => planFor(server, followedListeners(server.config))
+
+/**
+ * Calls `onPlan` after each change of the settings. The listeners stay the ones chosen now, so that a service neither
+ * changes its URL nor opens while it runs.
+ */
+export function watchPlan(server: ServingNode, onPlan: (plan: ConsolePlan) => void): void {
   const { config } = server
+  const listeners = [...server.listeners]
+  const followed = followedListeners(config)
+  config.subscribe(() => {
+    const hasAnonymousTls = followed.hasAnonymousTls && followedListeners(config).hasAnonymousTls
+    onPlan(planFor({ config, listeners, image: server.image }, { ...followed, hasAnonymousTls }))
+  })
+}
+
+function planFor(server: ServingNode, followed: FollowedListeners): ConsolePlan {
+  const { config } = server
+  const tokens = followed.tokens.flatMap((listener) =>
+    connectTo(server, listener).map((client) => ({ ...client, subjectClaim: subjectClaim(config, listener.name) }))
+  )
+  const listenerTls = followed.httpKey && tlsSettings(config, followed.httpKey.name)
   return {
     listener: config.consoleListener,
-    registry: { ...planRegistry(server), tokens: tokenListeners(server) },
-    http: { listener: config.httpListener, properties: config.httpProperties },
-    access: consoleAccess(server),
+    registry: { ...planRegistry(server, followed), tokens },
+    http: { listener: config.httpListener, properties: config.httpProperties, listenerTls },
+    followed: describeListeners(followed),
+    requiresCredentials: requiresCredentials(readListenerFacts(config)),
+    access: planAccess(server, followed),
     hasAcls: Boolean(config.get('authorizer.class.name')),
     isReadOnly: config.get('odradek.console.read.only'),
     keyStore: config.get('odradek.console.ssl.keystore.location') ?? undefined,
@@ -92,79 +141,78 @@ export async function serveNodeConsole(
     : [host, ...plan.hostNames].filter((name) => name !== '').map((name) => name.toLowerCase())
   const pem =
     plan.keyStore === undefined ? undefined : (await import('../services/key-store.ts')).readKeyStore(plan.keyStore)
-  const load = async () => {
-    const { ServedByChild } = await import('../services/served-by-child.ts')
-    return new ServedByChild(
-      { name: 'console', program: 'console/console-process', isBackground: true, growsWithCluster: true },
-      { ...access, hostNames, isReadOnly: plan.isReadOnly, pem, keyStore: plan.keyStore, registry }
-    )
+  const options = { hostNames, isReadOnly: plan.isReadOnly, pem, keyStore: plan.keyStore, registry }
+  const { load, update } = lazyChild(
+    { name: 'console', program: 'console/console-process', isBackground: true, growsWithCluster: true },
+    { ...access, ...options }
+  )
+  const status = {
+    anonymousUser: access.hasLogin || plan.isReadOnly ? undefined : 'ANONYMOUS',
+    ownKey: pem === undefined ? undefined : { keyStore: plan.keyStore },
+    follow({ access: next }: ConsolePlan) {
+      if (typeof next !== 'string' && next.hasLogin === access.hasLogin) update({ ...next, ...options })
+    }
   }
   try {
     const served = await listenForConsole({ ...listener, host, hasTls: pem !== undefined }, load)
     const open = isLocal ? '' : ` (no login: every visitor may read${plan.isReadOnly ? '' : ' and change'} the cluster)`
-    return { ...served, text: `${served.url}${access.hasLogin ? ' (log in as a user of the cluster)' : open}` }
+    return {
+      ...served,
+      ...status,
+      text: `${served.url}${access.hasLogin ? ' (log in as a user of the cluster)' : open}`
+    }
   } catch (error) {
     if (plan.listener !== undefined) throw error
     return { text: `none. ${(error as Error).message}` }
   }
 }
 
-function consoleAccess({ config, listeners, image }: ServingNode): Access | string {
-  // A plaintext listener next to secured ones is often the inter-broker listener, where anonymous clients have all
-  // permissions.
-  const isOpen = config.brokerListeners.every(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
-  const usable = config.brokerListeners.filter(
-    (endpoint) => isOpen || acceptsMechanism(config, endpoint, /^(PLAIN$|SCRAM-)/)
-  )
-  // In a container, the broker's external address may be unreachable, but its inter-broker address always works.
-  const isBest = ({ listenerName, securityProtocol }: Endpoint): boolean =>
-    isOpen ? listenerName === config.interBrokerListenerName : securityProtocol === 'SASL_PLAINTEXT'
-  const chosen = usable.find(isBest) ?? usable.at(0)
-  const bound = listeners.find(({ name }) => name === chosen?.listenerName)
-  if (chosen === undefined || bound === undefined)
-    return isOpen
-      ? 'no listener for clients'
-      : 'no listener that accepts a password alone; run odradek console --command-config FILE'
-  if (isOpen) return { brokers: clientAddressOf(bound), settings: {}, hasLogin: false }
-  return { ...saslClient({ config, image }, chosen, bound), hasLogin: true }
+function planAccess(server: ServingNode, { main, open, passwords }: FollowedListeners): Access | string {
+  const bound = server.listeners.find(({ name }) => name === open?.name)
+  if (bound !== undefined) return { brokers: clientAddressOf(bound), settings: {}, hasLogin: false }
+
+  const [first, ...otherListeners] = passwords.flatMap((listener) => connectTo(server, listener))
+  if (first !== undefined) return { ...first, otherListeners, hasLogin: true }
+  if (main === undefined || open !== undefined) return 'no listener for clients'
+  const which = server.config.isSet('odradek.services.listener.names') ? ' in odradek.services.listener.names' : ''
+  return `no listener${which} that accepts a password alone; run odradek console --command-config FILE`
 }
 
-function tokenListeners(server: ServingNode): TokenListener[] {
-  const { config, listeners } = server
-  return config.brokerListeners.flatMap((endpoint) => {
-    const bound = listeners.find(({ name }) => name === endpoint.listenerName)
-    if (bound === undefined || !acceptsMechanism(config, endpoint, /^OAUTHBEARER$/)) return []
-    return { ...saslClient(server, endpoint, bound), subjectClaim: subjectClaim(config, bound.name) }
-  })
-}
+/** The connection settings for a SASL listener, without credentials. Empty if the listener is not bound. */
+function connectTo({ config, listeners, image }: ServingNode, { name, protocol }: ListenerFacts): NodeClient[] {
+  const bound = listeners.find((listener) => listener.name === name)
+  if (bound === undefined) return []
 
-/** The connection settings for a listener, without credentials. */
-function saslClient(
-  { config, image }: Omit<ServingNode, 'listeners'>,
-  chosen: Endpoint,
-  bound: ServingNode['listeners'][number]
-): NodeClient {
-  const settings: Record<string, string> = { 'security.protocol': chosen.securityProtocol }
-  for (const name of TRUST) {
-    const value = config.getForListener(bound.name, name)
-    if (value !== null) settings[name] = value
+  const settings: Record<string, string> = { 'security.protocol': protocol }
+  for (const key of TRUST) {
+    const value = config.getForListener(name, key)
+    if (value !== null) settings[key] = value
   }
   // For a wildcard listener, use the advertised host name, because the certificate was issued for that name.
-  const hasTls = chosen.securityProtocol === 'SASL_SSL'
   const host = isWildcard(bound.host)
-    ? advertisedHost({ config, image: hasTls ? image : undefined }, bound.name)
+    ? advertisedHost({ config, image: protocol === 'SASL_SSL' ? image : undefined }, name)
     : bound.host
-  return { brokers: clientAddressOf({ host, port: bound.port }), settings }
+  return [{ brokers: clientAddressOf({ host, port: bound.port }), settings }]
 }
 
-function acceptsMechanism(
-  config: BrokerConfig,
-  { listenerName, securityProtocol }: Endpoint,
-  mechanisms: RegExp
-): boolean {
-  const needsCertificate =
-    securityProtocol === 'SASL_SSL' &&
-    config.textOf(`listener.name.${listenerName.toLowerCase()}.ssl.client.auth`)?.trim() === 'required'
-  if (!securityProtocol.startsWith('SASL') || needsCertificate) return false
-  return config.getForListener(listenerName, 'sasl.enabled.mechanisms').some((mechanism) => mechanisms.test(mechanism))
+/** The first plan with the addresses of all brokers, so that the services work while any one broker is down. */
+export function mergePlans(plans: readonly ConsolePlan[]): ConsolePlan {
+  const merge = <Client extends NodeClient>(client: Client, find: (plan: ConsolePlan) => NodeClient | undefined) => ({
+    ...client,
+    brokers: plans.flatMap((each) => find(each)?.brokers ?? []).join()
+  })
+  const findAccess = ({ access }: ConsolePlan) => (typeof access === 'string' ? undefined : access)
+
+  const [plan] = plans
+  const { access, registry } = plan
+  const client = registry.client && merge(registry.client, (each) => each.registry.client)
+  const tokens = registry.tokens?.map((one, index) => merge(one, (each) => each.registry.tokens?.[index]))
+  const otherListeners = findAccess(plan)?.otherListeners?.map((one, index) =>
+    merge(one, (each) => findAccess(each)?.otherListeners?.[index])
+  )
+  return {
+    ...plan,
+    access: typeof access === 'string' ? access : { ...merge(access, findAccess), otherListeners },
+    registry: { ...registry, client, tokens }
+  }
 }

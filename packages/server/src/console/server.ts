@@ -42,14 +42,17 @@ export type ConsoleHandler = Pick<Console, 'answer'> & { close?(): Promise<void>
 export function createConsoleServer(
   console: ConsoleHandler,
   pem?: string,
-  keySource?: KeySource,
+  keySource?: KeySource | (() => KeySource | undefined),
   trust?: Partial<TlsListenerOptions>
 ): ConnectionTaker {
   const tlsOptions = (text = pem) => ({ key: text, cert: text, clientAuth: 'none' }) as const
   const tls = pem === undefined ? undefined : { ...tlsOptions(), ...trust }
   const renewTls =
     keySource &&
-    (async () => ({ ...tlsOptions(await readPem(keySource, 'server')), ...(await readClientTrust(keySource)) }))
+    (async () => {
+      const source = typeof keySource === 'function' ? (keySource() ?? {}) : keySource
+      return { ...tlsOptions(await readPem(source, 'server')), ...(await readClientTrust(source)) }
+    })
   const onWebSocket = async (upgrade: Upgrade) =>
     (await import('./socket.ts')).serveSocket(console, { ...upgrade, messageBytesMax: BODY_BYTES_MAX })
   const server = createHttpServer({ ...LIMITS, tls, renewTls, logger, onWebSocket }, createConsoleHandler(console))

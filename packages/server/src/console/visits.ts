@@ -9,7 +9,7 @@ import {
   type Credentials
 } from '@odradek/console'
 import { type Clients, Samples } from '@odradek/operations'
-import { Logins } from '@odradek/operations/logins'
+import { type LoginOptions, Logins, onListener } from '@odradek/operations/logins'
 import type { Logger } from '@odradek/world'
 import { adminSettings, clientsOf, type Settings } from '../services/clients.ts'
 import { type RegistryAccess, schemaClients } from './schemas.ts'
@@ -19,6 +19,7 @@ export interface ConsoleHostOptions extends Omit<ConsoleOptions, 'clients'>, Pic
   readonly brokers: string
   /** Client settings, using Kafka's setting names. */
   readonly settings: Settings
+  readonly otherListeners?: LoginOptions<Clients>['otherListeners']
   /** True if users must log in with their Kafka credentials, and act as that Kafka user. */
   readonly hasLogin: boolean
   readonly logger?: Logger
@@ -111,17 +112,20 @@ function open(options: ConsoleHostOptions): Opened {
   const anonymous = Object.fromEntries(Object.entries(settings).filter(([name]) => !name.startsWith('sasl.')))
   const logins = new Logins({
     brokers,
+    otherListeners: options.otherListeners,
     settings: adminSettings(anonymous),
-    clientsOf: (visitor, credentials) => ({
-      ...clientsOf(visitor, anonymous),
+    clientsOf: (visitor, credentials, _sasl, listener) => ({
+      ...clientsOf(visitor, onListener(anonymous, listener)),
       ...shared,
       ...schemaClients(registry, credentials)
     })
   })
   const clients =
     own === undefined || hasLogin
-      ? (credentials: Credentials, address?: string, signal?: AbortSignal) =>
-          logins.clientsFor(credentials, { address, signal })
+      ? (credentials: Credentials, address?: string, signal?: AbortSignal) => {
+          if (signal !== undefined) logins.watch(credentials, signal)
+          return logins.clientsFor(credentials, { address, signal })
+        }
       : { ...own, ...shared, ...schemaClients(registry) }
   return {
     console: new Console({ name: brokers, ...options, clients }),

@@ -3,6 +3,8 @@ import type { AuditEvent } from '@odradek/broker'
 import { exactBackoffMs, type Logger } from '@odradek/world'
 import { type FromBroker, type NodeTask, startBrokerProcess, type ToBroker } from '../broker-process.ts'
 import type { ConsolePlan } from '../console/node-console.ts'
+import type { BrokerLink } from '../node-services.ts'
+import { PlanFeed } from '../services/plan-feed.ts'
 import type { Child } from '../services/supervisor.ts'
 
 export const CORES_LOGGER = 'kafka.server.Cores'
@@ -25,6 +27,10 @@ export class CoreBroker {
   isUp = false
   restartCount = 0
   metricsPort: number | undefined
+  readonly #link: BrokerLink = {
+    plans: new PlanFeed(),
+    report: (status) => this.#child?.send({ type: 'services', status } satisfies ToBroker)
+  }
   readonly #options: CoreBrokerOptions
   readonly #started = Promise.withResolvers<ConsolePlan>()
   #task: NodeTask
@@ -40,6 +46,10 @@ export class CoreBroker {
     this.nodeId = options.nodeId
     this.#options = options
     this.#task = options.task
+  }
+
+  get link(): BrokerLink {
+    return this.#link
   }
 
   /**
@@ -93,6 +103,7 @@ export class CoreBroker {
   }
 
   async #onMessage(message: FromBroker): Promise<void> {
+    if ('plan' in message) this.#link.plans.publish(message.plan)
     if (message.type === 'metrics') this.metricsPort = message.port
     else if (message.type === 'progress') this.#onProgress?.(message.obstacle)
     else if (message.type === 'registered') {

@@ -17,6 +17,7 @@ import { exactBackoffMs, type Listener, type LogLevel, type World } from '@odrad
 import type { ConsolePlan } from '../console/node-console.ts'
 import type { StartTopics } from '../declared/topic-creator.ts'
 import { freePort, isInUse } from '../free-port.ts'
+import type { BrokerLink } from '../node-services.ts'
 import { CORES_LOGGER, CoreBroker } from './core-broker.ts'
 import { checkCoreFolders, formatCoreFolders, removeCoreFolders } from './folders.ts'
 import { checkCollisions, coreListeners, coreSettings, formatListeners, portConflictError } from './settings.ts'
@@ -118,6 +119,10 @@ export class CoreNode {
     this.#log('INFO', `Node ${config.nodeId} runs the brokers ${this.#brokers.map(({ nodeId }) => nodeId).join(', ')}`)
     if (leaving.length > 0) this.#retire().catch(this.#failure.reject)
     return [plan, ...this.#plans].slice(0, count)
+  }
+
+  get link(): BrokerLink {
+    return this.#first.link
   }
 
   audit(event: AuditEvent): void {

@@ -6,8 +6,8 @@ import type { ServedRequest, World } from '@odradek/world'
 import type { NodeClient, TokenListener } from './node-client.ts'
 
 export interface AuthenticatorOptions {
-  /** The listener that checks passwords. */
-  readonly login?: NodeClient | undefined
+  /** The listeners that check passwords. */
+  readonly login?: (NodeClient & { readonly otherListeners?: readonly NodeClient[] | undefined }) | undefined
   readonly tokens?: readonly TokenListener[] | undefined
   /** The ssl.principal.mapping.rules for client certificates. */
   readonly certificateRules?: string | undefined

@@ -6,6 +6,7 @@ import type { BrokerServer } from '@odradek/broker'
 import type { BrokerConfig, HostPort } from '@odradek/config'
 import { isSingleNode } from '@odradek/metadata'
 import { authorizerSettings, parseJaasSection } from '@odradek/security'
+import type { FollowedListeners } from '../services/followed-listeners.ts'
 
 export type ServingNode = Pick<BrokerServer, 'config' | 'listeners'> & Partial<Pick<BrokerServer, 'image'>>
 
@@ -26,9 +27,9 @@ export interface RegistryPlan {
   readonly authorizer?: { readonly superUsers: readonly string[]; readonly allowsWithoutAcl: boolean }
   /** A dedicated PEM key store for the registry. */
   readonly keyStore?: string
-  /** The `ssl.*` settings of the listener that authenticates the registry's users, if that listener uses TLS. */
+  /** The `ssl.*` settings of the listener whose certificate the registry presents. */
   readonly listenerTls?: Readonly<Record<string, string>>
-  /** A TLS listener accepts anonymous clients. */
+  /** The registry serves callers without credentials, as a TLS listener does. */
   readonly hasAnonymousTls?: boolean
   readonly tokens?: readonly TokenListener[]
   /** The `ssl.*` settings and principal mapping rules of the listener that authenticates clients by certificate. */
@@ -69,22 +70,21 @@ const LOGIN_MODULES = {
   kerberos: 'com.sun.security.auth.module.Krb5LoginModule'
 }
 
-export function planRegistry(server: ServingNode): RegistryPlan {
+export function planRegistry(server: ServingNode, followed: FollowedListeners): RegistryPlan {
   const { config } = server
-  const anonymous = config.brokerListeners.find(
-    ({ securityProtocol, listenerName }) =>
-      securityProtocol === 'SSL' && config.getForListener(listenerName, 'ssl.client.auth') !== 'required'
-  )
-  const secured = config.brokerListeners.find(({ securityProtocol }) => securityProtocol === 'SASL_SSL') ?? anonymous
+  const { registryKey, certificates, hasAnonymousTls } = followed
   const rules = config.get('authorizer.class.name') ? authorizerSettings((name) => config.textOf(name)) : undefined
   return {
     listener: config.registryListener,
     client: nodeClient(server),
     authorizer: rules && { ...rules, superUsers: [...rules.superUsers] },
     keyStore: config.get('odradek.schema.registry.ssl.keystore.location') ?? undefined,
-    listenerTls: secured && tlsSettings(config, secured.listenerName),
-    hasAnonymousTls: anonymous !== undefined,
-    certificates: certificateLogin(config),
+    listenerTls: registryKey && tlsSettings(config, registryKey.name),
+    hasAnonymousTls,
+    certificates: certificates && {
+      tls: tlsSettings(config, certificates.name),
+      rules: config.getForListener(certificates.name, 'ssl.principal.mapping.rules')
+    },
     matchConfluent: config.isSet('odradek.schema.registry.match.confluent')
       ? config.get('odradek.schema.registry.match.confluent')
       : undefined,
@@ -92,20 +92,7 @@ export function planRegistry(server: ServingNode): RegistryPlan {
   }
 }
 
-/**
- * The registry's port can have only one trust store, so a client listener is preferred to the inter-broker listener.
- */
-function certificateLogin(config: BrokerConfig): RegistryPlan['certificates'] {
-  const names = config.brokerListeners
-    .filter(({ securityProtocol }) => securityProtocol === 'SSL')
-    .map(({ listenerName }) => listenerName)
-    .filter((name) => config.getForListener(name, 'ssl.client.auth') !== 'none')
-  const name = names.find((each) => each !== config.interBrokerListenerName) ?? names.at(0)
-  if (name === undefined) return undefined
-  return { tls: tlsSettings(config, name), rules: config.getForListener(name, 'ssl.principal.mapping.rules') }
-}
-
-function tlsSettings(config: BrokerConfig, listenerName: string): Record<string, string> {
+export function tlsSettings(config: BrokerConfig, listenerName: string): Record<string, string> {
   const values = TLS_SETTINGS.map((name) => [name, config.getForListener(listenerName, name)])
   return Object.fromEntries(values.filter(([, value]) => value !== null))
 }

@@ -6,6 +6,6 @@ import { createRegistryServer, type RegistryServerOptions } from './server.ts'
 
 // Loading a large topic would otherwise leave V8's young generation at its maximum size.
 process.getBuiltinModule('node:v8').setFlagsFromString('--semi-space-growth-factor=1')
-serveParent((options: RegistryServerOptions) =>
-  createRegistryServer(options, (event) => process.send?.({ event } satisfies FromChild, () => {}))
+serveParent((options: RegistryServerOptions, _onIdle, currentKeys) =>
+  createRegistryServer(options, (event) => process.send?.({ event } satisfies FromChild, () => {}), currentKeys)
 )

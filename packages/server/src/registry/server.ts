@@ -22,7 +22,8 @@ export interface RegistryServerOptions extends OpenOptions, GuardOptions {
 
 export function createRegistryServer(
   options: RegistryServerOptions,
-  audit?: Audit
+  audit?: Audit,
+  currentKeys = () => options.keySource
 ): ConnectionTaker & Pick<Registry, 'load'> {
   const large = options.mayFork ? new LargeSchemas() : undefined
   const registry = openRegistry({ ...options, runElsewhere: large && ((job) => large.run(job)) })
@@ -37,7 +38,7 @@ export function createRegistryServer(
   const server = createConsoleServer(
     { answer: (request) => (guard ?? registry).handle(request), close },
     options.pem,
-    options.keySource,
+    options.keySource && currentKeys,
     options.trust
   )
   return { ...server, load: registry.load }

@@ -4,10 +4,12 @@
 import { errorText, formatAddress, isWildcard, OdradekError } from '@odradek/base'
 import type { BrokerConfig, HostPort } from '@odradek/config'
 import { isRestSetting } from '@odradek/rest-server/settings'
+import { parseJaasSection } from '@odradek/security'
 import type { Logger } from '@odradek/world'
-import { type ConsolePlan, type NodeConsole, planConsole } from '../console/node-console.ts'
+import { type ConsolePlan, mergePlans, type NodeConsole, planConsole } from '../console/node-console.ts'
 import type { RegistryAccess } from '../console/schemas.ts'
-import { listenForConsole } from '../services/listener.ts'
+import { lazyChild } from '../services/lazy-child.ts'
+import { type ConnectionTaker, listenForConsole } from '../services/listener.ts'
 import type { Properties } from './properties.ts'
 import { createRestServer, type RestServerOptions, startRest } from './server.ts'
 
@@ -30,12 +32,41 @@ export async function serveNodeRest(
   plans: readonly ConsolePlan[],
   { listener, registry, isInProcess, brokerClock }: NodeRestOptions
 ): Promise<NodeConsole> {
-  const options = { properties: nodeProperties(plans, listener), registry }
-  const { settings, ...served } = await (isInProcess ? startRest({ ...options, brokerClock }) : startInChild(options))
+  const plan = mergePlans(plans)
+  const ownKey = keySettings(plan.http.properties)
+  const optionsFor = (current: ConsolePlan): RestServerOptions => ({
+    // The properties keep the first key, so that a new one does not restart the service.
+    properties: nodeProperties({ ...current, http: plan.http }, listener),
+    keySource: ownKey || !current.http.listenerTls ? undefined : { listenerTls: keySettings(current.http.listenerTls) },
+    otherListeners: otherListeners(current),
+    registry
+  })
+  const options = optionsFor(plan)
+  const child = lazyChild({ name: NAME, program: 'rest/rest-process' }, options)
+  const { settings, ...served } = await (isInProcess
+    ? startRest({ ...options, brokerClock })
+    : startInChild(options, child.load))
 
   // The URL has the loopback address for a listener on all addresses.
   const reach = isWildcard(listener.host) ? ' and all other addresses' : ''
-  return { ...served, text: `${served.url}${reach}${settings.takesAnonymous ? '' : ' (with a login)'}` }
+  return {
+    ...served,
+    text: `${served.url}${reach}${settings.takesAnonymous ? '' : ' (with a login)'}`,
+    anonymousUser: settings.takesAnonymous ? ownUser(options.properties) : undefined,
+    ownKey: ownKey && { listenerTls: ownKey },
+    follow(next) {
+      const isSameKind = typeof next.access === typeof plan.access && firstListener(next) !== undefined
+      if (isSameKind) child.update(optionsFor(next))
+    }
+  }
+}
+
+/** The user of the service's own client. Empty if a certificate or a token determines it. */
+function ownUser(properties: Properties): string {
+  const { 'client.sasl.jaas.config': login, 'client.security.protocol': protocol = 'PLAINTEXT' } = properties
+  if (login !== undefined) return parseJaasSection(login).at(0)?.options.username ?? ''
+  const hasCertificate = Object.keys(properties).some((name) => name.startsWith('client.ssl.key'))
+  return hasCertificate || /SASL/i.test(protocol) ? '' : 'ANONYMOUS'
 }
 
 /**
@@ -50,7 +81,7 @@ export async function checkNodeRest(config: BrokerConfig, listener: HostPort, lo
     isController: false
   }))
   const plan = planConsole({ config, listeners })
-  const properties = nodeProperties([plan], listener)
+  const properties = nodeProperties(plan, listener)
   try {
     const { settings, close } = await createRestServer({ properties })
     await close()
@@ -68,37 +99,53 @@ export async function checkNodeRest(config: BrokerConfig, listener: HostPort, lo
   }
 }
 
-async function startInChild(options: RestServerOptions): ReturnType<typeof startRest> {
+async function startInChild(
+  options: RestServerOptions,
+  load: () => Promise<ConnectionTaker>
+): ReturnType<typeof startRest> {
   const { settings, address, close } = await createRestServer(options)
   await close()
 
-  const { ServedByChild } = await import('../services/served-by-child.ts')
-  const load = async () => new ServedByChild({ name: NAME, program: 'rest/rest-process' }, options)
   return { ...(await listenForConsole(address, load)), settings }
 }
 
-function nodeProperties(plans: readonly ConsolePlan[], { host, port }: HostPort): Properties {
-  const [{ http, registry }] = plans
+function keySettings(settings: Properties = {}): Properties | undefined {
+  const entries = Object.entries(settings).filter(([name]) => name.startsWith('ssl.key'))
+  return entries.length === 0 ? undefined : Object.fromEntries(entries)
+}
+
+function nodeProperties(plan: ConsolePlan, { host, port }: HostPort): Properties {
+  const { http } = plan
   const { listeners, ...own } = http.properties
   if (listeners !== undefined)
     throw new OdradekError('CONFIG_INVALID', 'A node takes odradek.http.listener, not odradek.http.listeners')
 
   // Clients that send their passwords to a listener with TLS expect the same of this service.
-  const isKey = (name: string): boolean => name.startsWith('ssl.key')
-  const hasOwnKey = Object.keys(own).some(isKey)
-  const key = hasOwnKey ? [] : Object.entries(registry.listenerTls ?? {}).filter(([name]) => isKey(name))
-  const scheme = hasOwnKey || key.length > 0 ? 'https' : 'http'
+  const key = keySettings(own) ?? keySettings(http.listenerTls)
+  const scheme = key === undefined ? 'http' : 'https'
   return {
-    ...('bootstrap.servers' in own ? {} : clientProperties(plans)),
-    ...Object.fromEntries(key),
+    ...('bootstrap.servers' in own ? {} : clientProperties(plan)),
+    ...key,
     ...own,
     listeners: `${scheme}://${formatAddress({ host: host || '0.0.0.0', port })}`
   }
 }
 
-function clientProperties(plans: readonly ConsolePlan[]): Properties {
-  const candidates = plans.map(({ access, registry }) => (typeof access === 'string' ? registry.tokens?.at(0) : access))
-  const [[first], [{ access, registry }]] = [candidates, plans]
+const firstListener = ({ access, registry }: ConsolePlan) =>
+  typeof access === 'string' ? registry.tokens?.at(0) : access
+
+function otherListeners(plan: ConsolePlan): RestServerOptions['otherListeners'] {
+  const { access, registry, http } = plan
+  if ('bootstrap.servers' in http.properties) return undefined
+  return {
+    passwords: typeof access === 'string' ? undefined : access.otherListeners,
+    tokens: registry.tokens?.filter(({ brokers }) => brokers !== firstListener(plan)?.brokers)
+  }
+}
+
+function clientProperties(plan: ConsolePlan): Properties {
+  const { access, registry } = plan
+  const first = firstListener(plan)
   if (first === undefined) {
     const remedy = 'set odradek.http.bootstrap.servers and odradek.http.client.*, or run kafka-rest-start'
     throw new OdradekError(
@@ -108,11 +155,10 @@ function clientProperties(plans: readonly ConsolePlan[]): Properties {
   }
 
   const acceptsPasswords = typeof access !== 'string' && access.hasLogin
-  const acceptsOauth = registry.tokens?.some(({ brokers }) => brokers === first.brokers)
+  const acceptsOauth = registry.tokens?.at(0) !== undefined
   return {
     ...Object.fromEntries(Object.entries(first.settings).map(([name, value]) => [`client.${name}`, value])),
-    // The service must find the cluster while any one broker is down.
-    'bootstrap.servers': candidates.flatMap((each) => each?.brokers ?? []).join(),
+    'bootstrap.servers': first.brokers,
     'authentication.method': [acceptsPasswords && 'BASIC', acceptsOauth && 'OAUTH'].filter(Boolean).join()
   }
 }

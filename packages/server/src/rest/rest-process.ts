@@ -3,8 +3,8 @@
 import { serveParent } from '../services/serve-parent.ts'
 import { createRestServer, type RestServerOptions } from './server.ts'
 
-serveParent((options: RestServerOptions) => {
-  const created = createRestServer(options)
+serveParent((options: RestServerOptions, _onIdle, currentKeys) => {
+  const created = createRestServer(options, currentKeys)
   return {
     take(socket) {
       socket.pause()

@@ -1,9 +1,9 @@
 // Connects the HTTP service to the HTTP server of `world`, for a node and for `kafka-rest-start`.
-import { RestService, type RestSettings } from '@odradek/rest-server'
+import { type ClientOptions, RestService, type RestSettings } from '@odradek/rest-server'
 import { createHttpServer } from '@odradek/world/http-server'
 import { createNodeLogger, createNodeWorld } from '@odradek/world/node'
 import type { RegistryAccess } from '../console/schemas.ts'
-import { readPem } from '../services/key-store.ts'
+import { type KeySource, readPem } from '../services/key-store.ts'
 import {
   type ConnectionTaker,
   type ConsoleAddress,
@@ -19,6 +19,9 @@ export interface RestServerOptions {
   readonly properties: Properties
   /** The node's registry, used unless the properties configure another. */
   readonly registry?: RegistryAccess | undefined
+  /** The current key of the listener that the service follows. It replaces the keystore of the properties. */
+  readonly keySource?: KeySource | undefined
+  readonly otherListeners?: ClientOptions['otherListeners']
   /** The test clock of embedded brokers. Only for a service in their process. */
   readonly brokerClock?: { now(): number } | undefined
 }
@@ -29,10 +32,14 @@ export interface RestServer extends ConnectionTaker {
 }
 
 /** Rejects for invalid properties. Nothing connects before the first request. */
-export async function createRestServer({ properties, registry, brokerClock }: RestServerOptions): Promise<RestServer> {
+export async function createRestServer(
+  given: RestServerOptions,
+  currentKeys = () => given.keySource
+): Promise<RestServer> {
+  const { properties, registry, otherListeners, brokerClock } = given
   const { keySource, ...options } = await readRestProperties(properties)
   const readTls = async () => {
-    const pem = await readPem(keySource)
+    const pem = await readPem(currentKeys() ?? keySource)
     return { key: pem, cert: pem, clientAuth: 'none' } as const
   }
   const tls = options.settings.address.hasTls ? { tls: await readTls(), renewTls: readTls } : {}
@@ -40,7 +47,13 @@ export async function createRestServer({ properties, registry, brokerClock }: Re
   // At WARN, anyone could fill the log with wrong passwords or failed handshakes.
   const logger = createNodeLogger({ level: 'ERROR', write: (lines) => process.stderr.write(lines) })
   const world = createNodeWorld({ logger, ignoresFakeTimers: true })
-  const service = new RestService({ ...options, registry: options.registry ?? registry, world, brokerClock })
+  const service = new RestService({
+    ...options,
+    registry: options.registry ?? registry,
+    otherListeners,
+    world,
+    brokerClock
+  })
   const server = createHttpServer({ ...service.serverOptions, ...tls, logger }, service.handle)
   const { connectionsMax } = service.serverOptions
   const address = { ...options.settings.address, connectionsMax, name: 'HTTP service' }

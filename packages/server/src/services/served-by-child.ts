@@ -4,6 +4,7 @@
 
 import type { Socket } from 'node:net'
 import { constants, setPriority } from 'node:os'
+import { isDeepStrictEqual } from 'node:util'
 import { getHeapStatistics } from 'node:v8'
 import type { AuditEvent } from '@odradek/broker'
 import type { Audit } from '../registry/audit.ts'
@@ -33,12 +34,15 @@ export interface FromChild {
 export class ServedByChild implements ConnectionTaker {
   readonly #supervisor: Supervisor
   readonly #name: string
+  readonly #stopping = new Set<Promise<void>>()
+  #options: object
   #connections = 0
 
   constructor(service: Service, options: object) {
     this.#name = service.name
+    this.#options = options
     this.#supervisor = new Supervisor({
-      start: () => this.#start(service, options),
+      start: () => this.#start(service, this.#options),
       onLost: (reason) =>
         console.error(`The ${service.name} exited (${reason}). It will restart at the next connection.`)
     })
@@ -49,7 +53,28 @@ export class ServedByChild implements ConnectionTaker {
     this.#connections++
   }
 
+  /**
+   * A running process adopts a new `keySource` and keeps its connections. Its Kafka clients cannot change their
+   * settings, so after any other change it finishes its requests, and the next connection starts a new process.
+   */
+  update(options: object): void {
+    const before = this.#options
+    this.#options = options
+    if (isDeepStrictEqual(before, options)) return
+
+    if (isDeepStrictEqual({ ...before, keySource: undefined }, { ...options, keySource: undefined })) {
+      this.#supervisor.running?.send(options)
+    } else {
+      const stopped: Promise<void> = this.#stop().finally(() => this.#stopping.delete(stopped))
+      this.#stopping.add(stopped)
+    }
+  }
+
   async close(): Promise<void> {
+    await Promise.all([this.#stop(), ...this.#stopping])
+  }
+
+  async #stop(): Promise<void> {
     const child = this.#supervisor.release()
     if (child === undefined) return
 

@@ -125,6 +125,10 @@ export class Supervisor {
     this.#onLost = onLost
   }
 
+  get running(): Child | undefined {
+    return this.#child
+  }
+
   ensureStarted(): Child {
     if (this.#child !== undefined) return this.#child
     const child = this.#start()

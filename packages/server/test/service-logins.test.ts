@@ -1,0 +1,61 @@
+// Logins at the services of an embedded node, through real sockets. test/interop/security has more layouts.
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import type { Kafka } from '@odradek/client'
+import { Logins } from '@odradek/operations/logins'
+import { freePort } from '@odradek/testkit/ports'
+import { createNodeWorld } from '@odradek/world/node'
+import { startKafka } from 'odradek'
+import { until } from './fakes.ts'
+import { basic } from './secured-cluster.ts'
+
+const PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
+const [clients, registry, http] = [await freePort(), await freePort(), await freePort()]
+const kafka = await startKafka({
+  logLevel: 'OFF',
+  config: {
+    listeners: `BROKERS://127.0.0.1:0,CLIENTS://127.0.0.1:${clients},CONTROLLER://127.0.0.1:0`,
+    'inter.broker.listener.name': 'BROKERS',
+    'listener.security.protocol.map': 'BROKERS:SASL_PLAINTEXT,CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
+    'sasl.enabled.mechanisms': 'PLAIN',
+    'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+    'connection.failed.authentication.delay.ms': 0,
+    'listener.name.brokers.plain.sasl.jaas.config': `${PLAIN} username="node" password="right" user_node="right";`,
+    'listener.name.clients.plain.sasl.jaas.config': `${PLAIN} user_ann="right";`,
+    'odradek.schema.registry.listener': `127.0.0.1:${registry}`,
+    'odradek.http.listener': `127.0.0.1:${http}`
+  }
+})
+after(() => kafka.close())
+
+test('the users of the client listener log in, as well as those of the inter-broker listener', async () => {
+  for (const url of [`http://127.0.0.1:${registry}/subjects`, `http://127.0.0.1:${http}/topics`]) {
+    const callers = [basic('ann:right'), basic('node:right'), basic('ann:wrong'), {}]
+    const statuses = await Promise.all(callers.map(async (headers) => (await fetch(url, { headers })).status))
+    assert.deepEqual(statuses, [200, 200, 401, 401], url)
+  }
+})
+
+test('the password of an open stream is checked again within half a minute', async (t) => {
+  const world = createNodeWorld({ logLevel: 'OFF' })
+  const opened: Kafka[] = []
+  await using logins = new Logins({
+    brokers: `127.0.0.1:${clients}`,
+    client: { world },
+    settings: { 'security.protocol': 'SASL_PLAINTEXT' },
+    clientsOf: (own) => ({ count: opened.push(own) })
+  })
+  const credentials = { username: 'ann', password: 'right' }
+  await logins.clientsFor(credentials)
+  const closes = t.mock.method(opened[0], 'close').mock
+  const schedules = t.mock.method(world.timers, 'schedule').mock
+  logins.watch(credentials, new AbortController().signal)
+  const [[delayMs, check]] = schedules.calls.map((call) => call.arguments)
+  schedules.calls[0].result?.cancel()
+
+  const refusal = kafka.inject('DescribeCluster', { error: 'SASL_AUTHENTICATION_FAILED' })
+  t.after(() => refusal.remove())
+  t.mock.method(world.clock, 'now', () => Date.now() + 30_000 - delayMs)
+  check()
+  await until(() => closes.callCount() === 1)
+})
