@@ -31,6 +31,13 @@ export const serviceListenerMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'services: the doctor overlooks an anonymous super user',
+    breaks: 'the doctor reports a service that is more open than the client listeners',
+    file: 'packages/server/src/services/status.ts',
+    edits: [['!authorizer.superUsers.includes(principal) && ', '']],
+    killedBy: { file: CHOICE_TEST, title: 'a service without a login is reported only if the client listeners require one' }
+  },
+  {
     name: "services: a deleted user's stream continues",
     breaks: "a deleted user's streams end within a minute",
     file: 'packages/operations/src/cluster/logins.ts',

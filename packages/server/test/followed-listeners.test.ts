@@ -16,6 +16,7 @@ import {
   requiresCredentials
 } from '../src/services/followed-listeners.ts'
 import { PlanFeed } from '../src/services/plan-feed.ts'
+import { StatusReporter } from '../src/services/status.ts'
 import { fakeProcesses, nodeConfig, temporaryFolder } from './fakes.ts'
 
 const KINDS = {
@@ -35,7 +36,14 @@ type Kind = keyof typeof KINDS
 function layout(kinds: Readonly<Record<string, Kind>>, keyStore = (_name: string) => 'shared'): ListenerFacts[] {
   return Object.entries(kinds).map(([name, kind]) => {
     const [protocol, mechanism, clientAuth] = KINDS[kind]
-    return { name, protocol, mechanisms: [mechanism], clientAuth, isInterBroker: name === 'B', keyStore: keyStore(name) }
+    return {
+      name,
+      protocol,
+      mechanisms: [mechanism],
+      clientAuth,
+      isInterBroker: name === 'B',
+      keyStore: keyStore(name)
+    }
   })
 }
 
@@ -127,6 +135,29 @@ test('on every layout, credentials of 0.9 still work, and anonymous access needs
 test('the setting must name a broker listener', () => {
   for (const name of ['CLIENT', 'CONTROLLER', 'localhost:9092'])
     assert.throws(() => nodeConfig({ 'odradek.services.listener.names': name }), /not the name of a broker.*PLAINTEXT/)
+})
+
+test('a service without a login is reported only if the client listeners require one', () => {
+  const secured = {
+    'listener.security.protocol.map': 'PLAINTEXT:SSL,CONTROLLER:PLAINTEXT',
+    'inter.broker.listener.name': 'PLAINTEXT',
+    'ssl.client.auth': 'required'
+  }
+  const acls = { ...secured, 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
+  const rows: [Record<string, string>, object[]][] = [
+    [{}, []],
+    [secured, [{ name: 'HTTP' }]],
+    [acls, [{ name: 'HTTP', principal: 'User:web' }]],
+    [{ ...acls, 'super.users': 'User:web' }, [{ name: 'HTTP' }]],
+    [{ ...acls, 'allow.everyone.if.no.acl.found': 'true' }, [{ name: 'HTTP' }]]
+  ]
+  for (const [settings, expected] of rows) {
+    const plan = planConsole({ config: nodeConfig(settings), listeners: [] })
+    const services = { CONSOLE: { text: '' }, SCHEMA_REGISTRY: undefined, HTTP: { text: '', anonymousUser: 'web' } }
+    const open: object[] = []
+    new StatusReporter(plan, services, (status) => open.push(...status.open)).report(plan)
+    assert.deepEqual(open, expected)
+  }
 })
 
 test('a running service gets a new key, restarts for a new truststore, and reports its own certificate', async (t) => {

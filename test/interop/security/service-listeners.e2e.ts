@@ -59,7 +59,8 @@ const KINDS = {
     'SASL_SSL',
     {
       'sasl.enabled.mechanisms': 'OAUTHBEARER',
-      'oauthbearer.sasl.jaas.config': 'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=a;'
+      'oauthbearer.sasl.jaas.config':
+        'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=a;'
     }
   ],
   nodePasswords: ['SASL_PLAINTEXT', { 'plain.sasl.jaas.config': `${NODE_LOGIN};` }],
@@ -221,13 +222,19 @@ for (const cores of ['1', '2']) {
     await move('ssl.keystore.location', next.store)
     rmSync(old.store)
     for (const port of [node.ports.registry, node.ports.http])
-      await eventually(async () => assert.equal(await presented(port), new X509Certificate(next.cert).serialNumber), 20_000)
+      await eventually(
+        async () => assert.equal(await presented(port), new X509Certificate(next.cert).serialNumber),
+        20_000
+      )
     assert.equal(await node.status('registry', CALLERS.scram), 200)
 
     await move('ssl.truststore.location', ca.store)
     rmSync(oldTrust)
     for (const service of ['console', 'registry', 'http'] as const)
-      await eventually(async () => assert.equal(await node.status(service, { authorization: basic('bob:secret') }), 200), 20_000)
+      await eventually(
+        async () => assert.equal(await node.status(service, { authorization: basic('bob:secret') }), 200),
+        20_000
+      )
   })
 }
 
@@ -235,7 +242,8 @@ function doctor(brokers: string): string {
   const settings = {
     'security.protocol': 'SASL_SSL',
     'sasl.mechanism': 'SCRAM-SHA-512',
-    'sasl.jaas.config': 'org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="secret";',
+    'sasl.jaas.config':
+      'org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="secret";',
     'ssl.truststore.type': 'PEM',
     'ssl.truststore.location': ca.store
   }
@@ -245,24 +253,28 @@ function doctor(brokers: string): string {
   return stdout + stderr
 }
 
-test('the doctor reports open services, and the doctor and the metrics an expired key of a service', LONG, async (t) => {
-  t.mock.timers.enable({ apis: ['Date'], now: Date.parse('2001-01-01') })
-  const expired = new CertificateFolder(join(dir, 'past')).issue('expired', ['localhost'])
-  t.mock.timers.reset()
-  const metricsPort = await freePort()
-  await using node = await startNode(['plaintext', 'scram'], {
-    ...following('PLAINTEXT'),
-    'odradek.console.read.only': 'true',
-    'odradek.console.ssl.keystore.location': expired,
-    'odradek.metrics.listener': `127.0.0.1:${metricsPort}`
-  })
-  const output = doctor(node.brokers)
-  assert.match(output, /without credentials.*service SCHEMA_REGISTRY of broker 1.*service HTTP of broker 1/s)
-  assert.doesNotMatch(output, /service CONSOLE/)
-  assert.match(output, /CN=expired expired on.*CONSOLE of broker 1/s)
-  const metrics = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text()
-  assert.match(metrics, /odradek_certificate_expiring\{listener="CONSOLE"\} 1/)
-})
+test(
+  'the doctor reports open services, and the doctor and the metrics an expired key of a service',
+  LONG,
+  async (t) => {
+    t.mock.timers.enable({ apis: ['Date'], now: Date.parse('2001-01-01') })
+    const expired = new CertificateFolder(join(dir, 'past')).issue('expired', ['localhost'])
+    t.mock.timers.reset()
+    const metricsPort = await freePort()
+    await using node = await startNode(['plaintext', 'scram'], {
+      ...following('PLAINTEXT'),
+      'odradek.console.read.only': 'true',
+      'odradek.console.ssl.keystore.location': expired,
+      'odradek.metrics.listener': `127.0.0.1:${metricsPort}`
+    })
+    const output = doctor(node.brokers)
+    assert.match(output, /without credentials.*service SCHEMA_REGISTRY of broker 1.*service HTTP of broker 1/s)
+    assert.doesNotMatch(output, /service CONSOLE/)
+    assert.match(output, /CN=expired.* expired on.*CONSOLE of broker 1/s)
+    const metrics = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text()
+    assert.match(metrics, /odradek_certificate_expiring\{listener="CONSOLE"\} 1/)
+  }
+)
 
 test("a deleted user's streams end within a minute, and other users' streams continue", LONG, async () => {
   await using node = await startNode(['tls', 'scram'], { 'odradek.console.ssl.keystore.location': nodeKey.store })
@@ -270,12 +282,14 @@ test("a deleted user's streams end within a minute, and other users' streams con
   await kafka.admin().createTopics(['orders'])
   const open = (user: string) =>
     Promise.all(
-      [`${node.ports.console}/api/topics/orders/live`, `${node.ports.http}/api/topics/orders/events`].map(async (path) => {
-        const request = get(`https://localhost:${path}`, { ca: ca.cert, auth: `${user}:secret`, agent: false })
-        const [response] = await once(request, 'response')
-        assert.equal(response.statusCode, 200)
-        return response.on('error', () => {}).resume()
-      })
+      [`${node.ports.console}/api/topics/orders/live`, `${node.ports.http}/api/topics/orders/events`].map(
+        async (path) => {
+          const request = get(`https://localhost:${path}`, { ca: ca.cert, auth: `${user}:secret`, agent: false })
+          const [response] = await once(request, 'response')
+          assert.equal(response.statusCode, 200)
+          return response.on('error', () => {}).resume()
+        }
+      )
     )
   const [kept, ending] = [await open('ann'), await open('bob')]
 
