@@ -35,7 +35,10 @@ export const serviceListenerMutants: readonly Mutant[] = [
     breaks: 'the doctor reports a service that is more open than the client listeners',
     file: 'packages/server/src/services/status.ts',
     edits: [['!authorizer.superUsers.includes(principal) && ', '']],
-    killedBy: { file: CHOICE_TEST, title: 'a service without a login is reported only if the client listeners require one' }
+    killedBy: {
+      file: CHOICE_TEST,
+      title: 'a service without a login is reported only if the client listeners require one'
+    }
   },
   {
     name: "services: a deleted user's stream continues",
