@@ -22,12 +22,12 @@ import {
   readMembership,
   type TaskClients
 } from '@odradek/operations/tasks'
-import { readMetaProperties } from '@odradek/storage'
+import { AUDIT_FILE, readMetaProperties } from '@odradek/storage'
 import { sleep, unlessAborted } from '@odradek/world'
 import { readProperties } from '../properties-file.ts'
 import { loadConfig } from '../run-server.ts'
 import { checkCompatibility, checkCores, checkEmpty, refused } from './checks.ts'
-import { type Joined, readJoined, writeJoined } from './joined-files.ts'
+import { AUDIT_LOG, type Joined, readJoined, writeJoined } from './joined-files.ts'
 import {
   BOOTSTRAP_SERVERS,
   explicitSetting,
@@ -100,7 +100,10 @@ async function joinForFirstTime(
   const admission = await planJoin(clients, request)
 
   const { isVoter, inheritance } = admission
-  const takenOver = settingsOfReplaced(command, admission)
+  const takenOver = [
+    ...settingsOfReplaced(command, admission),
+    ...auditLogSetting(command, admission.brokerSettings, draft)
+  ]
   const properties = { ...admission.properties, ...Object.fromEntries(takenOver) }
   const planned = configFor(command, { ...admission, properties })
   await checkCompatibility(command, admission, planned)
@@ -137,6 +140,19 @@ function settingsOfReplaced(command: JoinCommand, { replaced }: Admission): [nam
   return [...settings].filter(([name]) => explicitSetting(command, name) === undefined)
 }
 
+/**
+ * A node that joins a cluster with an audit log writes one too. The file is in its own data directory, because the
+ * cluster's path may not exist on this machine, or may be another node's file.
+ */
+function auditLogSetting(
+  command: JoinCommand,
+  brokerSettings: Admission['brokerSettings'],
+  { metadataLogDir }: BrokerConfig
+): [name: string, text: string][] {
+  const isInherited = Boolean(brokerSettings.get(AUDIT_LOG)?.value) && explicitSetting(command, AUDIT_LOG) === undefined
+  return isInherited ? [[AUDIT_LOG, `${metadataLogDir}/${AUDIT_FILE}`]] : []
+}
+
 /** Refreshes the voters and inherited settings. Rejects if the cluster does not respond within REFRESH_MS. */
 async function refreshJoined(command: JoinCommand, stored: Joined, clusterId: string | undefined): Promise<Joined> {
   // Try a connection first, because the client would retry a broker that is down until it times out.
@@ -146,9 +162,15 @@ async function refreshJoined(command: JoinCommand, stored: Joined, clusterId: st
 
   return await withCluster(command, { timeoutMs: REFRESH_MS }, async (clients) => {
     if ((await clients.admin.describeCluster()).clusterId !== clusterId) return stored
-    const joined = await withCurrentVoters(clients, stored)
+    const current = await withCurrentVoters(clients, stored)
 
-    const { inheritance: read, unknown } = await readInheritance(clients, joined, { timeoutMs: REFRESH_MS })
+    const {
+      inheritance: read,
+      unknown,
+      brokerSettings
+    } = await readInheritance(clients, current, { timeoutMs: REFRESH_MS })
+    const audit = Object.fromEntries(auditLogSetting(command, brokerSettings, configFor(command, current)))
+    const joined = { ...current, properties: { ...current.properties, ...audit } }
     if (unknown.length > 0) return joined
 
     const config = configFor(command, joined)

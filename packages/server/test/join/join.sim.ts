@@ -245,3 +245,18 @@ scenario(
     assert.ok(await operator.hasFirstRecord('orders'), 'the node keeps records as long as the others')
   }
 )
+
+scenario('a joined node writes an audit log in its data directory if the cluster has one', async ({ machines }) => {
+  const [first, second, third] = machines
+  await first.start()
+  await second.start({ join: first })
+  assert.equal(second.config.get('odradek.audit.log'), null)
+
+  await first.restart({ settings: { 'odradek.audit.log': '/first.log' } })
+  await second.restart({ join: first })
+  await third.start({ join: first })
+  for (const { node } of [second, third]) assert.ok(await node.world.disk.exists('/data/audit.log'))
+
+  await third.restart({ join: first, settings: { 'odradek.audit.log': '/third.log' } })
+  assert.equal(third.config.get('odradek.audit.log'), '/third.log')
+})
