@@ -29,6 +29,12 @@ test('a refusal lists all obstacles, and the command that it suggests works', LO
 
   const refusal = await shell(`! odradek restore ${location} --topic orders --as-of ${Date.now()}`, broker)
   assert.match(refusal, /TOPIC_EXISTS.*TIME_NOT_REACHED/s)
+  for (const setting of ['basic.auth.user.info=ann:hush', 'schema.registry.url=http://ann:hush@localhost']) {
+    const discreet = await shell(`! odradek restore ${location} --topic orders -X ${setting}`, broker)
+    assert.match(discreet, /repeat the command with: --/)
+    assert.doesNotMatch(discreet, /hush/)
+  }
+
   const command = refusal.trim().split('\n').at(-1)!
   assert.match(await shell(command, broker), /"topic":"restored-orders","partitions":1,"offsets":1/)
 })

@@ -139,13 +139,26 @@ function parseQuota(name: string, text: string): number {
 
 const ITERATIONS = 4096
 
-async function alterScram({ admin, options, names: [user] }: ConfigsContext, { add, remove }: Change): Promise<void> {
+async function alterScram(
+  { admin, options, io, names: [user] }: ConfigsContext,
+  { add, remove }: Change
+): Promise<void> {
   const asMechanism = (name: string) => name as UserScramCredentialAlteration['mechanism']
   const alterations = [
     ...remove.map((name) => ({ user, mechanism: asMechanism(name) })),
     ...[...add].map(([name, text]) => ({ user, mechanism: asMechanism(name), upsert: scramCredential(name, text) }))
   ]
+  // Read before the change, which may replace the password of this very connection.
+  const described = add.size === 0 ? undefined : await admin.describeUserScramCredentials([user]).outcomes()
   await asked(options, 'alterUserScramCredentials', admin.alterUserScramCredentials(alterations))
+
+  for (const { mechanism } of described?.values.get(user) ?? []) {
+    if (add.has(mechanism) || remove.includes(mechanism)) continue
+    io.err(
+      `WARN The user ${user} also has a ${mechanism} credential, whose password has not changed and still logs in. ` +
+        `If that is the old password, repeat this command for ${mechanism}, or remove it with --delete-config ${mechanism}.\n`
+    )
+  }
 }
 
 function scramCredential(name: string, text: string): { iterations: number; password: string } {

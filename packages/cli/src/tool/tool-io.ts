@@ -4,11 +4,17 @@ import { resolve } from 'node:path'
 import { copyReason, fileText, OdradekError } from '@odradek/base'
 import type { Logger, World } from '@odradek/world'
 
+interface WriteOptions {
+  /** The control characters are the command's own, such as colours, and it has escaped all other text. */
+  readonly isStyled?: boolean
+}
+
 export interface ToolIo {
-  out(data: string | Uint8Array): void
+  /** On a terminal, `out` and `err` escape control characters. */
+  out(data: string | Uint8Array, options?: WriteOptions): void
   /** Resolves when standard output accepts more; false when it was closed. */
   drained(): Promise<boolean>
-  err(text: string): void
+  err(text: string, options?: WriteOptions): void
   /** Standard input. */
   readonly input: AsyncIterable<Uint8Array>
   /** Aborted when the user ends the command (SIGINT, SIGTERM, SIGHUP), so that it can stop cleanly. */

@@ -9,6 +9,7 @@ import { Pattern } from '@odradek/java'
 import { KAFKA_VERSION } from '@odradek/server/kafka-version'
 import { advertisedHint } from './advertised.ts'
 import { StandardOutput } from './standard-output.ts'
+import { escapeControls } from './terminal-text.ts'
 import { readBytes, ToolError, type ToolIo } from './tool-io.ts'
 
 export { isInternalTopic } from '@odradek/base'
@@ -16,6 +17,7 @@ export { watchAdvertised } from './advertised.ts'
 export { withoutMark } from './input-text.ts'
 export { digits } from './json-lines.ts'
 export { OPEN_RECORDS_MAX, OpenRecords } from './open-records.ts'
+export { escapeControls } from './terminal-text.ts'
 export { clientEnvironment, readBytes, readInput, ToolError, type ToolIo } from './tool-io.ts'
 
 let interrupted: AbortSignal | undefined
@@ -25,12 +27,14 @@ let standardError: NodeJS.WriteStream | undefined
 const standardOutput = (): StandardOutput => (output ??= new StandardOutput())
 
 export const processIo: ToolIo = {
-  out: (data) => standardOutput().write(data),
+  out(data, options) {
+    standardOutput().write(process.stdout.isTTY && !options?.isStyled ? escapeControls(data) : data)
+  },
   drained: () => standardOutput().drained(),
-  err(text) {
+  err(text, options) {
     // the reader of this stream may close it too (`2>&1 | head -1`)
     standardError ??= process.stderr.on('error', () => {})
-    standardError.write(text)
+    standardError.write(standardError.isTTY && !options?.isStyled ? escapeControls(text) : text)
   },
   /** Ends with an AbortError when the user interrupts. */
   get input() {

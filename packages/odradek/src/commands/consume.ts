@@ -1,5 +1,6 @@
 // odradek consume: prints records in a given format, as JSON, or as lines of values.
 import { topicPartitionKey } from '@odradek/base'
+import { escapeControls } from '@odradek/cli/tool'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
 import { toJson } from '@odradek/operations/record-json'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
@@ -96,9 +97,10 @@ function chooseFormat(args: Arguments, io: CommandIo): { format: Format; jsonFor
   if (text !== undefined && form !== undefined) throw usageError('--format and --output cannot be combined')
   const isJson = text === undefined && (form ?? (io.isOutputTerminal ? 'value' : 'json')) === 'json'
   const jsonForm = (args.has('decode') ? chosenForm(args, io) : undefined) ?? (isJson ? 'raw' : 'logical')
-  if (!isJson) return { format: parseFormat(text ?? '%v\\n'), jsonForm }
+  if (!isJson) return { format: parseFormat(text ?? '%v\\n', { isTerminal: io.isOutputTerminal }), jsonForm }
   const mark = jsonForm === 'logical' ? jsonForm : undefined
-  return { format: (record) => Buffer.from(`${toJson(record, mark)}\n`), jsonForm }
+  const shown = (json: string): string => (io.isOutputTerminal ? escapeControls(json) : json)
+  return { format: (record) => Buffer.from(`${shown(toJson(record, mark))}\n`), jsonForm }
 }
 
 /** A group member waits for missing topics, because they may be created later. */
@@ -187,11 +189,11 @@ async function printAll(
       count++
       bytes += pieces[pieces.length - 1].length
       if (bytes < CHUNK_BYTES) continue
-      io.out(Buffer.concat(pieces.splice(0)))
+      io.out(Buffer.concat(pieces.splice(0)), { isStyled: true })
       bytes = 0
       if (!(await io.drained())) return
     }
-    if (pieces.length > 0) io.out(Buffer.concat(pieces))
+    if (pieces.length > 0) io.out(Buffer.concat(pieces), { isStyled: true })
     if (!(await io.drained())) return
     // Compare positions, because transaction markers and aborted records also advance the position.
     for (const [key, { one, end }] of ends ?? []) {

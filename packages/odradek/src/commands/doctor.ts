@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { OdradekError } from '@odradek/base'
+import { escapeControls } from '@odradek/cli/tool'
 import type { Checkup, Finding } from '@odradek/operations/checkup'
 import { type Arguments, type CommandSpec, readArguments } from './support/arguments.ts'
 import { withKafka } from './support/connect.ts'
@@ -58,7 +59,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
   if (ignored.size > 0 && found.findings.length > 0)
     io.err(`Not ignored: ${[...new Set(found.findings.map(({ check }) => check))].join(', ')}\n`)
 
-  if (form === 'text') io.out(await formatCheckup(found, io))
+  if (form === 'text') io.out(await formatCheckup(found, io), { isStyled: true })
   else print({ rows: found.findings.map((one) => ({ ...one })), columns: [] }, form satisfies Form, io)
   if (form !== 'text') {
     for (const notice of formatNotices(found)) io.err(notice)
@@ -138,13 +139,14 @@ async function formatCheckup(checkup: Checkup, io: CommandIo): Promise<string> {
   const isColoured = io.isOutputTerminal && io.env.NO_COLOR === undefined
   const marked = (severity: 'error' | 'warning'): string =>
     isColoured ? `\u001b[${severity === 'error' ? 31 : 33}m${severity}\u001b[0m` : severity
+  const shown = (text: string): string => (io.isOutputTerminal ? escapeControls(text) : text)
   const lines = findings.map(
-    (one) => `${marked(one.severity)}: ${one.what}.\n${findingLines(one).join('')}  ${one.advice}\n`
+    (one) => marked(one.severity) + shown(`: ${one.what}.\n${findingLines(one).join('')}  ${one.advice}\n`)
   )
   const unseen = unknown.map(({ part, why }) => `Not checked: ${part} (${why})\n`)
   const notices = formatNotices(checkup)
   // Monitors search for either line.
   const healthy = `No problems found.\n${notices.length === 0 ? '' : 'The cluster is healthy.\n'}`
   const verdict = unknown.length === 0 ? healthy : 'The check is incomplete.\n'
-  return [findings.length === 0 ? verdict : lines.join('\n'), ...notices, ...unseen].join('')
+  return [findings.length === 0 ? verdict : lines.join('\n'), ...[...notices, ...unseen].map(shown)].join('')
 }

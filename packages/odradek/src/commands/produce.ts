@@ -167,7 +167,7 @@ async function sendAll(
       if (failure !== undefined) break
       if (!io.isErrorTerminal || io.isInputTerminal || Date.now() - shownAt < PROGRESS_MS) continue
       shownAt = Date.now()
-      io.err(`\r${counted(counts.read, 'record')}`)
+      io.err(`\r${counted(counts.read, 'record')}`, { isStyled: true })
     }
   } catch (error) {
     // Records that were read before an interrupt or an invalid line are still sent.
@@ -176,7 +176,7 @@ async function sendAll(
   }
   // After an interrupt, pending records get the shutdown timeout instead of delivery.timeout.ms.
   await producer.flush({ signal: io.signal }).catch(() => producer.close())
-  if (shownAt > 0) io.err('\r')
+  if (shownAt > 0) io.err('\r', { isStyled: true })
   if (failure !== undefined) {
     io.err(
       `${failure.message}\n${counted(counts.sent, 'record')} sent${counts.failed > 0 ? `, ${counts.failed} failed` : ''}\n`

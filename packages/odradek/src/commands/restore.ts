@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { sep } from 'node:path'
 import { type RestoreOptions, restore as restoreFrom } from '@odradek/backup'
 import { counted, type ErrorReasons, hasReason } from '@odradek/base'
+import { isSecret, withoutLogin } from '@odradek/operations'
 import { type Arguments, type CommandSpec, outputOption, readArguments } from './support/arguments.ts'
 import { withJob } from './support/backup-job.ts'
 import type { CommandIo } from './support/io.ts'
@@ -93,7 +94,8 @@ function suggestCommand(
   const proceed = isRecreated ? 'To proceed without replacing the new topic' : 'To proceed'
   const intro = isResolved ? proceed : 'After you fix the problems that no option resolves'
   // Do not echo secrets, because the output may end up in a log.
-  if (Object.keys(args.pairs('set')).some((name) => /password|secret|jaas|token|key$/i.test(name))) {
+  const hasSecretSetting = Object.keys(args.pairs('set')).some((name) => isSecret(name) || /key$/i.test(name))
+  if (hasSecretSetting || argv.some((word) => isSecret('', word) || withoutLogin(word) !== word)) {
     return `${intro}, repeat the command with: ${quote(addedArguments)}\n`
   }
 

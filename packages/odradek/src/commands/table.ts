@@ -18,6 +18,7 @@ import {
   RENAME_SETTING,
   RETYPE_SETTING
 } from '@odradek/connectors/follow-topic'
+import { withoutLogin } from '@odradek/operations'
 import { createNodeWorld } from '@odradek/world/node'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
 import { createReporter } from './support/backup-job.ts'
@@ -165,7 +166,7 @@ function readerLines(
   const { 'iceberg.catalog.uri': uri, 'iceberg.catalog.warehouse': warehouse, 'iceberg.tables': name } = settings
   const quote = JSON.stringify
   const python = uri
-    ? `RestCatalog("lake", uri=${quote(uri)}${warehouse && `, warehouse=${quote(warehouse)}`}).load_table(${quote(name)})`
+    ? `RestCatalog("lake", uri=${quote(withoutLogin(uri))}${warehouse && `, warehouse=${quote(warehouse)}`}).load_table(${quote(name)})`
     : `StaticTable.from_metadata(${quote(location)})`
   const path = (uri ? metadataLocation : location).replaceAll("'", "''")
   return `DuckDB:    SELECT * FROM iceberg_scan('${path}');\npyiceberg: ${python}.scan().to_arrow()\n`

@@ -1,5 +1,6 @@
 // Prints rows in human-readable (table, wide) and machine-readable (json, yaml) formats.
 import { setTimeout } from 'node:timers/promises'
+import { escapeControls } from '@odradek/cli/tool'
 import type { Arguments } from './arguments.ts'
 import type { CommandIo } from './io.ts'
 
@@ -27,10 +28,9 @@ export function print(listing: Listing, form: Form, io: CommandIo): void {
   } else if (form === 'yaml') {
     io.out(rows.length === 0 ? '[]\n' : rows.map((row) => yaml([row], '')).join(''))
   } else {
-    io.out(
-      (listing.title === undefined ? '' : `${listing.title}\n`) +
-        table(rows, form === 'wide' ? [...new Set(rows.flatMap((row) => Object.keys(row)))] : columns, io)
-    )
+    if (listing.title !== undefined) io.out(`${listing.title}\n`)
+    const shown = form === 'wide' ? [...new Set(rows.flatMap((row) => Object.keys(row)))] : columns
+    io.out(table(rows, shown, io), { isStyled: true })
   }
 }
 
@@ -39,7 +39,7 @@ export async function show(args: Arguments, io: CommandIo, load: () => Promise<L
   const form = outputForm(args, io)
   for (;;) {
     const listing = await load()
-    if (args.has('watch') && io.isOutputTerminal) io.out('\u001b[2J\u001b[H')
+    if (args.has('watch') && io.isOutputTerminal) io.out('\u001b[2J\u001b[H', { isStyled: true })
     print(listing, form, io)
     if (!args.has('watch')) return 0
     // The timer rejects when the user interrupts the command.
@@ -49,8 +49,9 @@ export async function show(args: Arguments, io: CommandIo, load: () => Promise<L
 }
 
 function table(rows: readonly Row[], columns: readonly string[], io: CommandIo): string {
-  const cells = rows.map((row) => columns.map((column) => cell(row[column])))
-  const titles = columns.map((column) => column.replace(/(?<=[a-z])(?=[A-Z])/g, '-').toUpperCase())
+  const shown = (text: string): string => (io.isOutputTerminal ? escapeControls(text) : text)
+  const cells = rows.map((row) => columns.map((column) => shown(cell(row[column]))))
+  const titles = columns.map((column) => shown(column.replace(/(?<=[a-z])(?=[A-Z])/g, '-').toUpperCase()))
   const widths = titles.map((title, index) =>
     cells.reduce((most, row) => Math.max(most, row[index].length), title.length)
   )

@@ -7,7 +7,7 @@ const TERMINAL_MS = 200
 const LOG_MS = 10_000
 
 export function createProgressBar(io: CommandIo) {
-  const clear = (): void => void (io.isErrorTerminal && io.err('\r\x1b[K'))
+  const clear = (): void => void (io.isErrorTerminal && io.err('\r\x1b[K', { isStyled: true }))
   const now = (): number => io.world?.clock.now() ?? Date.now()
   let shownMs = now()
   return {

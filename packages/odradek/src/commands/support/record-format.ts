@@ -1,4 +1,5 @@
 // The format strings of `odradek consume -f`, with the same placeholders as kcat and rpk.
+import { escapeControls } from '@odradek/cli/tool'
 import type { ConsumerRecord } from '@odradek/client'
 import { usageError } from './arguments.ts'
 
@@ -34,13 +35,14 @@ const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', '
 export const formatHelp =
   '%t topic, %p partition, %o offset, %k key, %K key length, %v value (%s), %V value length, %h headers, %H header count, %T timestamp, %d date, %e leader epoch, %% percent; \\n \\t \\0 \\xHH'
 
-export function parseFormat(text: string): Format {
+/** On a terminal, the record's control characters are escaped, and those of the format string are kept. */
+export function parseFormat(text: string, { isTerminal = false } = {}): Format {
   const parts: (Buffer | ((record: Shown) => string | Buffer))[] = []
   for (const [piece, letter, hex, escaped] of text.matchAll(/%(.)|\\x([0-9a-fA-F]{2})|\\(.)|[^%\\]+|[%\\]/gs)) {
     if (letter !== undefined) {
       const part = letters[letter]
       if (part === undefined) throw usageError(`The format has no %${letter}. Valid placeholders: ${formatHelp}`)
-      parts.push(part)
+      parts.push(isTerminal ? (record) => escapeControls(part(record)) : part)
     } else if (hex !== undefined) parts.push(Buffer.from(hex, 'hex'))
     else parts.push(Buffer.from(escaped === undefined ? piece : (escapes[escaped] ?? escaped)))
   }
