@@ -19,6 +19,7 @@ import { replayMutants } from './replays.ts'
 import { leadershipMutants, pausedLeaderMutants, replicationMutants } from './replication.ts'
 import { restrictedMutants } from './restricted.ts'
 import { retryMutants } from './retries.ts'
+import { routeMutants } from './routes.ts'
 import { ruleMutants } from './rules.ts'
 import { scheduleMutants } from './schedules.ts'
 import { serviceListenerMutants } from './service-listeners.ts'
@@ -56,6 +57,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...changelogMutants,
   ...removalMutants,
   ...replayMutants,
+  ...routeMutants,
   ...pauseMutants,
   ...offsetMutants,
   ...missingAnswerMutants,

@@ -1,6 +1,6 @@
 // Routes a request to its handler. A path may contain `{name}` parameters, whose values are passed decoded.
 import type { Router } from '@odradek/http'
-import type { Clients } from '@odradek/operations'
+import type { Clients, RoutePermission } from '@odradek/operations'
 import { type ConsoleRequest, HttpError } from './http.ts'
 
 export interface Call {
@@ -13,6 +13,7 @@ export interface Call {
 export interface Route<T> {
   readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE'
   readonly path: string
+  readonly permission: RoutePermission
   run(call: Call): T | Promise<T>
 }
 

@@ -67,6 +67,7 @@ export type { Setting } from './cluster/settings.ts'
 export {
   changeSetting,
   deleteTopic,
+  deleteTopics,
   emptyTopic,
   growTopic,
   guardedContent,
@@ -98,6 +99,7 @@ export {
   type TransactionRow
 } from './cluster/transactions.ts'
 export { type Paging, paginate, sorted } from './paging.ts'
+export { type RoutePermission, requireGroupPermission } from './permissions.ts'
 export type { Content, Decoded, Decoder, RecordView } from './records/contents.ts'
 export { compileFilter, searchHint } from './records/filter.ts'
 export { isPlainText } from './records/guesses.ts'

@@ -4,11 +4,18 @@ import type { ConfigRequest } from './bodies.ts'
 import { type Config, contextKey, NOOP_KEY, type RegistryRecord, schemaKey, scopeKey, type Version } from './records.ts'
 import { Code, refuse } from './refusal.ts'
 import { requireWritable } from './registration.ts'
+import { mayDescribe, type Rights } from './rights.ts'
 import type { State } from './state.ts'
 import type { Decision } from './store.ts'
 import { checkSubject, DEFAULT_CONTEXT, joinSubject } from './subjects.ts'
 
 export type VersionName = number | 'latest'
+
+interface Deletion {
+  readonly permanent: boolean
+  /** A refusal names only subjects that the user may describe. */
+  readonly rights: Rights
+}
 
 export function requireVersions(state: State, subject: string, { deleted = false } = {}): readonly Version[] {
   const versions = state.versions(subject, { deleted })
@@ -36,7 +43,8 @@ export function requireVersion(
   return findVersion(state, subject, name, options) ?? refuse(Code.VERSION_NOT_FOUND, `Version ${name} not found.`)
 }
 
-export function deleteVersion(state: State, subject: string, name: VersionName, permanent: boolean): Decision<number> {
+export function deleteVersion(state: State, subject: string, name: VersionName, deletion: Deletion): Decision<number> {
+  const { permanent } = deletion
   const found = requireVersion(state, subject, name, {
     deleted: permanent || name !== 'latest' || state.traits.skipsDeletedLatest
   })
@@ -45,10 +53,11 @@ export function deleteVersion(state: State, subject: string, name: VersionName, 
     refuse(Code.VERSION_SOFT_DELETED, `${which} was soft deleted. Set permanent=true to delete permanently`)
   if (!found.deleted && permanent)
     refuse(Code.VERSION_NOT_SOFT_DELETED, `${which} was not deleted first before being permanently deleted`)
-  return { records: deleteInSubject(state, subject, [found], permanent), response: found.version }
+  return { records: deleteInSubject(state, subject, [found], deletion), response: found.version }
 }
 
-export function deleteSubject(state: State, subject: string, permanent: boolean): Decision<number[]> {
+export function deleteSubject(state: State, subject: string, deletion: Deletion): Decision<number[]> {
+  const { permanent } = deletion
   const all = requireVersions(state, subject, { deleted: true })
   const live = state.versions(subject)
   if (live.length === 0 && !permanent)
@@ -57,7 +66,7 @@ export function deleteSubject(state: State, subject: string, permanent: boolean)
     refuse(Code.SUBJECT_NOT_SOFT_DELETED, `Subject '${subject}' was not deleted first before being permanently deleted`)
   const versions = permanent ? all : live
   return {
-    records: deleteInSubject(state, subject, versions, permanent),
+    records: deleteInSubject(state, subject, versions, deletion),
     response: versions.map((each) => each.version)
   }
 }
@@ -66,26 +75,27 @@ function deleteInSubject(
   state: State,
   subject: string,
   versions: readonly Version[],
-  permanent: boolean
+  deletion: Deletion
 ): RegistryRecord[] {
   requireWritable(state, subject)
-  const records = deleteVersions(state, versions, permanent)
-  if (!permanent || versions.length < state.versions(subject, { deleted: true }).length) return records
+  const records = deleteVersions(state, versions, deletion)
+  if (!deletion.permanent || versions.length < state.versions(subject, { deleted: true }).length) return records
   const keys = [scopeKey('CONFIG', subject), scopeKey('MODE', subject)].filter(
     (key) => state.currentValue(key) !== null
   )
   return [...records, ...keys.map((key) => ({ key, value: null }))]
 }
 
-function deleteVersions(state: State, versions: readonly Version[], permanent: boolean): RegistryRecord[] {
+function deleteVersions(state: State, versions: readonly Version[], { permanent, rights }: Deletion): RegistryRecord[] {
   const leaving = new Set(versions)
   for (const each of versions) {
-    const referrer = state.referrers(each).find((other) => !leaving.has(other) && (permanent || !other.deleted))
-    if (referrer !== undefined)
-      refuse(
-        Code.REFERENCE_EXISTS,
-        `One or more references exist to version ${each.version} of ${each.subject}, for example from ${referrer.subject}`
-      )
+    const referrers = state.referrers(each).filter((other) => !leaving.has(other) && (permanent || !other.deleted))
+    if (referrers.length === 0) continue
+
+    const shown = referrers.find(({ subject }) => mayDescribe(rights, subject))
+    const target = mayDescribe(rights, each.subject) ? `version ${each.version} of ${each.subject}` : 'a version'
+    const source = shown ? `for example from ${shown.subject}` : 'from subjects that the user may not describe'
+    refuse(Code.REFERENCE_EXISTS, `One or more references exist to ${target}, ${source}`)
   }
   const records = versions.map((each) => ({
     key: schemaKey(each),
@@ -111,14 +121,19 @@ export function updateConfig(state: State, scope: string, { config, nulls }: Con
   }
 }
 
-export function setMode(state: State, scope: string, mode: string, force: boolean): RegistryRecord[] {
+export function setMode(
+  state: State,
+  scope: string,
+  mode: string,
+  { force, rights }: { readonly force: boolean; readonly rights: Rights }
+): RegistryRecord[] {
   checkSubject(scope, { mayBeContext: true })
   const key = scopeKey('MODE', scope)
   const record = { key, value: { subject: key.subject, mode } }
   const versions = mode === 'IMPORT' && state.mode(scope) !== mode && !force ? state.inScope(scope) : []
   if (versions.some((each) => !each.deleted))
     refuse(Code.OPERATION_NOT_PERMITTED, 'Cannot import since found existing subjects')
-  return versions.length === 0 ? [record] : [...deleteVersions(state, versions, true), record]
+  return versions.length === 0 ? [record] : [...deleteVersions(state, versions, { permanent: true, rights }), record]
 }
 
 export function deleteContext(state: State, context: string): RegistryRecord[] {

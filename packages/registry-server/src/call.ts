@@ -1,8 +1,9 @@
 // One request, as a route sees it.
+import { assert } from '@odradek/base'
 import type { VersionName } from './administration.ts'
 import { INT_MAX } from './bodies.ts'
 import { Code, refuse } from './refusal.ts'
-import { type Operation, type Rights, requireRight } from './rights.ts'
+import { hasRight, type Permission, type Rights, requireRight } from './rights.ts'
 import type { Schemas } from './schemas.ts'
 import type { State } from './state.ts'
 import type { Store } from './store.ts'
@@ -16,6 +17,7 @@ interface Services {
 
 export interface Call extends Services {
   readonly rights: Rights
+  readonly permission: Permission
   /** The path segments that match the route's wildcards. */
   readonly segments: readonly string[]
   readonly query: URLSearchParams
@@ -53,22 +55,34 @@ export function page<T>({ query }: Call, items: readonly T[]): readonly T[] {
   return items.slice(offset, limit < 0 ? undefined : offset + limit)
 }
 
-/** Returns the path's subject or context (empty for the default context), after checking the user's permission. */
-export function scopeName({ segments, parent, rights }: Call, operation: Operation): string {
-  const scope = qualify(segments[0] ?? '', { parent })
-  requireRight(rights, operation, scope)
-  return scope
+/** Checks the operation that the route declares. Must run before the route's handler. */
+export async function authorize(call: Call): Promise<void> {
+  const { permission, rights, store } = call
+  if (typeof permission === 'string') return
+  if ('cluster' in permission) return requireRight(rights, permission.cluster, '')
+  if ('scope' in permission) return requireRight(rights, permission.scope, scopeName(call))
+
+  // Only a refusal waits for the latest aliases. The handler gets its subject from subjectName, which checks it again.
+  if (!hasRight(rights, permission.subject, resolveAlias(call, store.state)))
+    subjectName(call, await currentState(call))
 }
 
-/** Returns the path's subject with any alias resolved, after checking the user's permission. */
-export function subjectName(call: Call, state: State, operation: Operation): string {
+/** Returns the path's subject or context (empty for the default context). */
+export function scopeName({ segments, parent }: Call): string {
+  return qualify(segments[0] ?? '', { parent })
+}
+
+/** Returns the path's subject with any alias resolved, after checking the route's permission in this state. */
+export function subjectName(call: Call, state: State): string {
+  const { permission, rights } = call
+  assert(typeof permission === 'object' && 'subject' in permission, 'the route declares a permission on its subject')
   const subject = resolveAlias(call, state)
-  requireRight(call.rights, operation, subject)
+  requireRight(rights, permission.subject, subject, { asked: scopeName(call) })
   return subject
 }
 
-export function resolveAlias({ segments, parent }: Call, state: State): string {
-  const subject = qualify(segments[0], { parent })
+export function resolveAlias(call: Call, state: State): string {
+  const subject = scopeName(call)
   const alias = state.ownConfig(subject)?.alias
   return alias ? qualify(alias, { parent: subject }) : subject
 }

@@ -1,7 +1,7 @@
 // A registry as a function from HTTP requests to responses. It has no socket, and touches Kafka only when a request
 // needs it.
 import { HttpError, OriginGuard, Router } from '@odradek/http'
-import { type Call, PlainText } from './call.ts'
+import { authorize, type Call, PlainText } from './call.ts'
 import { type CorsOptions, corsHeaders } from './cors.ts'
 import { Code, errorText, Refusal, refuse } from './refusal.ts'
 import { ALL_RIGHTS, type Rights } from './rights.ts'
@@ -38,7 +38,9 @@ const BODY_TYPES = /^application\/(json|octet-stream|vnd\.schemaregistry(\.v1)?\
 const LOCAL_HOSTS = /^([^.]*|[\d.]+|\[.*\]|.*\.(localhost|internal))$/
 /** Unimplemented parameters that would change a result. As in Confluent's registry, other unknown ones are ignored. */
 const UNBUILT = /^(force|recursive|aliases|ruleType|findTags|referenceFormat)$/
-const router = new Router(routes.map(([method, path, parameters, handle]) => ({ method, path, parameters, handle })))
+const router = new Router(
+  routes.map(([method, path, permission, parameters, handle]) => ({ method, path, permission, parameters, handle }))
+)
 
 export class Registry {
   readonly #origins: OriginGuard
@@ -89,7 +91,7 @@ export class Registry {
     return this.#store.close()
   }
 
-  #route(request: HttpRequest, rights: Rights): unknown {
+  async #route(request: HttpRequest, rights: Rights): Promise<unknown> {
     const { url, headers } = request
     const method = request.method === 'HEAD' ? 'GET' : request.method
     // Browsers send this header with every write, and the registry has no pages of its own.
@@ -103,7 +105,7 @@ export class Registry {
     const hasContext = all[0] === 'contexts' && all.length > 2
     const parts = hasContext ? all.slice(2) : all
     const { route, wildcards } = router.require(method, parts)
-    const { parameters, handle } = route
+    const { permission, parameters, handle } = route
     // Clients often send these parameters with values that disable them, which is allowed.
     for (const [name, value] of query) {
       if (UNBUILT.test(name) && !parameters.split(' ').includes(name) && !/^(false)?$/i.test(value)) {
@@ -112,17 +114,20 @@ export class Registry {
     }
     if (parts[0] === 'mode' && method !== 'GET' && this.#options.canChangeMode === false)
       refuse(Code.OPERATION_NOT_PERMITTED, 'Mode changes are not allowed')
-    return handle({
+    const call: Call = {
       store: this.#store,
       schemas: new Schemas(this.#options, this.#caches),
       clusterId: () => this.#store.clusterId(),
       rights,
+      permission,
       segments: wildcards,
       query,
       userAgent: String(headers['user-agent'] ?? ''),
       body: method === 'POST' || method === 'PUT' ? readBody(request) : undefined,
       parent: hasContext ? joinSubject(contextName(all[1]), '') : ''
-    } satisfies Call)
+    }
+    await authorize(call)
+    return await handle(call)
   }
 }
 

@@ -6,6 +6,20 @@ import { splitSubject } from './subjects.ts'
 
 export type Operation = 'DESCRIBE' | 'WRITE' | 'DELETE' | 'ALTER_CONFIGS'
 
+/** What a route requires. `authorize` checks an operation before the route's handler runs. */
+export type Permission =
+  /** The response is the same for all users. */
+  | 'none'
+  /** A listing, which omits what the user may not describe. */
+  | 'filtered'
+  /** A read of one schema, which `mayRead` must allow. The handler checks it, because it first has to find the schema. */
+  | 'schema'
+  /** An operation on the path's subject, with any alias resolved. */
+  | { readonly subject: Operation }
+  /** An operation on the path's subject or context itself. */
+  | { readonly scope: Operation }
+  | { readonly cluster: Operation }
+
 /** Without a topic, checks the permission on the cluster. */
 export type Rights = (operation: Operation, topic?: string) => boolean
 
@@ -25,10 +39,17 @@ export function mayDescribe(rights: Rights, subject: string): boolean {
   return topic === undefined || rights('DESCRIBE', topic)
 }
 
-export function requireRight(rights: Rights, operation: Operation, subject: string): void {
+export function hasRight(rights: Rights, operation: Operation, subject: string): boolean {
+  return operation === 'DESCRIBE' ? mayDescribe(rights, subject) : rights(operation, subjectTopic(subject))
+}
+
+/** `asked` is the name in the request. If that is an alias, the refusal does not reveal its target. */
+export function requireRight(rights: Rights, operation: Operation, subject: string, { asked = subject } = {}): void {
+  if (hasRight(rights, operation, subject)) return
   const topic = subjectTopic(subject)
-  if (operation === 'DESCRIBE' ? mayDescribe(rights, subject) : rights(operation, topic)) return
-  const resource = topic === undefined ? 'the cluster' : `the topic ${topic}`
+  const isAlias = splitSubject(asked).name !== splitSubject(subject).name
+  const own = topic === undefined ? 'the cluster' : `the topic ${topic}`
+  const resource = isAlias ? `the target of the alias ${asked}` : own
   refuse(Code.NOT_AUTHORIZED, `The user lacks the permission ${operation} on ${resource}`)
 }
 
@@ -42,7 +63,11 @@ export function mayRead(rights: Rights, state: State, version: Version): boolean
   return false
 }
 
-export function requireVersionRight(rights: Rights, state: State, subject: string, version: number | 'latest'): void {
+export function requireVersionRight(
+  rights: Rights,
+  state: State,
+  { subject, version, asked }: { subject: string; version: number | 'latest'; asked: string }
+): void {
   const found = version === 'latest' ? undefined : state.version(subject, version)
-  if (found === undefined || !mayRead(rights, state, found)) requireRight(rights, 'DESCRIBE', subject)
+  if (found === undefined || !mayRead(rights, state, found)) requireRight(rights, 'DESCRIBE', subject, { asked })
 }

@@ -1,4 +1,4 @@
-// The routes of Confluent's REST interface, each with the parameters that it accepts.
+// The routes of Confluent's REST interface, each with its permission and the parameters that it accepts.
 import * as administration from './administration.ts'
 import { findVersion, requireVersion, requireVersions, type VersionName } from './administration.ts'
 import { readConfig, readMode, readSchemaRequest } from './bodies.ts'
@@ -24,56 +24,67 @@ import {
 } from './records.ts'
 import { Code, Refusal, refuse } from './refusal.ts'
 import { type Candidate, lookUp, register, requireWritable, testCompatibility } from './registration.ts'
-import { mayDescribe, mayRead, type Operation, requireRight, requireVersionRight } from './rights.ts'
+import { mayDescribe, mayRead, type Permission, requireRight, requireVersionRight } from './rights.ts'
 import { GLOBAL_SCOPE, type State } from './state.ts'
 import { ANY_CONTEXT, DEFAULT_CONTEXT, hasPrefix, joinSubject, qualify, splitSubject } from './subjects.ts'
 
-export type Route = readonly [method: string, path: string, parameters: string, handle: (call: Call) => unknown]
+export type Route = readonly [
+  method: string,
+  path: string,
+  permission: Permission,
+  parameters: string,
+  handle: (call: Call) => unknown
+]
 
 const PAGED = 'offset limit'
 const FORMATS = ['resolved', 'serialized', 'default']
 
 export const routes: readonly Route[] = [
-  ['GET', '', '', () => ({})],
-  ['GET', 'schemas/ids/*', 'subject format fetchMaxId', getById],
-  ['GET', 'schemas/ids/*/schema', 'subject format', async (call) => new PlainText((await getById(call)).schema)],
-  ['GET', 'schemas/ids/*/subjects', `subject deleted ${PAGED}`, listSubjectsOfId],
-  ['GET', 'schemas/ids/*/versions', `subject deleted ${PAGED}`, async (call) => page(call, await listUses(call))],
-  ['GET', 'schemas/guids/*', 'format', getByGuid],
-  ['GET', 'schemas/guids/*/ids', '', listIdsOfGuid],
-  ['GET', 'schemas/types', '', () => SCHEMA_TYPES],
-  ['GET', 'schemas', `subjectPrefix deleted latestOnly ${PAGED}`, listSchemas],
-  ['GET', 'subjects', `subjectPrefix deleted deletedOnly ${PAGED}`, listSubjects],
-  ['POST', 'subjects/*', 'normalize format deleted', postLookUp],
-  ['DELETE', 'subjects/*', 'permanent', deleteSubject],
-  ['GET', 'subjects/*/metadata', 'key value format deleted', getByMetadata],
-  ['GET', 'subjects/*/versions', `deleted deletedOnly deletedAsNegative ${PAGED}`, listVersions],
-  ['POST', 'subjects/*/versions', 'normalize format', postVersion],
-  ['GET', 'subjects/*/versions/*', 'format deleted', getVersion],
-  ['DELETE', 'subjects/*/versions/*', 'permanent', deleteVersion],
+  ['GET', '', 'none', '', () => ({})],
+  ['GET', 'schemas/ids/*', 'schema', 'subject format fetchMaxId', getById],
+  ['GET', 'schemas/ids/*/schema', 'schema', 'subject format', schemaAlone(getById)],
+  ['GET', 'schemas/ids/*/subjects', 'schema', `subject deleted ${PAGED}`, listSubjectsOfId],
+  ['GET', 'schemas/ids/*/versions', 'schema', `subject deleted ${PAGED}`, listVersionsOfId],
+  ['GET', 'schemas/guids/*', 'schema', 'format', getByGuid],
+  ['GET', 'schemas/guids/*/ids', 'schema', '', listIdsOfGuid],
+  ['GET', 'schemas/types', 'none', '', () => SCHEMA_TYPES],
+  ['GET', 'schemas', 'filtered', `subjectPrefix deleted latestOnly ${PAGED}`, listSchemas],
+  ['GET', 'subjects', 'filtered', `subjectPrefix deleted deletedOnly ${PAGED}`, listSubjects],
+  ['POST', 'subjects/*', { subject: 'DESCRIBE' }, 'normalize format deleted', postLookUp],
+  ['DELETE', 'subjects/*', { subject: 'DELETE' }, 'permanent', deleteSubject],
+  ['GET', 'subjects/*/metadata', { subject: 'DESCRIBE' }, 'key value format deleted', getByMetadata],
   [
     'GET',
-    'subjects/*/versions/*/schema',
-    'format deleted',
-    async (call) => new PlainText((await getVersion(call)).schema)
+    'subjects/*/versions',
+    { subject: 'DESCRIBE' },
+    `deleted deletedOnly deletedAsNegative ${PAGED}`,
+    listVersions
   ],
-  ['GET', 'subjects/*/versions/*/referencedby', `deleted ${PAGED}`, listReferrers],
-  ['POST', 'compatibility/subjects/*/versions', 'normalize verbose', postCompatibility],
-  ['POST', 'compatibility/subjects/*/versions/*', 'normalize verbose', postCompatibility],
+  ['POST', 'subjects/*/versions', { subject: 'WRITE' }, 'normalize format', postVersion],
+  ['GET', 'subjects/*/versions/*', 'schema', 'format deleted', getVersion],
+  ['DELETE', 'subjects/*/versions/*', { subject: 'DELETE' }, 'permanent', deleteVersion],
+  ['GET', 'subjects/*/versions/*/schema', 'schema', 'format deleted', schemaAlone(getVersion)],
+  ['GET', 'subjects/*/versions/*/referencedby', { subject: 'DESCRIBE' }, `deleted ${PAGED}`, listReferrers],
+  ['POST', 'compatibility/subjects/*/versions', { subject: 'DESCRIBE' }, 'normalize verbose', postCompatibility],
+  ['POST', 'compatibility/subjects/*/versions/*', { subject: 'DESCRIBE' }, 'normalize verbose', postCompatibility],
   ...['', '/*'].flatMap((scope): Route[] => [
-    ['GET', `config${scope}`, 'defaultToGlobal', getConfig],
-    ['PUT', `config${scope}`, '', putConfig],
-    ['DELETE', `config${scope}`, '', deleteConfig],
-    ['GET', `mode${scope}`, 'defaultToGlobal', getMode],
-    ['PUT', `mode${scope}`, 'force', putMode],
-    ['DELETE', `mode${scope}`, '', deleteMode]
+    ['GET', `config${scope}`, scope ? { scope: 'DESCRIBE' } : 'none', 'defaultToGlobal', getConfig],
+    ['PUT', `config${scope}`, { scope: 'ALTER_CONFIGS' }, '', putConfig],
+    ['DELETE', `config${scope}`, { scope: 'ALTER_CONFIGS' }, '', deleteConfig],
+    ['GET', `mode${scope}`, scope ? { scope: 'DESCRIBE' } : 'none', 'defaultToGlobal', getMode],
+    ['PUT', `mode${scope}`, { scope: 'ALTER_CONFIGS' }, 'force', putMode],
+    ['DELETE', `mode${scope}`, { scope: 'ALTER_CONFIGS' }, '', deleteMode]
   ]),
-  ['GET', 'contexts', `contextPrefix ${PAGED}`, listContexts],
-  ['DELETE', 'contexts/*', '', deleteContext],
+  ['GET', 'contexts', 'filtered', `contextPrefix ${PAGED}`, listContexts],
+  ['DELETE', 'contexts/*', { cluster: 'ALTER_CONFIGS' }, '', deleteContext],
   // Confluent's Java serializers ask for a topic's associations, and log a warning if the route is missing.
-  ['GET', 'associations/resources/*/*', `resourceType associationType lifecycle ${PAGED}`, () => []],
-  ['GET', 'v1/metadata/id', '', getClusterId]
+  ['GET', 'associations/resources/*/*', 'none', `resourceType associationType lifecycle ${PAGED}`, () => []],
+  ['GET', 'v1/metadata/id', 'none', '', getClusterId]
 ]
+
+function schemaAlone(find: (call: Call) => Promise<{ schema: string }>) {
+  return async (call: Call) => new PlainText((await find(call)).schema)
+}
 
 function readFormat({ query }: Call): string | undefined {
   const format = query.get('format')?.toLowerCase()
@@ -173,6 +184,10 @@ async function listUses(call: Call) {
   return versions.map(({ subject, version }) => ({ subject, version }))
 }
 
+async function listVersionsOfId(call: Call) {
+  return page(call, await listUses(call))
+}
+
 async function listSubjectsOfId(call: Call) {
   return page(call, [...new Set((await listUses(call)).map(({ subject }) => subject))].sort())
 }
@@ -224,7 +239,7 @@ async function listVersions(call: Call) {
   const state = await currentState(call)
   const deletedOnly = flag(call, 'deletedOnly')
   const asNegative = flag(call, 'deletedAsNegative')
-  const versions = requireVersions(state, subjectName(call, state, 'DESCRIBE'), {
+  const versions = requireVersions(state, subjectName(call, state), {
     deleted: deletedOnly || flag(call, 'deleted')
   })
   const listed = versions.filter((each) => each.deleted || !deletedOnly)
@@ -236,7 +251,7 @@ async function getVersion(call: Call) {
   const state = await currentState(call)
   const options = { deleted: flag(call, 'deleted') }
   const subject = subjectWithVersion(state, resolveAlias(call, state), name, options)
-  requireVersionRight(call.rights, state, subject, name)
+  requireVersionRight(call.rights, state, { subject, version: name, asked: scopeName(call) })
   return await present(call, requireVersion(state, subject, name, options))
 }
 
@@ -244,7 +259,7 @@ async function listReferrers(call: Call) {
   const name = versionName(call)
   const state = await currentState(call)
   const options = { deleted: name !== 'latest' }
-  const subject = subjectWithVersion(state, subjectName(call, state, 'DESCRIBE'), name, options)
+  const subject = subjectWithVersion(state, subjectName(call, state), name, options)
   const referrers = state.referrers(requireVersion(state, subject, name, options))
   const ids = referrers
     .filter((each) => (flag(call, 'deleted') || !each.deleted) && mayDescribe(call.rights, each.subject))
@@ -260,14 +275,14 @@ async function getByMetadata(call: Call) {
   const keys = call.query.getAll('key')
   const values = call.query.getAll('value')
   if (keys.length !== values.length) refuse(Code.BAD_REQUEST, 'Each key needs a value')
-  const found = requireVersions(state, subjectName(call, state, 'DESCRIBE'), {
+  const found = requireVersions(state, subjectName(call, state), {
     deleted: flag(call, 'deleted')
   }).findLast((each) => keys.every((key, index) => each.metadata?.properties?.[key] === values[index]))
   return await present(call, found ?? refuse(Code.SCHEMA_NOT_FOUND, 'Schema not found'))
 }
 
 /** Loads the format of the schema in the body. */
-async function readCandidate(call: Call, operation: Operation): Promise<(state: State) => Candidate> {
+async function readCandidate(call: Call): Promise<(state: State) => Candidate> {
   const { schemas } = call
   const request = readSchemaRequest(call.body)
   const normalize = flag(call, 'normalize')
@@ -278,11 +293,12 @@ async function readCandidate(call: Call, operation: Operation): Promise<(state: 
     (request.schema.trim() ? [schemaTypeName(request)] : SCHEMA_TYPES).map((type) => schemas.load(type))
   )
   return (state) => {
-    const subject = subjectName(call, state, operation)
+    const subject = subjectName(call, state)
     // A reference makes its schema readable for all readers of this one.
     for (const reference of request.references ?? []) {
       const version = reference.version > 0 ? reference.version : 'latest'
-      requireVersionRight(call.rights, state, qualify(reference.subject, { parent: subject }), version)
+      const referenced = qualify(reference.subject, { parent: subject })
+      requireVersionRight(call.rights, state, { subject: referenced, version, asked: referenced })
     }
     return { state, schemas, subject, request, normalize, foldsMaps: normalize && !countsEntries }
   }
@@ -291,14 +307,14 @@ async function readCandidate(call: Call, operation: Operation): Promise<(state: 
 async function postVersion(call: Call) {
   // Reject an invalid format before the write.
   readFormat(call)
-  const candidate = await readCandidate(call, 'WRITE')
+  const candidate = await readCandidate(call)
   const version = await call.schemas.decide(() => call.store.write((state) => register(candidate(state))))
   const { subject: _, ...response } = await presentMatch(call, version)
   return response
 }
 
 async function postLookUp(call: Call) {
-  const candidate = (await readCandidate(call, 'DESCRIBE'))(await currentState(call))
+  const candidate = (await readCandidate(call))(await currentState(call))
   const options = { deleted: flag(call, 'deleted') }
   const { state } = candidate
   for (const subject of searchPath(state, candidate.subject)) {
@@ -312,7 +328,7 @@ async function postLookUp(call: Call) {
 
 async function postCompatibility(call: Call) {
   const name = call.segments.length > 1 ? versionName(call) : undefined
-  const candidate = (await readCandidate(call, 'DESCRIBE'))(await currentState(call))
+  const candidate = (await readCandidate(call))(await currentState(call))
   let previous = candidate.state.versions(candidate.subject)
   if (name !== undefined) previous = previous.filter((each) => name === 'latest' || each.version === name).slice(-1)
   if (typeof name === 'number' && previous.length === 0) refuse(Code.VERSION_NOT_FOUND, `Version ${name} not found.`)
@@ -326,15 +342,15 @@ async function postCompatibility(call: Call) {
   return { is_compatible: messages.length === 0, messages: flag(call, 'verbose') ? messages : undefined }
 }
 
+const readDeletion = (call: Call) => ({ permanent: flag(call, 'permanent'), rights: call.rights })
+
 function deleteSubject(call: Call) {
-  return call.store.write((state) =>
-    administration.deleteSubject(state, subjectName(call, state, 'DELETE'), flag(call, 'permanent'))
-  )
+  return call.store.write((state) => administration.deleteSubject(state, subjectName(call, state), readDeletion(call)))
 }
 
 function deleteVersion(call: Call) {
   return call.store.write((state) =>
-    administration.deleteVersion(state, subjectName(call, state, 'DELETE'), versionName(call), flag(call, 'permanent'))
+    administration.deleteVersion(state, subjectName(call, state), versionName(call), readDeletion(call))
   )
 }
 
@@ -347,7 +363,7 @@ function reportedConfig(state: State, scope: string): Config | undefined {
 
 async function getConfig(call: Call) {
   const state = await currentState(call)
-  const scope = scopeName(call, 'DESCRIBE')
+  const scope = scopeName(call)
   if (flag(call, 'defaultToGlobal')) return state.config(scope)
   const message = `Subject '${scope}' does not have subject-level compatibility configured`
   return reportedConfig(state, scope) ?? refuse(Code.CONFIG_NOT_FOUND, message)
@@ -356,13 +372,13 @@ async function getConfig(call: Call) {
 async function putConfig(call: Call) {
   const request = readConfig(call.body)
   const { compatibilityLevel: compatibility, ...others } = await call.store.write((state) =>
-    administration.updateConfig(state, scopeName(call, 'ALTER_CONFIGS'), request)
+    administration.updateConfig(state, scopeName(call), request)
   )
   return { compatibility, ...others }
 }
 
 function deleteConfig(call: Call) {
-  const scope = scopeName(call, 'ALTER_CONFIGS')
+  const scope = scopeName(call)
   return call.store.write((state) => {
     requireWritable(state, scope)
     const response = reportedConfig(state, scope) ?? refuse(Code.SUBJECT_NOT_FOUND, `Subject '${scope}' not found.`)
@@ -378,7 +394,7 @@ function reportedMode(state: State, scope: string): string | undefined {
 
 async function getMode(call: Call) {
   const state = await currentState(call)
-  const scope = scopeName(call, 'DESCRIBE')
+  const scope = scopeName(call)
   const mode = flag(call, 'defaultToGlobal') ? state.mode(scope) : reportedMode(state, scope)
   return { mode: mode ?? refuse(Code.MODE_NOT_FOUND, `Subject '${scope}' does not have subject-level mode configured`) }
 }
@@ -388,13 +404,13 @@ function putMode(call: Call) {
   // An import chooses ids, which all subjects share.
   if (mode === 'IMPORT') requireRight(call.rights, 'ALTER_CONFIGS', '')
   return call.store.write((state) => ({
-    records: administration.setMode(state, scopeName(call, 'ALTER_CONFIGS'), mode, flag(call, 'force')),
+    records: administration.setMode(state, scopeName(call), mode, { force: flag(call, 'force'), rights: call.rights }),
     response: { mode }
   }))
 }
 
 function deleteMode(call: Call) {
-  const scope = scopeName(call, 'ALTER_CONFIGS')
+  const scope = scopeName(call)
   return call.store.write((state) => {
     const mode = reportedMode(state, scope)
     if (mode === undefined) refuse(Code.SUBJECT_NOT_FOUND, `Subject '${scope}' not found.`)
@@ -402,18 +418,24 @@ function deleteMode(call: Call) {
   })
 }
 
+/** A user without Describe on the cluster sees the contexts in which it may describe a subject. */
 async function listContexts(call: Call) {
-  const prefix = call.query.get('contextPrefix') ?? ''
+  const { rights, query } = call
+  const state = await currentState(call)
+  const contexts = state.contexts().filter((context) => context.startsWith(query.get('contextPrefix') ?? ''))
+  if (rights('DESCRIBE')) return page(call, contexts)
+
+  const subjects = state.subjects().filter((subject) => mayDescribe(rights, subject))
+  const visible = new Set([DEFAULT_CONTEXT, ...subjects.map((subject) => splitSubject(subject).context)])
   return page(
     call,
-    (await currentState(call)).contexts().filter((context) => context.startsWith(prefix))
+    contexts.filter((context) => visible.has(context))
   )
 }
 
 export const contextName = (text: string): string => `.${text.replace(/^:?\.?|:$/g, '')}`
 
 function deleteContext(call: Call) {
-  requireRight(call.rights, 'ALTER_CONFIGS', '')
   const context = contextName(call.segments[0])
   return call.store.write((state) => ({ records: administration.deleteContext(state, context), response: undefined }))
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { deleteSubject } from '../src/administration.ts'
 import { computeGuid, schemaKey, scopeKey } from '../src/records.ts'
+import { ALL_RIGHTS } from '../src/rights.ts'
 import { State } from '../src/state.ts'
 
 const version = { subject: 's', version: 1, id: 9, schema: '"int"', deleted: true }
@@ -9,7 +10,8 @@ const version = { subject: 's', version: 1, id: 9, schema: '"int"', deleted: tru
 test('the id of a deleted schema stays used after compaction', () => {
   const [before, compacted] = [new State(), new State()]
   before.replay({ key: schemaKey(version), value: version }, 0)
-  for (const record of deleteSubject(before, 's', true).records) if (record.value !== null) compacted.replay(record, 1)
+  for (const record of deleteSubject(before, 's', { permanent: true, rights: ALL_RIGHTS }).records)
+    if (record.value !== null) compacted.replay(record, 1)
   assert.equal(compacted.maxId('.'), 9)
 })
 

@@ -1,4 +1,5 @@
 // A request as a route handler sees it, and the interface between the service and an API (ours or Confluent's).
+import type { RoutePermission } from '@odradek/operations'
 import type { ServedRequest, ServedResponse, World } from '@odradek/world'
 import type { Caller } from './callers.ts'
 import type { Failure } from './failure.ts'
@@ -34,11 +35,13 @@ export interface Route {
   readonly method: string
   /** As for `Router`. */
   readonly path: string
+  readonly permission: RoutePermission
   handle(call: Call): Promise<ServedResponse>
 }
 
 /** The routes of one API. */
 export interface Api {
+  readonly routes: readonly Omit<Route, 'handle'>[]
   /** Throws an HttpError for an unknown path or method. */
   find(method: string, segments: readonly string[]): { readonly route: Route; readonly params: Call['params'] }
   /** A signed token is accepted only by an API whose routes check `caller.grants`. */

@@ -15,6 +15,7 @@ import { createReplayCopy } from '../consumer/run/retry-topics.ts'
 import { illegalState } from '../errors.ts'
 import { unlessAborted } from '../network/retry.ts'
 import { invalidConfig } from '../options.ts'
+import { requireTopicPermission } from '../permissions.ts'
 import { partitionKey, type TopicPartition } from '../types.ts'
 import type { DeadLetter } from './copies.ts'
 import { EarlierCopies, type Reading, readBatches } from './earlier-copies.ts'
@@ -147,6 +148,7 @@ class Replay {
   async run(topic: string): Promise<ReplayResult> {
     const { dryRun, signal } = this.#options
     const ranges = await this.#readRanges(topic)
+    if (!dryRun) await this.#requireWritePermissions(topic, ranges)
 
     // Idle partitions are committed too, so that missing progress never means that a partition was merely empty, and
     // so that each replay postpones the expiry on Apache Kafka.
@@ -186,6 +188,21 @@ class Replay {
       ranges.push({ ...range, doubtEnd })
     }
     return ranges
+  }
+
+  /** A batch that only some of its replay topics accept would be sent again by every attempt. */
+  async #requireWritePermissions(topic: string, ranges: readonly Range[]): Promise<void> {
+    const { groupId, signal } = this.#options
+    await using letters = openReader(this.#clients, topic, this.#options)
+    const replayTopics = new Set<string>()
+    for (const { partition, end } of ranges.filter(({ offset, end }) => offset < end)) {
+      for await (const { records } of readBatches(this.#reading(letters), partition, end)) {
+        for (const step of records.map((record) => planReplay(record, groupId))) {
+          if (step.kind === 'send') replayTopics.add(step.copy.topic)
+        }
+      }
+    }
+    await requireTopicPermission(this.#clients.admin, 'WRITE', [...replayTopics], { signal })
   }
 
   /** A replay proceeds in order, so it has also passed everything before the last dead letter that it has sent. */

@@ -119,6 +119,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/openapi.json',
+    permission: 'none',
     about: 'This description',
     response: { type: 'object' },
     run: () => ({ body: openApi(apiRoutes) })
@@ -126,6 +127,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/cluster',
+    permission: 'broker: filtered',
     about: 'Brokers, counts, and problems',
     response: named('Cluster'),
     run: async ({ clients }) => ({ body: await readCluster(clients, { isFresh: true }) })
@@ -133,6 +135,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/brokers/{id}',
+    permission: 'broker: DescribeConfigs cluster',
     about: 'Log directories and settings of a broker',
     response: named('Broker'),
     run: async ({ clients, params }) => ({ body: await readBroker(clients, params.id) })
@@ -140,6 +143,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/checkup',
+    permission: 'broker: filtered',
     about: 'All detected problems, with advice; takes a few seconds',
     response: named('Checkup'),
     run: async ({ clients }) => ({ body: await examineCluster(clients) })
@@ -147,6 +151,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/history',
+    permission: 'broker: DescribeConfigs cluster',
     about: 'Records written per second, lag or latency for the last day; one point per minute',
     response: named('Series'),
     query: {
@@ -177,6 +182,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/topics',
+    permission: 'broker: filtered',
     about: 'Topics by name, 50 per page',
     response: named('TopicList'),
     query: {
@@ -192,6 +198,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/topics',
+    permission: 'broker: Create topic',
     about: 'Creates a topic',
     response: named('CreatedTopic'),
     isCreation: true,
@@ -214,6 +221,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/topics/{topic}',
+    permission: 'broker: Describe topic',
     about: 'Partitions and settings of a topic',
     response: named('Topic'),
     run: async ({ clients, params }) => ({ body: await readTopic(clients, params.topic) })
@@ -221,12 +229,14 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'DELETE',
     path: '/api/topics/{topic}',
+    permission: 'broker: Delete topic',
     about: 'Deletes a topic and its records',
     run: async ({ clients, params }) => ({ body: await deleteTopic(clients, params.topic) })
   },
   {
     method: 'GET',
     path: '/api/topics/{topic}/records',
+    permission: 'broker: Read topic',
     about: 'Records from a position on; long keys and values are truncated',
     response: named('RecordList'),
     query: {
@@ -242,6 +252,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/topics/{topic}/records',
+    permission: 'broker: Write topic',
     about: 'Sends a record',
     response: named('SentRecord'),
     isCreation: true,
@@ -255,6 +266,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/topics/{topic}/records/{partition}/{offset}',
+    permission: 'broker: Read topic',
     about: 'One complete record',
     response: named('Record'),
     run: async (call) => ({ body: await recordAt(call) })
@@ -262,6 +274,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/topics/{topic}/records/{partition}/{offset}/copy',
+    permission: 'broker: Write topic',
     about: 'Sends the same key, value and headers once more; in the same topic to the same partition',
     response: named('SentRecord'),
     isCreation: true,
@@ -274,6 +287,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/topics/{topic}/live',
+    permission: 'broker: Read topic',
     about:
       'Records as server-sent events, or over a WebSocket that also accepts records; Last-Event-ID continues where a client stopped',
     response: listOf(named('Record')),
@@ -302,6 +316,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/topics/{topic}/records/{partition}/{offset}/replay',
+    permission: 'broker: Write topic',
     about: 'Sends a dead letter back to the topic that its headers name',
     response: named('ReplayedRecord'),
     isCreation: true,
@@ -310,6 +325,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/topics/{topic}/settings',
+    permission: 'broker: AlterConfigs topic',
     about: 'Changes a setting of a topic',
     fields: {
       name: text('the setting, as retention.ms'),
@@ -326,6 +342,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/topics/{topic}/loss',
+    permission: 'broker: DescribeConfigs topic',
     about:
       'The number of records that a change of a setting would release for deletion, and a warning if it endangers writes',
     response: named('Loss'),
@@ -339,6 +356,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'DELETE',
     path: '/api/topics/{topic}/records',
+    permission: 'broker: Delete topic',
     about: 'Deletes all records of a topic',
     run: async ({ clients, params }) => ({
       body: await emptyTopic(clients, params.topic, (await readTopic(clients, params.topic)).partitions)
@@ -347,6 +365,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/topics/{topic}/export',
+    permission: 'broker: Read topic',
     about: 'All records from a position on, as a file of JSON lines, CSV or an Excel workbook',
     response: { type: 'string' },
     fileTypes: Object.values(EXPORT_TYPES),
@@ -371,6 +390,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/topics/{topic}/import',
+    permission: 'broker: Write topic',
     about: 'Sends JSON lines, as export writes them',
     response: named('Imported'),
     fields: {
@@ -397,6 +417,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/topics/{topic}/replay',
+    permission: 'broker: Write topic',
     about: 'Sends back all dead letters that no earlier call has sent back',
     response: named('Replayed'),
     fields: { isDryRun: flag('true: only count them') },
@@ -411,6 +432,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/reassignments',
+    permission: 'broker: Describe cluster',
     about: 'Running reassignments with their progress',
     response: listOf(named('Reassignment')),
     run: async ({ clients }) => ({ body: await listReassignments(clients) })
@@ -418,6 +440,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/groups/{group}/skip',
+    permission: 'broker: Read group',
     about: 'Moves a group without members past its next record in a partition',
     fields: {
       topic: text('the name of a topic'),
@@ -433,6 +456,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/topics/{topic}/partitions',
+    permission: 'broker: Alter topic',
     about: 'Adds partitions; keys then go to other partitions than before',
     fields: { count: whole('the new number of partitions') },
     required: ['count'],
@@ -443,6 +467,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/topics/{topic}/groups',
+    permission: 'broker: Describe topic',
     about: 'The groups that have offsets in a topic, with their lag there',
     response: listOf(named('Reader')),
     run: async ({ clients, params }) => ({ body: await listReaders(clients, params.topic) })
@@ -450,6 +475,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/topics/{topic}/producers',
+    permission: 'broker: Read topic',
     about: 'Producers by partition, those with an open transaction first; at most 200',
     response: listOf(named('Producer')),
     run: async ({ clients, params }) => ({ body: await listProducers(clients, params.topic) })
@@ -457,12 +483,14 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'DELETE',
     path: '/api/topics/{topic}/transactions/{partition}/{offset}',
+    permission: 'broker: Alter cluster',
     about: 'Aborts the transaction that begins at this offset, if no coordinator knows it',
     run: async (call) => ({ body: await abortHanging(call.clients, parsePosition(call)) })
   },
   {
     method: 'POST',
     path: '/api/users/{user}',
+    permission: 'broker: Alter cluster',
     about: 'Sets the SCRAM password of a user',
     fields: { password: text('the new password') },
     required: ['password'],
@@ -473,12 +501,14 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'DELETE',
     path: '/api/users/{user}',
+    permission: 'broker: Alter cluster',
     about: 'Removes the SCRAM passwords of a user',
     run: async ({ clients, params }) => ({ body: await removeUser(clients, params.user) })
   },
   {
     method: 'GET',
     path: '/api/access',
+    permission: 'broker: filtered',
     about:
       'ACLs, users with SCRAM passwords and quotas; a string with the reason replaces each list that the cluster refuses',
     response: named('Access'),
@@ -487,6 +517,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/acls',
+    permission: 'broker: Alter cluster',
     about: 'Adds an ACL',
     response: named('Acl'),
     isCreation: true,
@@ -501,6 +532,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'DELETE',
     path: '/api/acls',
+    permission: 'broker: Alter cluster',
     about: 'Removes an ACL',
     fields: aclFields,
     required: ['principal'],
@@ -513,6 +545,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/quotas',
+    permission: 'broker: AlterConfigs cluster',
     about: 'Sets a quota',
     fields: {
       entity: text('user=NAME, client-id=NAME; * is the default'),
@@ -529,6 +562,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/transactions',
+    permission: 'broker: filtered',
     about: 'Transactional ids, those with an open transaction first; at most 200',
     response: named('TransactionList'),
     run: async ({ clients }) => ({ body: await listTransactions(clients) })
@@ -536,12 +570,14 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'DELETE',
     path: '/api/transactions/{id}',
+    permission: 'broker: Write transactional id',
     about: 'Aborts the open transaction of a transactional id, and fences its producer',
     run: async ({ clients, params }) => ({ body: await abortTransaction(clients, params.id) })
   },
   {
     method: 'GET',
     path: '/api/groups',
+    permission: 'broker: filtered',
     about: 'Groups of every kind',
     response: listOf(named('GroupListing')),
     run: async ({ clients }) => ({ body: await clients.admin.listGroups() })
@@ -549,6 +585,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/groups/{group}',
+    permission: 'broker: Describe group',
     about: 'Members, offsets and lag of a group',
     response: named('Group'),
     run: async ({ clients, params }) => {
@@ -560,6 +597,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/groups/{group}/rebalances',
+    permission: 'broker: Read topic',
     about: 'The last 200 rebalances of a group with their causes',
     response: named('Rebalances'),
     run: async ({ clients, params, request }) => ({ body: await readRebalances(clients, params.group, request.signal) })
@@ -567,6 +605,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'GET',
     path: '/api/groups/{group}/checkup',
+    permission: 'broker: Describe group',
     about: 'The reasons why a group makes no progress; takes a few seconds',
     response: listOf(named('Finding')),
     run: async ({ clients, params }) => ({ body: await examineGroup(clients, params.group) })
@@ -574,6 +613,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'DELETE',
     path: '/api/groups/{group}',
+    permission: 'broker: Delete group',
     about: 'Deletes a group without members',
     run: async ({ clients, params }) => {
       await requireNoQueueGroups(clients.admin, [params.group])
@@ -584,6 +624,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   {
     method: 'POST',
     path: '/api/groups/{group}/reset',
+    permission: 'broker: Read group',
     about: 'Moves a group without members to another offset of a topic',
     response: listOf(named('ResetTarget')),
     fields: {

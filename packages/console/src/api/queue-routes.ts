@@ -24,6 +24,7 @@ export const queueApiRoutes: readonly QueueRoute[] = [
   {
     method: 'GET',
     path: '/api/queues',
+    permission: 'broker: filtered',
     about: 'The job queues with their counts',
     response: listOf(named('Queue')),
     run: async ({ clients, request }) => ({
@@ -33,6 +34,7 @@ export const queueApiRoutes: readonly QueueRoute[] = [
   {
     method: 'GET',
     path: '/api/queues/{queue}/jobs',
+    permission: 'broker: Read topic',
     about: 'One page of the jobs of a queue in one state',
     query: {
       state: { type: 'string', enum: JOB_STATES, description: 'default: waiting, which includes the active jobs' },
@@ -51,6 +53,7 @@ export const queueApiRoutes: readonly QueueRoute[] = [
   {
     method: 'GET',
     path: '/api/queues/{queue}/schedules',
+    permission: 'broker: Read topic',
     about: 'The schedules of a queue, earliest next run first',
     query: { limit: { type: 'integer', description: 'default: 100' } },
     response: listOf(named('Schedule')),
@@ -61,6 +64,7 @@ export const queueApiRoutes: readonly QueueRoute[] = [
   {
     method: 'POST',
     path: '/api/queues/{queue}/cancel',
+    permission: 'broker: Write topic',
     about: 'Cancels the pending job and the schedule of an id',
     fields: { id: { type: 'string', description: 'the id that add() or schedule() gave' } },
     required: ['id'],
@@ -77,6 +81,7 @@ function forFailedJobs(action: FailedJobsAction['action'], about: string): Queue
   return {
     method: 'POST',
     path: `/api/queues/{queue}/${action}`,
+    permission: 'broker: Write topic',
     about,
     fields: {
       id: { type: 'string', description: 'the id of a failed job' },

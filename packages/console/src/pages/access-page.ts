@@ -10,6 +10,7 @@ import {
   paginate,
   parseAcl,
   quotaNames,
+  type RoutePermission,
   readAccess,
   removeUser,
   resourceTypes,
@@ -48,9 +49,14 @@ import {
 type Form = (name: string) => string
 
 /** A form handler that redirects back to the page. */
-const change = (path: string, run: (clients: Clients, field: Form) => Promise<unknown>): Route<Redirect> => ({
+const change = (
+  path: string,
+  permission: RoutePermission,
+  run: (clients: Clients, field: Form) => Promise<unknown>
+): Route<Redirect> => ({
   method: 'POST',
   path: `/access/${path}`,
+  permission,
   run: async ({ clients, request }) => {
     const form = parseForm(request.body)
     // Do not trim a password, or a name that the cluster listed, because whitespace is significant in both.
@@ -63,13 +69,20 @@ const change = (path: string, run: (clients: Clients, field: Form) => Promise<un
 })
 
 export const accessRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/access', run: async ({ clients, query }) => accessPage(await readAccess(clients), query) },
-  change('acls', (clients, field) => createAcl(clients, parseAcl(field))),
-  change('acls/preset', (clients, field) => Promise.all(parseRoleAcls(field).map((acl) => createAcl(clients, acl)))),
-  change('acls/remove', (clients, field) => deleteAcl(clients, parseAcl(field))),
-  change('users', (clients, field) => setPassword(clients, field('name'), field('password'))),
-  change('users/remove', (clients, field) => removeUser(clients, field('name'))),
-  change('quotas', (clients, field) =>
+  {
+    method: 'GET',
+    path: '/access',
+    permission: 'broker: filtered',
+    run: async ({ clients, query }) => accessPage(await readAccess(clients), query)
+  },
+  change('acls', 'broker: Alter cluster', (clients, field) => createAcl(clients, parseAcl(field))),
+  change('acls/preset', 'broker: Alter cluster', (clients, field) =>
+    Promise.all(parseRoleAcls(field).map((acl) => createAcl(clients, acl)))
+  ),
+  change('acls/remove', 'broker: Alter cluster', (clients, field) => deleteAcl(clients, parseAcl(field))),
+  change('users', 'broker: Alter cluster', (clients, field) => setPassword(clients, field('name'), field('password'))),
+  change('users/remove', 'broker: Alter cluster', (clients, field) => removeUser(clients, field('name'))),
+  change('quotas', 'broker: AlterConfigs cluster', (clients, field) =>
     setQuota(clients, { entity: field('entity'), name: field('name'), value: field('value') })
   )
 ]

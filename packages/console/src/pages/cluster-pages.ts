@@ -41,9 +41,14 @@ const GROUPS_MAX = 2000
 const PARTITIONS_MAX = 100_000
 
 export const clusterRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/', run: clusterPage },
-  { method: 'GET', path: '/brokers/{id}', run: brokerPage },
-  { method: 'GET', path: '/checkup', run: async ({ clients }) => checkupPage(await examineCluster(clients)) }
+  { method: 'GET', path: '/', permission: 'broker: filtered', run: clusterPage },
+  { method: 'GET', path: '/brokers/{id}', permission: 'broker: DescribeConfigs cluster', run: brokerPage },
+  {
+    method: 'GET',
+    path: '/checkup',
+    permission: 'broker: filtered',
+    run: async ({ clients }) => checkupPage(await examineCluster(clients))
+  }
 ]
 
 function checkupPage({ findings, unknown, notices = [] }: Checkup): Page {

@@ -21,21 +21,24 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/connectors',
+    permission: 'connect worker',
     run: async ({ clients }) => listPage(...(await Promise.all([listConnectors(clients), connectorClasses(clients)])))
   },
   {
     method: 'GET',
     path: '/new-connector',
+    permission: 'connect worker',
     run: async ({ clients, query }) => {
       const className = query.get('class') ?? ''
       return formPage({ name: '', className, isNew: true }, await connectorSettings(clients, className, {}))
     }
   },
-  { method: 'POST', path: '/connectors', run: save },
-  { method: 'POST', path: '/connectors/{name}', run: save },
+  { method: 'POST', path: '/connectors', permission: 'connect worker', run: save },
+  { method: 'POST', path: '/connectors/{name}', permission: 'connect worker', run: save },
   {
     method: 'GET',
     path: '/connectors/{name}',
+    permission: 'connect worker',
     run: async ({ clients, params }) => {
       const connector = await readConnector(clients, params.name)
       return connectorPage(
@@ -47,6 +50,7 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/connectors/{name}/status',
+    permission: 'connect worker',
     run: async ({ clients, params: { name } }) => ({
       title: name,
       main: statusPart(await readConnector(clients, name))
@@ -55,6 +59,7 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'POST',
     path: '/connectors/{name}/{action}',
+    permission: 'connect worker',
     run: async ({ clients, params }) => {
       await runConnectorAction(clients, params.name, params.action)
       return { location: params.action === 'delete' ? '/connectors' : address('connectors', params.name) }

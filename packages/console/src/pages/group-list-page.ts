@@ -1,6 +1,13 @@
 // The list of groups, sorted by descending lag.
 
-import { describeGroup, type GroupLag, paginate, sorted, wholeNumber } from '@odradek/operations'
+import {
+  describeGroup,
+  type GroupLag,
+  paginate,
+  requireGroupPermission,
+  sorted,
+  wholeNumber
+} from '@odradek/operations'
 import { requireNoQueueGroups } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
@@ -24,8 +31,8 @@ import {
 } from './page-parts.ts'
 
 export const groupListRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/groups', run: groupsPage },
-  { method: 'POST', path: '/selected-groups', run: deleteSelected }
+  { method: 'GET', path: '/groups', permission: 'broker: filtered', run: groupsPage },
+  { method: 'POST', path: '/selected-groups', permission: 'broker: Delete group', run: deleteSelected }
 ]
 
 const TRENDS = { rising: '↑', falling: '↓', steady: '' } as const
@@ -110,6 +117,7 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
   if (names.length === 0) throw new HttpError(400, 'Select the groups first')
   if (form.has('confirmed')) {
     await requireNoQueueGroups(clients.admin, names)
+    await requireGroupPermission(clients.admin, 'DELETE', names)
     await clients.admin.deleteConsumerGroups(names)
     return { location: '/groups' }
   }

@@ -43,12 +43,14 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/groups/{group}/rebalances',
+    permission: 'broker: Read topic',
     run: async ({ clients, params, request }) =>
       rebalancesPage(params.group, await readRebalances(clients, params.group, request.signal))
   },
   {
     method: 'GET',
     path: '/groups/{group}',
+    permission: 'broker: Describe group',
     run: async ({ clients, params, query, request }) => {
       const group = await describeGroup(clients.admin, params.group)
       const [partitions, lags] = await Promise.all([
@@ -84,6 +86,7 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'POST',
     path: '/groups/{group}/delete',
+    permission: 'broker: Delete group',
     run: async ({ clients, params }) => {
       await requireNoQueueGroups(clients.admin, [params.group])
       await clients.admin.deleteConsumerGroups([params.group])

@@ -1,6 +1,6 @@
 // The pages for nodes and administrative tasks. GET shows the plan of a task, and POST to the same path runs it.
 import { isLocalOnly, splitAddress, topicPartitionKey } from '@odradek/base'
-import { type Clients, wholeNumber } from '@odradek/operations'
+import { type Clients, type RoutePermission, wholeNumber } from '@odradek/operations'
 import {
   findStopObstacles,
   nodeRoles,
@@ -10,6 +10,7 @@ import {
   planReplicationFactor,
   progressText,
   readMembership,
+  requireTaskPermission,
   type Task
 } from '@odradek/operations/tasks'
 import { HttpError } from '../http.ts'
@@ -70,13 +71,20 @@ const planners: Readonly<Record<string, Planner>> = {
   }
 }
 
+/** For the plans that read settings too. */
+const PLAN_PERMISSIONS: Readonly<Record<string, RoutePermission>> = {
+  replicas: 'broker: DescribeConfigs topic',
+  remove: 'broker: DescribeConfigs cluster'
+}
+
 export const nodeRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/nodes', run: nodesPage },
-  { method: 'GET', path: '/nodes/may-stop', run: mayStopPage },
-  { method: 'GET', path: '/nodes/task', run: taskPage },
+  { method: 'GET', path: '/nodes', permission: 'broker: Describe cluster', run: nodesPage },
+  { method: 'GET', path: '/nodes/may-stop', permission: 'broker: DescribeConfigs topic', run: mayStopPage },
+  { method: 'GET', path: '/nodes/task', permission: 'own session', run: taskPage },
   {
     method: 'POST',
     path: '/nodes/cancel',
+    permission: 'own session',
     run({ clients }) {
       clients.task.cancel()
       return { location: '/nodes/task' }
@@ -86,16 +94,20 @@ export const nodeRoutes: readonly Route<Page | Redirect>[] = [
     {
       method: 'GET',
       path: `/nodes/${name}`,
+      permission: PLAN_PERMISSIONS[name] ?? 'broker: Describe cluster',
       run: async ({ clients, query }) => planPage(name, query, await plan(clients, query))
     },
     {
       method: 'POST',
       path: `/nodes/${name}`,
+      permission: 'broker: Alter cluster',
       async run({ clients, request }) {
         const form = parseForm(request.body)
         const throttle = optional(form, 'throttle')
         if (throttle === 0) throw new HttpError(400, 'The throttle must be at least 1, or empty for no limit')
-        clients.task.start(...(await plan(clients, form)), throttle)
+        const [title, task] = await plan(clients, form)
+        await requireTaskPermission(clients, task)
+        clients.task.start(title, task, throttle)
         return { location: '/nodes/task' }
       }
     }

@@ -38,11 +38,21 @@ import {
 import { shown } from './record-row.ts'
 
 export const queueRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/queues', run: queuesPage },
-  { method: 'GET', path: '/queues/{queue}', run: queuePage },
-  { method: 'POST', path: '/queues/{queue}/cancel', run: cancel },
-  { method: 'POST', path: '/queues/{queue}/retry', run: (call) => resolve(call, 'retry') },
-  { method: 'POST', path: '/queues/{queue}/remove', run: (call) => resolve(call, 'remove') }
+  { method: 'GET', path: '/queues', permission: 'broker: filtered', run: queuesPage },
+  { method: 'GET', path: '/queues/{queue}', permission: 'broker: Read topic', run: queuePage },
+  { method: 'POST', path: '/queues/{queue}/cancel', permission: 'broker: Write topic', run: cancel },
+  {
+    method: 'POST',
+    path: '/queues/{queue}/retry',
+    permission: 'broker: Write topic',
+    run: (call) => resolve(call, 'retry')
+  },
+  {
+    method: 'POST',
+    path: '/queues/{queue}/remove',
+    permission: 'broker: Write topic',
+    run: (call) => resolve(call, 'remove')
+  }
 ]
 
 const JOBS_SHOWN = 100

@@ -29,10 +29,11 @@ import {
 } from './page-parts.ts'
 
 export const reassignmentRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/reassignments', run: reassignmentsPage },
+  { method: 'GET', path: '/reassignments', permission: 'broker: Describe cluster', run: reassignmentsPage },
   {
     method: 'POST',
     path: '/reassignments',
+    permission: 'broker: Alter cluster',
     run: async ({ clients, request }) => {
       const form = parseForm(request.body)
       const [topics, brokers] = [form.getAll('topic'), form.getAll('brokers')]
@@ -62,6 +63,7 @@ export const reassignmentRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/balance',
+    permission: 'broker: Describe cluster',
     run: async ({ clients }) => balancePage(await planBalancing(clients, { measureMs: MEASURE_MS }))
   }
 ]

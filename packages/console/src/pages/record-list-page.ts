@@ -37,9 +37,9 @@ import { retentionText } from './settings-table.ts'
 const COLUMNS_MAX = 12
 
 export const recordListRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/topics/{topic}/records', run: listPage },
-  { method: 'POST', path: '/topics/{topic}/replay', run: replayPage },
-  { method: 'POST', path: '/topics/{topic}/replay/{group}', run: groupReplayPage }
+  { method: 'GET', path: '/topics/{topic}/records', permission: 'broker: Read topic', run: listPage },
+  { method: 'POST', path: '/topics/{topic}/replay', permission: 'broker: Write topic', run: replayPage },
+  { method: 'POST', path: '/topics/{topic}/replay/{group}', permission: 'broker: Write topic', run: groupReplayPage }
 ]
 
 async function listPage(call: Call): Promise<Page> {

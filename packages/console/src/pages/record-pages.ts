@@ -28,15 +28,17 @@ const SHOWN_BYTES_MAX = 64 * 1024
 const HEADERS_MAX = 1000
 
 export const recordRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/topics/{topic}/send', run: sendPage },
+  { method: 'GET', path: '/topics/{topic}/send', permission: 'registry: filtered', run: sendPage },
   {
     method: 'GET',
     path: '/topics/{topic}/records/{partition}/{offset}',
+    permission: 'broker: Read topic',
     run: async (call) => recordPage(call.params.topic, await recordAt(call))
   },
   {
     method: 'POST',
     path: '/topics/{topic}/records/{partition}/{offset}/copy',
+    permission: 'broker: Write topic',
     run: async (call) => {
       const to = (parseForm(call.request.body).get('to') ?? '').trim() || call.params.topic
       const { partition, offset } = await sendCopy(call.clients, await recordAt(call), { from: call.params.topic, to })
@@ -46,6 +48,7 @@ export const recordRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'POST',
     path: '/topics/{topic}/records/{partition}/{offset}/edit',
+    permission: 'broker: Write topic',
     run: async (call) => {
       const form = parseForm(call.request.body)
       const record = await recordAt(call)
@@ -68,6 +71,7 @@ export const recordRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'POST',
     path: '/topics/{topic}/records',
+    permission: 'broker: Write topic',
     run: async ({ clients, params, request }) => {
       const form = parseForm(request.body)
       const to = (form.get('to') ?? '').trim() || params.topic
@@ -78,6 +82,7 @@ export const recordRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'POST',
     path: '/topics/{topic}/records/{partition}/{offset}/replay',
+    permission: 'broker: Write topic',
     run: async (call) => {
       const { topic, partition, offset } = await replay(call.clients, await recordAt(call), call.request.signal)
       return { location: address('topics', topic, 'records', partition, offset) }

@@ -34,11 +34,12 @@ import {
 import { shown } from './record-row.ts'
 
 export const remedyRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/groups/{group}/checkup', run: checkupPage },
-  { method: 'GET', path: '/groups/{group}/reset', run: resetPage },
+  { method: 'GET', path: '/groups/{group}/checkup', permission: 'broker: Describe group', run: checkupPage },
+  { method: 'GET', path: '/groups/{group}/reset', permission: 'broker: Describe group', run: resetPage },
   {
     method: 'POST',
     path: '/groups/{group}/reset',
+    permission: 'broker: Read group',
     run: async ({ clients, params, request }) => {
       await reset(clients, parseReset(params.group, parseForm(request.body)))
       return { location: address('groups', params.group) }
@@ -47,6 +48,7 @@ export const remedyRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'POST',
     path: '/groups/{group}/skip',
+    permission: 'broker: Read group',
     run: async ({ clients, params, request }) => {
       const form = parseForm(request.body)
       await skipRecord(

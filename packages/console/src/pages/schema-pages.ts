@@ -7,12 +7,37 @@ import { action, address, type Page, pager, parseForm, type Redirect, searchForm
 import { deleteSchema, difference, draftPage, FORMATS, registerDraft } from './schema-forms.ts'
 
 export const schemaRoutes: readonly Route<Page | Redirect>[] = [
-  { method: 'GET', path: '/schemas', run: (call) => withRegistry(call, listPage) },
-  { method: 'GET', path: '/schemas/{subject}', run: (call) => withRegistry(call, subjectPage) },
-  { method: 'POST', path: '/schemas/{subject}/level', run: (call) => withRegistry(call, setLevel) },
-  { method: 'POST', path: '/schemas/{subject}/delete', run: (call) => withRegistry(call, deleteSchema) },
-  { method: 'GET', path: '/new-schema', run: (call) => withRegistry(call, draftPage) },
-  { method: 'POST', path: '/new-schema', run: (call) => withRegistry(call, registerDraft) }
+  { method: 'GET', path: '/schemas', permission: 'registry: filtered', run: (call) => withRegistry(call, listPage) },
+  {
+    method: 'GET',
+    path: '/schemas/{subject}',
+    permission: 'registry: Describe topic',
+    run: (call) => withRegistry(call, subjectPage)
+  },
+  {
+    method: 'POST',
+    path: '/schemas/{subject}/level',
+    permission: 'registry: AlterConfigs topic',
+    run: (call) => withRegistry(call, setLevel)
+  },
+  {
+    method: 'POST',
+    path: '/schemas/{subject}/delete',
+    permission: 'registry: Delete topic',
+    run: (call) => withRegistry(call, deleteSchema)
+  },
+  {
+    method: 'GET',
+    path: '/new-schema',
+    permission: 'registry: Describe topic',
+    run: (call) => withRegistry(call, draftPage)
+  },
+  {
+    method: 'POST',
+    path: '/new-schema',
+    permission: 'registry: Write topic',
+    run: (call) => withRegistry(call, registerDraft)
+  }
 ]
 
 const PAGE_SIZE = 50

@@ -3,6 +3,7 @@ import {
   contentByName,
   createTopic,
   deleteTopic,
+  deleteTopics,
   emptyTopic,
   growTopic,
   guardedContent,
@@ -55,6 +56,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/topics',
+    permission: 'broker: filtered',
     run: async ({ clients, query }) => {
       const list = await listTopics(clients, parseTopicQuery(query))
       return topicsPage(
@@ -70,6 +72,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'POST',
     path: '/topics',
+    permission: 'broker: Create topic',
     run: async ({ clients, request }) => {
       const form = parseForm(request.body)
       const name = (form.get('name') ?? '').trim()
@@ -84,6 +87,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/topics/{topic}',
+    permission: 'broker: Describe topic',
     run: async ({ clients, params, query }) => {
       const view = await readTopic(clients, params.topic)
       const rates = await readSeries(clients, { kind: 'records', name: params.topic })
@@ -91,15 +95,17 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
       return topicPage(view, rates, query, backlog?.delayed)
     }
   },
-  { method: 'GET', path: '/topics/{topic}/groups', run: readersPage },
+  { method: 'GET', path: '/topics/{topic}/groups', permission: 'broker: Describe topic', run: readersPage },
   {
     method: 'GET',
     path: '/topics/{topic}/settings',
+    permission: 'broker: Describe topic',
     run: async ({ clients, params }) => settingsPage(await readTopic(clients, params.topic))
   },
   {
     method: 'POST',
     path: '/topics/{topic}/partitions',
+    permission: 'broker: Alter topic',
     run: async (call) => {
       const { clients, params, request } = call
       const question = await confirmOwnedTopicChange(call, 'partitions')
@@ -108,12 +114,13 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
       return { location: address('topics', params.topic) }
     }
   },
-  { method: 'POST', path: '/topics/{topic}/settings', run: saveSetting },
-  { method: 'POST', path: '/topics/{topic}/empty', run: emptyPage },
-  { method: 'POST', path: '/selected-topics', run: deleteSelected },
+  { method: 'POST', path: '/topics/{topic}/settings', permission: 'broker: AlterConfigs topic', run: saveSetting },
+  { method: 'POST', path: '/topics/{topic}/empty', permission: 'broker: Delete topic', run: emptyPage },
+  { method: 'POST', path: '/selected-topics', permission: 'broker: Delete topic', run: deleteSelected },
   {
     method: 'POST',
     path: '/topics/{topic}/delete',
+    permission: 'broker: Delete topic',
     run: async (call) => {
       const { clients, params, request } = call
       if (parseForm(request.body).get('name') !== params.topic)
@@ -227,7 +234,7 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
   const names = form.getAll('selected')
   if (names.length === 0) throw new HttpError(400, 'Select the topics first')
   if (form.has('confirmed')) {
-    for (const name of names) await deleteTopic(clients, name)
+    await deleteTopics(clients, names)
     return { location: '/topics' }
   }
   const counts: (number | undefined)[] = []

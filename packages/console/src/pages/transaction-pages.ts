@@ -27,11 +27,13 @@ export const transactionRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/transactions',
+    permission: 'broker: filtered',
     run: async ({ clients }) => transactionsPage(await listTransactions(clients), clients.world.clock.now())
   },
   {
     method: 'POST',
     path: '/transactions/{id}/abort',
+    permission: 'broker: Write transactional id',
     run: async ({ clients, params }) => {
       await abortTransaction(clients, params.id)
       return { location: '/transactions' }
@@ -40,11 +42,13 @@ export const transactionRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/topics/{topic}/producers',
+    permission: 'broker: Read topic',
     run: async ({ clients, params }) => producersPage(params.topic, await listProducers(clients, params.topic))
   },
   {
     method: 'POST',
     path: '/topics/{topic}/transactions/{partition}/{offset}/abort',
+    permission: 'broker: Alter cluster',
     run: async (call) => {
       await abortHanging(call.clients, parsePosition(call))
       return { location: address('topics', call.params.topic, 'producers') }

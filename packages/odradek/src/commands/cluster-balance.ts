@@ -34,7 +34,7 @@ export const balance: Verb = {
     })
     const [throttle, form, isDry] = [args.number('throttle', 1), outputForm(args, io), args.has('dry-run')]
     const measureMs = (args.number('measure', 0) ?? 2) * 1000
-    const { planBalancing } = await import('@odradek/operations/tasks')
+    const { planBalancing, requireTaskPermission } = await import('@odradek/operations/tasks')
     const { runWithBar, withClients } = await import('./support/run-task.ts')
     return await withClients(args, io, async (clients) => {
       const task = await planBalancing(clients, { without: new Set(without), measureMs, signal: io.signal })
@@ -43,7 +43,10 @@ export const balance: Verb = {
       printMoves(task.plan.diskMoves, `${verb} change disks`, form, io)
       for (const warning of task.warnings) io.err(`WARNING: ${warning}\n`)
 
-      if (!isDry) return await runWithBar(task, throttle, io)
+      if (!isDry) {
+        await requireTaskPermission(clients, task)
+        return await runWithBar(task, throttle, io)
+      }
       if (task.steps.length === 0) io.err(`${task.result}\n`)
       else if (task.moves.length > task.plan.moves.length)
         io.err('The command would first wait for the reassignments in progress.\n')

@@ -3,15 +3,17 @@
 
 import { replayProgressGroup, topicPartitionKey } from '@odradek/base'
 import type { ReplayResult } from '@odradek/client'
+import { listDeniedTopics, permissionDenied, requireTopicPermission } from '@odradek/client/permissions'
 import { replayDeadLetters } from '@odradek/client/replay'
+import { requireGroupPermission } from '../permissions.ts'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'
 import { createViewer, type RecordView } from '../records/contents.ts'
-import { readDeadLetter } from '../records/dead-letter.ts'
-import { readAll, readRecord } from '../records/read.ts'
+import { type DeadLetter, readDeadLetter } from '../records/dead-letter.ts'
+import { type LiveQuery, readAll, readRecord } from '../records/read.ts'
 import { Refusal } from '../refusal.ts'
 import { copyRecord, type SentRecord, sendRecord } from './actions.ts'
 import type { Clients, Partition } from './clients.ts'
-import { alterOffsets, describeGroup } from './groups.ts'
+import { alterOffsets, describeGroup, firstCause } from './groups.ts'
 import { readPartitions } from './partitions.ts'
 import { createTopic } from './topics.ts'
 
@@ -23,14 +25,21 @@ export async function replay(
   const letter = readDeadLetter(record)
   if (letter === undefined)
     throw new Refusal('USAGE', 'This record is not a dead letter: it has no header with an original topic')
-  const { topic, partition, originalOffset: offset } = letter
+  const { topic, partition } = letter
   await requireNoQueueTopic(clients.admin, topic)
 
-  const send = async (sent: RecordView) => ({
-    topic,
-    ...(await sendRecord(clients, topic, copyRecord(sent, partition)))
-  })
-  if (offset === undefined) return send(letter.record)
+  const original = await findOriginal(clients, { record, letter }, signal)
+  return { topic, ...(await sendRecord(clients, topic, copyRecord(original, partition))) }
+}
+
+/** Returns the record that failed: from its topic if it is still there, or else from the dead letter. */
+async function findOriginal(
+  clients: Clients,
+  { record, letter }: { readonly record: RecordView; readonly letter: DeadLetter },
+  signal: AbortSignal
+): Promise<RecordView> {
+  const { topic, partition, originalOffset: offset } = letter
+  if (offset === undefined) return letter.record
 
   // A dead letter without a value would be replayed as a tombstone, and a report-only letter as an empty record.
   const hasContent = record.value !== null && !record.headers.some(({ key }) => key === 'dlq.report.only')
@@ -41,7 +50,7 @@ export async function replay(
   )
 
   // The topic may have been recreated, and have a different record at that offset.
-  if (original === undefined || (hasContent && !hasSameContent(original, record))) return send(letter.record)
+  if (original === undefined || (hasContent && !hasSameContent(original, record))) return letter.record
   if (!hasContent && original.timestamp > record.timestamp + CLOCK_SKEW_MS) {
     const problem = `The record at offset ${offset} of ${topic} is newer than its dead letter`
     throw new Refusal(
@@ -49,7 +58,7 @@ export async function replay(
       `${problem}, so it may not be the original record. If it is, resend it from its own page`
     )
   }
-  return send(original)
+  return original
 }
 
 /** How far a producer's clock may be ahead of the clock that timestamped the dead letter. */
@@ -82,29 +91,36 @@ export async function replayAll(
   await requireNoQueueTopic(admin, topic)
 
   const groupId = replayProgressGroup(topic)
-  const { offsets } = (await admin.listConsumerGroupOffsets([groupId])).get(groupId) ?? {}
+  const nameGroup = (error: unknown): never => {
+    throw firstCause(error).code === 'GROUP_AUTHORIZATION_FAILED' ? permissionDenied('READ', 'group', groupId) : error
+  }
+  const { offsets } = (await admin.listConsumerGroupOffsets([groupId]).catch(nameGroup)).get(groupId) ?? {}
   const done = [...(offsets?.values() ?? [])].flatMap((one) =>
     one?.topic === topic ? `${one.partition}:${one.offset}` : []
   )
+  const query: LiveQuery = { topic, from: 'oldest', after: done.join(), isCommittedOnly: true }
+  if (!isDryRun) await requireReplayPermissions(clients, query, signal)
+
   const next = new Map<number, number>()
   const save = async () => {
     const reached = Array.from(next, ([partition, offset]) => ({ topic, partition, offset }))
-    if (!isDryRun && reached.length > 0) await admin.alterConsumerGroupOffsets(groupId, reached)
+    if (!isDryRun && reached.length > 0) await admin.alterConsumerGroupOffsets(groupId, reached).catch(nameGroup)
   }
   const view = createViewer(topic, undefined)
   const topics = new Set<string>()
   let letters = 0
   let others = 0
   try {
-    for await (const record of readAll(
-      clients,
-      { topic, from: 'oldest', after: done.join(), isCommittedOnly: true },
-      signal
-    )) {
+    for await (const record of readAll(clients, query, signal)) {
       const shown = await view(record)
       const letter = readDeadLetter(shown)
       if (letter === undefined) others++
       else {
+        // Saving first proves that the progress can be saved, without which every attempt would send the letters again.
+        if (letters === 0) {
+          next.set(record.partition, record.offset)
+          await save()
+        }
         if (!isDryRun) await replay(clients, shown, signal)
         topics.add(letter.topic)
         if (++letters % SAVE_EVERY === 0) await save()
@@ -118,6 +134,25 @@ export async function replayAll(
 }
 
 const SAVE_EVERY = 100
+
+/** Rejects if the user may not send one of the dead letters, or read an original record that its replay needs. */
+async function requireReplayPermissions(clients: Clients, query: LiveQuery, signal: AbortSignal): Promise<void> {
+  const { admin } = clients
+  const view = createViewer(query.topic, undefined)
+  const isReadable = new Map<string, boolean>()
+  for await (const stored of readAll(clients, query, signal)) {
+    const record = await view(stored)
+    const letter = readDeadLetter(record)
+    if (letter === undefined) continue
+
+    const { topic } = letter
+    if (!isReadable.has(topic)) {
+      await requireTopicPermission(admin, 'WRITE', [topic], { signal })
+      isReadable.set(topic, (await listDeniedTopics(admin, 'READ', [topic], { signal })).length === 0)
+    }
+    if (!isReadable.get(topic)) await findOriginal(clients, { record, letter }, signal)
+  }
+}
 
 /** Replays the dead letters of one group to that group alone. */
 export async function replayToGroup(
@@ -184,6 +219,7 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
   if (deadLetterTopic !== undefined) {
     if (deadLetterTopic === topic)
       throw new Refusal('USAGE', 'The dead letter topic must differ from the topic of the skipped record')
+    await requireGroupPermission(clients.admin, 'READ', [groupId], type)
     await readPartitions(clients.admin, deadLetterTopic).catch((error) => {
       if (!(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
       return createTopic(clients, { name: deadLetterTopic })

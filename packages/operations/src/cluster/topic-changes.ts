@@ -4,6 +4,7 @@ import { isInternalTopic, REMOTE_LOG_METADATA_TOPIC, topicPartitionKey } from '@
 import type { ConfigEntry } from '@odradek/client'
 import { findDifferences, ownSettings } from '@odradek/client/admin'
 import { topicConfigDefinitions } from '@odradek/config'
+import { requireDeletableTopics } from '../permissions.ts'
 import { type Extent, readExtents } from '../records/extents.ts'
 import { Refusal } from '../refusal.ts'
 import { parseSettingValue, wholeNumber } from '../typed-values.ts'
@@ -32,6 +33,13 @@ export async function deleteTopic(clients: Clients, name: string): Promise<void>
   refuseInternal(name, 'is deleted')
   await clients.admin.deleteTopics([name])
   await waitForTopicChange(clients, name, (partitions) => partitions === 0)
+}
+
+/** Deletes nothing if one of the topics is internal, or the user may not delete it. */
+export async function deleteTopics(clients: Clients, names: readonly string[]): Promise<void> {
+  for (const name of names) refuseInternal(name, 'is deleted')
+  await requireDeletableTopics(clients.admin, names)
+  for (const name of names) await deleteTopic(clients, name)
 }
 
 export async function growTopic(clients: Clients, name: string, count: string): Promise<void> {

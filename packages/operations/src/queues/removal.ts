@@ -1,6 +1,8 @@
 // Empties and deletes queues. Both can be repeated after an interruption.
 import { setAsideTopic } from '@odradek/base'
 import { type Admin, type KafkaError, queueLayout } from '@odradek/client'
+import { requireTopicPermission } from '@odradek/client/permissions'
+import { requireDeletableTopics, requireGroupPermission } from '../permissions.ts'
 import { Refusal } from '../refusal.ts'
 import { openExisting, type QueueClients } from './queues.ts'
 
@@ -16,6 +18,8 @@ export async function emptyQueue(clients: QueueClients, { queue, isDryRun }: Rem
   const { topic, failedTopic } = queueLayout(queue)
   const topics = await findTopics(clients, queue)
   if (isDryRun) return
+  await requireTopicPermission(admin, 'DELETE', [topic, failedTopic])
+  await requireDeletableTopics(admin, [...topics.keys()])
 
   // The topics are cleared in the order in which a job moves through them.
   for (const name of [topic, setAsideTopic(topic), failedTopic]) {
@@ -35,6 +39,8 @@ export async function deleteQueue(clients: QueueClients, { queue, isDryRun }: Re
   const topics = await findTopics(clients, queue)
   const hasGroup = await requireNoWorkers(admin, queue)
   if (isDryRun) return
+  await requireDeletableTopics(admin, [...topics.keys()])
+  if (hasGroup) await requireGroupPermission(admin, 'DELETE', [groupId], 'share')
 
   // Delete the jobs topic after the others, because it identifies the queue. Delete the group last, because finished
   // jobs would run again without it.

@@ -1,4 +1,5 @@
 // Export of records as JSON lines, CSV or a workbook, and import of JSON lines.
+import { addAbortListener } from 'node:events'
 import { OdradekError } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import { createPartitioner } from '../cluster/actions.ts'
@@ -27,7 +28,8 @@ export const EXPORT_TYPES: Readonly<Record<string, string>> = {
 }
 
 /**
- * JSON lines preserve every byte, and tables contain the displayed form. The first chunk is yielded before any read.
+ * JSON lines preserve every byte, and tables contain the displayed form. The first chunk is yielded after the first
+ * record is read, so that a refusal precedes the response.
  */
 export async function* exportRecords(
   clients: Clients,
@@ -37,13 +39,23 @@ export async function* exportRecords(
   const find = query.search === undefined ? undefined : createFinder(query, clients.decoder)
   const view = createViewer(query.topic, clients.decoder)
   const row = async (record: ConsumerRecord) => toRow(await view(record))
-  async function* selected<T>(convert: (record: ConsumerRecord) => Promise<T>): AsyncGenerator<T> {
-    const from = query.from === 'newest' ? 'oldest' : query.from
-    for await (const record of readAll(clients, { ...query, from }, signal)) {
-      if (find === undefined || (await find(record)) !== undefined) yield convert(record)
-    }
-  }
   await readPartitions(clients.admin, query.topic)
+
+  await using records = readAll(clients, { ...query, from: query.from === 'newest' ? 'oldest' : query.from }, signal)
+  const first = records.next()
+  // A caller that has gone never asks for the next chunk, so nothing else would close the consumer.
+  using _ = addAbortListener(signal, () => void records.return(undefined).catch(() => {}))
+  await first.catch((error) => {
+    if (!signal.aborted) throw error
+  })
+
+  async function* selected<T>(convert: (record: ConsumerRecord) => Promise<T>): AsyncGenerator<T> {
+    for (let next = await first; next.done !== true; next = await records.next()) {
+      if (find === undefined || (await find(next.value)) !== undefined) yield convert(next.value)
+    }
+    signal.throwIfAborted()
+  }
+
   if (format === 'xlsx') return yield* writeWorkbook(COLUMN_WIDTHS, selected(row))
   const isCsv = format === 'csv'
   // Excel reads UTF-8 only after a byte order mark.
@@ -101,6 +113,8 @@ export async function importRecords(
     })
   const outcomes = await Promise.allSettled(records.map((record) => clients.producer.send(topic, record)))
   const failures = outcomes.filter((outcome) => outcome.status === 'rejected')
+  const isDenied = failures.length === records.length && /AUTHORIZATION_FAILED$/.test(failures[0]?.reason.code)
+  if (isDenied) throw failures[0].reason
   if (failures.length > 0)
     throw new OdradekError(
       'ITEMS_FAILED',

@@ -1,4 +1,5 @@
 export { requireMajority } from '../checkup/majority.ts'
+export { requireTaskPermission } from '../permissions.ts'
 export { planBalancing } from './balance.ts'
 export { type Admission, claimNodeId, completeJoin, planJoin, quorumProperties, readInheritance } from './join.ts'
 export { nodeRoles, readMembership, readNodeVersion } from './nodes.ts'

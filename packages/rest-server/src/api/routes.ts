@@ -13,15 +13,36 @@ export function createOwnApi({ settings, world, brokerClock }: ClientOptions): A
   const sender = new Sender(settings, world.clock)
   const readers = new Readers(settings, brokerClock)
   const routes: Route[] = [
-    { method: 'POST', path: '/api/topics/{topic}/records', handle: (call) => sender.send(call) },
-    { method: 'GET', path: '/api/topics/{topic}/records', handle: (call) => read(call, readers) },
-    { method: 'GET', path: '/api/topics/{topic}/events', handle: (call) => follow(call, readers) },
-    { method: 'GET', path: '/api/openapi.json', handle: async () => jsonResponse(200, describeApi()) }
+    {
+      method: 'POST',
+      path: '/api/topics/{topic}/records',
+      permission: 'broker: Write topic',
+      handle: (call) => sender.send(call)
+    },
+    {
+      method: 'GET',
+      path: '/api/topics/{topic}/records',
+      permission: 'broker: Read topic',
+      handle: (call) => read(call, readers)
+    },
+    {
+      method: 'GET',
+      path: '/api/topics/{topic}/events',
+      permission: 'broker: Read topic',
+      handle: (call) => follow(call, readers)
+    },
+    {
+      method: 'GET',
+      path: '/api/openapi.json',
+      permission: 'none',
+      handle: async () => jsonResponse(200, describeApi())
+    }
   ]
   const router = new Router(routes.map(withDescribedParameters))
   const names = routes.map(({ method, path }) => `${method} ${path}`).join(', ')
 
   return {
+    routes,
     find(method, segments) {
       const match = router.find(method, segments)
       if (match !== undefined) return match

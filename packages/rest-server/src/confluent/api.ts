@@ -37,26 +37,34 @@ export function createConfluentApi(options: ClientOptions): Api {
     waitMs: settings['consumer.request.timeout.ms']
   })
   const streamMemory = new FairShare(() => REQUESTS.bytesMax)
-  const router = new Router<ProxyRoute>([
-    { method: 'POST', path: '/topics/{topic}', handle: sendV2 },
-    { method: 'POST', path: '/topics/{topic}/partitions/{partition}', handle: sendV2 },
+  const routes: readonly ProxyRoute[] = [
+    { method: 'POST', path: '/topics/{topic}', permission: 'broker: Write topic', handle: sendV2 },
+    {
+      method: 'POST',
+      path: '/topics/{topic}/partitions/{partition}',
+      permission: 'broker: Write topic',
+      handle: sendV2
+    },
     {
       method: 'POST',
       path: '/v3/clusters/{cluster}/topics/{topic}/records',
+      permission: 'broker: Write topic',
       handle: (call) => sendV3(call, streamMemory)
     },
     ...listRoutes,
     ...consumers.routes
-  ])
+  ]
+  const router = new Router(routes)
 
   const schemas = new WeakMap<Principal, Promise<Schemas>>()
   const findSchemas = ({ principal, caller }: Call): Promise<Schemas> => {
-    const found = schemas.get(principal) ?? openSchemas(options, caller.client)
+    const found = schemas.get(principal) ?? openSchemas(options, caller.client, principal)
     schemas.set(principal, found)
     return found
   }
 
   return {
+    routes,
     find(method, given) {
       const isBelowKafka = given[0] === 'kafka' && given[1] === 'v3'
       const segments = isBelowKafka ? given.slice(1) : given
@@ -112,7 +120,7 @@ function findBaseUrl({ settings, request }: Call): string {
   return `${settings.address.hasTls ? 'https' : 'http'}://${readHeader(request, 'host') ?? 'localhost'}`
 }
 
-async function openSchemas(options: ClientOptions, client: KafkaOptions): Promise<Schemas> {
+async function openSchemas(options: ClientOptions, client: KafkaOptions, principal: Principal): Promise<Schemas> {
   const { registry, world } = options
   if (registry === undefined)
     throw new ProxyError(ProxyCode.SERIALIZATION_FAILED, 'This service has no schema registry: set schema.registry.url')
@@ -120,7 +128,7 @@ async function openSchemas(options: ClientOptions, client: KafkaOptions): Promis
   const { inheritsLogin, ...access } = registry
   const auth = (inheritsLogin ? await readLogin(client) : undefined) ?? access.auth
   const { Schemas } = await import('./schemas.ts')
-  return new Schemas({ ...access, auth, world }, options)
+  return new Schemas({ ...access, auth, world }, options, principal)
 }
 
 async function readLogin({ sasl }: KafkaOptions): Promise<RegistryAuth | undefined> {

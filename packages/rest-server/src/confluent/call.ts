@@ -2,7 +2,7 @@
 
 import { readHeader } from '@odradek/http'
 import type { ServedResponse } from '@odradek/world'
-import { type Call, jsonResponse } from '../call.ts'
+import { type Call, jsonResponse, type Route } from '../call.ts'
 import type { JsonStyle } from '../json/values.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { Fields, INT_MAX } from './fields.ts'
@@ -21,9 +21,7 @@ export interface ProxyCall extends Call {
   schemas(): Promise<Schemas>
 }
 
-export interface ProxyRoute {
-  readonly method: string
-  readonly path: string
+export interface ProxyRoute extends Omit<Route, 'handle'> {
   handle(call: ProxyCall): Promise<ServedResponse>
 }
 

@@ -2,6 +2,7 @@
 // after a period without requests.
 import { errorText, Shares } from '@odradek/base'
 import { type ConsumerOptions, type ConsumerRecord, partitionKey, type TopicPartition } from '@odradek/client'
+import type { RoutePermission } from '@odradek/operations'
 import type { ServedResponse, TimerHandle, World } from '@odradek/world'
 import { splitSendId } from '../record-headers.ts'
 import { NO_CONTENT, type ProxyCall, type ProxyRoute, readFields, readOptionalFields, respondV2 } from './call.ts'
@@ -56,32 +57,39 @@ export class Consumers {
   }
 
   get routes(): ProxyRoute[] {
-    const route = (method: string, path: string, handle: Handler): ProxyRoute => ({
+    const route = (method: string, path: string, permission: RoutePermission, handle: Handler): ProxyRoute => ({
       method,
       path: `/consumers/{group}/instances/{instance}${path}`,
+      permission,
       handle: (call) => handle(this.#use(instanceKey(call, call.params.instance)), call)
     })
     return [
-      { method: 'POST', path: '/consumers/{group}', handle: (call) => this.#create(call) },
-      route('DELETE', '', (_, call) => this.#end(instanceKey(call, call.params.instance)).then(() => NO_CONTENT)),
-      route('POST', '/subscription', subscribe),
-      route('GET', '/subscription', async (instance, { traits }) => {
+      { method: 'POST', path: '/consumers/{group}', permission: 'own session', handle: (call) => this.#create(call) },
+      route('DELETE', '', 'own session', (_, call) =>
+        this.#end(instanceKey(call, call.params.instance)).then(() => NO_CONTENT)
+      ),
+      route('POST', '/subscription', 'own session', subscribe),
+      route('GET', '/subscription', 'own session', async (instance, { traits }) => {
         const names = instance.consumer.subscription()
         const listsAssigned = names.length === 0 && (instance.hasSubscription || !traits.hidesManualAssignment)
         return respondV2({ topics: listsAssigned ? topicNames(instance.consumer.assignment()) : names })
       }),
-      route('DELETE', '/subscription', (instance) => instance.unsubscribe().then(() => NO_CONTENT)),
-      route('POST', '/assignments', async (instance, call) => {
+      route('DELETE', '/subscription', 'own session', (instance) => instance.unsubscribe().then(() => NO_CONTENT)),
+      route('POST', '/assignments', 'own session', async (instance, call) => {
         await instance.assign(await readPartitions(call))
         return NO_CONTENT
       }),
-      route('GET', '/assignments', async ({ consumer }) => respondV2({ partitions: consumer.assignment() })),
-      route('GET', '/records', readRecords),
-      route('POST', '/offsets', commit),
-      route('GET', '/offsets', listCommitted),
-      route('POST', '/positions', seek),
-      route('POST', '/positions/beginning', (instance, call) => seekToEdge(instance, call, 'beginning')),
-      route('POST', '/positions/end', (instance, call) => seekToEdge(instance, call, 'end'))
+      route('GET', '/assignments', 'own session', async ({ consumer }) =>
+        respondV2({ partitions: consumer.assignment() })
+      ),
+      route('GET', '/records', 'broker: Read topic', readRecords),
+      route('POST', '/offsets', 'broker: Read group', commit),
+      route('GET', '/offsets', 'broker: Describe group', listCommitted),
+      route('POST', '/positions', 'own session', seek),
+      route('POST', '/positions/beginning', 'broker: Describe topic', (instance, call) =>
+        seekToEdge(instance, call, 'beginning')
+      ),
+      route('POST', '/positions/end', 'broker: Describe topic', (instance, call) => seekToEdge(instance, call, 'end'))
     ]
   }
 

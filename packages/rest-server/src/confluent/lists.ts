@@ -1,5 +1,6 @@
 // The v2 and v3 routes that describe the cluster, brokers, topics and partitions. Each caller sees what its ACLs allow.
 import type { Node, TopicDescription, TopicPartitionInfo } from '@odradek/client'
+import type { RoutePermission } from '@odradek/operations'
 import { jsonResponse } from '../call.ts'
 import { type ProxyCall, type ProxyRoute, readPartition, respondV2 } from './call.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
@@ -70,9 +71,10 @@ async function offsetsV2(call: ProxyCall): Promise<object> {
   return { beginning_offset: await find('earliest'), end_offset: await find('latest') }
 }
 
-const v2 = (path: string, find: (call: ProxyCall) => Promise<unknown>): ProxyRoute => ({
+const v2 = (path: string, permission: RoutePermission, find: (call: ProxyCall) => Promise<unknown>): ProxyRoute => ({
   method: 'GET',
   path,
+  permission,
   handle: async (call) => respondV2(await find(call))
 })
 
@@ -161,10 +163,12 @@ type Cluster = Awaited<ReturnType<typeof describeCluster>>
 
 const v3 = (
   path: string,
+  permission: RoutePermission,
   find: (resources: Resources, call: ProxyCall, cluster: Cluster) => object | Promise<object>
 ): ProxyRoute => ({
   method: 'GET',
   path,
+  permission,
   async handle(call) {
     const cluster = await describeCluster(call)
     const { clusterId } = cluster
@@ -175,40 +179,46 @@ const v3 = (
 })
 
 export const listRoutes: readonly ProxyRoute[] = [
-  v2('/', async () => ({})),
-  v2('/brokers', async (call) => ({ brokers: (await describeCluster(call)).nodes.map(({ id }) => id) })),
-  v2('/topics', listTopics),
-  v2('/topics/{topic}', topicV2),
-  v2('/topics/{topic}/partitions', async (call) => (await findTopic(call)).partitions.map(partitionV2)),
-  v2('/topics/{topic}/partitions/{partition}', async (call) => partitionV2(await findPartition(call))),
-  v2('/topics/{topic}/partitions/{partition}/offsets', offsetsV2),
+  v2('/', 'none', async () => ({})),
+  v2('/brokers', 'none', async (call) => ({ brokers: (await describeCluster(call)).nodes.map(({ id }) => id) })),
+  v2('/topics', 'broker: filtered', listTopics),
+  v2('/topics/{topic}', 'broker: DescribeConfigs topic', topicV2),
+  v2('/topics/{topic}/partitions', 'broker: Describe topic', async (call) =>
+    (await findTopic(call)).partitions.map(partitionV2)
+  ),
+  v2('/topics/{topic}/partitions/{partition}', 'broker: Describe topic', async (call) =>
+    partitionV2(await findPartition(call))
+  ),
+  v2('/topics/{topic}/partitions/{partition}/offsets', 'broker: Describe topic', offsetsV2),
 
-  v3('/v3/clusters', (resources, { baseUrl }, { controller }) => ({
+  v3('/v3/clusters', 'none', (resources, { baseUrl }, { controller }) => ({
     kind: 'KafkaClusterList',
     metadata: { self: `${baseUrl}/v3/clusters`, next: null },
     data: [resources.cluster(controller)]
   })),
-  v3(CLUSTER, (resources, _, { controller }) => resources.cluster(controller)),
-  v3(`${CLUSTER}/brokers`, (resources, _, { nodes }) => {
+  v3(CLUSTER, 'none', (resources, _, { controller }) => resources.cluster(controller)),
+  v3(`${CLUSTER}/brokers`, 'none', (resources, _, { nodes }) => {
     const data = nodes.map((node) => resources.broker(node))
     return resources.list('KafkaBroker', '/brokers', data)
   }),
-  v3(`${CLUSTER}/brokers/{broker}`, (resources, { params }, { nodes }) => {
+  v3(`${CLUSTER}/brokers/{broker}`, 'none', (resources, { params }, { nodes }) => {
     const node = nodes.find(({ id }) => String(id) === params.broker)
     if (node === undefined) throw new ProxyError(ProxyCode.NOT_FOUND, `Broker ${params.broker} not found`)
     return resources.broker(node)
   }),
-  v3(`${CLUSTER}/topics`, async (resources, call) => {
+  v3(`${CLUSTER}/topics`, 'broker: filtered', async (resources, call) => {
     const data = (await describeTopics(call, await listTopics(call))).map((topic) => resources.topic(topic))
     return resources.list('KafkaTopic', '/topics', data)
   }),
-  v3(`${CLUSTER}/topics/{topic}`, async (resources, call) => resources.topic(await findTopic(call))),
-  v3(`${CLUSTER}/topics/{topic}/partitions`, async (resources, call) => {
+  v3(`${CLUSTER}/topics/{topic}`, 'broker: Describe topic', async (resources, call) =>
+    resources.topic(await findTopic(call))
+  ),
+  v3(`${CLUSTER}/topics/{topic}/partitions`, 'broker: Describe topic', async (resources, call) => {
     const { name, partitions } = await findTopic(call)
     const data = partitions.map((each) => resources.partition(name, each))
     return resources.list('KafkaPartition', `/topics/${name}/partitions`, data)
   }),
-  v3(`${CLUSTER}/topics/{topic}/partitions/{partition}`, async (resources, call) =>
+  v3(`${CLUSTER}/topics/{topic}/partitions/{partition}`, 'broker: Describe topic', async (resources, call) =>
     resources.partition(call.params.topic, await findPartition(call))
   )
 ]

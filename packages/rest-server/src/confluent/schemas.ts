@@ -3,6 +3,7 @@
 
 import { errorText, Lru, OdradekError, SerialQueue } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
+import { requireTopicPermission } from '@odradek/client/permissions'
 import {
   compileSchema,
   type RegisteredSchema,
@@ -13,7 +14,7 @@ import {
 } from '@odradek/schema-registry'
 import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import type { Clock } from '@odradek/world'
-import type { ClientOptions, EncodingJob } from '../principals.ts'
+import type { ClientOptions, EncodingJob, Principal } from '../principals.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { type Part, SCHEMA_TYPES, type SchemaFormat } from './formats.ts'
 import { proxyTraits } from './traits.ts'
@@ -47,6 +48,7 @@ const TIMEOUT_MS = 30_000
 
 export class Schemas {
   readonly #registry: SchemaRegistry
+  readonly #principal: Principal
   readonly #clock: Clock
   readonly #matchConfluent: boolean
   readonly #writers = new Lru<string, { readonly writer: SchemaWriter; readonly untilMs: number }>(CACHED_MAX)
@@ -55,7 +57,12 @@ export class Schemas {
   /** Limits each caller to one job in the encoder thread at a time, so that callers share the thread fairly. */
   readonly #threadJobs = new SerialQueue()
 
-  constructor(registry: SchemaRegistryOptions, { world: { clock }, settings, encodeInThread }: ClientOptions) {
+  constructor(
+    registry: SchemaRegistryOptions,
+    { world: { clock }, settings, encodeInThread }: ClientOptions,
+    principal: Principal
+  ) {
+    this.#principal = principal
     const matchConfluent = settings['match.confluent']
     this.#matchConfluent = matchConfluent
     this.#encodeInThread = encodeInThread
@@ -135,6 +142,8 @@ export class Schemas {
     const subject = subjectName(choice, schema)
     return await registry.lookup(subject, schema).catch(async (error) => {
       if (!(error instanceof RegistryError && error.status === 404)) throw error
+      // The registry may see the service's login instead of the caller's, and the send is only refused later.
+      await requireTopicPermission(this.#principal.admin, 'WRITE', [choice.topic])
       await registry.register(subject, schema)
       return await registry.lookup(subject, schema)
     })
@@ -170,6 +179,7 @@ function subjectName({ subject, strategy = 'TOPIC_NAME', topic, part }: SchemaCh
 
 function codeOfRegistryError(error: unknown): number {
   if (error instanceof RegistryError && [401, 403].includes(error.status)) return ProxyCode.NOT_AUTHORIZED
+  if (error instanceof OdradekError && error.code === 'TOPIC_AUTHORIZATION_FAILED') return ProxyCode.NOT_AUTHORIZED
   const isInvalid = error instanceof OdradekError && error.code === 'SCHEMA_INVALID'
   return isInvalid ? ProxyCode.INVALID_SCHEMA : ProxyCode.SERIALIZATION_FAILED
 }

@@ -1,5 +1,12 @@
 // Shows the plan of a task, and runs it with a progress bar until it finishes or Ctrl-C cancels it.
-import { requireMajority, runTask, type Task, type TaskClients, type TaskProgress } from '@odradek/operations/tasks'
+import {
+  requireMajority,
+  requireTaskPermission,
+  runTask,
+  type Task,
+  type TaskClients,
+  type TaskProgress
+} from '@odradek/operations/tasks'
 import { createNodeWorld } from '@odradek/world/node'
 import type { Arguments } from './arguments.ts'
 import { adminSettings, withKafka } from './connect.ts'
@@ -29,6 +36,7 @@ export function planAndRunTask(args: Arguments, io: CommandIo, plan: (clients: T
       io.err(`${task.steps.map(({ text }, index) => `${index + 1}. ${text}\n`).join('')}Nothing was changed.\n`)
       return 0
     }
+    await requireTaskPermission(clients, task)
     return await runWithBar(task, throttle, io)
   })
 }
