@@ -48,6 +48,7 @@ test('the password of an open stream is checked again within half a minute', asy
   const credentials = { username: 'ann', password: 'right' }
   await logins.clientsFor(credentials)
   const closes = t.mock.method(opened[0], 'close').mock
+  const checks = t.mock.method(opened[0], 'admin').mock
   const schedules = t.mock.method(world.timers, 'schedule').mock
   logins.watch(credentials, new AbortController().signal)
   const [[delayMs, check]] = schedules.calls.map((call) => call.arguments)
@@ -57,5 +58,6 @@ test('the password of an open stream is checked again within half a minute', asy
   t.after(() => refusal.remove())
   t.mock.method(world.clock, 'now', () => Date.now() + 30_000 - delayMs)
   check()
+  assert.equal(checks.callCount(), 1)
   await until(() => closes.callCount() === 1)
 })
