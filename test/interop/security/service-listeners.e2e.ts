@@ -276,6 +276,13 @@ test(
   }
 )
 
+test("the remedy of service-without-login, following the clients' listener, ends the finding", LONG, async () => {
+  for (const name of ['PLAINTEXT', 'C1']) {
+    await using node = await startNode(['plaintext', 'scram'], following(name))
+    assert.equal(/Callers without credentials/.test(doctor(node.brokers)), name === 'PLAINTEXT', name)
+  }
+})
+
 test("a deleted user's streams end within a minute, and other users' streams continue", LONG, async () => {
   await using node = await startNode(['tls', 'scram'], { 'odradek.console.ssl.keystore.location': nodeKey.store })
   await using kafka = node.openKafka()

@@ -228,6 +228,11 @@ test('records wait for all that their deserializer loads, 16 at a time', async (
   assert.equal(brokers.pendingTimers, 0)
 })
 
+function addRetryTopic({ topics, handlers }: ReturnType<typeof scriptedConsumer>['brokers']): void {
+  topics['a.retry.1'] = { leaders: [1, 1] }
+  handlers.DescribeTopicPartitions = () => ({ topics: [{ name: 'a.retry.1', partitions: [] }] })
+}
+
 for (const [event, expected] of [
   ['TOPIC_ALREADY_EXISTS', 'pending'],
   ['POLICY_VIOLATION', 'POLICY_VIOLATION'],
@@ -242,6 +247,7 @@ for (const [event, expected] of [
     )
     await brokers.advance(0)
     assert.deepEqual(consumer.subscription(), [])
+    if (event === 'TOPIC_ALREADY_EXISTS') addRetryTopic(brokers)
     if (event === 'a signal') stop.abort()
     else if (event === 'a close') await consumer.close()
     else await brokers.respond('CreateTopics', { topics: [{ name: 'a.retry.1', ...refusal(event) }] })
@@ -530,6 +536,7 @@ test('the next retry creates the retry topics again after a failure, and not aft
   const retries = new RetryTopicsRun(brokers.cluster(), 'g', retryTopics({ delaysMs: [1], create: true }))
   const retry = () => retries.createCopy(record, LOST, 1).then(Boolean, ({ code }) => code)
   const codes = ['POLICY_VIOLATION', 'TOPIC_ALREADY_EXISTS', 'INVALID_REQUEST'] as const
+  addRetryTopic(brokers)
   brokers.handlers.CreateTopics = () => ({
     topics: [{ name: 'a.retry.1', ...refusal(codes[brokers.count('CreateTopics') - 1]) }]
   })

@@ -132,6 +132,12 @@ scenario('the remedies for groups and transactions', ONE, async (site) => {
   await follow(site, 'groups-behind-transaction', /ends with its producer/, () => producer.abortTransaction())
   await consumer.close()
   await site.fill(10)
+  site.cluster.sim.jumpWallClocks(4 * 86_400_000)
+  await follow(site, 'groups-offsets-expiring', /Start the consumers/, async () => {
+    await using restarted = kafka.consumer({ groupId: 'billing' })
+    restarted.subscribe([TOPIC])
+    await restarted.ready()
+  })
   await follow(site, 'groups-without-members', /odradek group delete/, () =>
     clients.admin.deleteConsumerGroups(['billing'])
   )
