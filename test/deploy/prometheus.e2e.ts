@@ -98,6 +98,8 @@ const FAULTS: readonly (readonly [alerts: string, series: Readonly<Record<string
     }
   ],
   ['KafkaConnectorTaskFailed', { 'kafka_connect_worker_connector_failed_task_count connector="a"': fault(0, 1) }],
+  ['KafkaConnectorTasksUnassigned', { 'odradek_connect_unassigned_tasks connector="a"': fault(0, 2) }],
+  ['KafkaNoSingleActiveController', { [ACTIVE]: fault(1, 0), odradek_connect_unassigned_tasks: fault(0, 2) }],
   ['KafkaConnectWorkerCutOff', { odradek_connect_heartbeat_age_seconds: fault(29, 31) }],
   ['KafkaConnectWorkerCutOff', { odradek_connect_write_wait_seconds: fault(29, 31) }],
   // The outage of a cluster does not page again for its workers.

@@ -298,6 +298,18 @@ groups:
           runbook: docs/guides/connect.md#manage-connectors
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect.md#manage-connectors
 
+      # The workers' leader reports the series. It is 0 for paused and stopped connectors, and during a rebalance delay.
+      - alert: KafkaConnectorTasksUnassigned
+        expr: |-
+          max by (namespace, kafka_cluster, flow, connector) (odradek_connect_unassigned_tasks{kafka_cluster!=""}) > 0
+          unless on (namespace, kafka_cluster) ALERTS{alertstate="firing",alertname=~"Kafka(NoSingleActiveController|PartitionsOffline)"}
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "No worker runs some tasks of the connector {{ $labels.connector }}."
+          runbook: docs/symptoms.md#connect-tasks-stay-unassigned
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#connect-tasks-stay-unassigned
+
       # An outage of the cluster itself has already paged. Disks and missing replicas explain only failed writes.
       - alert: KafkaConnectWorkerCutOff
         expr: |-

@@ -1,6 +1,9 @@
 // The state stored in the config topic: connectors, their task configs and target states, and the session key that
 // signs inter-worker requests. Only `apply` changes it, one record at a time. Task configs take effect at their commit
 // record.
+//
+// Compaction never changes a task config that this state returns. It can only make a connector's task configs unknown
+// (`lacksTaskConfigs`), and then they have to be written again.
 
 import type { TargetState } from '../herder/connector-state.ts'
 import type { Settings } from '../settings.ts'
@@ -30,7 +33,7 @@ interface Committed {
   readonly settings: readonly Settings[]
   /** The connector settings from which these task configs were generated, if known. */
   readonly source: Settings | undefined
-  /** False when compaction has removed some of the task configs, so that another commit has to follow. */
+  /** False when compaction has removed a task config or the connector's record, so that another commit has to follow. */
   readonly isComplete: boolean
   readonly generation: number
 }
@@ -53,6 +56,8 @@ export interface ConfigSnapshot {
   targetState(connector: string): TargetState
   taskConfigs(connector: string): readonly Settings[]
   committedTasks(connector: string): Committed | undefined
+  /** True when the connector may have tasks, but the records that compaction has left do not determine them. */
+  lacksTaskConfigs(connector: string): boolean
   /** The number of tasks whose producers may still write; undefined when none ran exactly once. */
   taskCountRecord(connector: string): number | undefined
   /** True when task configs were committed after the last fencing. */
@@ -92,6 +97,18 @@ export class ConfigState {
       new Map(this.#fencingCounts),
       new Set(this.#unfenced)
     )
+  }
+
+  /** True when compaction can remove a record that the connector's last commit depends on. */
+  isCommitExposed(connector: string): boolean {
+    return this.#deferred.has(connector) || this.#committed.get(connector)?.source !== this.#connectors.get(connector)
+  }
+
+  /** Call at the end of the topic. A commit that still has no connector is that of a deleted one. */
+  forgetDeleted(): void {
+    for (const connector of this.#committed.keys()) {
+      if (!this.#connectors.has(connector)) this.#forget(connector)
+    }
   }
 
   /** Undefined when the record changes nothing. Throws for a record that Connect did not write. */
@@ -165,15 +182,12 @@ export class ConfigState {
     const source = this.#connectors.get(connector)
     const deferred = this.#deferred.get(connector) ?? new Map<number, Settings>()
     this.#deferred.delete(connector)
-    if (source === undefined) {
-      // The connector was deleted, and the cleaner has removed all its records but this one.
-      this.#forget(connector)
-      return undefined
-    }
     const count = Number(content?.tasks)
     if (!Number.isInteger(count)) throw new Error('a commit needs a number of tasks')
     const settings = Array.from({ length: count }, (_, task) => deferred.get(task))
-    const isComplete = settings.every((each) => each !== undefined)
+    // Without its connector's record, a commit is ambiguous. The next such record may update the same connector, or
+    // create another one with the name of a deleted one.
+    const isComplete = count === 0 || (source !== undefined && settings.every((each) => each !== undefined))
     const generation = (this.#committed.get(connector)?.generation ?? -1) + (isComplete ? 1 : 0)
     this.#committed.set(connector, {
       count,
@@ -183,7 +197,7 @@ export class ConfigState {
       generation
     })
     this.#unfenced.add(connector)
-    return { kind: 'tasks', connector }
+    return source === undefined ? undefined : { kind: 'tasks', connector }
   }
 
   #onFencing(connector: string, content: Content | undefined): undefined {
@@ -215,6 +229,8 @@ function createView(
     targetState: (connector) => targets.get(connector) ?? 'RUNNING',
     taskConfigs,
     committedTasks: (connector) => committed.get(connector),
+    lacksTaskConfigs: (connector) =>
+      connectors.has(connector) && targets.get(connector) !== 'STOPPED' && committed.get(connector)?.isComplete === false,
     taskCountRecord: (connector) => fencingCounts.get(connector),
     needsFencing: (connector) => unfenced.has(connector),
     work: () =>

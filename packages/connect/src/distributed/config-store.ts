@@ -72,6 +72,7 @@ export class ConfigStore {
       throw new ConfigError(
         `config.storage.topic: ${this.#topic} has ${this.#log.partitionCount} partitions, and needs exactly one for the order of its records`
       )
+    this.#state.forgetDeleted()
     this.#isStarted = true
   }
 
@@ -87,6 +88,10 @@ export class ConfigStore {
   /** An immutable copy. */
   snapshot(): ConfigSnapshot {
     return this.#state.snapshot()
+  }
+
+  isCommitExposed(connector: string): boolean {
+    return this.#state.isCommitExposed(connector)
   }
 
   get sessionKey(): SessionKey | undefined {

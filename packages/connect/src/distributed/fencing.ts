@@ -56,6 +56,9 @@ export class Fencing {
       copy: (entries) => {
         if (store !== offsets.shared) void offsets.copy(name, entries)
       },
+      deleteCopies: async (entries) => {
+        if (store !== offsets.shared) await offsets.shared.put(name, entries)
+      },
       fence: () => this.#requestFencing(name),
       verify: async () => {
         // Create and check the connector's own topic. The task's producer could let the broker create it, without
@@ -114,7 +117,8 @@ export class Fencing {
     const { options, requests, configs, groupId } = this.#options
     const before = configs.view.taskCountRecord(name)
     const generation = configs.view.committedTasks(name)?.generation
-    const count = configs.view.taskConfigs(name).length
+    // Other workers may run tasks whose configs this worker lacks.
+    const count = configs.view.committedTasks(name)?.count ?? 0
 
     // A single old task and a single new one share their transactional.id, so the new producer fences the old one by
     // itself.

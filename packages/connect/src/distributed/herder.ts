@@ -20,7 +20,7 @@ import {
 import { type LoggerLevel, Loggers } from '../herder/loggers.ts'
 import { notStopped, patched } from '../herder/standalone.ts'
 import { type Metric, toMetrics, withLabels } from '../metrics/task-metrics.ts'
-import { heartbeatAgeMetric, workerMetrics } from '../metrics/worker-metrics.ts'
+import { heartbeatAgeMetric, unassignedTasksMetric, workerMetrics } from '../metrics/worker-metrics.ts'
 import type { ConnectorOffset } from '../offsets/offset-store.ts'
 import { alterSinkOffsets, listSinkOffsets } from '../offsets/sink-offsets.ts'
 import { RestError } from '../plugins.ts'
@@ -36,7 +36,7 @@ import { Fencing } from './fencing.ts'
 import type { Assignment } from './group-protocol.ts'
 import { ensureWorkerTopics } from './internal-topics.ts'
 import { LocalWork } from './local-work.ts'
-import { buildStatus, restartPlan } from './reports.ts'
+import { buildStatus, countUnassignedTasks, restartPlan } from './reports.ts'
 import { REBALANCING, RequestQueue } from './request-queue.ts'
 import { SessionKeys } from './session.ts'
 import { OffsetTopics } from './source-offsets.ts'
@@ -219,8 +219,18 @@ export class DistributedHerder implements Herder {
       ...rebalances,
       ...withLabels(assigned, { clientid: this.#clientId }),
       heartbeatAgeMetric(this.#group.silentMs),
+      ...(this.#group.isLeader ? this.#unassignedMetrics() : []),
       ...(await workerMetrics(units))
     ]
+  }
+
+  #unassignedMetrics(): Metric[] {
+    // Until a scheduled rebalance, tasks are unassigned on purpose.
+    const isDelayed = this.options.world.clock.monotonicMs() < this.#rejoinAtMs && this.#rejoinAtMs !== Infinity
+    const { view } = this.#configs
+    return this.names.map((name) =>
+      unassignedTasksMetric(name, isDelayed ? 0 : countUnassignedTasks(view, this.#statuses.state, name))
+    )
   }
 
   // ---- ticks
@@ -257,6 +267,7 @@ export class DistributedHerder implements Herder {
       this.options.onLead?.()
     }
     this.#wasLeader = this.#group.isLeader
+    this.#taskConfigs.repair()
 
     // Only a new rebalance can show whether this worker is still the leader.
     if (this.#group.isLeader && !this.#configs.canLead)
@@ -401,13 +412,14 @@ export class DistributedHerder implements Herder {
   #startTask(unit: Unit): void {
     const settings = this.#snapshot.taskConfigs(unit.connector)[unit.task]
     const connector = this.#snapshot.connectors.get(unit.connector)
-    if (settings !== undefined && connector !== undefined)
-      this.#work.startTask(unit, settings, connector, this.#snapshot.targetState(unit.connector))
+    if (settings === undefined || connector === undefined) this.#work.failWithoutConfig(unit)
+    else this.#work.startTask(unit, settings, connector, this.#snapshot.targetState(unit.connector))
   }
 
   async #restartLocally(name: string, options: RestartOptions): Promise<void> {
     const { restarted } = restartPlan(this.#statuses.state, name, options)
-    const here = restarted.filter((unit) => this.#group.running.has(unitKey(unit)))
+    const known = this.#snapshot.work()
+    const here = restarted.filter((unit) => this.#group.running.has(unitKey(unit)) && known.has(unitKey(unit)))
     await this.#work.stop(here)
     for (const unit of here) {
       this.#statuses.report(unit, { state: 'RESTARTING' })

@@ -1,5 +1,6 @@
 // Runs this worker's connectors and tasks, and writes their states to the status topic.
 
+import { ConnectError } from '../connect-error.ts'
 import type { Connector } from '../connector.ts'
 import type { SettingsChecks } from '../herder/checks.ts'
 import type { State, TargetState } from '../herder/connector-state.ts'
@@ -106,6 +107,17 @@ export class LocalWork {
     } catch (error) {
       this.fail(unit, { ...settings, ...connectorSettings }, error as Error)
     }
+  }
+
+  /** Reports an assigned task whose config is unknown. The connector's next commit restarts it, as any other task. */
+  failWithoutConfig(unit: Unit): void {
+    const { world, statuses } = this.#options
+    const error = new ConnectError(
+      `Task ${unit.connector}-${unit.task} cannot start, because its config is missing from the compacted config topic. It starts when the connector's task configs have been written again`
+    )
+    this.#started.set(unitKey(unit), { unit, connector: undefined, settings: {}, running: undefined })
+    world.logger.log('ERROR', LOGGER, error.message)
+    statuses.reportIfCurrent(unit, { state: 'FAILED', trace: stackTrace(error) })
   }
 
   /** Resolves when all have stopped, or after the graceful shutdown timeout. */

@@ -1,6 +1,7 @@
 // Builds the status of a connector and its tasks in the REST API's format.
 
 import type { ConnectorStatus, RestartOptions, StateInfo } from '../herder/herder.ts'
+import type { ConfigSnapshot } from './config-state.ts'
 import type { Status, StatusState } from './status-state.ts'
 import { CONNECTOR, type Unit } from './work.ts'
 
@@ -19,6 +20,14 @@ export function buildStatus(statuses: StatusState, name: string): Report | undef
     connector: toStateInfo(connector),
     tasks: statuses.taskConfigs(name).map(({ task, status }) => ({ id: task, ...toStateInfo(status) }))
   }
+}
+
+/** Counts the tasks that should run, but that no worker has started or reported as failed. */
+export function countUnassignedTasks(configs: ConfigSnapshot, statuses: StatusState, connector: string): number {
+  if (configs.targetState(connector) !== 'RUNNING') return 0
+  if (configs.lacksTaskConfigs(connector)) return configs.committedTasks(connector)?.count ?? 0
+  const states = configs.taskConfigs(connector).map((_, task) => statuses.get({ connector, task })?.state)
+  return states.filter((state) => state === undefined || state === 'UNASSIGNED').length
 }
 
 /** Returns the connector and tasks to restart, and the status to send in the response. */

@@ -74,8 +74,8 @@ export class StatusState {
     return this.#topics.get(connector)?.has(topic) === true
   }
 
-  /** Throws for a record that Connect did not write. */
-  apply(key: string, value: Buffer | null): void {
+  /** Returns the status that stays if the record is ignored as late. Throws for a record that Connect did not write. */
+  apply(key: string, value: Buffer | null): Status | undefined {
     if (key.startsWith(PREFIXES.topic)) {
       const at = key.indexOf(TOPIC_SEPARATOR)
       if (at < 0) throw new Error('the key has no connector name')
@@ -85,20 +85,21 @@ export class StatusState {
       if (value === null) topics.delete(topic)
       else topics.add(topic)
       this.#topics.set(connector, topics)
-      return
+      return undefined
     }
     const unit = parseStatusKey(key)
     if (value === null) {
       this.#units.delete(unitKey(unit))
-      return
+      return undefined
     }
     const status = parseStatus(value)
     const before = this.get(unit)
     // A late UNASSIGNED from the task's previous worker must not overwrite RUNNING from its new worker.
     const isLate =
       status.state === 'UNASSIGNED' && before?.state === 'RUNNING' && before.generation >= status.generation
-    if (!(isLate && unit.task !== CONNECTOR && before.workerId !== status.workerId))
-      this.#units.set(unitKey(unit), { unit, status })
+    if (isLate && unit.task !== CONNECTOR && before.workerId !== status.workerId) return before
+    this.#units.set(unitKey(unit), { unit, status })
+    return undefined
   }
 }
 

@@ -29,6 +29,8 @@ export class StatusStore {
   #writing: Promise<unknown> = Promise.resolve()
   /** Keys of the topic records that were written but not yet read back. Once read back, any worker may reset them. */
   readonly #pendingTopicKeys = new Set<string>()
+  /** This worker's last report of each unit, by key, while that report is RUNNING. */
+  readonly #running = new Map<string, StatusRecord>()
 
   constructor({ world, kafka, worker, clientId, workerId }: StatusStoreOptions) {
     this.#world = world
@@ -43,7 +45,7 @@ export class StatusStore {
       onRecord: ({ key, value, partition, offset }) => {
         this.#pendingTopicKeys.delete(key)
         try {
-          this.state.apply(key, value)
+          if (this.state.apply(key, value)?.workerId === workerId) this.#repeat(key)
         } catch (error) {
           world.logger.log(
             'WARN',
@@ -78,7 +80,16 @@ export class StatusStore {
       generation: this.generation,
       version: version ?? null
     }
-    this.#write(statusRecords.unit(unit, status))
+    const record = statusRecords.unit(unit, status)
+    if (state === 'RUNNING') this.#running.set(record.key, record)
+    else this.#running.delete(record.key)
+    this.#write(record)
+  }
+
+  /** Compaction would keep the late record that readers ignore, and remove the report before it. */
+  #repeat(key: string): void {
+    const record = this.#running.get(key)
+    if (record !== undefined) this.#write(record)
   }
 
   /** Like `report`, unless another worker has reported the unit in a later generation. */

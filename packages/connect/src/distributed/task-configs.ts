@@ -1,5 +1,5 @@
 // The worker that runs a connector generates its task configs. The leader writes them to the config topic, and the next
-// rebalance starts the tasks.
+// rebalance starts the tasks. A worker that cannot determine them from the compacted topic generates them too.
 
 import { exactBackoffMs } from '@odradek/world'
 import type { Connector } from '../connector.ts'
@@ -40,10 +40,13 @@ export interface TaskConfigsOptions extends ClusterAccess {
 
 const RETRY_MS = 250
 const RETRY_MAX_MS = 60_000
+const REFRESH_MS = 30_000
 const LOGGER = 'org.apache.kafka.connect.runtime.distributed.DistributedHerder'
 
 export class TaskConfigs {
   readonly #options: TaskConfigsOptions
+  /** The connectors with a repair in progress. */
+  readonly #repairing = new Set<string>()
 
   constructor(options: TaskConfigsOptions) {
     this.#options = options
@@ -66,6 +69,62 @@ export class TaskConfigs {
     }
   }
 
+  /**
+   * Has the task configs that this worker lacks written again, in the background. The worker that runs the connector
+   * would not do that if it read the topic before the compaction.
+   */
+  repair(): void {
+    const { configs, isLeaderDriven } = this.#options
+    if (isLeaderDriven) return
+    for (const name of configs.view.connectors.keys()) {
+      if (this.#repairing.has(name) || !this.#needsRepair(name)) continue
+      this.#repairing.add(name)
+      void this.#repair(name).finally(() => this.#repairing.delete(name))
+    }
+  }
+
+  #needsRepair(name: string): boolean {
+    const { configs, work } = this.#options
+    const { connectors, lacksTaskConfigs, targetState } = configs.view
+    const settings = connectors.get(name)
+    if (settings === undefined || !lacksTaskConfigs(name)) return false
+    const isGeneratedHere = targetState(name) === 'RUNNING' && work.findConnector(name, settings) !== undefined
+    return !isGeneratedHere
+  }
+
+  async #repair(name: string): Promise<void> {
+    const { options, checks, configs, signal } = this.#options
+    /** The settings of the last write. If they were replaced meanwhile, it may have overwritten newer task configs. */
+    let written: Settings | undefined
+    const isDue = (settings: Settings): boolean =>
+      configs.view.targetState(name) !== 'STOPPED' &&
+      (this.#needsRepair(name) || (written !== undefined && !isSame(written, settings)))
+
+    for (let attempt = 0; !signal.aborted; attempt++) {
+      const settings = configs.view.connectors.get(name)
+      if (settings === undefined || !isDue(settings)) return
+      try {
+        const connector = options.plugins.get(settings['connector.class'] ?? '')
+        connector.check?.(checks.resolved(settings), { isStored: true })
+        const tasks = await taskConfigs(connector, settings, (given) => checks.resolved(given))
+        await this.#refresh()
+        if (configs.view.connectors.get(name) !== settings || !isDue(settings)) continue
+
+        options.world.logger.log('INFO', LOGGER, `${name}: writing its task configs again after a compaction`)
+        written = settings
+        await this.#publish(name, settings, tasks)
+        await this.#refresh({ awaitsTransactions: true })
+      } catch (error) {
+        if (!signal.aborted) await this.#backOff(name, settings, attempt, error)
+      }
+    }
+  }
+
+  async #refresh(options?: { awaitsTransactions: boolean }): Promise<void> {
+    if (!(await this.#options.configs.refresh(REFRESH_MS, options)))
+      throw new Error('the config topic could not be read to its end')
+  }
+
   /** Undefined when another worker is responsible, or when the settings have changed. */
   #createConnector(name: string, settings: Settings): Connector | undefined {
     const { isLeaderDriven, group, configs, options, work } = this.#options
@@ -75,8 +134,7 @@ export class TaskConfigs {
   }
 
   async #generate(name: string, settings: Settings): Promise<void> {
-    const { options, work, checks, configs, signal } = this.#options
-    const { world } = options
+    const { work, checks, configs, signal } = this.#options
     for (let attempt = 0; !signal.aborted; attempt++) {
       const connector = this.#createConnector(name, settings)
       if (connector === undefined || configs.view.targetState(name) !== 'RUNNING') return
@@ -88,17 +146,22 @@ export class TaskConfigs {
       } catch (error) {
         if (signal.aborted) return
         if (error instanceof TooManyTasksError) return work.fail({ connector: name, task: CONNECTOR }, settings, error)
-        const delayMs = exactBackoffMs({ initialMs: RETRY_MS, maxMs: RETRY_MAX_MS }, attempt)
-        const { logger } = checks.redactingContext(settings).world
-        logger.log(
-          'WARN',
-          LOGGER,
-          `${name}: its task configs could not be generated; the next attempt is in ${delayMs} ms`,
-          error
-        )
-        await sleep(world, delayMs, signal)
+        await this.#backOff(name, settings, attempt, error)
       }
     }
+  }
+
+  async #backOff(name: string, settings: Settings, attempt: number, error: unknown): Promise<void> {
+    const { options, checks, signal } = this.#options
+    const delayMs = exactBackoffMs({ initialMs: RETRY_MS, maxMs: RETRY_MAX_MS }, attempt)
+    const { logger } = checks.redactingContext(settings).world
+    logger.log(
+      'WARN',
+      LOGGER,
+      `${name}: its task configs could not be generated; the next attempt is in ${delayMs} ms`,
+      error
+    )
+    await sleep(options.world, delayMs, signal)
   }
 
   /** Called on the leader, from the request queue. */
@@ -116,7 +179,10 @@ export class TaskConfigs {
   }
 
   #isNew(name: string, settings: Settings, tasks: readonly Settings[]): boolean {
-    const known = this.#options.configs.view.committedTasks(name)
+    const { configs, isLeaderDriven } = this.#options
+    // A follower without REST could not request a repair, so the leader acts before the compaction.
+    if (isLeaderDriven && configs.isCommitExposed(name)) return true
+    const known = configs.view.committedTasks(name)
     if (known === undefined || !known.isComplete || known.settings.length !== tasks.length) return true
     // After a restart the settings of the running tasks are unknown, so the task configs are compared.
     return !tasks.every((task, id) => isSame(task, known.settings[id])) || !isSame(known.source ?? settings, settings)

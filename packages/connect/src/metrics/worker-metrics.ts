@@ -47,6 +47,11 @@ export function heartbeatAgeMetric(ageMs: number): Metric {
   return { name: 'odradek_connect_heartbeat_age_seconds', value: ageMs / 1000 }
 }
 
+/** Only the leader reports this, for the whole cluster, because such tasks are in no worker's other series. */
+export function unassignedTasksMetric(connector: string, count: number): Metric {
+  return { name: 'odradek_connect_unassigned_tasks', labels: { connector }, value: count }
+}
+
 function connectorMetrics({ connector, state, plugin }: LocalConnector): Metric[] {
   const attributes = {
     status: state.toLowerCase(),

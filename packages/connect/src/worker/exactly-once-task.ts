@@ -40,6 +40,8 @@ export interface ExactlyOnce {
   fence(): Promise<void>
   /** Copies the offsets of a committed transaction to another topic. */
   copy(offsets: readonly Omit<SourceOffset, 'given'>[]): void
+  /** Deletes offsets in that other topic, from which an offset is read when `offsetsTopic` has none. */
+  deleteCopies(offsets: readonly Omit<SourceOffset, 'given'>[]): Promise<void>
   /** Throws when the task no longer belongs to this worker, or has new settings. */
   verify(): Promise<void>
 }
@@ -315,6 +317,10 @@ export class ExactlyOnceTask implements RunningTask {
   async #commitNow(): Promise<void> {
     const entries = [...this.#offsets.values()]
     if (!this.#isOpen && entries.length === 0) return
+
+    // The copy goes first, because it would take the place of the deleted offset.
+    const deletions = entries.filter(({ offset }) => offset === null)
+    if (deletions.length > 0) await this.#exactlyOnce.deleteCopies(deletions)
 
     this.#begin()
     for (const [key, value] of offsetRecords(this.#id.connector, entries))

@@ -46,6 +46,7 @@ export interface WorkerCalls {
   readOffset(partition: string): Promise<string | undefined>
   writeOffsets(offsets: SerializedOffsets): Promise<void>
   copyOffsets(offsets: SerializedOffsets): void
+  deleteCopies(offsets: SerializedOffsets): Promise<void>
   fence(): Promise<void>
   verify(): Promise<void>
   onFinalMetrics(metrics: readonly Metric[]): void

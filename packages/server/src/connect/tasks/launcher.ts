@@ -254,6 +254,7 @@ class TaskProcess implements RunningTask {
         if (this.#outcome === undefined) await offsets.put(id.connector, parseOffsets(texts))
       },
       copyOffsets: (texts) => exactlyOnce?.copy(parseOffsets(texts)),
+      deleteCopies: async (texts) => exactlyOnce?.deleteCopies(parseOffsets(texts)),
       fence: async () => exactlyOnce?.fence(),
       verify: async () => exactlyOnce?.verify(),
       onFinalMetrics: (metrics) => {

@@ -97,7 +97,8 @@ async function run(assignment: Assignment): Promise<Error | undefined> {
         offsets,
         fence: () => channel.call('fence'),
         verify: () => channel.call('verify'),
-        copy: (entries) => channel.notify('copyOffsets', formatOffsets(entries))
+        copy: (entries) => channel.notify('copyOffsets', formatOffsets(entries)),
+        deleteCopies: (entries) => channel.call('deleteCopies', formatOffsets(entries))
       }
     }
   )
