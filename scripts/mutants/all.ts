@@ -1,6 +1,7 @@
 import { addingAndStoppingMutants } from './adding-and-stopping.ts'
 import { applyMutants } from './apply.ts'
 import { clientMutants } from './client.ts'
+import { connectCompactionMutants } from './connect-compaction.ts'
 import { connectLookupMutants } from './connect-lookups.ts'
 import { deadLetterMutants } from './dead-letters.ts'
 import { failoverMutants } from './failover.ts'
@@ -62,6 +63,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...offsetMutants,
   ...missingAnswerMutants,
   ...leadershipMutants,
+  ...connectCompactionMutants,
   ...connectLookupMutants,
   ...stallMutants,
   ...serviceListenerMutants,

@@ -114,6 +114,7 @@ export class TaskConfigs {
         written = settings
         await this.#publish(name, settings, tasks)
         await this.#refresh({ awaitsTransactions: true })
+        if (configs.view.lacksTaskConfigs(name)) throw new Error('the leader has not written the task configs')
       } catch (error) {
         if (!signal.aborted) await this.#backOff(name, settings, attempt, error)
       }
