@@ -230,7 +230,9 @@ function createView(
     taskConfigs,
     committedTasks: (connector) => committed.get(connector),
     lacksTaskConfigs: (connector) =>
-      connectors.has(connector) && targets.get(connector) !== 'STOPPED' && committed.get(connector)?.isComplete === false,
+      connectors.has(connector) &&
+      targets.get(connector) !== 'STOPPED' &&
+      committed.get(connector)?.isComplete === false,
     taskCountRecord: (connector) => fencingCounts.get(connector),
     needsFencing: (connector) => unfenced.has(connector),
     work: () =>

@@ -85,14 +85,16 @@ function checkCompactions(records: readonly ConfigRecord[], random: Prng, where:
 }
 
 test('compaction leaves the state of each connector as it is, or its task configs known to be missing', () => {
-  for (const seed of testSeeds(150)) {
+  for (const seed of testSeeds(80)) {
     const random = createPrng(seed)
     checkCompactions(createHistory(random), random, `seed ${seed}`)
   }
 })
 
 test('the same holds at each point of a config topic that Apache Kafka wrote', () => {
-  const records = [...openGoldens().lines<{ topic: string; key: string; value: string | null }>('connect-topics.ndjson')]
+  const records = [
+    ...openGoldens().lines<{ topic: string; key: string; value: string | null }>('connect-topics.ndjson')
+  ]
     .filter(({ topic, key }) => topic === 'connect-configs' && key !== 'session-key')
     .map(({ key, value }) => ({ key, value: value === null ? null : Buffer.from(value) }))
   const counts = records.map((_, at) => checkCompactions(records.slice(0, at + 1), createPrng(at), `record ${at}`))

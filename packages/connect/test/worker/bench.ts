@@ -46,7 +46,15 @@ export class Bench {
     }
     const offsets = new OffsetStore({ load: async () => entries, write: () => assert.fail(), refresh })
     const fence = () => offsets.start()
-    return { transactionalId: 't', offsetsTopic: 'offsets', offsets, fence, verify: async () => {}, copy() {}, deleteCopies: async () => {} }
+    return {
+      transactionalId: 't',
+      offsetsTopic: 'offsets',
+      offsets,
+      fence,
+      verify: async () => {},
+      copy() {},
+      deleteCopies: async () => {}
+    }
   }
 
   /** The topic is compacted, so the broker refuses each record without a key. */
