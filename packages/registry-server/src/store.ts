@@ -13,9 +13,9 @@ import {
   type Producer,
   type TopicDescription
 } from '@odradek/client'
+import { GuardedReader } from '@odradek/client/resume'
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
-import { OffsetGaps } from './offset-gaps.ts'
 import { canonicalKey, type Key, type RegistryRecord } from './records.ts'
 import { Code, errorText, Interruption, Refusal, refuse } from './refusal.ts'
 import { State, type StateOptions } from './state.ts'
@@ -57,10 +57,9 @@ export class Store {
   readonly #reads = new SerialQueue()
   readonly #writes = new SerialQueue()
   #state: State
-  #gaps = new OffsetGaps(0)
   #topicId: string | undefined
   #isReplaced = false
-  #consumer: Consumer | undefined
+  #reading: Reading | undefined
   #producer: Producer | undefined
   #commit: Commit | undefined
   #position = 0
@@ -122,7 +121,7 @@ export class Store {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await Promise.allSettled([this.#admin.close(), this.#consumer?.close(), this.#producer?.close({ timeoutMs: 0 })])
+    await Promise.allSettled([this.#admin.close(), this.#reading?.consumer.close(), this.#producer?.close({ timeoutMs: 0 })])
   }
 
   async #writeUntil<T>(deadlineMs: number, decide: (state: State) => Decision<T>): Promise<T> {
@@ -166,7 +165,7 @@ export class Store {
     const { kafka, groupId = 'schema-registry' } = this.#options
     const { topic } = this.#partition
     if (this.#commit === undefined) await ensureTransactionLog(this.#admin, CALL)
-    if (this.#consumer === undefined) {
+    if (this.#reading === undefined) {
       // The transactional id outlives the topic. A new topic would give the ids in old records to other schemas.
       if (await this.#hasHadWriter()) await this.#refuseIfDeleted()
       await this.#admin.createTopics([await this.#newTopic()], { ...CALL, ifNotExists: true })
@@ -236,13 +235,12 @@ export class Store {
     const start = this.#lastRecordOffset + 1
     const end = this.#position
     if (end - start <= 1) return []
-    const consumer = this.#openConsumer('read_uncommitted', start)
+    await using consumer = this.#openConsumer('read_uncommitted')
+    // Compaction of aborted records is harmless.
+    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => Number.POSITIVE_INFINITY })
+    reader.seek(this.#partition, { offset: start, leaderEpoch: -1 }, { upToDateMs: 0, isLoading: false })
     const keys = new Set<string>()
-    try {
-      await this.#poll(consumer, end, ({ key }) => keys.add(key))
-    } finally {
-      await consumer.close()
-    }
+    if (!(await this.#poll(reader, end, ({ key }) => keys.add(key)))) throw this.#readFailure(end)
     return [...keys].map((text) => JSON.parse(text)).map((key) => ({ key, value: this.#state.currentValue(key) }))
   }
 
@@ -263,11 +261,11 @@ export class Store {
     const error = errors.get(topic)
     if (description !== undefined) await this.#checkTopic(description)
     else if (error?.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
-    else if (this.#consumer !== undefined) await this.#refuseIfDeleted()
+    else if (this.#reading !== undefined) await this.#refuseIfDeleted()
     // The first write creates the topic, and a writer must not take a broker's stale metadata for an empty topic.
     else if (isolationLevel === 'read_committed') return
     else throw error
-    this.#consumer ??= this.#openConsumer('read_committed', 0)
+    this.#reading ??= this.#readFromBeginning()
     const ends = await this.#admin.listOffsets([{ ...this.#partition, spec: 'latest' }], { ...CALL, isolationLevel })
     const [{ offset: end }] = ends.values()
     if (end < this.#position && isolationLevel === 'read_uncommitted')
@@ -289,19 +287,14 @@ export class Store {
   }
 
   async #replayUntil(end: number): Promise<void> {
-    if (this.#consumer === undefined) return
+    if (this.#reading === undefined) return
+    const { reader } = this.#reading
     if (this.#position < end) {
-      const isFirstRead = this.#position === 0
-      this.#position = await this.#poll(this.#consumer, end, (record) =>
-        this.#onRecord(this.#state, this.#gaps, record)
-      )
-      this.#gaps.onPosition(this.#position)
-      if (isFirstRead) this.#gaps.firstOffset = undefined
+      const isResumed = await this.#poll(reader, end, (record) => this.#onRecord(this.#state, record))
+      if (isResumed) this.#position = reader.position(this.#partition).offset
+      else await this.#reload(end)
     }
 
-    const { firstOffset } = this.#gaps
-    if (firstOffset !== undefined && (await this.#wasCompacted(firstOffset))) await this.#reload()
-    this.#gaps.firstOffset = undefined
     if (this.#hasNewForeignConfigs && this.#options.matchConfluent === undefined) this.#warnOfChangedLevels()
     this.#hasNewForeignConfigs = false
   }
@@ -311,35 +304,30 @@ export class Store {
     if (message !== undefined) this.#options.world.logger.log('WARN', 'schema.registry', message)
   }
 
-  /** True if records are missing between `start` and the position, and were not merely aborted. */
-  async #wasCompacted(start: number): Promise<boolean> {
-    const gaps = new OffsetGaps(start)
-    await using consumer = this.#openConsumer('read_uncommitted', start)
-    gaps.onPosition(await this.#poll(consumer, this.#position, (record) => gaps.onRecord(record)))
-    return gaps.firstOffset !== undefined
-  }
-
-  /** Reads the topic from its start, because a missing record may have been a tombstone. Keeps the state until then. */
-  async #reload(): Promise<void> {
+  /** Reads the topic into a new state, and keeps the present one until that is complete. */
+  async #reload(end: number): Promise<void> {
     const state = new State(this.#options)
-    const consumer = this.#openConsumer('read_committed', 0)
-    const gaps = new OffsetGaps(0)
-    let unused: Consumer | undefined = consumer
+    const reading = this.#readFromBeginning()
+    let unused: Reading | undefined = reading
+    let lastRecordOffset = -1
     try {
-      this.#position = await this.#poll(consumer, this.#position, (record) => this.#onRecord(state, gaps, record))
-      gaps.onPosition(this.#position)
+      const isComplete = await this.#poll(reading.reader, end, (record) => {
+        this.#onRecord(state, record)
+        lastRecordOffset = record.offset
+      })
+      if (!isComplete) throw this.#readFailure(end)
       if (this.#isClosed) return
-      unused = this.#consumer
-      this.#consumer = consumer
+      unused = this.#reading
+      this.#reading = reading
       this.#state = state
-      this.#gaps = gaps
+      this.#position = reading.reader.position(this.#partition).offset
+      this.#lastRecordOffset = lastRecordOffset
     } finally {
-      await unused?.close()
+      await unused?.consumer.close()
     }
   }
 
-  #onRecord(state: State, gaps: OffsetGaps, record: RawRecord): void {
-    gaps.onRecord(record)
+  #onRecord(state: State, record: RawRecord): void {
     this.#lastRecordOffset = Math.max(this.#lastRecordOffset, record.offset)
     if (this.#commit?.offset === record.offset) this.#commit.isReplayed = true
     const reason = this.#replay(state, record)
@@ -361,23 +349,35 @@ export class Store {
     }
   }
 
-  /** Returns the position, which is at least `end`. */
-  async #poll(consumer: Consumer, end: number, onRecord: (record: RawRecord) => unknown): Promise<number> {
+  /** Returns false if the reader is stale, and otherwise reads at least up to `end`. */
+  async #poll(reader: GuardedReader, end: number, onRecord: (record: RawRecord) => unknown): Promise<boolean> {
     const { clock } = this.#options.world
     for (let progressAtMs = clock.monotonicMs(); clock.monotonicMs() - progressAtMs < CALL.timeoutMs; ) {
       const timeoutMs = POLL_MS + Math.floor((clock.monotonicMs() - progressAtMs) / 4)
-      for (const { rawKey, rawValue, offset, isTransactional, headers } of await consumer.poll({ timeoutMs })) {
+      for (const { rawKey, rawValue, offset, isTransactional, headers } of await reader.poll({ timeoutMs })) {
         const isForeign = !isTransactional && !headers.some(({ key }) => key === OWN_HEADER)
-        onRecord({ key: String(rawKey), value: rawValue, offset, isTransactional, isForeign })
+        onRecord({ key: String(rawKey), value: rawValue, offset, isForeign })
         progressAtMs = clock.monotonicMs()
       }
-      const position = await consumer.position(this.#partition, CALL)
-      if (position >= end) return position
+      if (reader.stale.length > 0) return false
+      if (reader.position(this.#partition).offset >= end) return true
     }
-    throw new Error(`${this.#partition.topic} could not be read up to offset ${end}`)
+    throw this.#readFailure(end)
   }
 
-  #openConsumer(isolationLevel: 'read_committed' | 'read_uncommitted', offset: number): Consumer {
+  #readFailure(end: number): Error {
+    return new Error(`${this.#partition.topic} could not be read up to offset ${end}`)
+  }
+
+  /** The topic is small, so any gap causes a reload, even if the retention of tombstones has changed since. */
+  #readFromBeginning(): Reading {
+    const consumer = this.#openConsumer('read_committed')
+    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => 0 })
+    reader.seekToBeginning(this.#partition)
+    return { consumer, reader }
+  }
+
+  #openConsumer(isolationLevel: 'read_committed' | 'read_uncommitted'): Consumer {
     const consumer = this.#options.kafka.consumer({
       'isolation.level': isolationLevel,
       'enable.auto.commit': false,
@@ -389,7 +389,6 @@ export class Store {
       'max.poll.records': 500
     })
     consumer.assign([this.#partition])
-    consumer.seek(this.#partition, offset)
     return consumer
   }
 }
@@ -406,6 +405,11 @@ function describeChangedLevels(state: State): string | undefined {
   )
 }
 
+interface Reading {
+  readonly consumer: Consumer
+  readonly reader: GuardedReader
+}
+
 /** The last record of this instance's last transaction. */
 interface Commit {
   readonly offset: number
@@ -416,7 +420,6 @@ interface RawRecord {
   readonly key: string
   readonly value: Buffer | null
   readonly offset: number
-  readonly isTransactional: boolean | undefined
   /** Another registry wrote it. None of them uses transactions. */
   readonly isForeign: boolean
 }

@@ -4,6 +4,7 @@
 // skips an unfinished record, which each partition tracks in `unfinished`.
 
 import type { ConsumerSettings } from '@odradek/config'
+import { type ConsumerInspection, INSPECT } from './resume/inspection.ts'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { listConsumerGroupOffsets } from '../admin/group-offsets.ts'
@@ -556,6 +557,12 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   /** @internal */
   [WATCH_RESET](...reset: Parameters<ResetWarnings['watch']>): ((offset: number) => void) | undefined {
     return this.#resetWarnings?.watch(...reset)
+  }
+
+  /** @internal */
+  get [INSPECT](): ConsumerInspection {
+    const state = (partition: TopicPartition) => this.#assignment.require(partition)
+    return { cluster: this.#cluster, isolation: this.#isolation, state, fetcher: this.#fetcher }
   }
 
   /** Returns the id of the topic that the partition's position refers to. */

@@ -7,6 +7,7 @@
 // identity.ts (idempotence) and transaction-runner.ts.
 
 import type { ProducerSettings } from '@odradek/config'
+import { FIND_LEADER_EPOCH } from '../consumer/resume/inspection.ts'
 import { type CompressionType, ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
 import { type World, warnOfNames } from '@odradek/world'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
@@ -254,6 +255,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   get [SHARING](): Sharing {
     return this.#accumulator.sharing
+  }
+
+  /** @internal Returns -1 if the producer's metadata has no leader. */
+  [FIND_LEADER_EPOCH](topic: string, partition: number): number {
+    return this.#cluster.findLeader(topic, partition)?.leaderEpoch ?? -1
   }
 
   // ---- sending

@@ -1,5 +1,6 @@
 // Collects the config topic changes since the herder's last tick.
 
+import { isDeepStrictEqual } from 'node:util'
 import type { ConfigChange, ConfigSnapshot, RestartRequest } from './config-state.ts'
 
 export interface PendingChanges {
@@ -35,6 +36,9 @@ export class Changes {
         this.#tasks.add(change.connector)
         this.#needsRound = true
         break
+      case 'rebuilt':
+        this.#needsRound = true
+        break
       case 'target':
         this.#targets.add(change.connector)
         break
@@ -68,6 +72,22 @@ export class Changes {
     this.#needsRound = false
     return taken
   }
+}
+
+/** The changes that lead from one state to the state that replaces it. */
+export function findChanges({ before, after }: Record<'before' | 'after', ConfigSnapshot>): ConfigChange[] {
+  const changes: ConfigChange[] = [{ kind: 'rebuilt' }]
+  for (const connector of new Set([...before.connectors.keys(), ...after.connectors.keys()])) {
+    const differs = (read: (snapshot: ConfigSnapshot) => unknown): boolean => !isDeepStrictEqual(read(before), read(after))
+    if (!after.connectors.has(connector)) {
+      changes.push({ kind: 'removed', connector })
+      continue
+    }
+    if (differs(({ connectors }) => connectors.get(connector))) changes.push({ kind: 'connector', connector })
+    if (differs((snapshot) => snapshot.targetState(connector))) changes.push({ kind: 'target', connector })
+    if (differs((snapshot) => snapshot.taskConfigs(connector))) changes.push({ kind: 'tasks', connector })
+  }
+  return changes
 }
 
 /** Of several restart requests for a connector, the one that restarts the most wins. */

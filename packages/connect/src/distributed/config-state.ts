@@ -25,6 +25,7 @@ export interface RestartRequest {
 export type ConfigChange =
   | { readonly kind: 'connector' | 'removed' | 'target' | 'tasks'; readonly connector: string }
   | { readonly kind: 'sessionKey' }
+  | { readonly kind: 'rebuilt' }
   | { readonly kind: 'restart'; readonly request: RestartRequest }
   | { readonly kind: 'logger'; readonly logger: string; readonly level: string }
 

@@ -6,6 +6,7 @@ import type { World } from '@odradek/world'
 import { RestError } from '../plugins.ts'
 import type { Settings } from '../settings.ts'
 import { ConfigError } from '../settings.ts'
+import { findChanges } from './changes.ts'
 import {
   type ConfigChange,
   type ConfigRecord,
@@ -14,7 +15,7 @@ import {
   type SessionKey
 } from './config-state.ts'
 import { internalTopicName } from './internal-topics.ts'
-import { TopicLog } from './topic-log.ts'
+import { type LogRecord, type Rebuild, TopicLog } from './topic-log.ts'
 
 export interface ConfigStoreOptions {
   readonly world: World
@@ -34,7 +35,7 @@ const LOGGER = 'org.apache.kafka.connect.storage.KafkaConfigBackingStore'
 export class ConfigStore {
   readonly #options: ConfigStoreOptions
   readonly #topic: string
-  readonly #state = new ConfigState()
+  #state = new ConfigState()
   readonly #log: TopicLog
   #isStarted = false
   #leader: Producer | undefined
@@ -49,21 +50,46 @@ export class ConfigStore {
       topic: this.#topic,
       clientId: `${clientId}configs`,
       isReadCommitted,
-      onRecord: ({ key, value, offset }) => {
-        let change: ConfigChange | undefined
-        try {
-          change = this.#state.apply(key, value, offset)
-        } catch (error) {
-          world.logger.log(
-            'ERROR',
-            LOGGER,
-            `${this.#topic}: the record at offset ${offset} with the key ${key} is ignored`,
-            error
-          )
-        }
+      onRecord: (record) => {
+        const change = this.#apply(this.#state, record)
         if (change !== undefined && this.#isStarted) options.onChange(change)
-      }
+      },
+      beginRebuild: () => this.#beginRebuild()
     })
+  }
+
+  #apply(state: ConfigState, { key, value, offset }: LogRecord): ConfigChange | undefined {
+    try {
+      return state.apply(key, value, offset)
+    } catch (error) {
+      const message = `${this.#topic}: the record at offset ${offset} with the key ${key} is ignored`
+      this.#options.world.logger.log('ERROR', LOGGER, message, error)
+      return undefined
+    }
+  }
+
+  /** Reports only the differences between the two states, and the requests that the worker has not read before. */
+  #beginRebuild(): Rebuild {
+    const [before, state] = [this.#state, new ConfigState()]
+    const requests = new Map<string, ConfigChange>()
+    return {
+      onRecord: (record) => {
+        const change = this.#apply(state, record)
+        const isRequest = change?.kind === 'restart' || change?.kind === 'logger'
+        if (isRequest && record.offset >= before.offset) requests.set(record.key, change)
+      },
+      finish: () => {
+        this.#state = state
+        if (!this.#isStarted) return
+        for (const change of [...findChanges({ before: before.view, after: state.view }), ...requests.values()])
+          this.#options.onChange(change)
+      }
+    }
+  }
+
+  /** False until a worker that was cut off or suspended has read the changes that it missed. */
+  get isCurrent(): boolean {
+    return this.#log.isCurrent
   }
 
   async start(): Promise<void> {

@@ -360,7 +360,7 @@ export class DistributedHerder implements Herder {
   async #applyAssignment({ error, configOffset, revoked }: Assignment): Promise<void> {
     const { worker, world } = this.options
     // Read the config topic at least as far as the leader had when it made the assignment.
-    if (error !== 0 || this.#snapshot.offset < configOffset) {
+    if (error !== 0 || this.#snapshot.offset < configOffset || !this.#configs.isCurrent) {
       const syncMs = workerNumber(worker, 'worker.sync.timeout.ms')
       while (!(await this.#configs.refresh(syncMs))) {
         this.#stopping.signal.throwIfAborted()

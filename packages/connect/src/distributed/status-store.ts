@@ -6,7 +6,7 @@ import type { State } from '../herder/connector-state.ts'
 import type { Settings } from '../settings.ts'
 import { internalTopicName } from './internal-topics.ts'
 import { type Status, type StatusRecord, StatusState, statusRecords } from './status-state.ts'
-import { TopicLog } from './topic-log.ts'
+import { type LogRecord, TopicLog } from './topic-log.ts'
 import { CONNECTOR, type Unit } from './work.ts'
 
 const LOGGER = 'org.apache.kafka.connect.storage.KafkaStatusBackingStore'
@@ -18,7 +18,7 @@ export interface Report {
 }
 
 export class StatusStore {
-  readonly state = new StatusState()
+  state = new StatusState()
   /** The latest group generation that this worker knows. */
   generation = 0
   readonly #world: World
@@ -42,20 +42,27 @@ export class StatusStore {
       topic: this.#topic,
       clientId: `${clientId}statuses`,
       isReadCommitted: false,
-      onRecord: ({ key, value, partition, offset }) => {
-        this.#pendingTopicKeys.delete(key)
-        try {
-          if (this.state.apply(key, value)?.workerId === workerId) this.#repeat(key)
-        } catch (error) {
-          world.logger.log(
-            'WARN',
-            LOGGER,
-            `${this.#topic}-${partition}: the record at offset ${offset} with the key ${key} is ignored`,
-            error
-          )
+      onRecord: (record) => this.#apply(this.state, record),
+      beginRebuild: () => {
+        const state = new StatusState()
+        const finish = (): void => {
+          this.state = state
+          this.#pendingTopicKeys.clear()
         }
+        return { onRecord: (record) => this.#apply(state, record), finish }
       }
     })
+  }
+
+  #apply(state: StatusState, { key, value, partition, offset }: LogRecord): void {
+    this.#pendingTopicKeys.delete(key)
+    try {
+      const isOwn = state.apply(key, value)?.workerId === this.#workerId
+      if (isOwn && state === this.state) this.#repeat(key)
+    } catch (error) {
+      const message = `${this.#topic}-${partition}: the record at offset ${offset} with the key ${key} is ignored`
+      this.#world.logger.log('WARN', LOGGER, message, error)
+    }
   }
 
   start(): Promise<void> {

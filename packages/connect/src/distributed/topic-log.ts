@@ -1,7 +1,9 @@
 // A topic that holds state shared by the workers. It is read from the beginning at startup, and then tailed. Each
-// record is delivered once, in partition order. In Apache Kafka: KafkaBasedLog.
+// record is delivered once, in partition order. If the state cannot be continued, because the topic was truncated or
+// compacted ahead of it, the topic is read into a new state that then replaces it. In Apache Kafka: KafkaBasedLog.
 
 import { type Admin, type Consumer, type Kafka, KafkaError, type Producer } from '@odradek/client'
+import { GuardedReader, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/resume'
 import type { World } from '@odradek/world'
 import { ConfigError } from '../settings.ts'
 import { sleep } from '../worker/waiting.ts'
@@ -21,6 +23,14 @@ export interface TopicLogOptions {
   /** Skips the records of open and aborted transactions. */
   readonly isReadCommitted: boolean
   onRecord(record: LogRecord): void
+  /** Creates an empty state. The present one stays in use until the new one is complete. */
+  beginRebuild(): Rebuild
+}
+
+export interface Rebuild {
+  onRecord(record: LogRecord): void
+  /** Replaces the present state. Later records go to `onRecord` of the log. */
+  finish(): void
 }
 
 export type Entry = Pick<LogRecord, 'key' | 'value'>
@@ -31,6 +41,9 @@ const BRIEF_POLL_MS = 20
 const RETRY_MS = 1000
 const METADATA_MS = 60_000
 const METADATA_RETRY_MS = 100
+const PARTITIONS_MS = 30_000
+/** A reader that is connected confirms its position every second or so. */
+const CURRENT_MS = 5000
 const LOGGER = 'org.apache.kafka.connect.util.KafkaBasedLog'
 
 interface Waiter {
@@ -46,8 +59,10 @@ export class TopicLog {
   readonly #stopped = new AbortController()
   /** Aborted to interrupt a poll. */
   #polling = new AbortController()
-  /** The offsets after the last delivered records. */
-  readonly #positions = new Map<number, number>()
+  #reader: GuardedReader
+  /** The state that is being read, and the offsets at which it is complete. */
+  #rebuild: (Rebuild & Pick<Waiter, 'ends'>) | undefined
+  #nextLookupMs = 0
   readonly #waiters = new Set<Waiter>()
   #partitions: readonly number[] = []
   #producer: Producer | undefined
@@ -66,6 +81,13 @@ export class TopicLog {
       'auto.offset.reset': 'earliest',
       'isolation.level': isReadCommitted ? 'read_committed' : 'read_uncommitted'
     })
+    this.#reader = this.#createReader()
+  }
+
+  /** False if the worker was cut off or suspended, until it has read what was written meanwhile. */
+  get isCurrent(): boolean {
+    const isRebuilding = this.#rebuild !== undefined || this.#reader.stale.length > 0
+    return !isRebuilding && this.#options.world.clock.now() - this.#reader.upToDateMs < CURRENT_MS
   }
 
   get partitionCount(): number {
@@ -74,11 +96,7 @@ export class TopicLog {
 
   /** Resolves when all current records of the topic were delivered. */
   async start(): Promise<void> {
-    const { topic } = this.#options
-    this.#partitions = await this.#findPartitions()
-    const topicPartitions = this.#partitions.map((partition) => ({ topic, partition }))
-    this.#consumer.assign(topicPartitions)
-    this.#consumer.seekToBeginning(topicPartitions)
+    this.#addPartitions((await this.#findPartitions()).length)
     this.#starting = new AbortController()
     this.#following = this.#follow()
     await this.readToEnd(this.#starting.signal)
@@ -110,12 +128,8 @@ export class TopicLog {
    * and on Apache Kafka those whose markers are not written yet.
    */
   async readToEnd(signal?: AbortSignal, { awaitsTransactions = false } = {}): Promise<void> {
-    const { topic } = this.#options
-    const topicPartitions = this.#partitions.map((partition) => ({ topic, partition, spec: 'latest' as const }))
-
-    const isolationLevel = this.#options.isReadCommitted && !awaitsTransactions ? 'read_committed' : 'read_uncommitted'
-    const found = await this.#admin.listOffsets(topicPartitions, { signal, isolationLevel })
-    const ends = new Map([...found.values()].map(({ partition, offset }) => [partition, offset]))
+    await this.#followNewPartitions(signal)
+    const ends = await this.#listEnds(this.#options.isReadCommitted && !awaitsTransactions, signal)
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const waiter: Waiter = { ends, done: resolve }
     const onAbort = (): void => reject(signal?.reason ?? this.#stopped.signal.reason)
@@ -148,6 +162,66 @@ export class TopicLog {
     await Promise.all([this.#consumer.close(), this.#admin.close(), this.#producer?.close()])
   }
 
+  #createReader(): GuardedReader {
+    const { signal } = this.#stopped
+    return new GuardedReader(this.#consumer, {
+      readTombstoneRetentionMs: async (topic) => (await readTopicCleanup(this.#admin, topic, { signal })).tombstoneRetentionMs
+    })
+  }
+
+  /** Reads the partitions below `count` that are not read yet from their beginning. */
+  #addPartitions(count: number): void {
+    const { topic } = this.#options
+    const knownCount = this.#partitions.length
+    if (count <= knownCount) return
+    this.#partitions = Array.from({ length: count }, (_, partition) => partition)
+    this.#consumer.assign(this.#partitions.map((partition) => ({ topic, partition })))
+    for (const partition of this.#partitions.slice(knownCount)) this.#reader.seekToBeginning({ topic, partition })
+  }
+
+  /** Other workers write to added partitions as soon as they know them. */
+  async #followNewPartitions(signal: AbortSignal | undefined): Promise<void> {
+    const { topic, world } = this.#options
+    this.#nextLookupMs = world.clock.monotonicMs() + PARTITIONS_MS
+    const { values, errors } = await this.#admin.describeTopics([topic], { signal }).outcomes()
+    // A broker may not know a new topic yet.
+    const error = errors.get(topic)
+    if (error !== undefined && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
+    this.#addPartitions(values.get(topic)?.partitions.length ?? 0)
+  }
+
+  async #listEnds(isStable: boolean, signal: AbortSignal | undefined): Promise<Map<number, number>> {
+    const { topic } = this.#options
+    const queries = this.#partitions.map((partition) => ({ topic, partition, spec: 'latest' as const }))
+    const isolationLevel = isStable ? 'read_committed' : 'read_uncommitted'
+    const found = await this.#admin.listOffsets(queries, { signal, isolationLevel })
+    return new Map([...found.values()].map(({ partition, offset }) => [partition, offset]))
+  }
+
+  /** The stale reader is kept until nothing can fail, so that a failure repeats this call. */
+  async #beginRebuild(): Promise<void> {
+    const { world, topic, isReadCommitted } = this.#options
+    const { signal } = this.#stopped
+    const [{ reason }] = this.#reader.stale
+    const waiters = [...this.#waiters]
+    // A recreated topic may have fewer partitions.
+    const [{ partitions }] = (await this.#admin.describeTopics([topic], { signal })).values()
+    this.#partitions = partitions.map((_, partition) => partition)
+    const ends = await this.#listEnds(isReadCommitted, signal)
+    const highWatermarks = await this.#listEnds(false, signal)
+
+    // A truncated log may never reach the offsets that callers wait for.
+    for (const waiter of waiters) {
+      for (const [partition, end] of waiter.ends) waiter.ends.set(partition, Math.min(end, highWatermarks.get(partition) ?? 0))
+    }
+    world.logger.log('INFO', LOGGER, `Rebuilding the state from ${topic}, because ${STALE_EXPLANATIONS[reason]}`)
+    this.#rebuild = { ...this.#options.beginRebuild(), ends }
+    this.#reader = this.#createReader()
+    const count = this.#partitions.length
+    this.#partitions = []
+    this.#addPartitions(count)
+  }
+
   async #follow(): Promise<void> {
     const { world, topic } = this.#options
     while (!this.#stopped.signal.aborted) {
@@ -165,32 +239,37 @@ export class TopicLog {
   }
 
   async #readSome(): Promise<void> {
-    const { onRecord } = this.#options
+    if (this.#reader.stale.length > 0) await this.#beginRebuild()
+    // After a failure the next lookup finds the partitions, and the poll reports a lasting problem.
+    if (this.#options.world.clock.monotonicMs() >= this.#nextLookupMs)
+      this.#followNewPartitions(this.#stopped.signal).catch(() => {})
+
+    const { onRecord } = this.#rebuild ?? this.#options
     this.#polling = new AbortController()
     const { signal } = this.#polling
-    const timeoutMs = this.#waiters.size > 0 ? BRIEF_POLL_MS : POLL_MS
-    const records = await this.#consumer.poll({ timeoutMs, signal }).catch((error: unknown) => {
+    const timeoutMs = this.#waiters.size > 0 || this.#rebuild !== undefined ? BRIEF_POLL_MS : POLL_MS
+    const records = await this.#reader.poll({ timeoutMs, signal }).catch((error: unknown) => {
       if (signal.aborted) return []
       throw error
     })
     for (const { rawKey, rawValue, partition, offset } of records) {
-      this.#positions.set(partition, offset + 1)
       if (rawKey !== null)
         onRecord({ key: rawKey.toString(), value: rawValue === null ? null : Buffer.from(rawValue), partition, offset })
     }
+
+    if (this.#reader.stale.length > 0) return
+    if (this.#rebuild !== undefined) {
+      if (!this.#hasReached(this.#rebuild)) return
+      this.#rebuild.finish()
+      this.#rebuild = undefined
+    }
     for (const waiter of this.#waiters) {
-      if (await this.#hasReached(waiter)) waiter.done()
+      if (this.#hasReached(waiter)) waiter.done()
     }
   }
 
-  /** After the last record there may be transaction markers, which only the consumer's position includes. */
-  async #hasReached({ ends }: Waiter): Promise<boolean> {
+  #hasReached({ ends }: Pick<Waiter, 'ends'>): boolean {
     const { topic } = this.#options
-    for (const [partition, end] of ends) {
-      if ((this.#positions.get(partition) ?? 0) < end && (await this.#consumer.position({ topic, partition })) < end)
-        return false
-      ends.delete(partition)
-    }
-    return true
+    return ends.entries().every(([partition, end]) => this.#reader.position({ topic, partition }).offset >= end)
   }
 }

@@ -1,19 +1,29 @@
 // Stores source offsets in a topic shared by all workers, so that a task resumes from its offsets after moving to
 // another worker.
 
-import { TopicLog, type TopicLogOptions } from '../distributed/topic-log.ts'
+import { type LogRecord, TopicLog, type TopicLogOptions } from '../distributed/topic-log.ts'
 import type { OffsetBacking } from './offset-store.ts'
+
+function applyRecord(entries: Map<string, Buffer>, { key, value }: LogRecord): void {
+  if (value === null) entries.delete(key)
+  else entries.set(key, value)
+}
 
 export class LogBacking implements OffsetBacking {
   readonly #entries = new Map<string, Buffer>()
   readonly #log: TopicLog
 
-  constructor(options: Omit<TopicLogOptions, 'onRecord'>) {
+  constructor(options: Omit<TopicLogOptions, 'onRecord' | 'beginRebuild'>) {
     this.#log = new TopicLog({
       ...options,
-      onRecord: ({ key, value }) => {
-        if (value === null) this.#entries.delete(key)
-        else this.#entries.set(key, value)
+      onRecord: (record) => applyRecord(this.#entries, record),
+      beginRebuild: () => {
+        const entries = new Map<string, Buffer>()
+        const finish = (): void => {
+          this.#entries.clear()
+          for (const [key, value] of entries) this.#entries.set(key, value)
+        }
+        return { onRecord: (record) => applyRecord(entries, record), finish }
       }
     })
   }

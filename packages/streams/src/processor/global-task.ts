@@ -14,6 +14,8 @@ export class GlobalTask {
   readonly #nodes: NodeGroup['nodes']
   #task: StreamTask | undefined
   #hasStarted = false
+  /** Defined while the stores are rebuilt. Tasks and queries must not read them until it has resolved. */
+  rebuilding: Promise<void> | undefined
 
   constructor(options: GlobalOptions) {
     this.#options = options
@@ -39,6 +41,10 @@ export class GlobalTask {
       openStorage,
       send() {}
     })
+  }
+
+  get isRebuilding(): boolean {
+    return this.rebuilding !== undefined
   }
 
   /** Starts the processors. */

@@ -114,7 +114,7 @@ export class LocalState {
 
   /** False while a partition of the store is moving to this instance, so that its keys would seem not to exist. */
   #isComplete(name: string): boolean {
-    if (this.#topology.globalStores.has(name)) return this.#instance.isGlobalLoaded()
+    if (this.#topology.globalStores.has(name)) return this.#instance.isGlobalLoaded() && !this.#global.isRebuilding
 
     const parts = this.#parts(name)
     if (parts.some(({ isRestoring }) => isRestoring)) return false
@@ -136,6 +136,7 @@ export class LocalState {
     executionInfoEnabled
   }: StoreQueryRequest<R>): StateQueryResult<R> {
     this.#requireStore(name)
+    if (this.#global.isRebuilding && this.#topology.globalStores.has(name)) throw storeMovingError(name)
     const parts = new Map(this.#parts(name).map((part) => [part.partition, part]))
     const results = new Map<number, QueryResult<R>>()
     for (const partition of partitions ?? [...parts.keys()].sort((a, b) => a - b)) {
@@ -196,7 +197,8 @@ export class LocalState {
 
   #parts(name: string): LocalPartition[] {
     const global = this.#global.get(name)
-    if (global !== undefined) return [{ partition: 0, isActive: true, store: global, position: EMPTY_POSITION }]
+    const isRestoring = this.#global.isRebuilding
+    if (global !== undefined) return [{ partition: 0, isActive: !isRestoring, isRestoring, store: global, position: EMPTY_POSITION }]
     return [...this.#threads].flatMap((thread) =>
       thread.slots().flatMap(({ task, state }) =>
         [...task.stores()]

@@ -1,8 +1,8 @@
 // Reads all partitions of the topics of global stores for as long as the application runs. All global stores are loaded
 // before the first task starts. A store on disk is written together with a checkpoint (the topic's id and offsets), and
-// resumes from that checkpoint after a restart.
+// resumes from that checkpoint after a restart. While a running instance rebuilds a store, its tasks wait.
 
-import type { Uuid } from '@odradek/base'
+import { assert, type Uuid } from '@odradek/base'
 import {
   type Admin,
   type CallOptions,
@@ -10,25 +10,28 @@ import {
   type ConsumerOptions,
   type ConsumerRecords,
   type Kafka,
+  KafkaError,
   partitionKey,
   type TopicPartition
 } from '@odradek/client'
+import { type GuardedReader, listEpochEnds } from '@odradek/client/resume'
 import type { ClientMetric } from '@odradek/client/world'
-import type { World } from '@odradek/world'
+import { sleep, type World } from '@odradek/world'
 import { topologyInvalid } from '../errors.ts'
 import { TaskMetrics } from '../metrics/task-metrics.ts'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import { type GlobalOptions, GlobalTask } from '../processor/global-task.ts'
 import { TableSource } from '../processor/table-functions.ts'
-import { GLOBAL } from '../processor/task.ts'
+import { GLOBAL, type StreamTask } from '../processor/task.ts'
 import type { StateRestoreListener } from '../runtime/options.ts'
+import type { CheckpointDetails, PartitionEvidence } from '../state/checkpoint.ts'
 import { CustomStorage } from '../state/custom-storage.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
 import type { Checkpoints, TaskStorage } from '../state/task-storage.ts'
 import { SLICE_MS, TimeSlices } from '../thread/time-slices.ts'
 import { type Progress, RestoreWriter, UNWRITTEN_BYTES_MAX } from './restore-writer.ts'
 import { listEndOffsets } from './restorer.ts'
-import { RENEW_MS, verifyState } from './verify-state.ts'
+import { guardReader, RENEW_MS, verifyState } from './verify-state.ts'
 
 interface GlobalStoresOptions extends GlobalOptions {
   readonly admin: Admin
@@ -36,6 +39,8 @@ interface GlobalStoresOptions extends GlobalOptions {
   readonly consumer: ConsumerOptions
   /** Called at startup, when the name of the instance is known. */
   readonly createThreadMetrics: () => ThreadMetrics
+  /** The tasks of all threads, which read the global stores. */
+  readonly tasks: () => readonly StreamTask[]
   readonly onError: (error: unknown) => void
 }
 
@@ -46,8 +51,23 @@ interface Checkpoint {
   readonly offsets: number[]
 }
 
+/** The offsets of a topic's partitions, as the brokers reported them at the wall-clock time `atMs`. */
+interface TopicEvidence {
+  readonly topicId: string | undefined
+  readonly partitions: readonly Omit<PartitionEvidence, 'offset'>[]
+  readonly atMs: number
+}
+
+interface Reading {
+  readonly consumer: Consumer
+  readonly reader: GuardedReader
+  readonly topicPartitions: readonly TopicPartition[]
+  readonly ends: ReadonlyMap<string, number>
+}
+
 /** A disk write blocks the process, so changes are buffered for this long, unless they use too much memory. */
 const WRITE_MS = 10_000
+const RETRY_MS = 100
 
 export class GlobalStores {
   readonly task: GlobalTask
@@ -86,50 +106,101 @@ export class GlobalStores {
     const consumer = this.#consumer
     if (consumer === undefined) return
 
-    const topicPartitions: TopicPartition[] = []
     for (const topic of this.task.topics) {
-      const partitions = await consumer.partitionsFor(topic)
-      if (partitions.length === 0)
+      if ((await consumer.partitionsFor(topic)).length === 0)
         throw topologyInvalid(`The topic ${topic} of a global table does not exist: create it first`)
-      topicPartitions.push(...partitions.map(({ partition }) => ({ topic, partition })))
     }
-
-    const nowMs = this.#world.clock.now()
-    const [begins, ends, described] = await Promise.all([
-      consumer.beginningOffsets(topicPartitions),
-      consumer.endOffsets(topicPartitions),
-      this.#options.admin.describeTopics(this.task.topics)
-    ])
     if (this.#isClosing) return
 
     this.#opening = this.#open()
     await this.#opening
     if (this.#isClosing) return
 
-    // Read each partition from its checkpoint, if the checkpoint is still valid.
-    for (const topic of this.task.topics) {
-      const count = topicPartitions.filter((topicPartition) => topicPartition.topic === topic).length
-      const of = (found: typeof ends): number[] =>
-        Array.from({ length: count }, (_, at) => found.get(partitionKey(topic, at)) ?? 0)
-      await this.#resume(
-        topic,
-        { topic: `${topic}:${described.get(topic)?.topicId}`, offsets: of(begins) },
-        of(ends),
-        nowMs
-      )
-    }
-    consumer.assign(topicPartitions)
-    for (const topicPartition of topicPartitions)
-      consumer.seek(topicPartition, this.#checkpoints.get(topicPartition.topic)?.offsets[topicPartition.partition] ?? 0)
-
+    let reading = await this.#seekToStores(consumer)
     this.task.start()
     if (!(await this.#finishRecords())) return
     this.#isWritable = true
 
     // Startup completes when the stores have reached the end offsets that were read when it began.
-    await this.#load(consumer, topicPartitions, ends, listener)
+    await this.#load(reading, listener)
+    if (reading.reader.stale.length > 0) reading = await this.#rebuild(reading, listener)
     this.#write()
-    this.#loop = this.#run(consumer)
+    this.#loop = this.#run(reading, listener)
+  }
+
+  /** Reads each partition from its checkpoint, if the checkpoint is still valid. */
+  async #seekToStores(consumer: Consumer): Promise<Reading> {
+    const { signal } = this.#closing
+    const { admin } = this.#options
+    const atMs = this.#world.clock.now()
+    const described = await admin.describeTopics(this.task.topics, { signal })
+    const topicPartitions = [...described].flatMap(([topic, { partitions }]) =>
+      partitions.map((_, partition) => ({ topic, partition }))
+    )
+    const findEpoch = ({ topic, partition }: TopicPartition) => this.#details(topic).leaderEpochs[partition] ?? -1
+    const [begins, ends, epochEnds] = await Promise.all([
+      consumer.beginningOffsets(topicPartitions, { signal }),
+      consumer.endOffsets(topicPartitions, { signal }),
+      listEpochEnds(consumer, topicPartitions.map((each) => ({ ...each, leaderEpoch: findEpoch(each) })), { signal })
+    ])
+
+    for (const [topic, { topicId, partitions }] of described) {
+      const offsets = partitions
+        .map((_, partition) => partitionKey(topic, partition))
+        .map((key) => ({ startOffset: begins.get(key) ?? 0, endOffset: ends.get(key) ?? 0, epochEndOffset: epochEnds.get(key) }))
+      await this.#resume(topic, { topicId, partitions: offsets, atMs })
+    }
+
+    consumer.assign(topicPartitions)
+    const reader = guardReader(admin, consumer, signal)
+    for (const each of topicPartitions) {
+      const offset = this.#checkpoints.get(each.topic)?.offsets[each.partition] ?? 0
+      reader.seek(each, { offset, leaderEpoch: findEpoch(each) }, this.#details(each.topic).freshness(each.partition))
+    }
+    return { consumer, reader, topicPartitions, ends }
+  }
+
+  /** Verifies the stores again after their reader has stopped, and loads them. After a failure the tasks keep waiting. */
+  async #rebuild(stopped: Reading, listener: StateRestoreListener | undefined): Promise<Reading> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.task.rebuilding = promise
+    await this.#awaitIdleTasks()
+
+    let reading = stopped
+    while (reading.reader.stale.length > 0) {
+      for (const { topic, reason } of reading.reader.stale) this.#details(topic).isOutdated ||= reason === 'too-old'
+      try {
+        reading = await this.#seekToStores(reading.consumer)
+      } catch (error) {
+        if (this.#isClosing || !(error instanceof KafkaError && error.retriable)) throw error
+        await sleep(this.#world, RETRY_MS, this.#closing.signal)
+        continue
+      }
+      await this.#load(reading, listener)
+      this.#closing.signal.throwIfAborted()
+    }
+
+    this.task.rebuilding = undefined
+    resolve()
+    return reading
+  }
+
+  /** Records that are in progress or in a cache may still reach a join. A commit flushes the caches. */
+  async #awaitIdleTasks(): Promise<void> {
+    const isActive = (task: StreamTask): boolean =>
+      !task.isCancelled && (task.isBusy || [...task.caches()].some(([, cache]) => !cache.isEmpty))
+    for (;;) {
+      const active = this.#options.tasks().filter(isActive)
+      if (active.length === 0) return
+      for (const task of active) task.wantsCommit = true
+      await sleep(this.#world, RETRY_MS, this.#closing.signal)
+      this.#closing.signal.throwIfAborted()
+    }
+  }
+
+  #details(topic: string): CheckpointDetails {
+    assert(this.#storage !== undefined, 'the stores are open')
+    return this.#storage.details(this.#storeForTopic({ topic }))
   }
 
   async #open(): Promise<void> {
@@ -177,20 +248,22 @@ export class GlobalStores {
   /**
    * Resumes from the checkpoint of the topic's store, or empties the store if the checkpoint does not match the topic.
    */
-  async #resume(topic: string, first: Checkpoint, ends: readonly number[], atMs: number): Promise<void> {
+  async #resume(topic: string, { topicId, partitions, atMs }: TopicEvidence): Promise<void> {
     const name = this.#storeForTopic({ topic })
     const storage = this.#storage as TaskStorage
-    const [stored, ...numbers] = storage.readCheckpoint(name)?.split(' ') ?? []
+    const running = this.#checkpoints.get(topic)
+    const [stored, ...numbers] = running ? [running.topic, ...running.offsets] : (storage.readCheckpoint(name)?.split(' ') ?? [])
     const offsets = numbers.map(Number)
+    const current = `${topic}:${topicId}`
+    const details = storage.details(name)
     const local = {
       name,
       topic,
-      details: storage.details(name),
-      topicId: { stored, current: first.topic },
-      partitions: offsets.map((offset, at) => ({
-        offset,
-        startOffset: first.offsets[at] ?? 0,
-        endOffset: ends[at] ?? 0
+      details,
+      topicId: { stored, current },
+      partitions: Array.from({ length: Math.max(offsets.length, partitions.length) }, (_, at) => ({
+        ...(partitions.at(at) ?? { startOffset: 0, endOffset: 0 }),
+        offset: offsets[at] ?? 0
       })),
       clear: () => {
         storage.clear(name)
@@ -198,9 +271,10 @@ export class GlobalStores {
       }
     }
     const isReused = await verifyState({ admin: this.#options.admin, world: this.#world }, local, this.#closing.signal)
-    local.details.onEndOffsets(ends, atMs)
-    const resumed = first.offsets.map((start, at) => (isReused ? Math.max(start, offsets[at] ?? 0) : start))
-    this.#checkpoints.set(topic, { topic: first.topic, offsets: resumed })
+    details.onEndOffsets(partitions.map(({ endOffset }) => endOffset), atMs)
+    const resumed = partitions.map(({ startOffset }, at) => Math.max(startOffset, isReused ? (offsets[at] ?? 0) : 0))
+    details.leaderEpochs = resumed.map((offset, at) => (offset === offsets[at] ? (details.leaderEpochs[at] ?? -1) : -1))
+    this.#checkpoints.set(topic, { topic: current, offsets: resumed })
   }
 
   /** Records in the checkpoints that the stores are up to date, even if their topics get no records. */
@@ -221,12 +295,12 @@ export class GlobalStores {
     this.#nextRenewalMs = clock.monotonicMs() + RENEW_MS
   }
 
-  /** Moves the checkpoints past trailing transaction markers, which would look like missed records after a restart. */
-  async #skipMarkers(consumer: Consumer): Promise<void> {
-    for (const topicPartition of consumer.assignment()) {
-      if (this.#isClosing || consumer.currentLag(topicPartition) !== 0) continue
-      const { offsets } = this.#checkpoints.get(topicPartition.topic) as Checkpoint
-      offsets[topicPartition.partition] = await consumer.position(topicPartition, { signal: this.#closing.signal })
+  /** The positions include trailing transaction markers, which would look like missed records after a restart. */
+  #advanceCheckpoints(reader: GuardedReader): void {
+    for (const [topic, { offsets }] of this.#checkpoints) {
+      const positions = offsets.map((_, partition) => reader.position({ topic, partition }))
+      for (const [partition, { offset }] of positions.entries()) offsets[partition] = offset
+      this.#details(topic).leaderEpochs = positions.map(({ leaderEpoch }) => leaderEpoch)
     }
   }
 
@@ -264,17 +338,14 @@ export class GlobalStores {
       .filter(({ store }) => tables.includes(store))
   }
 
-  async #load(
-    consumer: Consumer,
-    topicPartitions: readonly TopicPartition[],
-    ends: ReadonlyMap<string, number>,
-    listener: StateRestoreListener | undefined
-  ): Promise<void> {
+  /** Returns early if the reader finds a stale partition. */
+  async #load(reading: Reading, listener: StateRestoreListener | undefined): Promise<void> {
+    const { reader, topicPartitions, ends } = reading
     /** The partitions that have not reached their end offset, with the number of records restored so far. */
     const loading = new Map<TopicPartition, number>()
     const endOffset = ({ topic, partition }: TopicPartition): number => ends.get(partitionKey(topic, partition)) ?? 0
     for (const topicPartition of topicPartitions) {
-      const begin = await consumer.position(topicPartition)
+      const begin = reader.position(topicPartition).offset
       if (begin >= endOffset(topicPartition)) continue
       loading.set(topicPartition, 0)
       listener?.onRestoreStart?.(topicPartition, this.#storeForTopic(topicPartition), begin, endOffset(topicPartition))
@@ -282,12 +353,13 @@ export class GlobalStores {
 
     this.#writer = new RestoreWriter(this.#storage as TaskStorage)
     while (loading.size > 0 && !this.#isClosing) {
-      const records = await this.#read(consumer)
+      const records = await this.#read(reader)
+      if (reader.stale.length > 0) return
       const positions = new Map<TopicPartition, number>()
       const lags = new Map<string, number>()
       for (const topicPartition of loading.keys()) {
         const { topic } = topicPartition
-        const position = await consumer.position(topicPartition)
+        const position = reader.position(topicPartition).offset
         positions.set(topicPartition, position)
         lags.set(topic, (lags.get(topic) ?? 0) + Math.max(0, endOffset(topicPartition) - position))
       }
@@ -326,11 +398,13 @@ export class GlobalStores {
     }
   }
 
-  async #run(consumer: Consumer): Promise<void> {
+  async #run(first: Reading, listener: StateRestoreListener | undefined): Promise<void> {
+    const { consumer } = first
     try {
-      while (!this.#isClosing) {
+      for (let reading = first; !this.#isClosing; ) {
         if (this.#world.clock.monotonicMs() >= this.#nextRenewalMs) void this.#renewCheckpoints(consumer)
-        await this.#read(consumer)
+        await this.#read(reading.reader)
+        if (reading.reader.stale.length > 0) reading = await this.#rebuild(reading, listener)
         const isWriteDue = this.#world.clock.monotonicMs() >= this.#nextWriteMs
         if (isWriteDue || (this.#storage?.unwrittenBytes ?? 0) > UNWRITTEN_BYTES_MAX) this.#write()
         await new Promise<void>((resolve) => this.#world.timers.defer(resolve))
@@ -351,8 +425,8 @@ export class GlobalStores {
     return true
   }
 
-  async #read(consumer: Consumer): Promise<ConsumerRecords> {
-    const records = await consumer.poll({ timeoutMs: 100 })
+  async #read(reader: GuardedReader): Promise<ConsumerRecords> {
+    const records = await reader.poll({ timeoutMs: 100 })
     for (const topicPartition of records.partitions)
       await this.task.load(topicPartition.topic, records.records(topicPartition))
     if (this.#isClosing) return records
@@ -363,14 +437,12 @@ export class GlobalStores {
     for (const record of records) {
       this.task.add(record)
       if (!this.#slices.isSliceOver()) this.task.work()
-      const checkpoint = this.#checkpoints.get(record.topic) as Checkpoint
-      checkpoint.offsets[record.partition] = record.offset + 1
     }
+    this.#advanceCheckpoints(reader)
 
     this.task.punctuate()
     if (!(await this.#finishRecords())) return records
     this.#isWritable = true
-    await this.#skipMarkers(consumer)
     return records
   }
 }

@@ -9,6 +9,8 @@ import {
   partitionKey,
   type TopicPartition
 } from '@odradek/client'
+import { type GuardedReader, listEpochEnds } from '@odradek/client/resume'
+import { ErrorCode } from '@odradek/protocol'
 import { untilAborted, type World } from '@odradek/world'
 import { requireSynchronous } from '../errors.ts'
 import { mayLackEntries } from '../retention/expired-state.ts'
@@ -18,7 +20,7 @@ import { toLatin1 } from '../state/bytes.ts'
 import { StoreBase } from '../state/store-base.ts'
 import { isLossAccepted } from '../state/unlogged-data.ts'
 import { readPositions, type TaskChangelog } from './task-changelog.ts'
-import { readTopicIds, verifyState } from './verify-state.ts'
+import { guardReader, readTopicIds, verifyState } from './verify-state.ts'
 
 export interface ChangelogHost {
   readonly world: World
@@ -29,9 +31,23 @@ export interface ChangelogHost {
 
 /**
  * The maximum number of attempts. A restoration restarts if retention deletes changelog records while they are being
- * read.
+ * read, or if a changelog is truncated.
  */
 const ATTEMPTS_MAX = 5
+/** The errors of a consumer without a reset policy whose position is no longer in the log. */
+const INVALID_POSITION = new Set(['OFFSET_OUT_OF_RANGE', 'LOG_TRUNCATED', 'NO_OFFSET_FOR_PARTITION'])
+
+/** True if reading can continue after `seekToStores` has verified the stores again. */
+export function needsVerification(error: unknown): boolean {
+  return error instanceof KafkaError && INVALID_POSITION.has(error.code)
+}
+
+export interface ChangelogReading {
+  readonly consumer: Consumer
+  readonly reader: GuardedReader
+  /** The end offsets of the changelogs when the stores were verified. */
+  readonly ends: ReadonlyMap<string, number>
+}
 
 export function changelogReader({ kafka, options }: ChangelogHost): Consumer {
   return kafka.consumer({ ...options.consumers.restore, autoOffsetReset: 'none' })
@@ -51,13 +67,13 @@ export async function listEndOffsets(
   return new Map([...(await admin.listOffsets(wanted, options))].map(([key, { offset }]) => [key, offset]))
 }
 
-/** Seeks the consumer to the position of each store, and returns the end offsets of the changelogs. */
+/** Empties the stores that have to be rebuilt, and seeks the consumer to the position of each store. */
 export async function seekToStores(
   host: ChangelogHost,
   consumer: Consumer,
   changelogs: readonly TaskChangelog[],
   signal: AbortSignal
-): Promise<Map<string, number>> {
+): Promise<ChangelogReading> {
   // A standby's write may still be in progress after its reader has been stopped.
   for (const { task } of changelogs) await untilAborted(task.writer.writing, signal)
 
@@ -69,13 +85,16 @@ export async function seekToStores(
     changelogs.map(({ topic }) => topic),
     signal
   )
+  const epochEnds = await listEpochEnds(consumer, changelogs.map(({ topic, partition, leaderEpoch }) => ({ topic, partition, leaderEpoch })), { signal })
   signal.throwIfAborted()
 
   consumer.assign(changelogs)
+  const reader = guardReader(host.admin, consumer, signal)
   for (const changelog of changelogs) {
     const { topic, partition, store, details, isTransactional, position: offset } = changelog
     const startOffset = begins.get(partitionKey(topic, partition)) ?? 0
     const endOffset = ends.get(partitionKey(topic, partition)) ?? 0
+    const epochEndOffset = epochEnds.get(partitionKey(topic, partition))
     const local = {
       name: store.name,
       topic,
@@ -86,17 +105,18 @@ export async function seekToStores(
       localEntries: changelog.findLocalEntries(),
       isLossAccepted: isLossAccepted(store.name, host.options.acceptStateLoss),
       topicId: { stored: details.topicId, current: topicIds.get(topic) },
-      partitions: [{ offset, startOffset, endOffset: Math.min(endOffset, changelog.upTo) }],
+      partitions: [{ offset, startOffset, endOffset: Math.min(endOffset, changelog.upTo), epochEndOffset }],
       clear: () => changelog.clear()
     }
     await verifyState(host, local, signal)
     if (local.mayLackEntries) changelog.onIncomplete(startOffset)
     details.onEndOffsets([endOffset], nowMs)
+    if (startOffset > changelog.position) details.leaderEpochs = []
     changelog.advance(Math.max(changelog.position, startOffset))
-    consumer.seek(changelog, changelog.position)
+    changelog.seek(reader)
   }
   consumer.resume(changelogs)
-  return ends
+  return { consumer, reader, ends }
 }
 
 /** Records in the checkpoints that the stores are up to date, even if their changelogs get no records. */
@@ -106,10 +126,15 @@ export async function renewCheckpoints(
   signal: AbortSignal
 ): Promise<void> {
   const nowMs = world.clock.now()
-  const ends = await listEndOffsets(admin, changelogs, { signal })
-  for (const { topic, partition, details, isTransactional, position } of changelogs) {
-    const endOffset = ends.get(partitionKey(topic, partition))
+  if (changelogs.length === 0) return
+  const wanted = changelogs.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const }))
+  const ends = await admin.listOffsets(wanted, { signal })
+  for (const { topic, partition, details, isTransactional, position, task } of changelogs) {
+    const { offset: endOffset, leaderEpoch } = ends.get(partitionKey(topic, partition)) ?? {}
     if (endOffset === undefined || !details.isFollowed) continue
+    // A producer does not learn of a new epoch under the same leader.
+    if (task.state === 'running' && leaderEpoch !== undefined && position > 0 && position <= endOffset)
+      details.onLeaderEpoch(leaderEpoch)
     details.onEndOffsets([endOffset - (isTransactional ? 1 : 0)], nowMs)
     details.onPosition([position])
   }
@@ -120,13 +145,13 @@ export async function renewCheckpoints(
  * offset.
  */
 export async function applyRecords(
-  consumer: Consumer,
+  { consumer, reader }: ChangelogReading,
   changelogs: readonly TaskChangelog[],
   signal: AbortSignal
 ): Promise<Map<TaskChangelog, number>> {
   consumer.pause(changelogs.filter(({ position, upTo }) => position >= upTo))
-  const records = await consumer.poll({ timeoutMs: 100, signal })
-  const positions = await Promise.all(changelogs.map((changelog) => consumer.position(changelog, { signal })))
+  const records = await reader.poll({ timeoutMs: 100, signal })
+  requireResumable(reader, changelogs)
   const taken = changelogs.map((changelog) => records.records(changelog))
   for (const [at, { store }] of changelogs.entries()) await store.load?.(taken[at])
   // The storage of a closed task must not be written.
@@ -147,12 +172,26 @@ export async function applyRecords(
       )
       count++
     }
-    const position = Math.min(positions[at], changelog.upTo)
-    if (position > changelog.position) changelog.advance(position, count)
+    const { offset, leaderEpoch } = reader.position(changelog)
+    const position = Math.min(offset, changelog.upTo)
+    if (position > changelog.position) {
+      changelog.details.leaderEpochs = [leaderEpoch]
+      changelog.advance(position, count)
+    }
     if (count > 0) counts.set(changelog, count)
   }
   await writeRestored(consumer, changelogs, signal)
   return counts
+}
+
+function requireResumable({ stale }: GuardedReader, changelogs: readonly TaskChangelog[]): void {
+  if (stale.length === 0) return
+  for (const { topic, partition, details } of changelogs) {
+    const reason = stale.find((each) => each.topic === topic && each.partition === partition)?.reason
+    if (reason === 'too-old') details.isOutdated = true
+  }
+  const message = `${partitionKey(stale[0].topic, stale[0].partition)} has lost records while its store was being restored`
+  throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, { message })
 }
 
 async function writeRestored(
@@ -186,7 +225,7 @@ export async function restoreStores(
     try {
       return await restoreOnce(host, changelogs, signal)
     } catch (error) {
-      const isTransient = error instanceof KafkaError && (error.retriable || error.code === 'OFFSET_OUT_OF_RANGE')
+      const isTransient = (error instanceof KafkaError && error.retriable) || needsVerification(error)
       if (signal.aborted || !isTransient || tries === ATTEMPTS_MAX) throw error
     }
   }
@@ -204,7 +243,8 @@ async function restoreOnce(
   const totals = new Map<TaskChangelog, number>()
 
   try {
-    const ends = await seekToStores(host, consumer, changelogs, signal)
+    const reading = await seekToStores(host, consumer, changelogs, signal)
+    const { ends } = reading
     for (const changelog of changelogs) {
       changelog.upTo = Math.min(changelog.upTo, ends.get(partitionKey(changelog.topic, changelog.partition)) ?? 0)
       if (changelog.position >= changelog.upTo) continue
@@ -215,7 +255,7 @@ async function restoreOnce(
     // A promoted standby may have read everything and still have staged changes.
     await writeRestored(consumer, changelogs, signal)
     while (totals.size > 0) {
-      const counts = await applyRecords(consumer, changelogs, signal)
+      const counts = await applyRecords(reading, changelogs, signal)
 
       for (const [changelog, before] of totals) {
         const count = counts.get(changelog) ?? 0

@@ -1,11 +1,11 @@
 // Keeps standby stores up to date, with one consumer for all their changelogs. Each task holds the positions of its
 // stores, so the loop can be stopped and restarted whenever the set of standbys changes.
 
-import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
+import { type Consumer, partitionKey, type TopicPartition } from '@odradek/client'
 import type { TaskId } from '../processor/task-id.ts'
 import { type CommittedOffsets, committedTime } from '../thread/offset-metadata.ts'
 import { isRecoverable } from '../thread/record-collector.ts'
-import { applyRecords, type ChangelogHost, changelogReader, seekToStores } from './restorer.ts'
+import { applyRecords, type ChangelogHost, changelogReader, needsVerification, seekToStores } from './restorer.ts'
 import type { TaskChangelog } from './task-changelog.ts'
 
 interface Standby {
@@ -90,7 +90,7 @@ export class StandbyReader {
         await this.#follow(consumer, changelogs, signal)
       } catch (error) {
         if (signal.aborted) return
-        if (!isRecoverable(error) && !(error instanceof KafkaError && error.code === 'OFFSET_OUT_OF_RANGE'))
+        if (!isRecoverable(error) && !needsVerification(error))
           return this.#events.onFailure(error)
         await new Promise<void>((resolve) => void this.#host.world.timers.schedule(RETRY_MS, resolve))
       }
@@ -101,16 +101,19 @@ export class StandbyReader {
     const { clock } = this.#host.world
     const sources = changelogs.filter(({ isSource }) => isSource)
     await this.#updateOffsetLimits(sources, signal)
-    await seekToStores(this.#host, consumer, changelogs, signal)
+    const reading = await seekToStores(this.#host, consumer, changelogs, signal)
     let [commitMs, limitsMs] = [clock.monotonicMs() + COMMIT_MS, clock.monotonicMs() + LIMITS_MS]
     for (;;) {
-      for (const [{ topic, partition, store, position }, count] of await applyRecords(consumer, changelogs, signal))
+      for (const [{ topic, partition, store, position }, count] of await applyRecords(reading, changelogs, signal))
         this.#host.options.standbyUpdateListener?.onBatchLoaded?.({ topic, partition }, store.name, position - 1, count)
       if (clock.monotonicMs() >= limitsMs) {
         limitsMs = clock.monotonicMs() + LIMITS_MS
         await this.#updateOffsetLimits(sources, signal)
         const behind = sources.filter(({ position, upTo }) => position < upTo)
-        for (const changelog of behind) consumer.seek(changelog, changelog.position)
+        // Records beyond the previous limit were dropped.
+        for (const changelog of behind) {
+          if (reading.reader.position(changelog).offset !== changelog.position) changelog.seek(reading.reader)
+        }
         consumer.resume(behind)
       }
       if (clock.monotonicMs() < commitMs) continue

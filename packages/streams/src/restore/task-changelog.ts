@@ -1,5 +1,6 @@
 // The position of one store of a task in its changelog, while the task is restored or is a standby.
 import type { TopicPartition } from '@odradek/client'
+import type { GuardedReader } from '@odradek/client/resume'
 import type { CheckpointDetails, ReuseEvidence } from '../state/checkpoint.ts'
 import type { StateStore } from '../state/state-store.ts'
 import { StoreBase } from '../state/store-base.ts'
@@ -17,6 +18,7 @@ interface ChangelogGap {
 
 /** The state that all changelogs of a task share. */
 export interface RestoredTask {
+  readonly state: 'standby' | 'restoring' | 'running'
   readonly storage: TaskStorage
   readonly writer: RestoreWriter
   /** The changelog offset up to which queries see each store. Running tasks update it with each commit. */
@@ -82,6 +84,15 @@ export class TaskChangelog implements TopicPartition {
   get position(): number {
     const { name } = this.store
     return this.task.stagedPositions.get(name) ?? this.task.positions.get(name) ?? 0
+  }
+
+  /** The leader epoch of `position`; -1 if it is unknown. */
+  get leaderEpoch(): number {
+    return this.details.leaderEpochs[0] ?? -1
+  }
+
+  seek(reader: GuardedReader): void {
+    reader.seek(this, { offset: this.position, leaderEpoch: this.leaderEpoch }, this.details.freshness(0))
   }
 
   findLocalEntries(): ReuseEvidence['localEntries'] {

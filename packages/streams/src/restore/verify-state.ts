@@ -1,7 +1,8 @@
 // Collects the cluster's evidence for `decideReuse`, and empties a store that has to be rebuilt.
 
 import { ZERO_UUID } from '@odradek/base'
-import { type Admin, KafkaError } from '@odradek/client'
+import { type Admin, type Consumer, KafkaError } from '@odradek/client'
+import { GuardedReader, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/resume'
 import type { World } from '@odradek/world'
 import { isProtected } from '../retention/changelog-policy.ts'
 import { type CheckpointDetails, decideReuse, type RebuildReason, type ReuseEvidence } from '../state/checkpoint.ts'
@@ -27,8 +28,6 @@ interface LocalStore
 
 /** How often stores on disk are compared with the end offsets of their changelogs, to renew their checkpoints. */
 export const RENEW_MS = 30_000
-/** Kafka's default, which is assumed without the permission to describe a topic's configuration. */
-const DELETE_RETENTION_MS = 86_400_000
 const DESCRIBE_TRIES = 50
 const DESCRIBE_RETRY_MS = 100
 
@@ -38,15 +37,14 @@ const explanations: Record<RebuildReason, string> = {
   unreadable: 'its checkpoint is unreadable',
   'layout-changed': 'its layout has changed',
   'topic-changed': 'it was built from a topic with another id',
-  'out-of-range': 'its checkpoint is outside the offsets to restore',
-  'too-old': 'it is older than delete.retention.ms and may have missed deletions'
+  ...STALE_EXPLANATIONS
 }
 
 /** Returns false if the store was emptied. */
 export async function verifyState(host: VerifyHost, store: LocalStore, signal: AbortSignal): Promise<boolean> {
   const { name, topic, details, topicId, partitions = [], isTransactional, isRenamed, localEntries } = store
   const nowMs = host.world.clock.now()
-  const ageMs = details.isFollowed || details.upToDateMs === undefined ? undefined : nowMs - details.upToDateMs
+  const ageMs = findAgeMs(details, nowMs)
   const [stored, current] = [details.segments, details.nextSegments].map((each) => each && formatLayout(each))
   const evidence = {
     hasChangelog: true,
@@ -62,7 +60,8 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   // The topic's configuration is requested only if the decision depends on it.
   let decision = decideReuse({ ...evidence, tombstoneRetentionMs: 0 })
   if (decision === 'too-old') {
-    const { tombstoneRetentionMs, keepsEntries } = await readCleanup(host, topic, signal)
+    const { tombstoneRetentionMs, configs } = await readTopicCleanup(host.admin, topic, { signal })
+    const keepsEntries = configs !== undefined && isProtected(configs)
     // A protected changelog keeps the start offset at which its retention was turned off.
     const mayLackEntries = store.mayLackEntries && !keepsEntries
     decision = decideReuse({ ...evidence, tombstoneRetentionMs, mayLackEntries })
@@ -75,12 +74,21 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
     host.world.logger.log('INFO', 'odradek.streams', message)
     store.clear()
   }
+  const isEmpty = decision !== 'reuse' || partitions.every(({ offset }) => offset === 0)
+  if (isEmpty || details.isOutdated) details.restartAge(partitions.length, { upToDateMs: nowMs, isLoading: isEmpty })
+  details.isOutdated = false
   details.nextSegments = undefined
   details.topicId = topicId?.current
   details.upToDateMs ??= nowMs
   details.isUnlogged = false
   details.isFollowed = true
   return decision === 'reuse'
+}
+
+/** The age of a store that is being followed is left to its reader, which also sees whether offsets are missing. */
+function findAgeMs({ isOutdated, isFollowed, upToDateMs }: CheckpointDetails, nowMs: number): number | undefined {
+  if (isOutdated) return Number.MAX_SAFE_INTEGER
+  return isFollowed || upToDateMs === undefined ? undefined : nowMs - upToDateMs
 }
 
 /**
@@ -103,21 +111,8 @@ export async function readTopicIds(
   }
 }
 
-async function readCleanup(
-  { admin }: VerifyHost,
-  name: string,
-  signal: AbortSignal
-): Promise<{ tombstoneRetentionMs: number; keepsEntries?: boolean }> {
-  try {
-    const names = ['cleanup.policy', 'retention.ms', 'delete.retention.ms']
-    const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name }], { names, signal })).values()
-    const configs = Object.fromEntries(names.map((key) => [key, entries.get(key)?.value ?? undefined]))
-    if (configs['cleanup.policy']?.includes('compact') === false)
-      return { tombstoneRetentionMs: Number.POSITIVE_INFINITY }
-    const tombstoneRetentionMs = Number(configs['delete.retention.ms'] ?? DELETE_RETENTION_MS)
-    return { tombstoneRetentionMs, keepsEntries: isProtected(configs) }
-  } catch (error) {
-    if (error instanceof KafkaError && !error.retriable) return { tombstoneRetentionMs: DELETE_RETENTION_MS }
-    throw error
-  }
+export function guardReader(admin: Admin, consumer: Consumer, signal: AbortSignal): GuardedReader {
+  return new GuardedReader(consumer, {
+    readTombstoneRetentionMs: async (topic) => (await readTopicCleanup(admin, topic, { signal })).tombstoneRetentionMs
+  })
 }

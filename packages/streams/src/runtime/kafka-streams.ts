@@ -175,6 +175,7 @@ export class KafkaStreams implements AsyncDisposable {
         if (!isAsked || onRecordFailure?.(error, { record, node }) !== 'continue') throw error
         return undefined
       },
+      tasks: () => [...this.#threads].flatMap((thread) => thread.slots().map(({ task }) => task)),
       onError: (error) => this.#fail(error)
     })
 

@@ -1,6 +1,8 @@
 // Local state is a cache of its changelog. A checkpoint describes the cached state, and `decideReuse` is the only rule
 // for keeping it, for active tasks, standbys and global stores. See docs/internals/streams-state.md.
 
+import { decideResume, type Freshness, type StaleReason } from '@odradek/client/resume'
+
 /** The options of a window or session store that determine its stored keys. */
 export interface SegmentLayout {
   readonly segmentMs: number
@@ -13,6 +15,8 @@ export interface PartitionEvidence {
   readonly startOffset: number
   /** The offset up to which the store is to be restored. */
   readonly endOffset: number
+  /** Where the leader epoch of `offset` ends in the changelog. */
+  readonly epochEndOffset?: number | undefined
 }
 
 /** An unknown fact, such as one that an earlier release did not record, causes no rebuild unless `isRenamed`. */
@@ -45,11 +49,10 @@ export type RebuildReason =
   | 'unreadable'
   | 'layout-changed'
   | 'topic-changed'
-  | 'out-of-range'
-  | 'too-old'
+  | StaleReason
 
 export function decideReuse(evidence: ReuseEvidence): 'reuse' | RebuildReason {
-  const { partitions = [], ageMs, tombstoneRetentionMs = Number.POSITIVE_INFINITY } = evidence
+  const { partitions = [], ageMs, tombstoneRetentionMs, isTransactional } = evidence
   if (!evidence.hasChangelog) return 'reuse'
   if (evidence.localEntries === 'unlogged') return 'unlogged'
   // A custom store also has such entries after a crash during its first commit, but then the changelog has them too.
@@ -63,12 +66,11 @@ export function decideReuse(evidence: ReuseEvidence): 'reuse' | RebuildReason {
   if (partitions.every(({ offset }) => offset === 0)) return 'reuse'
   if (evidence.isRenamed && evidence.topicId?.stored !== evidence.topicId?.current) return 'topic-changed'
   if (partitions.some(({ offset, endOffset }) => offset > endOffset)) return 'out-of-range'
-  if (evidence.mayLackEntries) return 'reuse'
 
-  const markerCount = evidence.isTransactional ? 1 : 0
-  if (partitions.some(({ offset, startOffset }) => offset + markerCount < startOffset)) return 'out-of-range'
-  const isBehind = partitions.some(({ offset, endOffset }) => offset + markerCount < endOffset)
-  return isBehind && ageMs !== undefined && ageMs >= tombstoneRetentionMs ? 'too-old' : 'reuse'
+  const decisions = partitions.map((each) => decideResume({ ...each, isTransactional, ageMs, tombstoneRetentionMs }))
+  if (decisions.includes('truncated')) return 'truncated'
+  if (evidence.mayLackEntries) return 'reuse'
+  return decisions.find((decision) => decision !== 'resume') ?? 'reuse'
 }
 
 function differs(pair: ReuseEvidence['layout']): boolean {
@@ -80,6 +82,8 @@ export class CheckpointDetails {
   topicId: string | undefined
   /** The store needs no tombstone that the changelog could have compacted before this wall-clock time. */
   upToDateMs: number | undefined
+  /** The leader epoch of each offset of the position; -1 or missing if it is unknown. */
+  leaderEpochs: readonly number[] = []
   segments: SegmentLayout | undefined
   /** The layout that replaces `segments` when the store is rebuilt. Not saved. */
   nextSegments: SegmentLayout | undefined
@@ -89,6 +93,9 @@ export class CheckpointDetails {
   isUnlogged = false
   /** This process has accepted the state and has followed the changelog since. Not saved. */
   isFollowed = false
+  /** A reader has found a gap after the position, at which the state is too old to resume. Not saved. */
+  isOutdated = false
+  #freshness: Freshness[] = []
   #observed: { readonly endOffsets: readonly number[]; readonly atMs: number } | undefined
 
   /** Earlier releases move `position` without updating the details, which then no longer apply. */
@@ -97,10 +104,11 @@ export class CheckpointDetails {
     const saved = parseObject(text)
     if (saved.position !== position) return details
 
-    const { topicId, upToDateMs, storeTime, segmentMs, hasIndex } = saved
+    const { topicId, upToDateMs, leaderEpochs, storeTime, segmentMs, hasIndex } = saved
     details.isUnlogged = saved.isUnlogged === true
     if (typeof topicId === 'string') details.topicId = topicId
     if (typeof upToDateMs === 'number') details.upToDateMs = upToDateMs
+    if (Array.isArray(leaderEpochs) && leaderEpochs.every(Number.isInteger)) details.leaderEpochs = leaderEpochs
     if (typeof storeTime === 'number') details.storeTime = storeTime
     if (typeof segmentMs === 'number' && segmentMs > 0) details.segments = { segmentMs, hasIndex: hasIndex === true }
     return details
@@ -111,7 +119,26 @@ export class CheckpointDetails {
     const { topicId, upToDateMs, storeTime, segments } = this
     const isUnlogged = this.isUnlogged || undefined
     if ((topicId ?? upToDateMs ?? segments ?? isUnlogged) === undefined) return undefined
-    return JSON.stringify({ position, topicId, upToDateMs, isUnlogged, storeTime, ...segments })
+    const leaderEpochs = this.leaderEpochs.length > 0 ? this.leaderEpochs : undefined
+    return JSON.stringify({ position, topicId, upToDateMs, leaderEpochs, isUnlogged, storeTime, ...segments })
+  }
+
+  /** The same object for each reader of the store's `index`th partition, so that a new reader keeps its age. */
+  freshness(index: number): Freshness {
+    const { upToDateMs = 0 } = this
+    this.#freshness[index] ??= { upToDateMs, isLoading: false }
+    this.#freshness[index].upToDateMs = Math.max(this.#freshness[index].upToDateMs, upToDateMs)
+    return this.#freshness[index]
+  }
+
+  /** The store's age counts from now, because it is empty, or is kept although it is outdated. */
+  restartAge(partitionCount: number, freshness: Freshness): void {
+    this.#freshness = Array.from({ length: partitionCount }, () => ({ ...freshness }))
+  }
+
+  /** A running task has moved the position, which is valid in the log of this leader epoch. */
+  onLeaderEpoch(leaderEpoch: number): void {
+    this.leaderEpochs = leaderEpoch < 0 ? [] : [Math.max(leaderEpoch, ...this.leaderEpochs)]
   }
 
   /** Keeps an earlier observation until it is reached, so that a store that always lags a little still advances. */
@@ -128,6 +155,8 @@ export class CheckpointDetails {
   onCleared(): void {
     this.topicId = undefined
     this.upToDateMs = undefined
+    this.leaderEpochs = []
+    this.#freshness = []
     this.storeTime = undefined
     this.segments = this.nextSegments ?? this.segments
     this.nextSegments = undefined

@@ -2,6 +2,7 @@
 // exactly-once, both are in one transaction. A transaction's timeout starts with its first record, and any user
 // function may become slow, so records are buffered until the commit. Read-committed consumers could not see them
 // earlier anyway.
+import { FIND_LEADER_EPOCH } from '@odradek/client/resume'
 import { assert, OdradekError, type Uuid } from '@odradek/base'
 import {
   type CallOptions,
@@ -131,6 +132,11 @@ export class RecordCollector {
 
   /** The offset after the last record that this thread has written to the partition; 0 without one. */
   readonly writtenOffset = (topic: string, partition: number): number => this.#written.get(topic)?.[partition] ?? 0
+
+  /** The partition's leader epoch in the producer's metadata; -1 if it is unknown. */
+  leaderEpoch(topic: string, partition: number): number {
+    return this.#producer[FIND_LEADER_EPOCH](topic, partition)
+  }
 
   /** The limit is low because V8 grows its young generation by the size of the objects that survive a collection. */
   get isFull(): boolean {

@@ -183,6 +183,7 @@ export class StreamThread {
       consumer: this.#consumer,
       collector: this.#collector,
       upstream: this.#upstream,
+      global: host.global,
       slices: this.#slices,
       metrics: this.metrics,
       // Both the last fetch and the current fetch may wait for records for `fetchWaitMs`.
@@ -360,7 +361,7 @@ export class StreamThread {
   }
 
   #waitMs(pollMs: number): number {
-    if (this.#executor.isPaused) return pollMs
+    if (this.#executor.isPaused || this.#host.global.isRebuilding) return pollMs
     const next = Math.min(...this.#tasks.running().map(({ task }) => task.nextWallClockMs))
     return Math.max(0, Math.min(pollMs, next - this.#host.world.clock.now(), this.#nextCommitMs - this.#now()))
   }
@@ -414,7 +415,7 @@ export class StreamThread {
     if (!canCommit(this.#state)) return
 
     const isCommitted = await this.#commitOffsets(offsets)
-    if (isCommitted) this.#tasks.committed(running, this.#collector.writtenOffset, isRoutine)
+    if (isCommitted) this.#tasks.committed(running, { collector: this.#collector, consumer: this.#consumer, isRoutine })
 
     // The interval starts after the commit, or slow commits would leave no time for processing. A rejected commit is
     // retried sooner, after processing has had as much time as the commit took.

@@ -13,6 +13,7 @@ export interface ExecutorParts {
   readonly consumer: Consumer
   readonly collector: RecordCollector
   readonly upstream: UpstreamWatch
+  readonly global: { readonly isRebuilding: boolean }
   readonly slices: TimeSlices
   readonly metrics: ThreadMetrics
   /** The maximum age of the consumer's lag information while the brokers are responsive. */
@@ -84,6 +85,7 @@ export class TaskExecutor {
     if (this.isPaused) return
     slices.begin()
     for (const { task, partitions } of tasks.running()) {
+      if (this.#parts.global.isRebuilding) return
       slices.measure(() => {
         task.punctuateWallClock()
         task.followWallClock(() => this.#caughtUpAgoMs(partitions))
@@ -136,6 +138,7 @@ export class TaskExecutor {
   #canProcess(slot: TaskSlot): boolean {
     const { settings, consumer, metrics } = this.#parts
     const { task } = slot
+    if (this.#parts.global.isRebuilding) return false
     // Like restoration, a fill needs no input and continues while the application is paused.
     if (task.isFilling) return task.canProcess
     if (this.isPaused || !task.canProcess) return false

@@ -2,7 +2,7 @@
 // state of another instance's task. In Apache Kafka: TaskManager.
 
 import { assert, type OdradekError } from '@odradek/base'
-import { partitionKey, type TopicPartition } from '@odradek/client'
+import { type Consumer, partitionKey, type TopicPartition } from '@odradek/client'
 import { formatTaskId, RUNNING_TASK_OFFSET } from '../assignment/subscription-info.ts'
 import { TaskMetrics } from '../metrics/task-metrics.ts'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
@@ -30,6 +30,7 @@ import type { NodeGroup, SourceNode, TopologyBuilder } from '../topology/topolog
 import { checkTaskWithoutOffsets } from '../upgrade/missing-offsets.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
 import { type CommittedOffsets, committedTime } from './offset-metadata.ts'
+import type { RecordCollector } from './record-collector.ts'
 import { SkippedRecords } from './skipped-records.ts'
 import type { TimeSlices } from './time-slices.ts'
 import { unloggedDiskStores } from './unlogged-stores.ts'
@@ -63,6 +64,12 @@ export interface TasksEvents extends StandbyEvents {
   readonly abandoning: AbortSignal
   /** Waits for the application's code, and reports it as unfinished work meanwhile. */
   readonly waitFor: (kind: string, call: Promise<unknown> | undefined) => Promise<void>
+}
+
+interface Commit {
+  readonly collector: Pick<RecordCollector, 'writtenOffset' | 'leaderEpoch'>
+  readonly consumer: Pick<Consumer, 'consumedOffsets'>
+  readonly isRoutine: boolean
 }
 
 /** The maximum number of tasks that a thread restores concurrently. Each of them needs a consumer. */
@@ -285,6 +292,9 @@ export class ThreadTasks {
 
     const begin = (): void => {
       if (this.#slots.get(slot.task.id) !== slot || slot.task.isCancelled) return
+      // A processor may read global stores when it starts.
+      const rebuilding = this.#host.global.rebuilding
+      if (rebuilding !== undefined) return void rebuilding.then(begin).catch(this.#events.onFailure)
       assert(!slot.writer.isBusy && slot.stagedPositions.size === 0, 'a task starts after its bulk loads')
       slot.storage.commit(slot.positions)
       // A task that reads all its input again misses nothing that was deleted from its changelogs.
@@ -383,17 +393,23 @@ export class ThreadTasks {
   }
 
   /** Writes the committed state to disk, with the changelog offsets that it corresponds to. */
-  committed(slots: readonly TaskSlot[], endOf: (topic: string, partition: number) => number, isRoutine: boolean): void {
+  committed(slots: readonly TaskSlot[], { collector, consumer, isRoutine }: Commit): void {
     const { topology, options, world } = this.#host
     const isDue = !isRoutine || world.clock.monotonicMs() >= this.#nextWriteMs
     if (isDue) this.#nextWriteMs = world.clock.monotonicMs() + WRITE_MS
     this.maintenance.onCommitted(new Set(slots.map(({ task }) => task)))
+    const consumed = new Map(consumer.consumedOffsets().map((each) => [partitionKey(each.topic, each.partition), each]))
     for (const { task, storage, positions } of slots) {
       task.fills.hasUncommittedWork = false
       const offsets = new Map([...task.progress()].map(({ topic, offset }) => [topic, offset]))
       for (const [name, before] of positions) {
         const topic = storeChangelogTopic(topology, options.settings['application.id'], name)
-        const reached = topology.sourceChangelogs.has(name) ? (offsets.get(topic) ?? 0) : endOf(topic, task.partition)
+        const isSource = topology.sourceChangelogs.has(name)
+        const reached = isSource ? (offsets.get(topic) ?? 0) : collector.writtenOffset(topic, task.partition)
+        if (reached > before) {
+          const consumedEpoch = consumed.get(partitionKey(topic, task.partition))?.leaderEpoch ?? -1
+          storage.details(name).onLeaderEpoch(isSource ? consumedEpoch : collector.leaderEpoch(topic, task.partition))
+        }
         const position = Math.max(before, reached)
         positions.set(name, position)
         storage.details(name).onPosition([position])

@@ -189,6 +189,7 @@ export class FetchedRecords {
       if (this.#settings.checksCrc) batch.ensureValid()
       this.#batch = batch
       this.#read = 0
+      if (hasGap(batch, this.nextOffset)) this.state.gapCount++
       // Also for control batches: a marker ends its transaction even if the records are not in these bytes.
       const isAborted = this.#isAborted(batch)
       const isSkipped = batch.isControl || (batch.magic >= 2 && batch.nextOffset <= this.nextOffset) || isAborted
@@ -281,6 +282,13 @@ export class FetchedRecords {
     const message = `The records of ${at} cannot be read (seek past them to continue): ${error.message}${hint}`
     return new KafkaError(error.errorCode, { message, cause: error, retriable: false })
   }
+}
+
+/** Markers and aborted records are not gaps. A batch of an old format does not tell what it lacks. */
+function hasGap(batch: RecordBatch, nextOffset: number): boolean {
+  if (batch.lastOffset < nextOffset) return false
+  if (batch.magic < 2) return batch.lastOffset > nextOffset
+  return batch.baseOffset > nextOffset || batch.count < batch.nextOffset - batch.baseOffset
 }
 
 /** The offset after the last complete batch. Reads only headers, and stops at a damaged or truncated one. */

@@ -48,6 +48,8 @@ export class PartitionState {
   /** The next offset to fetch; it is ahead of `position` by the buffered records. */
   fetchOffset = -1
   bufferedBytes = 0
+  /** The number of batches that were read although the log lacks offsets in or before them, as after compaction. */
+  gapCount = 0
   /** The monotonic time in ms at which this partition's last records arrived. */
   arrivedAtMs = Number.NEGATIVE_INFINITY
   reset: ResetStrategy | undefined

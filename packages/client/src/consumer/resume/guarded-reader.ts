@@ -1,0 +1,208 @@
+// Polls for an owner that keeps a topic's contents, and asks `decideResume` before it returns any record.
+//
+// The owner seeks and polls only through the reader. Once a partition is stale, polls return no records until the owner
+// has moved that partition again, so an outdated state never appears to be up to date. Rebuilding is up to the owner.
+import { KafkaError } from '../../errors.ts'
+import { partitionKey, type TopicPartition } from '../../types.ts'
+import type { Consumer } from '../consumer.ts'
+import { ConsumerRecords } from '../consumer-records.ts'
+import type { PartitionState } from '../fetch/partition-state.ts'
+import { decideResume, type ResumeEvidence, type StaleReason } from './decide-resume.ts'
+import { type ConsumerInspection, INSPECT } from './inspection.ts'
+
+export interface ReadPosition {
+  readonly offset: number
+  /** -1 if it is unknown. */
+  readonly leaderEpoch: number
+}
+
+/** The age of the state that was read from a partition. The reader updates it, and an owner may pass it to the next. */
+export interface Freshness {
+  /** The state needs no tombstone that compaction could have found before this wall-clock time. */
+  upToDateMs: number
+  /** The state began empty, and has not reached the end of the partition yet. */
+  isLoading: boolean
+}
+
+export interface StalePartition extends TopicPartition {
+  readonly reason: StaleReason
+}
+
+export interface GuardedReaderOptions {
+  /** Called only when a log lacks offsets. Infinity if the topic is not compacted. */
+  readonly readTombstoneRetentionMs: (topic: string) => Promise<number> | number
+}
+
+interface Followed {
+  readonly state: PartitionState
+  readonly freshness: Freshness
+  /** The position after the records that were returned, and the counters of `state` at that time. */
+  position: ReadPosition
+  version: number
+  gapCount: number
+  /** The next confirmed end offset dates from `wallMs` or later. Monotonic clocks stop while a machine is suspended. */
+  asked: { readonly monotonicMs: number; readonly wallMs: number }
+  /** That end offset, until the position has reached it. */
+  target: number | undefined
+  reason: StaleReason | undefined
+}
+
+/**
+ * A load is judged by its pauses, and only by those of at least this length. Otherwise a topic that takes longer to
+ * read than it keeps its tombstones would be loaded forever.
+ */
+const LOADING_PAUSE_MS = 60_000
+const RETENTION_CACHE_MS = 60_000
+
+export class GuardedReader {
+  readonly #consumer: Consumer
+  readonly #inspection: ConsumerInspection
+  readonly #options: GuardedReaderOptions
+  readonly #followed = new Map<string, Followed>()
+  readonly #retentions = new Map<string, { readonly retentionMs: number; readonly atMs: number }>()
+
+  constructor(consumer: Consumer, options: GuardedReaderOptions) {
+    this.#consumer = consumer
+    this.#inspection = consumer[INSPECT]
+    this.#options = options
+  }
+
+  /** The partitions whose state has to be rebuilt. */
+  get stale(): StalePartition[] {
+    return [...this.#followed.values()].flatMap(({ state: { topic, partition }, reason }) =>
+      reason === undefined ? [] : [{ topic, partition, reason }]
+    )
+  }
+
+  /** The wall-clock time at which all partitions were last known to be up to date. */
+  get upToDateMs(): number {
+    return this.#followed.values().reduce((min, { freshness }) => Math.min(min, freshness.upToDateMs), Infinity)
+  }
+
+  /** Reads an assigned partition from its beginning, for an empty state. */
+  seekToBeginning(partition: TopicPartition): void {
+    this.#consumer.seekToBeginning([partition])
+    this.#follow(partition, { offset: 0, leaderEpoch: -1 }, { upToDateMs: this.#clock.now(), isLoading: true })
+  }
+
+  /** Reads an assigned partition from the position of an existing state. */
+  seek(partition: TopicPartition, position: ReadPosition, freshness: Freshness): void {
+    this.#consumer.seek(partition, position)
+    this.#follow(partition, position, freshness)
+  }
+
+  /** The position after the records that `poll` has returned, including transaction markers. */
+  position({ topic, partition }: TopicPartition): ReadPosition {
+    return this.#followed.get(partitionKey(topic, partition))?.position ?? { offset: 0, leaderEpoch: -1 }
+  }
+
+  /** Check `stale` after each call. */
+  async poll(options: { readonly timeoutMs: number; readonly signal?: AbortSignal }): Promise<ConsumerRecords> {
+    if (this.#isStale) return new ConsumerRecords([], [])
+    const records = await this.#consumer.poll(options)
+
+    const nowMs = this.#clock.now()
+    const observed = [...this.#followed.values()].map((followed) => this.#observe(followed, nowMs))
+    let isAccepted = false
+    try {
+      for (const { followed, evidence } of observed) {
+        // The topic's configuration is requested only if the decision depends on it.
+        let decision = decideResume({ ...evidence, tombstoneRetentionMs: 0 })
+        if (decision === 'too-old')
+          decision = decideResume({ ...evidence, tombstoneRetentionMs: await this.#readRetentionMs(followed) })
+        if (decision !== 'resume') followed.reason = decision
+      }
+      isAccepted = !this.#isStale
+    } catch (error) {
+      // As with a failed fetch, the next poll tries again.
+      if (!(error instanceof KafkaError && error.retriable)) throw error
+    } finally {
+      // The records of this poll are dropped, so a later poll has to read them again.
+      if (!isAccepted) this.#rewind(observed)
+    }
+    if (!isAccepted) return new ConsumerRecords([], [])
+
+    for (const each of observed) this.#accept(each, nowMs)
+    return records
+  }
+
+  get #clock() {
+    return this.#inspection.cluster.world.clock
+  }
+
+  get #isStale(): boolean {
+    return this.#followed.values().some(({ reason }) => reason !== undefined)
+  }
+
+  #follow(partition: TopicPartition, position: ReadPosition, freshness: Freshness): void {
+    const state = this.#inspection.state(partition)
+    const { version, gapCount, key } = state
+    const asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }
+    const followed = { state, freshness, position, version, gapCount, asked, target: undefined, reason: undefined }
+    this.#followed.set(key, followed)
+  }
+
+  /** Copies the consumer's state, which may change while the topic's configuration is requested. */
+  #observe(followed: Followed, nowMs: number): Observation {
+    const { state, freshness } = followed
+    const { version, gapCount } = state
+    const ageMs = nowMs - freshness.upToDateMs
+    const evidence = {
+      offset: followed.position.offset,
+      isReset: version !== followed.version,
+      hasGap: gapCount !== followed.gapCount,
+      ageMs: freshness.isLoading && ageMs < LOADING_PAUSE_MS ? undefined : ageMs
+    }
+
+    const { offset, epoch: leaderEpoch } = state.position
+    const lag = state.lag(this.#inspection.isolation)
+    const isEndKnown = lag !== undefined && this.#inspection.fetcher.endSeenAtMs(state) >= followed.asked.monotonicMs
+    const position = state.hasPosition ? { offset, leaderEpoch } : followed.position
+    return { followed, evidence, version, gapCount, position, end: isEndKnown ? offset + lag : undefined }
+  }
+
+  #accept({ followed, version, gapCount, position, end }: Observation, nowMs: number): void {
+    const { freshness } = followed
+    if (freshness.isLoading && position.offset > followed.position.offset) freshness.upToDateMs = nowMs
+    followed.position = position
+    followed.version = version
+    followed.gapCount = gapCount
+
+    // The target is kept until it is reached, so that a reader that always lags a little still advances.
+    followed.target ??= end
+    if (followed.target === undefined || position.offset < followed.target) return
+    freshness.upToDateMs = freshness.isLoading ? Math.max(freshness.upToDateMs, followed.asked.wallMs) : followed.asked.wallMs
+    freshness.isLoading = false
+    followed.target = undefined
+    followed.asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }
+  }
+
+  #rewind(observed: readonly Observation[]): void {
+    for (const { followed } of observed) {
+      const { state, position, freshness } = followed
+      if (followed.reason !== undefined || state.isGone) continue
+      if (position.offset === 0) this.seekToBeginning(state)
+      // A seek would hide a reset.
+      else if (state.version !== followed.version) followed.reason = 'reset'
+      else {
+        this.#consumer.seek(state, { ...position, inTopicId: state.topicId })
+        this.#follow(state, position, freshness)
+      }
+    }
+  }
+
+  async #readRetentionMs({ state: { topic } }: Followed): Promise<number> {
+    const atMs = this.#clock.now()
+    const known = this.#retentions.get(topic)
+    if (known !== undefined && Math.abs(atMs - known.atMs) < RETENTION_CACHE_MS) return known.retentionMs
+    const retentionMs = await this.#options.readTombstoneRetentionMs(topic)
+    this.#retentions.set(topic, { retentionMs, atMs })
+    return retentionMs
+  }
+}
+
+interface Observation extends Pick<Followed, 'position' | 'version' | 'gapCount'> {
+  readonly followed: Followed
+  readonly evidence: ResumeEvidence
+  readonly end: number | undefined
+}
