@@ -20,7 +20,7 @@ export const pauseMutants: readonly Mutant[] = [
     name: 'pauses: a registry ignores missed tombstones',
     breaks: 'O3',
     file: 'packages/registry-server/src/store.ts',
-    edits: [['await this.#reload()', 'void 0']],
+    edits: [['await this.#reload(end)', 'this.#position = end']],
     killedBy: {
       file: 'packages/registry-server/test/pauses.sim.ts',
       title: 'knows the deletions whose tombstones are gone'
@@ -29,8 +29,8 @@ export const pauseMutants: readonly Mutant[] = [
   {
     name: 'pauses: a registry takes any single missing offset for a marker',
     breaks: 'O3',
-    file: 'packages/registry-server/src/offset-gaps.ts',
-    edits: [['(isTransactional ? 2 : 1)', '2']],
+    file: 'packages/client/src/consumer/fetch/fetched-records.ts',
+    edits: [['batch.baseOffset > nextOffset ||', 'batch.baseOffset > nextOffset + 1 ||']],
     killedBy: {
       file: 'packages/registry-server/test/pauses.sim.ts',
       title: 'a single missing offset after a record without a transaction'
@@ -39,8 +39,8 @@ export const pauseMutants: readonly Mutant[] = [
   {
     name: 'pauses: a registry reloads after each aborted write',
     breaks: 'X1',
-    file: 'packages/registry-server/src/store.ts',
-    edits: [[' && (await this.#wasCompacted(firstOffset))', '']],
+    file: 'packages/client/src/consumer/fetch/fetched-records.ts',
+    edits: [['if (hasGap(batch, this.nextOffset))', 'if (batch.isControl || hasGap(batch, this.nextOffset))']],
     killedBy: {
       file: 'packages/registry-server/test/pauses.sim.ts',
       title: 'markers and aborted records do not make an instance read its topic again'

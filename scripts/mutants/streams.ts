@@ -171,7 +171,7 @@ export const streamsMutants: MutantsBySimulation = {
     {
       name: 'a store that lacks only a transaction marker is rebuilt',
       breaks: 'Streams state survives a pause',
-      file: 'packages/streams/src/state/checkpoint.ts',
+      file: 'packages/client/src/consumer/resume/decide-resume.ts',
       edits: [['offset + markerCount < startOffset', 'offset < startOffset']],
       killedBy: {
         file: 'packages/streams/test/state/checkpoint.test.ts',

@@ -116,6 +116,12 @@ export class GlobalStores {
     await this.#opening
     if (this.#isClosing) return
 
+    await this.#loadAndFollow(consumer, listener).catch((error) => {
+      if (!this.#isClosing) throw error
+    })
+  }
+
+  async #loadAndFollow(consumer: Consumer, listener: StateRestoreListener | undefined): Promise<void> {
     let reading = await this.#seekToStores(consumer)
     this.task.start()
     if (!(await this.#finishRecords())) return
@@ -194,7 +200,6 @@ export class GlobalStores {
       if (active.length === 0) return
       for (const task of active) task.wantsCommit = true
       await sleep(this.#world, RETRY_MS, this.#closing.signal)
-      this.#closing.signal.throwIfAborted()
     }
   }
 

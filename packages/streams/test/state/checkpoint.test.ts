@@ -41,6 +41,8 @@ test('local state is rebuilt only on evidence that it may differ from its change
     [at(5, 10), 'reuse'],
     [at(10, 4), 'out-of-range'],
     [at(11), 'out-of-range'],
+    [{ partitions: [{ offset: 8, startOffset: 0, endOffset: 10, epochEndOffset: 7 }] }, 'truncated'],
+    [{ partitions: [{ offset: 8, startOffset: 0, endOffset: 10, epochEndOffset: 8 }] }, 'reuse'],
     [{ ...at(4), isTransactional: true }, 'reuse'],
     [{ ...at(3), isTransactional: true }, 'out-of-range'],
     [{ ...at(3), mayLackEntries: true }, 'reuse'],
@@ -68,6 +70,16 @@ test('details advance when an observed end offset is reached, and apply only to 
   assert.equal(CheckpointDetails.decode(details.encode('7'), '7').upToDateMs, 100)
   for (const text of [details.encode('6'), '{', 'null'])
     assert.equal(CheckpointDetails.decode(text, '7').upToDateMs, undefined)
+})
+
+test('details keep their leader epochs, and those of a release without epochs stay valid', () => {
+  const details = CheckpointDetails.decode('{"position":"7","topicId":"a","upToDateMs":5}', '7')
+  assert.deepEqual([details.topicId, details.upToDateMs, details.leaderEpochs], ['a', 5, []])
+  details.onLeaderEpoch(3)
+  details.onLeaderEpoch(2)
+  assert.deepEqual(JSON.parse(details.encode('8') ?? ''), { position: '8', topicId: 'a', upToDateMs: 5, leaderEpochs: [3] })
+  assert.deepEqual(CheckpointDetails.decode(details.encode('8'), '8').leaderEpochs, [3])
+  assert.deepEqual(CheckpointDetails.decode(details.encode('8'), '9').leaderEpochs, [])
 })
 
 test('only in-memory stores without uncommitted changes are handed over, isolated from their old task', () => {

@@ -9,7 +9,7 @@ import type { Consumer } from '../consumer.ts'
 import { INSPECT } from './inspection.ts'
 
 /** Kafka's default, which is assumed without the permission to describe a topic's configuration. */
-const DELETE_RETENTION_MS = 86_400_000
+export const DELETE_RETENTION_MS = 86_400_000
 
 export interface TopicCleanup {
   /** Infinity if the topic is not compacted. */

@@ -12,6 +12,8 @@ import { describeTopics } from '../../../admin/topics.ts'
 import type { Consumer } from '../../../consumer/consumer.ts'
 import type { ConsumerOptions } from '../../../consumer/options.ts'
 import type { ConsumerRecord } from '../../../consumer/record.ts'
+import { DELETE_RETENTION_MS } from '../../../consumer/resume/evidence.ts'
+import { GuardedReader, type ReadPosition } from '../../../consumer/resume/guarded-reader.ts'
 import { illegalState, toKafkaError } from '../../../errors.ts'
 import type { DeadLetter } from '../../../failures/copies.ts'
 import type { Cluster } from '../../../network/cluster.ts'
@@ -57,6 +59,7 @@ interface Entry extends Pick<ParkedState, 'owner' | 'timestamp' | 'topicId' | 'a
 const KEY_HEADER = 'aside.key'
 const POLL_MS = 100
 const CLOSE_MS = 100
+const BEGINNING: ReadPosition = { offset: 0, leaderEpoch: -1 }
 const SETTINGS = {
   // A point-in-time restore compares these records with acknowledgements, whose timestamps come from a broker.
   'message.timestamp.type': 'LogAppendTime',
@@ -76,7 +79,9 @@ export class ParkingLog {
   readonly #options: ParkingLogOptions
   #topicId: string | undefined
   #jobsTopicId: string | undefined
-  #position = 0
+  #position = BEGINNING
+  /** The wall-clock time at which the last complete `catchUp` began. */
+  #upToDateMs = 0
   #reader: Consumer | undefined
 
   constructor(options: ParkingLogOptions) {
@@ -114,22 +119,30 @@ export class ParkingLog {
     const topicId = (await this.#findTopic(this.topic, { signal }))?.topicId
     if (topicId !== this.#topicId) {
       this.#topicId = topicId
-      this.#position = 0
+      this.#position = BEGINNING
       this.entries.clear()
     }
     if (topicId === undefined) return
 
-    const [end] = (await this.#openReader().endOffsets([{ topic: this.topic, partition: 0 }], { signal })).values()
-    for await (const record of this.#readRange(this.#position, end, signal)) {
-      this.#position = record.offset + 1
+    const { entries } = this
+    const { offset: knownEnd } = this.#position
+    const onRecord = (target: Map<string, Entry>, record: ConsumerRecord): void => {
       const id = this.#readId(record)
-      if (id === undefined) continue
+      if (id === undefined) return
 
       const job = decode(id, record)
-      if (job === undefined) this.entries.delete(id)
-      else this.entries.set(id, { ...job.state, offset: record.offset })
-      onJob?.(id, job)
+      if (job === undefined) target.delete(id)
+      else target.set(id, { ...job.state, offset: record.offset })
+      if (record.offset >= knownEnd) onJob?.(id, job)
     }
+
+    const nowMs = this.#options.cluster.world.clock.now()
+    const isResumed = await this.#readToEnd(this.#position, signal, (records, position) => {
+      for (const record of records) onRecord(entries, record)
+      this.#position = position
+    })
+    if (!isResumed) await this.#rebuild(signal, onRecord)
+    this.#upToDateMs = nowMs
 
     // This comes last, so that the id is not older than any entry.
     if (this.entries.size > 0) this.#jobsTopicId = await this.findJobsTopicId(signal)
@@ -194,6 +207,49 @@ export class ParkingLog {
 
   async close(): Promise<void> {
     await this.#reader?.close({ timeoutMs: CLOSE_MS })
+  }
+
+  /** Reads the topic from its beginning, and keeps the present entries until that is complete. */
+  async #rebuild(signal: AbortSignal, onRecord: (target: Map<string, Entry>, record: ConsumerRecord) => void): Promise<void> {
+    const entries = new Map<string, Entry>()
+    let reached = BEGINNING
+    const isComplete = await this.#readToEnd(BEGINNING, signal, (records, position) => {
+      for (const record of records) onRecord(entries, record)
+      reached = position
+    })
+    if (!isComplete) throw illegalState(`${this.topic} has lost records while it was being read`)
+
+    this.entries.clear()
+    for (const [id, entry] of entries) this.entries.set(id, entry)
+    this.#position = reached
+  }
+
+  /** Returns false if the entries that were read up to `from` have to be rebuilt. */
+  async #readToEnd(
+    from: ReadPosition,
+    signal: AbortSignal,
+    onRecords: (records: Iterable<ConsumerRecord>, position: ReadPosition) => void
+  ): Promise<boolean> {
+    const consumer = this.#openReader()
+    const partition = { topic: this.topic, partition: 0 }
+    const [end] = (await consumer.endOffsets([partition], { signal })).values()
+    if (end <= from.offset) return end === from.offset
+
+    const readTombstoneRetentionMs = async (): Promise<number> => {
+      const setting = readSetting(this.#options.cluster, this.topic, 'delete.retention.ms', { signal })
+      return Number((await setting.catch(() => undefined))?.value ?? DELETE_RETENTION_MS)
+    }
+    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs })
+    consumer.assign([partition])
+    if (from.offset === 0) reader.seekToBeginning(partition)
+    else reader.seek(partition, from, { upToDateMs: this.#upToDateMs, isLoading: false })
+
+    while (reader.position(partition).offset < end) {
+      const records = await reader.poll({ timeoutMs: POLL_MS, signal })
+      if (reader.stale.length > 0) return false
+      onRecords(records, reader.position(partition))
+    }
+    return true
   }
 
   /** Undefined for the records of other groups. An id has no slash. */

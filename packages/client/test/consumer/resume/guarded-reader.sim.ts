@@ -1,0 +1,118 @@
+// The guarded reader and the index of parked jobs, against a broker whose cleaner runs often.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
+import { ErrorCode } from '@odradek/protocol'
+import { GuardedReader } from '../../../src/consumer/resume/guarded-reader.ts'
+import { INSPECT } from '../../../src/consumer/resume/inspection.ts'
+import { KafkaError } from '../../../src/errors.ts'
+import { ParkingLog } from '../../../src/share/worker/apache/parking-log.ts'
+
+const DAY_MS = 86_400_000
+const partition = { topic: 't', partition: 0 }
+const settings = {
+  'log.cleanup.policy': 'compact',
+  'log.cleaner.backoff.ms': '200',
+  'log.cleaner.min.cleanable.ratio': '0',
+  'log.initial.task.delay.ms': '0',
+  'log.roll.ms': '500'
+}
+
+/** Writes one key twice in a batch, and waits until the cleaner has removed the first record. */
+async function writeGap(cluster: SimulatedCluster): Promise<void> {
+  await using producer = cluster.kafka.producer()
+  await producer.sendBatch('t', [...'aab'].map((key) => ({ key, value: 'v' })))
+  await cluster.sleep(1000)
+  await producer.send('t', { key: 'c', value: 'v' })
+  await cluster.sleep(1000)
+}
+
+async function openReader(cluster: SimulatedCluster, readTombstoneRetentionMs = () => DAY_MS) {
+  const node = cluster.sim.node('reader')
+  const consumer = cluster.connect(node.world).consumer({ autoOffsetReset: 'earliest' })
+  const reader = new GuardedReader(consumer, { readTombstoneRetentionMs })
+  consumer.assign([partition])
+  reader.seekToBeginning(partition)
+  /** Returns the keys that arrive within a few polls. */
+  const read = async (): Promise<string> => {
+    let keys = ''
+    for (let polls = 0; polls < 5; polls++) {
+      for (const { rawKey } of await reader.poll({ timeoutMs: 500 })) keys += rawKey
+    }
+    return keys
+  }
+  const missGap = async (awayMs: number): Promise<void> => {
+    node.suspend()
+    await cluster.sleep(600)
+    cluster.sim.jumpWallClocks(awayMs)
+    await writeGap(cluster)
+    node.resume()
+  }
+
+  await cluster.kafka.producer().send('t', { key: 'x', value: 'v' })
+  assert.equal(await read(), 'x')
+  return { reader, read, missGap }
+}
+
+test('a gap stops a reader only if it was away for as long as tombstones are kept', () =>
+  withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    const { reader, read, missGap } = await openReader(cluster)
+    cluster.sim.jumpWallClocks(2 * DAY_MS)
+    assert.equal(await read(), '', 'idle time is not age')
+    await missGap(DAY_MS / 2)
+    assert.deepEqual([await read(), reader.stale], ['abc', []])
+
+    await missGap(DAY_MS)
+    assert.deepEqual([await read(), reader.stale], ['', [{ ...partition, reason: 'too-old' }]])
+    assert.equal(reader.position(partition).offset, 5)
+  }))
+
+test('a reader loses no record if the retention cannot be read', () =>
+  withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    let calls = 0
+    const { read, missGap } = await openReader(cluster, () => {
+      if (calls++ === 0) throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT)
+      return DAY_MS
+    })
+    await missGap(0)
+    assert.deepEqual([await read(), calls], ['abc', 2])
+  }))
+
+test('a topic that keeps no tombstones can be loaded', () =>
+  withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    await cluster.kafka.producer().send('t', { key: 'x', value: 'v' })
+    await writeGap(cluster)
+    const consumer = cluster.kafka.consumer({ maxPollRecords: 1 })
+    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => 0 })
+    consumer.assign([partition])
+    reader.seekToBeginning(partition)
+    for (const key of 'xabc') {
+      assert.equal([...(await reader.poll({ timeoutMs: 1000 }))].map(({ rawKey }) => rawKey).join(), key)
+      cluster.sim.jumpWallClocks(50_000)
+    }
+  }))
+
+test('a queue worker forgets a parked job whose tombstone it has missed', () =>
+  withCluster({ settings, topics: { jobs: 1, 'jobs.set-aside': 1 } }, async (cluster) => {
+    const { kafka } = cluster
+    const options = { cluster: kafka.consumer()[INSPECT].cluster, jobsTopic: 'jobs', groupId: 'g' }
+    const log = new ParkingLog({ ...options, createReader: (settings) => kafka.consumer(settings) })
+    const state = { owner: '', deliveryCount: 1, topicId: 'id', asideTopicId: undefined, partition: 0, offset: 0, timestamp: 0, timestampType: 'CreateTime' } as const
+    const producer = kafka.producer()
+    const write = async (id: string, isFinished = false): Promise<void> => {
+      const { topic, key, value, headers } = log.encode(id, isFinished ? undefined : { id, state, key: null, value: null, headers: [] })
+      await producer.send(topic, { key, value, headers })
+    }
+    const { signal } = new AbortController()
+
+    await write('finished')
+    await log.catchUp(signal)
+    await write('finished', true)
+    for (const id of 'abc') {
+      cluster.sim.jumpWallClocks(2 * DAY_MS)
+      await write(id)
+      await cluster.sleep(1000)
+    }
+    await log.catchUp(signal)
+    assert.deepEqual([...log.entries.keys()], [...'abc'])
+  }))

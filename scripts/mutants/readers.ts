@@ -1,0 +1,67 @@
+// Bugs in the readers that keep a topic's contents.
+import type { Mutant } from './mutant.ts'
+
+const breaks = "A reader has every key's last value"
+const guard = 'packages/client/src/consumer/resume/guarded-reader.ts'
+const guardTest = 'packages/client/test/consumer/resume/guarded-reader.sim.ts'
+const connectTest = 'packages/connect/test/distributed/topic-log.sim.ts'
+const streamsTest = 'test/cluster/readers/streams.sim.ts'
+
+export const readerMutants: readonly Mutant[] = [
+  {
+    name: 'readers: a gap within a batch goes unnoticed',
+    breaks,
+    file: 'packages/client/src/consumer/fetch/fetched-records.ts',
+    edits: [[' || batch.count < batch.nextOffset - batch.baseOffset', '']],
+    killedBy: { file: guardTest, title: 'a reader loses no record if the retention cannot be read' }
+  },
+  {
+    name: 'readers: the records of a failed poll are skipped',
+    breaks,
+    file: guard,
+    edits: [['if (!isAccepted) this.#rewind(observed)', '']],
+    killedBy: { file: guardTest, title: 'a reader loses no record if the retention cannot be read' }
+  },
+  {
+    name: 'readers: a reset goes unnoticed',
+    breaks,
+    file: guard,
+    edits: [['isReset: version !== followed.version', 'isReset: false']],
+    killedBy: { file: connectTest, title: 'a worker forgets the entries of a topic that was recreated' }
+  },
+  {
+    name: 'readers: a queue worker keeps its outdated index',
+    breaks,
+    file: 'packages/client/src/share/worker/apache/parking-log.ts',
+    edits: [['if (!isResumed)', 'if (false)']],
+    killedBy: { file: guardTest, title: 'a queue worker forgets a parked job' }
+  },
+  {
+    name: 'readers: a worker starts work before it has caught up',
+    breaks,
+    file: 'packages/connect/src/distributed/herder.ts',
+    edits: [[' || !this.#configs.isCurrent', '']],
+    killedBy: { file: connectTest, title: 'missed its tombstone (returns alone)' }
+  },
+  {
+    name: 'readers: a standby resumes after a gap',
+    breaks,
+    file: 'packages/streams/src/restore/verify-state.ts',
+    edits: [['if (isOutdated) return Number.MAX_SAFE_INTEGER', '']],
+    killedBy: { file: streamsTest, title: 'a standby rebuilds after missed tombstones' }
+  },
+  {
+    name: 'readers: a task saves no leader epoch',
+    breaks,
+    file: 'packages/streams/src/state/checkpoint.ts',
+    edits: [['leaderEpoch < 0 ? [] :', 'true ? [] :']],
+    killedBy: { file: streamsTest, title: 'a task store on disk is rebuilt after an unclean election' }
+  },
+  {
+    name: 'readers: tasks read a global store while it is rebuilt',
+    breaks,
+    file: 'packages/streams/src/thread/task-executor.ts',
+    edits: [['if (this.#parts.global.isRebuilding) return false', '']],
+    killedBy: { file: streamsTest, title: 'no record is joined with a global table while it is rebuilt' }
+  }
+]

@@ -1,0 +1,152 @@
+// Streams' standbys, global tables and checkpoints, after their topic has lost what they need.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { string } from '@odradek/client'
+import { KafkaStreams, StreamsBuilder, type StreamsOptions } from '@odradek/streams'
+import { simulate } from '@odradek/testkit'
+import { CALM } from '@odradek/testkit/cluster'
+import { CheckpointDetails } from '../../../packages/streams/src/state/checkpoint.ts'
+import { StateFolder } from '../../../packages/streams/src/state/disk/state-folder.ts'
+import { type Checkpoints, MemoryStorage } from '../../../packages/streams/src/state/task-storage.ts'
+import { range, Topic } from './topic.ts'
+
+const CHANGELOG = 'app-s-changelog'
+const text = { key: string(), value: string() }
+const table = (builder: StreamsBuilder) => builder.stream('in', text).toTable({ ...text, store: 's' })
+const globalTable = (builder: StreamsBuilder) => builder.globalTable(CHANGELOG, { ...text, store: 's' })
+
+function withTopic(scenario: (topic: Topic) => Promise<void>): Promise<unknown> {
+  return simulate(CALM, async (sim) => {
+    const run = async (): Promise<void> => {
+      const topic = await Topic.start(sim, CHANGELOG)
+      const onFirstBroker = ['in', 'out', '__consumer_offsets'].map((name) => ({ name, replicasAssignments: { 0: [1] } }))
+      await topic.cluster.admin.createTopics(onFirstBroker)
+      await scenario(topic)
+    }
+    await sim.complete(run(), { maxVirtualMs: 900_000 })
+  })
+}
+
+async function start(topic: Topic, host: string, program: (builder: StreamsBuilder) => unknown, options: StreamsOptions = {}) {
+  const { world, rebuilds, errors } = topic.machine(host)
+  const builder = new StreamsBuilder()
+  program(builder)
+  const consumer = { sessionTimeoutMs: 60_000, heartbeatIntervalMs: 500 }
+  const { brokers } = topic.cluster
+  const streams = new KafkaStreams(builder.build(), { applicationId: 'app', brokers, world, consumer, commitIntervalMs: 200, ...options })
+  await streams.start()
+  const entries = () => new Map(streams.keyValueStore('s', { staleStores: true }).all())
+  return { streams, rebuilds, errors, entries }
+}
+
+async function send({ cluster }: Topic, keys: readonly string[], value: string | null): Promise<void> {
+  await using producer = cluster.kafka.producer()
+  await producer.sendBatch('in', keys.map((key) => ({ key, value })))
+  await cluster.sleep(700)
+}
+
+test('a standby rebuilds after missed tombstones and after an unclean election, but not without DescribeConfigs', () =>
+  withTopic(async (topic) => {
+    const { cluster } = topic
+    await start(topic, 'active', table, { numStandbyReplicas: 1 })
+    await send(topic, range(20), 'v')
+    const standby = await start(topic, 'standby', table, { numStandbyReplicas: 1 })
+    const expectRebuilds = async (count: number): Promise<void> => {
+      await cluster.sleep(12_000)
+      assert.deepEqual(standby.entries(), await topic.table())
+      assert.deepEqual([standby.rebuilds.length, standby.errors], [count, []])
+    }
+    const pause = async (keys: readonly string[], value: string | null): Promise<void> => {
+      cluster.sim.node('standby').suspend()
+      await cluster.sleep(600)
+      await send(topic, keys, value)
+      await topic.compact()
+      cluster.sim.node('standby').resume()
+    }
+    await expectRebuilds(0)
+
+    {
+      using _denial = cluster.inject('DescribeConfigs', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+      await pause(range(5), 'w')
+      await expectRebuilds(0)
+    }
+    cluster.sim.jumpWallClocks(60_000)
+    await pause(range(5), null)
+    await expectRebuilds(1)
+
+    await topic.failOver({ isClean: false }, () => send(topic, range(5, 5), null))
+    await topic.put(range(20, 100))
+    await expectRebuilds(2)
+  }))
+
+test('no record is joined with a global table while it is rebuilt', () =>
+  withTopic(async (topic) => {
+    const { cluster } = topic
+    const join = (builder: StreamsBuilder) =>
+      builder
+        .stream('in', text)
+        .leftJoin(globalTable(builder), (key) => key, (_, found) => found ?? 'missing')
+        .to('out', text)
+    await topic.put(['deleted'])
+    for (const key of range(20)) await topic.put([key], 'found')
+    const { rebuilds, entries } = await start(topic, 'a', join, { globalConsumer: { maxPartitionFetchBytes: 1 } })
+
+    cluster.sim.node('a').suspend()
+    await cluster.sleep(600)
+    await topic.put(['deleted'], null)
+    await topic.compact()
+    using _slow = cluster.inject('Fetch', { delayMs: 100 })
+    cluster.sim.node('a').resume()
+    for (const _ of range(6)) await send(topic, ['k19'], 'v')
+
+    await cluster.until(async () => (await cluster.values('out')).length === 6)
+    assert.deepEqual(new Set(await cluster.values('out')), new Set(['found']))
+    assert.deepEqual([rebuilds.length, entries().has('deleted')], [1, false])
+  }))
+
+/** Replaces LMDB, which cannot run in virtual time. Only committed details survive a close. */
+class DurableStorage extends MemoryStorage {
+  readonly offsetSum = 0
+  override readonly memory = new MemoryStorage()
+  #saved: string | undefined
+
+  override commit(checkpoints: Checkpoints): void {
+    super.commit(checkpoints)
+    this.#saved = this.details('s').encode('')
+  }
+
+  override async close(): Promise<void> {
+    this.details('s').onCleared()
+    Object.assign(this.details('s'), CheckpointDetails.decode(this.#saved, ''))
+  }
+}
+
+for (const [kind, program] of Object.entries({ task: table, global: globalTable })) {
+  test(`a ${kind} store on disk is rebuilt after an unclean election, although its topic has grown again`, (t) => {
+    const storage = new DurableStorage()
+    for (const method of ['openTask', 'openGlobal'] as const) t.mock.method(StateFolder.prototype, method, async () => storage)
+
+    return withTopic(async (topic) => {
+      const configs = [{ op: 'SET', name: 'delete.retention.ms', value: '86400000' }] as const
+      await topic.cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: CHANGELOG, ops: configs }])
+      const rebuildCounts: number[] = []
+      const run = async (keys: readonly string[], value: string | null): Promise<void> => {
+        const { streams, rebuilds, entries } = await start(topic, 'a', program, { stateDir: '/state' })
+        if (kind === 'task') await send(topic, keys, value)
+        else await topic.put(keys, value)
+        await topic.cluster.sleep(1000)
+        assert.deepEqual(entries(), await topic.table())
+        await streams.close()
+        rebuildCounts.push(rebuilds.length)
+      }
+
+      await topic.failOver({ isClean: true }, () => run(range(20), 'v'))
+      await topic.failOver({ isClean: true }, () => run(range(5), 'w'))
+      await topic.failOver({ isClean: false }, () => run(range(5), null))
+      await topic.put(range(20, 100))
+      await run(['last'], 'v')
+      await run(['last'], 'w')
+      assert.deepEqual(rebuildCounts, [0, 0, 0, 1, 0])
+    })
+  })
+}
