@@ -14,6 +14,7 @@ import { offsetMutants } from './offsets.ts'
 import { pauseMutants } from './pauses.ts'
 import { producerMutants } from './producers.ts'
 import { quorumMutants } from './quorum.ts'
+import { readerMutants } from './readers.ts'
 import { registryHistoryMutants } from './registry-histories.ts'
 import { removalMutants } from './removals.ts'
 import { replayMutants } from './replays.ts'
@@ -57,6 +58,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...registryHistoryMutants,
   ...changelogMutants,
   ...removalMutants,
+  ...readerMutants,
   ...replayMutants,
   ...routeMutants,
   ...pauseMutants,

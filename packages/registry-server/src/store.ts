@@ -121,7 +121,11 @@ export class Store {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await Promise.allSettled([this.#admin.close(), this.#reading?.consumer.close(), this.#producer?.close({ timeoutMs: 0 })])
+    await Promise.allSettled([
+      this.#admin.close(),
+      this.#reading?.consumer.close(),
+      this.#producer?.close({ timeoutMs: 0 })
+    ])
   }
 
   async #writeUntil<T>(deadlineMs: number, decide: (state: State) => Decision<T>): Promise<T> {

@@ -14,10 +14,15 @@ const HOST = 'reader'
 async function startReaders({ name, cluster }: Topic, { world }: ReturnType<Topic['machine']>) {
   const builder = new StreamsBuilder()
   builder.globalTable(name, { key: string(), value: string(), store: 's' })
-  const globalConsumer = { isolationLevel: 'read_committed' } as const
-  const streams = new KafkaStreams(builder.build(), { applicationId: 'app', brokers: cluster.brokers, world, globalConsumer })
+  const streams = new KafkaStreams(builder.build(), { applicationId: 'app', brokers: cluster.brokers, world })
   await streams.start()
-  const backing = new LogBacking({ world, kafka: cluster.connect(world), topic: name, clientId: 'worker', isReadCommitted: true })
+  const backing = new LogBacking({
+    world,
+    kafka: cluster.connect(world),
+    topic: name,
+    clientId: 'worker',
+    isReadCommitted: true
+  })
   const offsets = await backing.load()
 
   /** Undefined while the store refuses queries. */
@@ -52,10 +57,23 @@ function createSteps(topic: Topic, pick: (count: number) => number): Record<stri
   const allow = (count: number) => () => count
 
   return {
-    compaction: () => change().then(() => topic.compact()).then(allow(0)),
-    'idle topic': () => cluster.sleep(2 * RETENTION_MS).then(change).then(allow(0)),
-    'short pause': () => away(() => change().then(() => cluster.sleep(1500)).then(change)).then(allow(0)),
-    'long pause without removals': () => away(() => cluster.sleep(2 * RETENTION_MS).then(() => topic.put(someKeys()))).then(allow(0)),
+    compaction: () =>
+      change()
+        .then(() => topic.compact())
+        .then(allow(0)),
+    'idle topic': () =>
+      cluster
+        .sleep(2 * RETENTION_MS)
+        .then(change)
+        .then(allow(0)),
+    'short pause': () =>
+      away(() =>
+        change()
+          .then(() => cluster.sleep(1500))
+          .then(change)
+      ).then(allow(0)),
+    'long pause without removals': () =>
+      away(() => cluster.sleep(2 * RETENTION_MS).then(() => topic.put(someKeys()))).then(allow(0)),
     'clean election': () => topic.failOver({ isClean: true }, change).then(allow(0)),
     'long pause': () => away(() => change().then(() => topic.compact())).then(allow(1)),
     // The partitions may learn of their new leader one after the other.
@@ -72,7 +90,10 @@ function createSteps(topic: Topic, pick: (count: number) => number): Record<stri
   }
 }
 
-sweepSeeds('readers end with the entries of their topic, and rebuild only after a loss', { seeds: 2, simulation: CALM }, async (sim, seed) => {
+sweepSeeds(
+  'readers end with the entries of their topic, and rebuild only after a loss',
+  { seeds: 2, simulation: CALM },
+  async (sim, seed) => {
     const run = async (): Promise<void> => {
       const topic = await Topic.start(sim, 'table', 1 + (seed % 2))
       const machine = topic.machine(HOST)
@@ -100,4 +121,5 @@ sweepSeeds('readers end with the entries of their topic, and rebuild only after 
       assert.deepEqual(machine.errors, [])
     }
     await sim.complete(run(), { maxVirtualMs: 1_800_000 })
-  })
+  }
+)

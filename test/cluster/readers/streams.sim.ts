@@ -19,7 +19,14 @@ function withTopic(scenario: (topic: Topic) => Promise<void>): Promise<unknown> 
   return simulate(CALM, async (sim) => {
     const run = async (): Promise<void> => {
       const topic = await Topic.start(sim, CHANGELOG)
-      const onFirstBroker = ['in', 'out', '__consumer_offsets'].map((name) => ({ name, replicasAssignments: { 0: [1] } }))
+      const onFirstBroker = ['in', 'out', '__consumer_offsets', 'app-odradek-topology'].map(
+        (name) =>
+          ({
+            name,
+            replicasAssignments: { 0: [1] },
+            configs: { 'cleanup.policy': ['in', 'out'].includes(name) ? 'delete' : 'compact' }
+          }) as const
+      )
       await topic.cluster.admin.createTopics(onFirstBroker)
       await scenario(topic)
     }
@@ -27,13 +34,25 @@ function withTopic(scenario: (topic: Topic) => Promise<void>): Promise<unknown> 
   })
 }
 
-async function start(topic: Topic, host: string, program: (builder: StreamsBuilder) => unknown, options: StreamsOptions = {}) {
+async function start(
+  topic: Topic,
+  host: string,
+  program: (builder: StreamsBuilder) => unknown,
+  options: StreamsOptions = {}
+) {
   const { world, rebuilds, errors } = topic.machine(host)
   const builder = new StreamsBuilder()
   program(builder)
   const consumer = { sessionTimeoutMs: 60_000, heartbeatIntervalMs: 500 }
   const { brokers } = topic.cluster
-  const streams = new KafkaStreams(builder.build(), { applicationId: 'app', brokers, world, consumer, commitIntervalMs: 200, ...options })
+  const streams = new KafkaStreams(builder.build(), {
+    applicationId: 'app',
+    brokers,
+    world,
+    consumer,
+    commitIntervalMs: 200,
+    ...options
+  })
   await streams.start()
   const entries = () => new Map(streams.keyValueStore('s', { staleStores: true }).all())
   return { streams, rebuilds, errors, entries }
@@ -41,7 +60,10 @@ async function start(topic: Topic, host: string, program: (builder: StreamsBuild
 
 async function send({ cluster }: Topic, keys: readonly string[], value: string | null): Promise<void> {
   await using producer = cluster.kafka.producer()
-  await producer.sendBatch('in', keys.map((key) => ({ key, value })))
+  await producer.sendBatch(
+    'in',
+    keys.map((key) => ({ key, value }))
+  )
   await cluster.sleep(700)
 }
 
@@ -85,11 +107,17 @@ test('no record is joined with a global table while it is rebuilt', () =>
     const join = (builder: StreamsBuilder) =>
       builder
         .stream('in', text)
-        .leftJoin(globalTable(builder), (key) => key, (_, found) => found ?? 'missing')
+        .leftJoin(
+          globalTable(builder),
+          (key) => key,
+          (_, found) => found ?? 'missing'
+        )
         .to('out', text)
     await topic.put(['deleted'])
     for (const key of range(20)) await topic.put([key], 'found')
-    const { rebuilds, entries } = await start(topic, 'a', join, { globalConsumer: { maxPartitionFetchBytes: 1 } })
+    const { rebuilds, entries } = await start(topic, 'a', join, {
+      consumer: { maxPartitionFetchBytes: 1, sessionTimeoutMs: 60_000 }
+    })
 
     cluster.sim.node('a').suspend()
     await cluster.sleep(600)
@@ -124,7 +152,8 @@ class DurableStorage extends MemoryStorage {
 for (const [kind, program] of Object.entries({ task: table, global: globalTable })) {
   test(`a ${kind} store on disk is rebuilt after an unclean election, although its topic has grown again`, (t) => {
     const storage = new DurableStorage()
-    for (const method of ['openTask', 'openGlobal'] as const) t.mock.method(StateFolder.prototype, method, async () => storage)
+    for (const method of ['openTask', 'openGlobal'] as const)
+      t.mock.method(StateFolder.prototype, method, async () => storage)
 
     return withTopic(async (topic) => {
       const configs = [{ op: 'SET', name: 'delete.retention.ms', value: '86400000' }] as const

@@ -38,7 +38,9 @@ export class Topic {
 
   async create(partitionCount: number): Promise<void> {
     const replicasAssignments = Object.fromEntries(Array.from({ length: partitionCount }, (_, at) => [at, [2, 3]]))
-    await this.cluster.admin.createTopics([{ name: this.name, replicasAssignments, configs: { 'cleanup.policy': 'compact' } }])
+    await this.cluster.admin.createTopics([
+      { name: this.name, replicasAssignments, configs: { 'cleanup.policy': 'compact' } }
+    ])
     await this.cluster.sleep(500)
   }
 

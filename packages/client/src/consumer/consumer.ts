@@ -4,7 +4,6 @@
 // skips an unfinished record, which each partition tracks in `unfinished`.
 
 import type { ConsumerSettings } from '@odradek/config'
-import { type ConsumerInspection, INSPECT } from './resume/inspection.ts'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { listConsumerGroupOffsets } from '../admin/group-offsets.ts'
@@ -50,6 +49,7 @@ import type { ConsumerInit } from './options.ts'
 import { PollWait } from './poll-wait.ts'
 import { awaitReady } from './readiness.ts'
 import type { ConsumerRecord } from './record.ts'
+import { type ConsumerInspection, INSPECT } from './resume/inspection.ts'
 import { readBatchLimits } from './run/batches.ts'
 import type { ConsumerEngine, TakeOptions } from './run/engine.ts'
 import { withFormerRetryTopics } from './run/former-retry-topics.ts'

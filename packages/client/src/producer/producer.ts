@@ -7,10 +7,10 @@
 // identity.ts (idempotence) and transaction-runner.ts.
 
 import type { ProducerSettings } from '@odradek/config'
-import { FIND_LEADER_EPOCH } from '../consumer/resume/inspection.ts'
 import { type CompressionType, ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
 import { type World, warnOfNames } from '@odradek/world'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
+import { FIND_LEADER_EPOCH } from '../consumer/resume/inspection.ts'
 import { nameWritePermission } from '../denials.ts'
 import { hasSubscribers, publish } from '../diagnostics.ts'
 import { closedError, errorForCode, KafkaError, toKafkaError, writeError } from '../errors.ts'

@@ -78,7 +78,8 @@ export class Changes {
 export function findChanges({ before, after }: Record<'before' | 'after', ConfigSnapshot>): ConfigChange[] {
   const changes: ConfigChange[] = [{ kind: 'rebuilt' }]
   for (const connector of new Set([...before.connectors.keys(), ...after.connectors.keys()])) {
-    const differs = (read: (snapshot: ConfigSnapshot) => unknown): boolean => !isDeepStrictEqual(read(before), read(after))
+    const differs = (read: (snapshot: ConfigSnapshot) => unknown): boolean =>
+      !isDeepStrictEqual(read(before), read(after))
     if (!after.connectors.has(connector)) {
       changes.push({ kind: 'removed', connector })
       continue

@@ -165,7 +165,8 @@ export class TopicLog {
   #createReader(): GuardedReader {
     const { signal } = this.#stopped
     return new GuardedReader(this.#consumer, {
-      readTombstoneRetentionMs: async (topic) => (await readTopicCleanup(this.#admin, topic, { signal })).tombstoneRetentionMs
+      readTombstoneRetentionMs: async (topic) =>
+        (await readTopicCleanup(this.#admin, topic, { signal })).tombstoneRetentionMs
     })
   }
 
@@ -212,7 +213,8 @@ export class TopicLog {
 
     // A truncated log may never reach the offsets that callers wait for.
     for (const waiter of waiters) {
-      for (const [partition, end] of waiter.ends) waiter.ends.set(partition, Math.min(end, highWatermarks.get(partition) ?? 0))
+      for (const [partition, end] of waiter.ends)
+        waiter.ends.set(partition, Math.min(end, highWatermarks.get(partition) ?? 0))
     }
     world.logger.log('INFO', LOGGER, `Rebuilding the state from ${topic}, because ${STALE_EXPLANATIONS[reason]}`)
     this.#rebuild = { ...this.#options.beginRebuild(), ends }

@@ -46,7 +46,13 @@ for (const isAlone of [false, true]) {
 
 async function openOffsets(cluster: SimulatedCluster) {
   const { world } = cluster.machine('worker')
-  const backing = new LogBacking({ world, kafka: cluster.connect(world), topic: 't', clientId: 'w', isReadCommitted: true })
+  const backing = new LogBacking({
+    world,
+    kafka: cluster.connect(world),
+    topic: 't',
+    clientId: 'w',
+    isReadCommitted: true
+  })
   const entries = await backing.load()
   const write = async (key: string, partition: number): Promise<void> => {
     await using producer = cluster.kafka.producer()

@@ -198,7 +198,8 @@ export class LocalState {
   #parts(name: string): LocalPartition[] {
     const global = this.#global.get(name)
     const isRestoring = this.#global.isRebuilding
-    if (global !== undefined) return [{ partition: 0, isActive: !isRestoring, isRestoring, store: global, position: EMPTY_POSITION }]
+    if (global !== undefined)
+      return [{ partition: 0, isActive: !isRestoring, isRestoring, store: global, position: EMPTY_POSITION }]
     return [...this.#threads].flatMap((thread) =>
       thread.slots().flatMap(({ task, state }) =>
         [...task.stores()]

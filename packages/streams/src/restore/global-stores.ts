@@ -147,13 +147,21 @@ export class GlobalStores {
     const [begins, ends, epochEnds] = await Promise.all([
       consumer.beginningOffsets(topicPartitions, { signal }),
       consumer.endOffsets(topicPartitions, { signal }),
-      listEpochEnds(consumer, topicPartitions.map((each) => ({ ...each, leaderEpoch: findEpoch(each) })), { signal })
+      listEpochEnds(
+        consumer,
+        topicPartitions.map((each) => ({ ...each, leaderEpoch: findEpoch(each) })),
+        { signal }
+      )
     ])
 
     for (const [topic, { topicId, partitions }] of described) {
       const offsets = partitions
         .map((_, partition) => partitionKey(topic, partition))
-        .map((key) => ({ startOffset: begins.get(key) ?? 0, endOffset: ends.get(key) ?? 0, epochEndOffset: epochEnds.get(key) }))
+        .map((key) => ({
+          startOffset: begins.get(key) ?? 0,
+          endOffset: ends.get(key) ?? 0,
+          epochEndOffset: epochEnds.get(key)
+        }))
       await this.#resume(topic, { topicId, partitions: offsets, atMs })
     }
 
@@ -257,7 +265,9 @@ export class GlobalStores {
     const name = this.#storeForTopic({ topic })
     const storage = this.#storage as TaskStorage
     const running = this.#checkpoints.get(topic)
-    const [stored, ...numbers] = running ? [running.topic, ...running.offsets] : (storage.readCheckpoint(name)?.split(' ') ?? [])
+    const [stored, ...numbers] = running
+      ? [running.topic, ...running.offsets]
+      : (storage.readCheckpoint(name)?.split(' ') ?? [])
     const offsets = numbers.map(Number)
     const current = `${topic}:${topicId}`
     const details = storage.details(name)
@@ -276,7 +286,10 @@ export class GlobalStores {
       }
     }
     const isReused = await verifyState({ admin: this.#options.admin, world: this.#world }, local, this.#closing.signal)
-    details.onEndOffsets(partitions.map(({ endOffset }) => endOffset), atMs)
+    details.onEndOffsets(
+      partitions.map(({ endOffset }) => endOffset),
+      atMs
+    )
     const resumed = partitions.map(({ startOffset }, at) => Math.max(startOffset, isReused ? (offsets[at] ?? 0) : 0))
     details.leaderEpochs = resumed.map((offset, at) => (offset === offsets[at] ? (details.leaderEpochs[at] ?? -1) : -1))
     this.#checkpoints.set(topic, { topic: current, offsets: resumed })

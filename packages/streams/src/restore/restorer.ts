@@ -85,7 +85,11 @@ export async function seekToStores(
     changelogs.map(({ topic }) => topic),
     signal
   )
-  const epochEnds = await listEpochEnds(consumer, changelogs.map(({ topic, partition, leaderEpoch }) => ({ topic, partition, leaderEpoch })), { signal })
+  const epochEnds = await listEpochEnds(
+    consumer,
+    changelogs.map(({ topic, partition, leaderEpoch }) => ({ topic, partition, leaderEpoch })),
+    { signal }
+  )
   signal.throwIfAborted()
 
   consumer.assign(changelogs)

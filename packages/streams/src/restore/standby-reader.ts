@@ -90,8 +90,7 @@ export class StandbyReader {
         await this.#follow(consumer, changelogs, signal)
       } catch (error) {
         if (signal.aborted) return
-        if (!isRecoverable(error) && !needsVerification(error))
-          return this.#events.onFailure(error)
+        if (!isRecoverable(error) && !needsVerification(error)) return this.#events.onFailure(error)
         await new Promise<void>((resolve) => void this.#host.world.timers.schedule(RETRY_MS, resolve))
       }
     }

@@ -2,7 +2,7 @@
 // exactly-once, both are in one transaction. A transaction's timeout starts with its first record, and any user
 // function may become slow, so records are buffered until the commit. Read-committed consumers could not see them
 // earlier anyway.
-import { FIND_LEADER_EPOCH } from '@odradek/client/resume'
+
 import { assert, OdradekError, type Uuid } from '@odradek/base'
 import {
   type CallOptions,
@@ -12,6 +12,7 @@ import {
   type Producer,
   type SendCallback
 } from '@odradek/client'
+import { FIND_LEADER_EPOCH } from '@odradek/client/resume'
 import { ErrorCode } from '@odradek/protocol'
 import { processingFailed } from '../errors.ts'
 import type { OutgoingRecord } from '../processor/record.ts'

@@ -77,7 +77,12 @@ test('details keep their leader epochs, and those of a release without epochs st
   assert.deepEqual([details.topicId, details.upToDateMs, details.leaderEpochs], ['a', 5, []])
   details.onLeaderEpoch(3)
   details.onLeaderEpoch(2)
-  assert.deepEqual(JSON.parse(details.encode('8') ?? ''), { position: '8', topicId: 'a', upToDateMs: 5, leaderEpochs: [3] })
+  assert.deepEqual(JSON.parse(details.encode('8') ?? ''), {
+    position: '8',
+    topicId: 'a',
+    upToDateMs: 5,
+    leaderEpochs: [3]
+  })
   assert.deepEqual(CheckpointDetails.decode(details.encode('8'), '8').leaderEpochs, [3])
   assert.deepEqual(CheckpointDetails.decode(details.encode('8'), '9').leaderEpochs, [])
 })

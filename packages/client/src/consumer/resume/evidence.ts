@@ -68,11 +68,21 @@ export async function listEpochEnds(
             return { partition, leaderEpoch, currentLeaderEpoch }
           })
         }))
-        const [body, bounds] = [{ replicaId: -1, topics }, { signal, minVersion: 3 }]
-        const response = await cluster.attempt(target, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, body, bounds)
+        const [body, bounds] = [
+          { replicaId: -1, topics },
+          { signal, minVersion: 3 }
+        ]
+        const response = await cluster.attempt(
+          target,
+          OffsetForLeaderEpochRequest,
+          OffsetForLeaderEpochResponse,
+          body,
+          bounds
+        )
         return response.topics.flatMap(({ topic, partitions }) =>
           partitions.map(
-            ({ partition, errorCode, endOffset }) => [partitionKey(topic, partition), errorForCode(errorCode) ?? endOffset] as const
+            ({ partition, errorCode, endOffset }) =>
+              [partitionKey(topic, partition), errorForCode(errorCode) ?? endOffset] as const
           )
         )
       }

@@ -171,7 +171,9 @@ export class GuardedReader {
     // The target is kept until it is reached, so that a reader that always lags a little still advances.
     followed.target ??= end
     if (followed.target === undefined || position.offset < followed.target) return
-    freshness.upToDateMs = freshness.isLoading ? Math.max(freshness.upToDateMs, followed.asked.wallMs) : followed.asked.wallMs
+    freshness.upToDateMs = freshness.isLoading
+      ? Math.max(freshness.upToDateMs, followed.asked.wallMs)
+      : followed.asked.wallMs
     freshness.isLoading = false
     followed.target = undefined
     followed.asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }

@@ -1,8 +1,8 @@
 // The guarded reader and the index of parked jobs, against a broker whose cleaner runs often.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { ErrorCode } from '@odradek/protocol'
+import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { GuardedReader } from '../../../src/consumer/resume/guarded-reader.ts'
 import { INSPECT } from '../../../src/consumer/resume/inspection.ts'
 import { KafkaError } from '../../../src/errors.ts'
@@ -21,7 +21,10 @@ const settings = {
 /** Writes one key twice in a batch, and waits until the cleaner has removed the first record. */
 async function writeGap(cluster: SimulatedCluster): Promise<void> {
   await using producer = cluster.kafka.producer()
-  await producer.sendBatch('t', [...'aab'].map((key) => ({ key, value: 'v' })))
+  await producer.sendBatch(
+    't',
+    [...'aab'].map((key) => ({ key, value: 'v' }))
+  )
   await cluster.sleep(1000)
   await producer.send('t', { key: 'c', value: 'v' })
   await cluster.sleep(1000)
@@ -97,10 +100,22 @@ test('a queue worker forgets a parked job whose tombstone it has missed', () =>
     const { kafka } = cluster
     const options = { cluster: kafka.consumer()[INSPECT].cluster, jobsTopic: 'jobs', groupId: 'g' }
     const log = new ParkingLog({ ...options, createReader: (settings) => kafka.consumer(settings) })
-    const state = { owner: '', deliveryCount: 1, topicId: 'id', asideTopicId: undefined, partition: 0, offset: 0, timestamp: 0, timestampType: 'CreateTime' } as const
+    const state = {
+      owner: '',
+      deliveryCount: 1,
+      topicId: 'id',
+      asideTopicId: undefined,
+      partition: 0,
+      offset: 0,
+      timestamp: 0,
+      timestampType: 'CreateTime'
+    } as const
     const producer = kafka.producer()
     const write = async (id: string, isFinished = false): Promise<void> => {
-      const { topic, key, value, headers } = log.encode(id, isFinished ? undefined : { id, state, key: null, value: null, headers: [] })
+      const { topic, key, value, headers } = log.encode(
+        id,
+        isFinished ? undefined : { id, state, key: null, value: null, headers: [] }
+      )
       await producer.send(topic, { key, value, headers })
     }
     const { signal } = new AbortController()

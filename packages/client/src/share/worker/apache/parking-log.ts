@@ -210,7 +210,10 @@ export class ParkingLog {
   }
 
   /** Reads the topic from its beginning, and keeps the present entries until that is complete. */
-  async #rebuild(signal: AbortSignal, onRecord: (target: Map<string, Entry>, record: ConsumerRecord) => void): Promise<void> {
+  async #rebuild(
+    signal: AbortSignal,
+    onRecord: (target: Map<string, Entry>, record: ConsumerRecord) => void
+  ): Promise<void> {
     const entries = new Map<string, Entry>()
     let reached = BEGINNING
     const isComplete = await this.#readToEnd(BEGINNING, signal, (records, position) => {
