@@ -15,8 +15,8 @@ const text = { key: string(), value: string() }
 const table = (builder: StreamsBuilder) => builder.stream('in', text).toTable({ ...text, store: 's' })
 const globalTable = (builder: StreamsBuilder) => builder.globalTable(CHANGELOG, { ...text, store: 's' })
 
-function withTopic(scenario: (topic: Topic) => Promise<void>): Promise<unknown> {
-  return simulate(CALM, async (sim) => {
+async function withTopic(scenario: (topic: Topic) => Promise<void>): Promise<void> {
+  await simulate(CALM, async (sim) => {
     const run = async (): Promise<void> => {
       const topic = await Topic.start(sim, CHANGELOG)
       const onFirstBroker = ['in', 'out', '__consumer_offsets', 'app-odradek-topology'].map(

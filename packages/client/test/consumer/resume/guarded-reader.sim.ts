@@ -107,6 +107,7 @@ test('a queue worker forgets a parked job whose tombstone it has missed', () =>
       asideTopicId: undefined,
       partition: 0,
       offset: 0,
+      leaderEpoch: 0,
       timestamp: 0,
       timestampType: 'CreateTime'
     } as const
