@@ -79,6 +79,7 @@ export class ConfigStore {
         if (isRequest && record.offset >= before.offset) requests.set(record.key, change)
       },
       finish: () => {
+        state.forgetDeleted()
         this.#state = state
         if (!this.#isStarted) return
         for (const change of [...findChanges({ before: before.view, after: state.view }), ...requests.values()])

@@ -47,7 +47,7 @@ scenario(
       let isEmptied = false
       const changelog = new TaskChangelog(
         {
-    state: 'restoring',
+          state: 'restoring',
           storage: new MemoryStorage(),
           writer: partial({ writing: Promise.resolve() }),
           positions: new Map([['s', position]]),
