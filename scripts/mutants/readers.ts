@@ -41,7 +41,7 @@ export const readerMutants: readonly Mutant[] = [
     breaks,
     file: 'packages/connect/src/distributed/herder.ts',
     edits: [[' || !this.#configs.isCurrent', '']],
-    killedBy: { file: connectTest, title: 'missed its tombstone (returns alone)' }
+    killedBy: { file: connectTest, title: 'a deleted connector never runs on a worker' }
   },
   {
     name: 'readers: a standby resumes after a gap',
@@ -55,7 +55,7 @@ export const readerMutants: readonly Mutant[] = [
     breaks,
     file: 'packages/streams/src/state/checkpoint.ts',
     edits: [['leaderEpoch < 0 ? [] :', 'true ? [] :']],
-    killedBy: { file: streamsTest, title: 'a task store on disk is rebuilt after an unclean election' }
+    killedBy: { file: streamsTest, title: 'store on disk is rebuilt after an unclean election' }
   },
   {
     name: 'readers: tasks read a global store while it is rebuilt',
