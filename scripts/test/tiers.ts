@@ -118,6 +118,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/cluster/failures/failed-steps.sim.ts',
   'test/cluster/healing/fail-over.sim.ts',
   'test/cluster/liveness/targets.sim.ts',
+  'test/cluster/readers/keepers.sim.ts',
   'test/cluster/tiered/tiered-lost-copies.sim.ts',
   'test/cluster/tiered/tiered-replay.sim.ts',
   'test/cluster/tiered/tiered-wrong-store.sim.ts',

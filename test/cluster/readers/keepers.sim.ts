@@ -92,7 +92,7 @@ function createSteps(topic: Topic, pick: (count: number) => number): Record<stri
 
 sweepSeeds(
   'readers end with the entries of their topic, and rebuild only after a loss',
-  { seeds: 2, simulation: CALM },
+  { seeds: 6, simulation: CALM },
   async (sim, seed) => {
     const run = async (): Promise<void> => {
       const topic = await Topic.start(sim, 'table', 1 + (seed % 2))

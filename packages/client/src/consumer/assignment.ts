@@ -131,6 +131,11 @@ export class Assignment {
     return offsets
   }
 
+  /** Returns the id of the topic that the partition's position refers to. */
+  findTopicId(partition: TopicPartition): string | undefined {
+    return this.pick([partition])[0]?.topicId
+  }
+
   /** Finished offsets that are not committed yet; with `isAgain` also committed ones. */
   finished(only: readonly TopicPartition[] | undefined, isAgain: boolean): TopicPartitionOffset[] {
     const offsets: TopicPartitionOffset[] = []

@@ -540,7 +540,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
     const metadata = this.#membership.identity()
     const renew = createRenewal(metadata, this.#membership, this.#assignment)
-    metadataSources.set(metadata, { findTopicId: (partition) => this.#findTopicId(partition), renew })
+    metadataSources.set(metadata, { findTopicId: (partition) => this.#assignment.findTopicId(partition), renew })
     return metadata
   }
 
@@ -561,13 +561,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   /** @internal */
   get [INSPECT](): ConsumerInspection {
-    const state = (partition: TopicPartition) => this.#assignment.require(partition)
-    return { cluster: this.#cluster, isolation: this.#isolation, state, fetcher: this.#fetcher }
-  }
-
-  /** Returns the id of the topic that the partition's position refers to. */
-  #findTopicId(partition: TopicPartition): string | undefined {
-    return this.#assignment.pick([partition])[0]?.topicId
+    return { cluster: this.#cluster, isolation: this.#isolation, assignment: this.#assignment, fetcher: this.#fetcher }
   }
 
   /**
@@ -650,7 +644,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
         this.#interceptors.committed(offsets)
       },
       onFenced: (error) => this.#subscriber.isAutomatic && membership.onFenced(error),
-      findTopicId: (topicPartition) => this.#findTopicId(topicPartition)
+      findTopicId: (topicPartition) => this.#assignment.findTopicId(topicPartition)
     })
   }
 

@@ -135,7 +135,7 @@ export class GuardedReader {
   }
 
   #follow(partition: TopicPartition, position: ReadPosition, freshness: Freshness): void {
-    const state = this.#inspection.state(partition)
+    const state = this.#inspection.assignment.require(partition)
     const { version, gapCount, key } = state
     const asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }
     const followed = { state, freshness, position, version, gapCount, asked, target: undefined, reason: undefined }

@@ -10,7 +10,6 @@ export const FIND_LEADER_EPOCH = Symbol('findLeaderEpoch')
 export interface ConsumerInspection {
   readonly cluster: Cluster
   readonly isolation: Isolation
-  /** Throws unless the partition is assigned. */
-  state(partition: TopicPartition): PartitionState
+  readonly assignment: { require(partition: TopicPartition): PartitionState }
   readonly fetcher: { endSeenAtMs(state: PartitionState): number }
 }
