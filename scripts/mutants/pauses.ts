@@ -27,16 +27,6 @@ export const pauseMutants: readonly Mutant[] = [
     }
   },
   {
-    name: 'pauses: a registry takes any single missing offset for a marker',
-    breaks: 'O3',
-    file: 'packages/client/src/consumer/fetch/fetched-records.ts',
-    edits: [['batch.baseOffset > nextOffset ||', 'batch.baseOffset > nextOffset + 1 ||']],
-    killedBy: {
-      file: 'packages/registry-server/test/pauses.sim.ts',
-      title: 'a single missing offset after a record without a transaction'
-    }
-  },
-  {
     name: 'pauses: a registry reloads after each aborted write',
     breaks: 'X1',
     file: 'packages/client/src/consumer/fetch/fetched-records.ts',

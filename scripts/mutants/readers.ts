@@ -16,6 +16,13 @@ export const readerMutants: readonly Mutant[] = [
     killedBy: { file: guardTest, title: 'a reader loses no record if the retention cannot be read' }
   },
   {
+    name: 'readers: a single missing offset is taken for a marker',
+    breaks,
+    file: 'packages/client/src/consumer/fetch/fetched-records.ts',
+    edits: [['batch.baseOffset > nextOffset ||', 'batch.baseOffset > nextOffset + 1 ||']],
+    killedBy: { file: guardTest, title: 'one missing offset between two batches is a gap' }
+  },
+  {
     name: 'readers: the records of a failed poll are skipped',
     breaks,
     file: guard,

@@ -70,6 +70,20 @@ test('a gap stops a reader only if it was away for as long as tombstones are kep
     assert.equal(reader.position(partition).offset, 5)
   }))
 
+test('one missing offset between two batches is a gap', () =>
+  withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    const { reader, read } = await openReader(cluster, () => 0)
+    const producer = cluster.kafka.producer()
+    cluster.sim.node('reader').suspend()
+    for (const key of 'aab') {
+      await cluster.sleep(1000)
+      await producer.send('t', { key, value: 'v' })
+    }
+    await cluster.sleep(1000)
+    cluster.sim.node('reader').resume()
+    assert.deepEqual([await read(), reader.stale], ['', [{ ...partition, reason: 'too-old' }]])
+  }))
+
 test('a reader loses no record if the retention cannot be read', () =>
   withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
     let calls = 0
