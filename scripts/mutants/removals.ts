@@ -5,50 +5,50 @@ export const removalMutants: readonly Mutant[] = [
   {
     name: 'a follower takes the gaps of delayed records for compaction',
     breaks: 'L2',
-    file: 'packages/broker/src/replica/missed-removals.ts',
-    edits: [['(config.isCompact ? highWatermark : 0)', 'highWatermark']],
+    file: 'packages/broker/src/replica/compaction-guard.ts',
+    edits: [['reported !== undefined || config.isCompact ? highWatermark : 0', 'highWatermark'], ['!config.isCompact && !hasRecord', 'false && !hasRecord']],
     killedBy: {
-      file: 'packages/broker/test/replica/missed-removals.test.ts',
+      file: 'packages/broker/test/replica/compaction-guard.test.ts',
       title: 'without a report, gaps do not count in a topic that is not compacted'
     }
   },
   {
     name: 'a follower ignores the removals that its leader reports',
     breaks: 'O4',
-    file: 'packages/broker/src/replica/missed-removals.ts',
-    edits: [["if (!isHarmless) return 'recopy'", '']],
+    file: 'packages/storage/src/log/continuation.ts',
+    edits: [["hasMissed ? 'missedRemovals' : 'continue'", "'continue'"]],
     killedBy: {
-      file: 'packages/broker/test/replica/missed-removals.test.ts',
+      file: 'packages/broker/test/replica/compaction-guard.test.ts',
       title: 'replicas that copy from each other and clean at any time'
     }
   },
   {
     name: 'a follower does not inherit the removals of its leader',
     breaks: 'O4',
-    file: 'packages/broker/src/replica/missed-removals.ts',
-    edits: [[' && gapEndOffset <= removals.endOffset) return', ') return']],
+    file: 'packages/storage/src/log/continuation.ts',
+    edits: [[' && copiedEndOffset <= copy.removals.endOffset', '']],
     killedBy: {
-      file: 'packages/broker/test/replica/missed-removals.test.ts',
+      file: 'packages/broker/test/replica/compaction-guard.test.ts',
       title: 'without a report, a gap below the high watermark counts'
     }
   },
   {
     name: 'a copy continues under another leader within a transaction',
     breaks: 'O4',
-    file: 'packages/broker/src/replica/missed-removals.ts',
-    edits: [[' && !log.hasOpenTransactions)', ')']],
+    file: 'packages/storage/src/log/continuation.ts',
+    edits: [[' && !copy.hasOpenTransactions)', ')']],
     killedBy: {
-      file: 'packages/broker/test/replica/missed-removals.test.ts',
+      file: 'packages/storage/test/log/continuation.test.ts',
       title: 'a log needs no removed tombstone if it is past them'
     }
   },
   {
     name: 'a long copy starts again although its leader has removed nothing more',
     breaks: 'X2',
-    file: 'packages/broker/src/replica/missed-removals.ts',
-    edits: [['return isSameLeaderLog || (', 'return (']],
+    file: 'packages/storage/src/log/continuation.ts',
+    edits: [['return isSameLog || (', 'return (']],
     killedBy: {
-      file: 'packages/broker/test/replica/missed-removals.test.ts',
+      file: 'packages/broker/test/replica/compaction-guard.test.ts',
       title: 'a copy from one leader continues while that leader removes nothing more'
     }
   },
@@ -56,7 +56,7 @@ export const removalMutants: readonly Mutant[] = [
     name: 'a leader does not report its removals',
     breaks: 'X2',
     file: 'packages/broker/src/fetch/read-partitions.ts',
-    edits: [["end === 'logEnd' ? reportRemovals(partition.log) : undefined", 'undefined']],
+    edits: [["end === 'logEnd' ? reportCompaction(partition.log) : undefined", 'undefined']],
     killedBy: { file: 'test/cluster/copies/long-copies.sim.ts', title: 'a copy that takes days' }
   },
   {
@@ -80,7 +80,7 @@ export const removalMutants: readonly Mutant[] = [
     name: 'a follower erases its log before it copies it again',
     breaks: 'L4',
     file: 'packages/broker/src/replica/recopy.ts',
-    edits: [["room === 'now' ? () => this.#open(fetched) : this.#giveUpLog(fetched)", 'this.#giveUpLog(fetched)']],
+    edits: [['this.#open(need, leader) }', 'this.#giveUpLog(need, leader) }']],
     killedBy: {
       file: 'packages/broker/test/replica/recopy.test.ts',
       title: 'a follower keeps its records until the second copy has reached the high watermark'
@@ -100,7 +100,7 @@ export const removalMutants: readonly Mutant[] = [
     name: 'a second copy that ends below the log replaces it',
     breaks: 'L4',
     file: 'packages/broker/src/replica/recopy.ts',
-    edits: [['Math.max(logEndOffset, successorsEndOffset)', 'successorsEndOffset']],
+    edits: [['Math.max(sharedEndOffset, successorsEndOffset)', 'successorsEndOffset']],
     killedBy: {
       file: 'packages/broker/test/replica/recopy.test.ts',
       title: 'a copy that ends below the log does not replace it'
@@ -124,7 +124,7 @@ export const removalMutants: readonly Mutant[] = [
     name: 'an in-sync follower without room erases its log',
     breaks: 'L2',
     file: 'packages/broker/src/replica/recopy.ts',
-    edits: [['follower.isInSync || log', 'log']],
+    edits: [['return !isInSync && (', 'return (']],
     killedBy: {
       file: 'packages/broker/test/replica/recopy.test.ts',
       title: 'without room for both, a follower in the ISR keeps its log'
@@ -184,7 +184,7 @@ export const removalMutants: readonly Mutant[] = [
     name: 'a move forgets the removals of its log',
     breaks: 'O4',
     file: 'packages/storage/src/manager/log-move.ts',
-    edits: [['if (removals.id !== 0) await', 'if (false) await']],
+    edits: [['if (this.log.damage.isCompacted || this.log.state.removals.id !== 0)', 'if (false)']],
     killedBy: {
       file: 'packages/storage/test/cleaner/removals.test.ts',
       title: 'only a removed tombstone changes the record'

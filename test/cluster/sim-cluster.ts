@@ -31,6 +31,14 @@ export interface ClusterOptions {
   readonly remoteStore?: SimulatedStore
   /** Enables `inject`. */
   readonly hasFaults?: boolean
+  /** The release that a broker runs instead of these sources. */
+  readonly releaseOf?: (brokerId: number) => Release | undefined
+}
+
+/** The entry points of a checkout. */
+export interface Release {
+  readonly BrokerServer: typeof BrokerServer
+  readonly loadBrokerConfig: typeof loadBrokerConfig
 }
 
 export const TOPIC = 'events'
@@ -45,6 +53,8 @@ export class SimServer {
   readonly node: SimNode
   server: BrokerServer | undefined
   remoteStore: SimulatedStore | undefined
+  /** Undefined for these sources. */
+  release: Release | undefined
   /** Set before the first start, where a test makes requests fail. Each process gets its own. */
   faults: RequestFaults | undefined
   /** Takes the next halt or failed start, after which the node stays down. */
@@ -85,10 +95,11 @@ export class SimServer {
     const { process } = this.node
     this.server = undefined
     this.#isStopping = false
-    const { config } = loadBrokerConfig({ properties: this.properties })
+    const release = this.release ?? { BrokerServer, loadBrokerConfig }
+    const { config } = release.loadBrokerConfig({ properties: this.properties })
     this.faults &&= new RequestFaults(world.timers)
     const remoteStorage = this.remoteStore?.connect(world.timers)
-    BrokerServer.start({ world, config, remoteStorage, interceptor: this.faults }).then(
+    release.BrokerServer.start({ world, config, remoteStorage, interceptor: this.faults }).then(
       (server) => {
         if (!process.isAlive) return
         this.server = server
@@ -169,6 +180,7 @@ export class SimCluster {
     for (const server of servers) server.remoteStore = options.remoteStore
     for (const server of options.hasFaults ? cluster.brokers : [])
       server.faults = new RequestFaults(server.node.world.timers)
+    for (const broker of cluster.brokers) broker.release = options.releaseOf?.(broker.id)
     for (const server of servers) server.boot()
     await sim.run({ until: () => servers.every(({ server }) => server !== undefined), maxVirtualMs: 60_000 })
     await sim.complete(

@@ -155,6 +155,13 @@ export const ExtensionTag = {
    */
   EPOCH_STARTS: 20_341,
   /**
+   * A partition of a Fetch response to a follower, for a compacted log: the end offset (int64) and leader epoch (int32)
+   * of the records that have replaced removed values, and the last epoch whose leader lacked such records (int32).
+   * Writer: the leader. Reader: the follower.
+   * Without it: the follower assumes that any committed record may have replaced a value.
+   */
+  SUCCESSORS: 20_342,
+  /**
    * A group of an OffsetFetch request, empty. On each partition of the response whose offset will expire: the time that
    * is left, and the whole retention period (float64 each, ms).
    * Writer: the admin client asks, and the coordinator responds. Reader: the doctor.

@@ -60,7 +60,18 @@ export type {
   TimestampAndOffset
 } from './log/read-types.ts'
 export { RecordsLoan } from './log/records-loan.ts'
-export { addRemovals, type CopySource, type Removals } from './log/removals.ts'
+export {
+  type CopyVerdict,
+  describeCopy,
+  describeSource,
+  findGapEnd,
+  inheritRecord,
+  judgeCopy,
+  type RemovalReport,
+  type SourceFacts,
+  UNKNOWN_ID
+} from './log/continuation.ts'
+export { addSuccessors, NO_REMOVALS, NO_SUCCESSORS, type Removals, type Successors } from './log/removals.ts'
 export { deleteOldSegments } from './log/retention.ts'
 export type { DirectoryInfo, LogManagerOptions } from './manager/log-manager.ts'
 export { LogManager } from './manager/log-manager.ts'

@@ -35,7 +35,7 @@ export async function catchUpSlowly(scenario: Scenario, topic: string, begin: ()
   await scenario.configure(topic, { [THROTTLED_REPLICAS]: null })
 }
 
-async function reassign(scenario: Scenario, topic: string, targetReplicas: number[]): Promise<void> {
+export async function reassign(scenario: Scenario, topic: string, targetReplicas: number[]): Promise<void> {
   scenario.note(`reassign ${topic} to ${targetReplicas}`)
   await scenario.admin.alterPartitionReassignments([{ topic, partition: 0, targetReplicas }])
   const isKnown = () => targetReplicas.every((id) => scenario.partition(topic).replicas.includes(id))

@@ -15,6 +15,9 @@ import { ReplicaView } from './replica-view.ts'
 /** The brokers and Streams delete the records of these topics when they no longer need them. */
 const TRIMMED_TOPIC = /^__share_group_state$|-repartition$/
 
+/** These topics lose committed records on purpose, and have their own model (table.ts). */
+export const LOSSY_PREFIX = 'lossy-'
+
 /** One broker's replica, across its restarts. */
 interface Replica {
   readonly broker: SimServer
@@ -108,7 +111,8 @@ export class DeletionOracle {
   /** Forgets deleted topics and removed replicas. */
   #follow(image: MetadataImage): void {
     const { brokers } = this.#cluster
-    this.#watched = [...image.topics()].flatMap(({ name: topic, id: topicId, partitions }) =>
+    const topics = [...image.topics()].filter(({ name }) => !name.startsWith(LOSSY_PREFIX))
+    this.#watched = topics.flatMap(({ name: topic, id: topicId, partitions }) =>
       [...partitions.entries()].map(([index, registration]): Watched => {
         const known = this.#watched.find((watched) => watched.topicId === topicId && watched.index === index)
         const replicas = registration.replicas.map(

@@ -9,6 +9,7 @@ import { beIdle, correctWrongClock, failAfterIdling, sleepLaptop, stopCluster, s
 import { startRecords } from './records.ts'
 import { DAY_MS, PAUSE_MS_MAX, Scenario } from './scenario.ts'
 import { startService } from './services.ts'
+import { TABLE_FAULTS } from './table-faults.ts'
 import { startOffsets, startTransactions } from './transactions.ts'
 import { startWindows } from './windows.ts'
 
@@ -27,7 +28,7 @@ const EPISODES = [
 ]
 const EPISODES_PER_SEED = 5
 
-const totals = { seeds: 0, days: 0, deletions: 0, events: 0 }
+const totals = { seeds: 0, days: 0, deletions: 0, secondCopies: 0, events: 0 }
 
 async function live(scenario: Scenario): Promise<void> {
   const { random, workloads, sim, clockErrors } = scenario
@@ -42,6 +43,13 @@ async function live(scenario: Scenario): Promise<void> {
     const episode = random.pick(EPISODES)
     scenario.note(`---- ${episode.name}`)
     await episode(scenario)
+  }
+
+  await scenario.settle()
+  if (process.env.NO_TABLE_FAULTS === undefined) {
+    const fault = sim.prng.fork('table').pick(TABLE_FAULTS)
+    scenario.note(`---- ${fault.name}`)
+    await fault(scenario)
   }
 
   await scenario.settle()
@@ -67,7 +75,12 @@ function findFirstCause(error: unknown): unknown {
   return error instanceof Error && error.cause !== undefined ? findFirstCause(error.cause) : error
 }
 
-const simulation = { network: { segmentBytes: [4096, 65_536] as const } }
+function onLog(line: string): void {
+  if (line.includes(' is copied again ')) totals.secondCopies++
+  if (process.env.SIM_LOG !== undefined) process.stderr.write(`${line}\n`)
+}
+
+const simulation = { network: { segmentBytes: [4096, 65_536] as const }, onLog }
 
 sweepSeeds('no wanted record is lost in months of pauses and faults', { seeds: 2, simulation }, async (sim) => {
   const scenario = await Scenario.start(sim)

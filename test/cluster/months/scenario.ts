@@ -7,6 +7,7 @@ import { imageHash } from '@odradek/metadata'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import { hostOf, PORT, SimCluster, type SimServer } from '../sim-cluster.ts'
 import { DeletionOracle } from './deletion-oracle.ts'
+import { releaseOf } from './old-nodes.ts'
 
 export const MINUTE_MS = 60_000
 export const HOUR_MS = 60 * MINUTE_MS
@@ -104,6 +105,7 @@ export class Scenario {
       ...setup,
       settings: { ...FIXED_SETTINGS, ...setup.settings },
       replicationFactor: 3,
+      releaseOf,
       topicConfigs: { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'min.insync.replicas': '2' }
     })
 

@@ -10,7 +10,7 @@ import type { LocalReplicas } from '../cluster/topic-lookup.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
 import { reportEpochs } from '../replica/copied-epochs.ts'
 import { COPY_AGAIN } from '../replica/fetch-failures.ts'
-import { reportRemovals } from '../replica/missed-removals.ts'
+import { reportCompaction } from '../replica/compaction-report.ts'
 import type { Partition } from '../replica/partition.ts'
 import { closestReplica, type Reader } from '../replica/replica-selector.ts'
 import type { SoftLimit } from './bulk-limit.ts'
@@ -439,8 +439,9 @@ function withAborted(
 
   const { region, sizeInBytes, release, nextOffset } = read
   const buffers = region === undefined ? read.buffers : [region]
-  const compaction = end === 'logEnd' ? reportRemovals(partition.log) : undefined
-  compaction?.push(...reportEpochs(partition.log, { startOffset: entry.fetchOffset, endOffset: nextOffset }))
+  const compaction = end === 'logEnd' ? reportCompaction(partition.log) : undefined
+  // Tagged fields must ascend, and the epochs' tag lies between the other two.
+  compaction?.splice(1, 0, ...reportEpochs(partition.log, { startOffset: entry.fetchOffset, endOffset: nextOffset }))
   const found = { buffers, sizeInBytes, release, endOffset, hasMore: nextOffset < endOffset, compaction }
   if (end !== 'lastStableOffset' || sizeInBytes === 0) return result(entry, partition, found)
 

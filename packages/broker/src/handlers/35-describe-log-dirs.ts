@@ -76,14 +76,17 @@ async function describe(broker: BrokerContext, info: DirectoryInfo, { logs, futu
   }
 }
 
-/** Describes a log. For a copy, the lag is its distance to the original. */
+/** Describes a log. The lag of a move is its distance to the original, and that of a second copy its distance to the leader. */
 function describeLog(broker: BrokerContext, log: PartitionLog, isFutureKey: boolean) {
   const { topic, partition } = log.topicPartition
   const end = isFutureKey ? (broker.logs.get({ topic, partition })?.logEndOffset ?? log.logEndOffset) : log.logEndOffset
+  const replica = isFutureKey ? undefined : broker.replicas.get(topic, partition)
+  // A running copy never reports 0, which is the lag of every other current log.
+  const copyLag = replica?.recopy?.target === undefined ? 0 : Math.max(1, replica.followerLag)
   return {
     partitionIndex: partition,
     partitionSize: log.sizeInBytes,
-    offsetLag: Math.max(0, end - log.logEndOffset),
+    offsetLag: Math.max(copyLag, end - log.logEndOffset),
     isFutureKey
   }
 }

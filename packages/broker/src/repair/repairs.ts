@@ -7,7 +7,7 @@
 
 import { errorText, type OffsetSpan, SerialQueue } from '@odradek/base'
 import { CommandSetting } from '@odradek/protocol'
-import {
+import { describeSource, judgeCopy, NO_REMOVALS, NO_SUCCESSORS, type RemovalReport,
   compareGaps,
   type DamagedRange,
   inspect,
@@ -173,7 +173,7 @@ export class Repairs {
     }
     if (damage.segments.length === 0) return
 
-    const { removals } = log.state
+    const { removals } = describeSource(log.state)
     const spans = damagedSpans(log)
     const givenUp = this.#givenUp(log)
     const copies = this.#openCopies(partition)
@@ -193,7 +193,7 @@ export class Repairs {
     }
 
     // Only a copy of the whole compacted log changes its removals.
-    if (log.state.removals.id !== removals.id) this.#reportOutdated(log, copies, removals.endOffset)
+    if (log.state.removals.id !== removals.id) this.#reportOutdated(log, copies, removals)
 
     if (damage.health === 'torn') await this.#truncateUnlessWaiting(partition, copies.silent)
     else if (damage.segments.length === 0) this.#onRepaired(repairText(log, { spans, givenUp }))
@@ -201,9 +201,11 @@ export class Repairs {
   }
 
   /** A replica that ends before removed tombstones still has the values that they deleted. */
-  #reportOutdated({ name }: PartitionLog, { sources }: ReplicaCopies, removedEndOffset: number): void {
+  #reportOutdated({ name }: PartitionLog, { sources }: ReplicaCopies, removals: RemovalReport): void {
     for (const [brokerId, endOffset] of sources) {
-      if (endOffset >= removedEndOffset) continue
+      // The repair has continued that replica's records with this log's.
+      const copy = { isEmpty: false, endOffset, hasOpenTransactions: false, removals: NO_REMOVALS, successors: NO_SUCCESSORS }
+      if (judgeCopy(copy, { removals, gapEndOffset: removals.endOffset }) === 'continue') continue
       const what = `The repair of ${name} used records of broker ${brokerId}, which has missed tombstones from offset ${endOffset} on`
       const advice = 'Keys that were deleted since then may exist again: delete them again'
       this.#cluster.world.logger.log('ERROR', SCRUB_LOGGER, `${what}. ${advice}`)

@@ -27,9 +27,10 @@ import { AppendedBytes } from './appended-bytes.ts'
 import { takeEpochs } from './copied-epochs.ts'
 import { type FetchedRecords, upToEpoch } from './fetched-records.ts'
 import { type CommitRules, type FollowerFetch, LeaderState, type ReplicaProgress } from './leader-state.ts'
-import { type FetchTimes, MissedRemovals, REMOVAL_HOLD_MS, type RemovalStep } from './missed-removals.ts'
+import { type FetchTimes, REMOVAL_HOLD_MS } from './removal-estimate.ts'
+import { CompactionGuard } from './compaction-guard.ts'
 import { type OffsetWaiter, OffsetWaiters } from './offset-waiters.ts'
-import { type FetchTarget, Recopy } from './recopy.ts'
+import { type CopyNeed, type CopyStep, type FetchTarget, Recopy } from './recopy.ts'
 import type { ReplicaEvents } from './replica-events.ts'
 import { findQuota, type Quotas } from './replication-quota.ts'
 import { type EpochEnd, findCommonEnd, truncateFollower } from './truncation.ts'
@@ -165,7 +166,7 @@ export class Partition implements RestingSource {
     this.#onLateLeader = options.onLateLeader
     this.#onResigned = options.onResigned
     this.#state = options.state
-    this.#ownTarget = { log: this.log, missedRemovals: new MissedRemovals(this.log) }
+    this.#ownTarget = { log: this.log, guard: new CompactionGuard(this.log) }
     this.log.removalHoldMs = () => this.#removalHoldMs()
 
     this.log.setListener({
@@ -228,9 +229,9 @@ export class Partition implements RestingSource {
     return this.leaderAckOffset > this.log.highWatermark
   }
 
-  /** Committed records that this follower does not have yet; 0 for a leader. */
+  /** Committed records that this follower, or its second copy, does not have yet; 0 for a leader. */
   get followerLag(): number {
-    return this.isLeader ? 0 : Math.max(0, this.#leaderHighWatermark - this.log.logEndOffset)
+    return this.isLeader ? 0 : Math.max(0, this.#leaderHighWatermark - this.fetchTarget.log.logEndOffset)
   }
 
   /** True while a new leader's high watermark is below its epoch start offset, so the true value is not known yet. */
@@ -306,6 +307,11 @@ export class Partition implements RestingSource {
     const epochStartOffset = this.log.logEndOffset
     this.#epochStartMs = nowMs
     void this.recopy?.cancel()
+    if (this.#ownTarget.guard.onElected(leaderEpoch)) {
+      const loss = 'Keys whose last value was beyond that offset are lost, and the other replicas will drop them too'
+      const message = `${this.log.name} leads with an unfinished copy of a compacted log, which ends at offset ${epochStartOffset}. ${loss}`
+      this.#host.events.write('keysLost', message)
+    }
     this.log.assignEpoch(leaderEpoch, epochStartOffset)
     this.#leader = new LeaderState({ nodeId: this.#host.nodeId, leaderEpoch, epochStartOffset, isr, replicas, nowMs })
   }
@@ -523,15 +529,15 @@ export class Partition implements RestingSource {
     return stepsAside === 'always' || (stepsAside === 'ifOthersSuffice' && otherCount >= this.effectiveMinIsr)
   }
 
-  /** Decides whether the fetched records may continue this log: see missed-removals.ts. */
-  checkRemovals(fetched: FetchedRecords, times: FetchTimes): RemovalStep {
-    return this.#ownTarget.missedRemovals.check(fetched, this.leaderEpoch, times)
+  /** The log that takes the fetched records: this partition's own, or a second copy that will replace it. */
+  get fetchTarget(): FetchTarget {
+    return this.recopy?.target ?? this.#ownTarget
   }
 
-  /** Returns the step that starts to copy this log again, or undefined if that must wait. */
-  beginRecopy(fetched: FetchedRecords): (() => Promise<void>) | undefined {
+  /** Returns the step that starts to copy this log again. */
+  beginRecopy(need: CopyNeed, leader: Pick<FetchedRecords, 'logStartOffset' | 'highWatermark'>): CopyStep {
     this.recopy ??= new Recopy(this, this.#host.events)
-    return this.recopy.begin(fetched)
+    return this.recopy.begin(need, leader)
   }
 
   /** Appends the leader's records, byte for byte. Returns the error when the log refuses them. */
@@ -539,7 +545,7 @@ export class Partition implements RestingSource {
     const { records: sent, highWatermark } = fetched
     assert(!this.isLeader, 'a leader appends the records of another broker')
     const { leaderEpoch } = this
-    const { log, missedRemovals } = this.recopy?.target ?? this.#ownTarget
+    const { log, guard } = this.fetchTarget
     const now = times.nowMs
 
     const records = sent === null ? NO_RECORDS : upToEpoch(sent, leaderEpoch)
@@ -551,7 +557,7 @@ export class Partition implements RestingSource {
       if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR) this.#takeLeaderOffsets(fetched)
       if (errorCode !== ErrorCode.NONE) return message ?? errorByCode(errorCode).name
       if (log === this.log) this.#appended.add(log.logEndOffset, records.length)
-      if (log.logEndOffset >= highWatermark) missedRemovals.onCaughtUp(times.requestedMs)
+      if (log.logEndOffset >= highWatermark) guard.estimate.onCaughtUp(times.requestedMs)
       findQuota(this.#host, this)?.record(records.length, { isInSync: !this.isThrottledAsFollower })
     }
 
@@ -571,7 +577,8 @@ export class Partition implements RestingSource {
    */
   #followOffsets(): void {
     const { log } = this
-    this.#moveHighWatermark(Math.min(this.#leaderHighWatermark, log.ackOffset))
+    const sharedEndOffset = Math.min(log.ackOffset, this.recopy?.target?.need.divergingOffset ?? Infinity)
+    this.#moveHighWatermark(Math.min(this.#leaderHighWatermark, sharedEndOffset))
 
     if (this.#leaderStartOffset <= log.logStartOffset) return
     const hasAdvanced = log.advanceLogStartOffset(this.#leaderStartOffset)
@@ -614,7 +621,7 @@ export class Partition implements RestingSource {
     this.#leaderHighWatermark = 0
     this.#leaderStartOffset = 0
     this.#appended.clear()
-    this.#ownTarget.missedRemovals.onTruncated()
+    this.#ownTarget.guard.estimate.onTruncated()
     this.#writeWaiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
 
     try {

@@ -10,6 +10,9 @@ const KINDS = {
   committedLost: ['WARN', 'kafka.cluster.Partition', 'were truncated and LOST COMMITTED RECORDS'],
   keptAsStray: ['WARN', 'kafka.cluster.Partition', 'have kept the records that their leaders lack in stray folders'],
   rebuilt: ['WARN', 'kafka.cluster.Partition', 'are copied again from the start'],
+  copied: ['INFO', 'kafka.cluster.Partition', 'have completed their second copies'],
+  copyDiscarded: ['INFO', 'kafka.cluster.Partition', 'have discarded their second copies'],
+  keysLost: ['WARN', 'kafka.cluster.Partition', 'lead with an unfinished copy and MAY HAVE LOST KEYS'],
   leaderUnknown: ['WARN', 'kafka.server.ReplicaFetcherManager', 'have a leader without a known address'],
   failing: ['ERROR', 'kafka.server.ReplicaFetcherThread', 'cannot be replicated'],
   recovered: ['INFO', 'kafka.server.ReplicaFetcherThread', 'are replicated again']

@@ -26,9 +26,10 @@ import { FetchSession, type SendOptions, type SessionPartition, type SessionRequ
 import { atEndOfTurn, exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
 import type { Traffic } from '../metrics/traffic.ts'
 import { appendFailure, type FetchFailure, leaderFailure, restoreFailure, truncationFailure } from './fetch-failures.ts'
-import type { FetchTimes } from './missed-removals.ts'
+import type { FetchTimes } from './removal-estimate.ts'
 import type { Partition } from './partition.ts'
-import type { Recopy } from './recopy.ts'
+import type { CopyStep } from './recopy.ts'
+import { alignWithLeader, confirmSuccessors, type LeaderQueries } from './lost-successors.ts'
 import type { ReplicaEvents } from './replica-events.ts'
 
 /** The connection to the leader; a PeerConnection. */
@@ -279,7 +280,20 @@ export class ReplicaFetcher {
     }
     // A log that is being replaced does not have its new end durably yet.
     if (partition.log.status === 'truncating') return false
-    return !isBusy && retryAtMs <= nowMs && log.ackOffset >= log.logEndOffset
+    if (isBusy || retryAtMs > nowMs || log.ackOffset < log.logEndOffset) return false
+
+    // A fetch could add a log to the ISR that lacks keys.
+    if (!partition.fetchTarget.guard.mustAskLeader(partition.leaderEpoch)) return true
+    this.#runExclusively(copied, () => confirmSuccessors(partition, this.#queries(copied)))
+    return false
+  }
+
+  #queries(copied: FollowedPartition): LeaderQueries {
+    return {
+      logStartOffset: () => this.#fetchLeaderOffset(copied.partition, EARLIEST),
+      endOffsetForEpoch: (epoch) => this.#askEpochEnd(copied.partition, epoch),
+      retryLater: () => this.#waitForRoom(copied)
+    }
   }
 
   async #fetch(): Promise<void> {
@@ -402,30 +416,38 @@ export class ReplicaFetcher {
     const { errorCode, records, logStartOffset } = fetched
 
     if (partition.recopy?.target !== undefined) {
-      this.#takeIntoCopy(copied, partition.recopy, fetched, times)
+      this.#takeIntoCopy(copied, fetched, times)
     } else if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
-      this.#runExclusively(copied, () => this.#handleOutOfRange(partition))
+      this.#runExclusively(copied, () => this.#handleOutOfRange(copied))
     } else if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) {
       this.#continueAfterRemote(copied, fetched)
     } else if (errorCode !== ErrorCode.NONE) {
       this.#backOff(copied, leaderFailure(errorCode))
     } else if (hasDiverged(fetched)) {
-      this.#runExclusively(copied, () => partition.truncateToMatch(fetched.divergingEpoch))
+      this.#runExclusively(copied, () => alignWithLeader(partition, fetched.divergingEpoch, this.#queries(copied)))
     } else if (mayHaveDivergedBelow(partition, logStartOffset)) {
       this.#runExclusively(copied, () =>
         partition.truncateFullyAndStartAt(logStartOffset, deletedBelow(logStartOffset))
       )
-    } else if (records === null || records.length < BatchLayout.length) {
-      // Without a batch, only the leader's offsets are taken over.
-      this.#append(copied, fetched, times)
-    } else if (Number(records.readBigInt64BE(BatchLayout.baseOffset)) < partition.log.logEndOffset) {
+    } else if (records !== null && beginsBelow(records, partition.log.logEndOffset)) {
       this.#continueAtBatch(copied, fetched, { records, times })
     } else {
-      const step = partition.checkRemovals(fetched, times)
-      if (step === 'append') this.#append(copied, fetched, times, loan)
-      else if (step === 'recopy') this.#beginRecopy(copied, fetched)
-      else this.#takeAfter(step, copied, fetched, times)
+      const { leaderEpoch } = partition
+      const admission = partition.fetchTarget.guard.admit(fetched, leaderEpoch, times)
+      const next =
+        admission.action === 'copyAgain'
+          ? partition.beginRecopy({ cause: admission.cause, leaderEpoch, divergingOffset: Infinity }, fetched)
+          : admission
+      if (next.action === 'append') this.#append(copied, fetched, times, loan)
+      else this.#perform(next, copied, fetched, times)
     }
+  }
+
+  #perform(next: CopyStep, copied: FollowedPartition, fetched: FetchedPartition, times: FetchTimes): void {
+    if (next.action === 'prepare') this.#takeAfter(next.step, copied, fetched, times)
+    else if (next.action === 'run') this.#runExclusively(copied, next.step)
+    else if (next.action === 'wait') this.#waitForRoom(copied)
+    else this.#append(copied, fetched, times)
   }
 
   /** Runs `step`, and then takes the same response, unless the leader has changed meanwhile. */
@@ -440,27 +462,20 @@ export class ReplicaFetcher {
     })
   }
 
-  #beginRecopy(copied: FollowedPartition, fetched: FetchedPartition): void {
-    const begin = copied.partition.beginRecopy(fetched)
-    if (begin !== undefined) this.#runExclusively(copied, begin)
-    else copied.retryAtMs = this.#options.world.clock.monotonicMs() + RECOPY_RETRY_MS
+  #waitForRoom(copied: FollowedPartition): void {
+    copied.retryAtMs = this.#options.world.clock.monotonicMs() + RECOPY_RETRY_MS
   }
 
   /** A second copy that does not fit the leader's log is discarded. The next fetch is for the log itself. */
-  #takeIntoCopy(copied: FollowedPartition, recopy: Recopy, fetched: FetchedPartition, times: FetchTimes): void {
+  #takeIntoCopy(copied: FollowedPartition, fetched: FetchedPartition, times: FetchTimes): void {
+    const { recopy } = copied.partition
+    if (recopy?.target === undefined) return
     const { errorCode } = fetched
     const isOutside =
       errorCode === ErrorCode.OFFSET_OUT_OF_RANGE || errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE
-    if (isOutside || hasDiverged(fetched)) {
-      this.#runExclusively(copied, () => recopy.cancel())
-    } else if (errorCode !== ErrorCode.NONE) {
-      this.#backOff(copied, leaderFailure(errorCode))
-    } else {
-      const first = recopy.prepare(fetched, times)
-      if (first === undefined) this.#append(copied, fetched, times)
-      else if (first.isUsable) this.#takeAfter(first.step, copied, fetched, times)
-      else this.#runExclusively(copied, first.step)
-    }
+    if (isOutside || hasDiverged(fetched)) this.#runExclusively(copied, () => recopy.cancel())
+    else if (errorCode !== ErrorCode.NONE) this.#backOff(copied, leaderFailure(errorCode))
+    else this.#perform(recopy.admit(recopy.target, fetched, times), copied, fetched, times)
   }
 
   #continueAfterRemote(copied: FollowedPartition, { logStartOffset }: FetchedPartition): void {
@@ -585,7 +600,8 @@ export class ReplicaFetcher {
    * Handles OFFSET_OUT_OF_RANGE. A log that ends before the leader's begins starts again there. One that ends after the
    * leader's is truncated: an unclean election chose that leader. Otherwise the next fetch succeeds.
    */
-  async #handleOutOfRange(partition: Partition): Promise<void> {
+  async #handleOutOfRange(copied: FollowedPartition): Promise<void> {
+    const { partition } = copied
     const { leaderEpoch, log } = partition
     const latest = await this.#fetchLeaderOffset(partition, LATEST)
     const seenMs = this.#options.world.clock.monotonicMs()
@@ -604,7 +620,8 @@ export class ReplicaFetcher {
       const nowMs = this.#options.world.clock.monotonicMs()
       await partition.truncateTo(impossible.startOffset, { unwanted, copies, nowMs })
     } else if (latest < log.logEndOffset) {
-      await partition.truncateTo(latest, { unwanted: [beyondLeader] })
+      if (partition.fetchTarget.guard.mayTruncateTo(latest)) await partition.truncateTo(latest, { unwanted: [beyondLeader] })
+      else await alignWithLeader(partition, { epoch: log.latestEpoch, endOffset: latest }, this.#queries(copied))
     } else if (earliest > log.logEndOffset) {
       const message = `${log.name} ends at offset ${log.logEndOffset} and continues at ${earliest}: the leader has deleted the records before`
       this.#options.events.write('truncated', message)
@@ -705,9 +722,12 @@ function deletedBelow(leaderStartOffset: number): DeletionGrounds {
   return { unwanted: [{ startOffset: 0, endOffset: leaderStartOffset }] }
 }
 
-/** The log that takes the fetched records: the partition's own, or a second copy that will replace it. */
-function targetLog({ log, recopy }: Partition): PartitionLog {
-  return recopy?.target?.log ?? log
+function beginsBelow(records: Buffer, offset: number): boolean {
+  return records.length >= BatchLayout.length && Number(records.readBigInt64BE(BatchLayout.baseOffset)) < offset
+}
+
+function targetLog({ fetchTarget }: Partition): PartitionLog {
+  return fetchTarget.log
 }
 
 /** Calls `done` when the target log has written all its records, or has failed to. */

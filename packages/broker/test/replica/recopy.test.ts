@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
+import { NO_SUCCESSORS } from '@odradek/storage'
 import { partial } from '@odradek/testkit/partial'
-import { reportRemovals } from '../../src/replica/missed-removals.ts'
+import { reportCompaction } from '../../src/replica/compaction-report.ts'
 import { type Fetched, openFollower } from '../support/follower.ts'
 import { batchAt, type Placement } from '../support/virtual-node.ts'
 
@@ -13,10 +14,11 @@ const COMPACTED = { 'log.cleanup.policy': 'compact', 'replica.lag.time.max.ms': 
 /** A response of a leader whose log ends at 10, and who has removed tombstones below offset 6. */
 function compacted(
   offsets: number[],
-  { id = 1, endOffset = 6, ...fields }: Fetched & { id?: number; endOffset?: number } = {}
+  { id = 1, endOffset = 6, successors = NO_SUCCESSORS, ...fields }: Fetched & { id?: number; endOffset?: number; successors?: typeof NO_SUCCESSORS } = {}
 ): Fetched {
-  const state = { removals: { endOffset, id }, cleanedOffset: 0 }
-  const unknownTaggedFields = reportRemovals(partial({ state, config: { isCompact: true } }))
+  const epochs = { epochForOffset: () => successors.epoch }
+  const state = { removals: { endOffset, id }, successors, epochs, cleanedOffset: 0, logStartOffset: 0, logEndOffset: 10 }
+  const unknownTaggedFields = reportCompaction(partial({ state, config: { isCompact: true } }))
   const records = Buffer.concat(offsets.map((offset) => batchAt(offset)))
   return { records, highWatermark: 10, unknownTaggedFields, ...fields }
 }
@@ -145,6 +147,70 @@ test('a follower waits for the room that another copy will free', async () => {
   await world.advance(5000)
   await respond(compacted([7]))
   assert.deepEqual([range(), waiting[0].body.topics[0].partitions[0].fetchOffset], [[0, 3], 0])
+})
+
+test('a replica whose role changes while its copy is synced keeps its log', async () => {
+  const { node, world, log, respond, range, copies } = await openRecopy()
+  const rewrite = Promise.withResolvers<void>()
+  void log.damage.rewrites.run(() => rewrite.promise)
+  await respond(compacted([1, 7, 9]))
+  node.place({ leader: 1, isr: [1], leaderEpoch: 4 })
+  rewrite.resolve()
+  await world.settle()
+  assert.deepEqual([range(), await copies()], [[0, 3], []])
+})
+
+test('the lag is that of the second copy', async () => {
+  const { respond, partition } = await openRecopy()
+  await respond(compacted([0]))
+  assert.equal(partition.followerLag, 9)
+  await respond(compacted([7]))
+  assert.equal(partition.followerLag, 2)
+})
+
+/** The leader's epoch 3 has overwritten values with records below offset 9. The follower has copied up to offset 5. */
+async function openUnfinished(fetched = compacted([4], { endOffset: 0, successors: { endOffset: 9, epoch: 3, lossEpoch: -1 } })) {
+  const follower = await openFollower(OUT_OF_SYNC, COMPACTED)
+  await follower.respond(fetched)
+  assert.deepEqual(follower.range(), [0, 5])
+  return follower
+}
+
+test('a log that has copied gaps fetches from a new leader only if that one has their successors', async () => {
+  const ofRelease09 = compacted([4], { endOffset: 0 })
+  ofRelease09.unknownTaggedFields = ofRelease09.unknownTaggedFields?.slice(0, 1)
+  for (const fetched of [undefined, ofRelease09]) {
+    for (const [endOffset, position] of [[10, 5], [8, 0]]) {
+      const { node, leader, respond, range, waiting } = await openUnfinished(fetched)
+      leader.epochEnd = { leaderEpoch: 3, endOffset }
+      node.place({ ...OUT_OF_SYNC, leaderEpoch: 4 })
+      await respond()
+      assert.deepEqual([range(), waiting[0].body.topics[0].partitions[0].fetchOffset], [[0, 5], position])
+    }
+  }
+})
+
+test('an unfinished copy that is elected makes followers with more keys copy it again', async () => {
+  const elected = await openUnfinished()
+  elected.node.place({ leader: 1, isr: [1], leaderEpoch: 4 })
+  const { respond, waiting } = await openFollower(OUT_OF_SYNC, COMPACTED)
+  await respond({ highWatermark: 3, unknownTaggedFields: reportCompaction(elected.log) })
+  assert.equal(waiting[0].body.topics[0].partitions[0].fetchOffset, 0)
+})
+
+test('a diverged log that was cleaned stays until a shorter copy replaces it, unless the disk has no room', async () => {
+  for (const roomBytes of [Infinity, 10]) {
+    const { log, leader, respond, range, waiting } = await openFollower(OUT_OF_SYNC, COMPACTED)
+    await respond({ highWatermark: 3 })
+    log.state.setSuccessors({ endOffset: 3, epoch: 3, lossEpoch: -1 })
+    log.directory.setRoom(roomBytes)
+    leader.epochEnd = { leaderEpoch: 2, endOffset: 2 }
+    await respond({ divergingEpoch: { epoch: 3, endOffset: 2 } })
+    assert.deepEqual([range(), waiting[0].body.topics[0].partitions[0].fetchOffset], [[0, roomBytes > 10 ? 3 : 0], 0])
+
+    await respond(compacted([0, 1], { endOffset: 0, highWatermark: 1 }))
+    assert.deepEqual([range(), log.highWatermark, log.state.successors.endOffset], [[0, 2], 1, 0])
+  }
 })
 
 test('no truncation drops committed records without grounds', async () => {

@@ -27,6 +27,15 @@ function fetcherOf(world: World, line: object, get = (_setting: string) => 500):
   })
 }
 
+/** A partition whose log was never compacted. */
+function stubPartition(fields: Some<Partition>): Partition {
+  const guard = { mustAskLeader: () => false, mayTruncateTo: () => true, admit: () => ({ action: 'append' as const }) }
+  const partition = partial<Partition>(fields)
+  const { log } = partition
+  log.endOffsetForEpoch ??= (epoch) => ({ epoch, endOffset: log.logEndOffset })
+  return Object.assign(partition, { fetchTarget: { log, guard } })
+}
+
 test('a follower that truncates its log begins a new session: its leader reports a high watermark only once', async () => {
   const sim = createSimulation({ seed: 1 })
   const log = { logStartOffset: 0, logEndOffset: 3, ackOffset: 3, latestEpoch: 0 }
@@ -52,7 +61,7 @@ test('a follower that truncates its log begins a new session: its leader reports
     close() {}
   }
   const fetcher = fetcherOf(sim.node('follower').world, line)
-  fetcher.add(partial<Partition>(partition))
+  fetcher.add(stubPartition(partition))
   await sim.advance(1_000)
   assert.deepEqual(sessionEpochs, [0, 0])
   fetcher.close()
@@ -68,7 +77,7 @@ test('a truncation that keeps failing is retried with a growing delay', async ()
     fetcher.add(partition)
     throw new Error('the log is unusable')
   }
-  const partition = partial<Partition>({ topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, truncateToMatch })
+  const partition = stubPartition({ topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, truncateToMatch })
   const partitions = [{ partitionIndex: 0, divergingEpoch: { epoch: 0, endOffset: 1 } }]
   const line = {
     request: async () => FetchResponse.create({ sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions }] }),
@@ -105,7 +114,7 @@ test('a leader that is down is logged once per outage, however often its followe
     isLeader: false,
     log
   } satisfies Some<Partition>
-  fetcher.add(partial<Partition>(partition))
+  fetcher.add(stubPartition(partition))
   await sim.advance(2_000)
   fetcher.close()
   assert.equal(requests, 9)
@@ -136,7 +145,7 @@ test('a follower ignores the response to a fetch of an earlier leader epoch', as
     close() {}
   }
   const fetcher = fetcherOf(sim.node('follower').world, line)
-  fetcher.add(partial<Partition>(partition))
+  fetcher.add(stubPartition(partition))
   await sim.advance(1_000)
   fetcher.close()
   assert.equal(partition.leaderEpoch, 3)
@@ -177,11 +186,11 @@ test('a fetch looks only at partitions that have changed, and at all of them eve
     close() {}
   }
   const fetcher = fetcherOf(world, line)
-  for (const partition of partitions) fetcher.add(partial<Partition>(partition))
+  for (const partition of partitions) fetcher.add(stubPartition(partition))
   await sim.advance(250)
   looks = 0
   partitions[8].log.logStartOffset = 2
-  fetcher.remove(partial<Partition>(partitions[9]))
+  fetcher.remove(stubPartition(partitions[9]))
   await sim.advance(200)
   assert.equal(looks, 2)
   assert.deepEqual(named.slice(-2), ['5:0-5 forget 9', '5:0-6'])
@@ -199,7 +208,7 @@ test('a follower fetches from a new leader as soon as the records of the previou
   const line = { request: () => new Promise(() => requests++), close() {} }
   const fetcher = fetcherOf(sim.node('follower').world, line, () => 1000)
   fetcher.add(
-    partial<Partition>({
+    stubPartition({
       topic: 'events',
       topicId: TOPIC_ID,
       partition: 0,
@@ -240,7 +249,7 @@ test('a follower with a slow disk fetches as soon as its write ends, not after t
   }
   const fetcher = fetcherOf(world, line, (setting) => (setting === 'replica.fetch.backoff.ms' ? 1000 : 500))
   fetcher.add(
-    partial<Partition>({
+    stubPartition({
       topic: 'events',
       topicId: TOPIC_ID,
       partition: 0,
@@ -287,12 +296,11 @@ for (const { label, logEndOffset, events } of [
       leaderEpoch: 1,
       log,
       appendFetched,
-      checkRemovals: () => 'append' as const,
       async truncateFullyAndStartAt(offset: number) {
         log.logEndOffset = offset
       }
     } satisfies Some<Partition>
-    fetcher.add(partial<Partition>(partition))
+    fetcher.add(stubPartition(partition))
     await sim.advance(100)
     fetcher.close()
     assert.deepEqual(seen, events)
@@ -316,7 +324,7 @@ test('a follower stops with one error when its leader has moved the records to t
     close() {}
   }
   const fetcher = fetcherOf(sim.node('follower').world, line)
-  fetcher.add(partial<Partition>({ topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, fail }))
+  fetcher.add(stubPartition({ topic: 'events', topicId: TOPIC_ID, partition: 0, leaderEpoch: 1, log, fail }))
   await sim.advance(5_000)
   assert.deepEqual(failures, [ErrorCode.KAFKA_STORAGE_ERROR])
   assert.match(logged.join('\n'), /^.*events-0 cannot be replicated.*tiered storage.*no remote store.*$/)
@@ -349,7 +357,7 @@ test('a follower gives the memory of a response back only when its log has writt
     log,
     appendFetched
   } satisfies Some<Partition>
-  fetcher.add(partial<Partition>({ ...own, checkRemovals: () => 'append' as const }))
+  fetcher.add(stubPartition(own))
   await sim.advance(1_000)
   fetcher.close()
   assert.equal(loans.length, 1)
@@ -396,7 +404,7 @@ test("a follower beyond the leader's end truncates only by an offset that the le
       close() {}
     }
     const fetcher = fetcherOf(sim.node('follower').world, line)
-    fetcher.add(partial<Partition>(partition))
+    fetcher.add(stubPartition(partition))
     await sim.advance(10)
     assert.equal(responses.length, 1, 'a refused fetch is not repeated at once')
     await sim.advance(1_000)

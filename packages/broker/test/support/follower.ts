@@ -27,6 +27,7 @@ export async function openFollower(placement: Placement & { records?: number; is
     errorCode: ErrorCode.NONE as number,
     earliest: 0,
     latest: 0,
+    epochEnd: { leaderEpoch: 2, endOffset: 8 },
     lookups: 0,
     lastLookup: {},
     returnedBuffers: 0,
@@ -50,7 +51,7 @@ export async function openFollower(placement: Placement & { records?: number; is
     leader.lastLookup = body
     await leader.onLookup()
     const offset = body.topics[0].partitions[0].timestamp === -2 ? leader.earliest : leader.latest
-    return { topics: [{ partitions: [{ errorCode: leader.errorCode, offset, leaderEpoch: 2, endOffset: 8 }] }] }
+    return { topics: [{ partitions: [{ errorCode: leader.errorCode, offset, ...leader.epochEnd }] }] }
   }
   const connect = ({ host }: { host: string }) => {
     const line = { host, isClosed: false }

@@ -1,5 +1,5 @@
 // Checks for offline and under-replicated partitions. Replicas that a reassignment is still copying do not count as
-// missing.
+// missing, and those that make a second copy of their log have a finding of their own.
 import { samplePartitions, topicPartitionKey } from '@odradek/base'
 import type { Node, PartitionInfo } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
@@ -92,16 +92,51 @@ export async function partitionFindings({ admin }: Clients, partitions: readonly
   )
   const moves = reduced.length === 0 ? undefined : await admin.listPartitionReassignments()
   const copying = new Map([...(moves ?? [])].map(([key, { addingReplicas }]) => [key, addingReplicas]))
+  const secondCopies = await findSecondCopies(admin, reduced)
+  for (const { key, brokerId } of secondCopies) copying.set(key, [...(copying.get(key) ?? []), brokerId])
   return [
     ...replicaFindings(partitions, copying),
-    ...(await underMinIsrFindings(admin, reduced)),
+    ...secondCopyFindings(secondCopies),
+    ...(await underMinIsrFindings(admin, reduced, secondCopies)),
     ...(await replicasBelowMinIsrFindings(admin, partitions)),
     ...unreplicatedInternalTopicFindings(partitions),
     ...(await resizedInternalTopicFindings(admin, partitions))
   ]
 }
 
-async function underMinIsrFindings(admin: Clients['admin'], reduced: readonly PartitionInfo[]): Promise<Finding[]> {
+interface SecondCopy {
+  readonly key: string
+  readonly brokerId: number
+  readonly lag: number
+}
+
+/** A broker reports a lag for a current log only while it makes a second copy of it. */
+async function findSecondCopies(admin: Clients['admin'], reduced: readonly PartitionInfo[]): Promise<SecondCopy[]> {
+  const lagging = reduced.flatMap(({ replicas, inSyncReplicas }) =>
+    replicas.filter(({ id, host }) => host !== '' && !inSyncReplicas.some((member) => member.id === id))
+  )
+  if (lagging.length === 0) return []
+
+  const brokerIds = [...new Set(lagging.map(({ id }) => id))]
+  const topicPartitions = reduced.map(({ topic, partition }) => ({ topic, partition }))
+  const { values } = await admin.describeLogDirs(brokerIds, { topicPartitions, ...BRIEFLY }).outcomes()
+  return [...values].flatMap(([brokerId, directories]) =>
+    [...directories.values()]
+      .flatMap(({ replicas }) => [...replicas.values()])
+      .filter(({ isFuture, offsetLag }) => !isFuture && offsetLag > 0)
+      .map((log) => ({ key: topicPartitionKey(log), brokerId, lag: log.offsetLag }))
+  )
+}
+
+function secondCopyFindings(copies: readonly SecondCopy[]): Finding[] {
+  const examples = copies.map(({ key, brokerId, lag }) => `${key} on broker ${brokerId} (${counted(lag, 'offset', 'offsets')} left)`)
+  return createFinding('partitions-copied-again', 'warning', examples, () => ({
+    what: `${counted(copies.length, 'replica is', 'replicas are')} out of sync while making a second copy of a compacted log`,
+    advice: `Wait, and run the check again: the offsets left should fall. Do not restart broker ${listed(copies.map(({ brokerId }) => brokerId))}, which would discard the copy. Its log has a WARN with the cause. If the copy is slow, raise the replication throttle.`
+  }))
+}
+
+async function underMinIsrFindings(admin: Clients['admin'], reduced: readonly PartitionInfo[], secondCopies: readonly SecondCopy[]): Promise<Finding[]> {
   const topics = [...new Set(reduced.map(({ topic }) => topic))].slice(0, TOPICS_MAX)
   const { values } = await admin.describeConfigs(topics.map((name) => ({ type: 'TOPIC', name }))).outcomes()
   const found = reduced.filter(({ topic, inSyncReplicas, replicas }) => {
@@ -109,9 +144,11 @@ async function underMinIsrFindings(admin: Clients['admin'], reduced: readonly Pa
     return inSyncReplicas.length < Math.min(least, replicas.length)
   })
   const hasStoppedBroker = found.some(({ replicas }) => replicas.some(({ host }) => host === ''))
-  const remedy = hasStoppedBroker
-    ? 'Start the missing brokers'
+  const copied = new Set(secondCopies.map(({ key }) => key))
+  const ifRunning = found.every((one) => copied.has(topicPartitionKey(one)))
+    ? 'Wait for the second copies of their logs'
     : 'All their brokers are running, so check for full or slow disks and for network problems'
+  const remedy = hasStoppedBroker ? 'Start the missing brokers' : ifRunning
   return createFinding('partitions-under-min-isr', 'error', names(found), () => ({
     what: `${counted(found.length, 'partition has', 'partitions have')} fewer replicas in sync than min.insync.replicas: producers with acks=all are refused there`,
     advice: `${remedy}. With a lower min.insync.replicas producers can continue, with fewer copies of their records.`

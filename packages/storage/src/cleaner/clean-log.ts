@@ -8,6 +8,7 @@ import { openRecords } from '@odradek/protocol'
 import { scrubSegment } from '../damage/detect/inspection.ts'
 import { decompressedBytesMax, defaultLogConfig } from '../log/log-config.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
+import { addSuccessors } from '../log/removals.ts'
 import { parseEndTxnMarker } from '../producers/control-record.ts'
 import type { Segment } from '../segment/segment.ts'
 import { scanBatches } from '../segment/segment-scan.ts'
@@ -76,8 +77,13 @@ async function cleanRange(range: CleanableRange, options: CleanOptions, room: Bu
   }
   if (generation !== log.state.generation) return undefined
 
-  // Save the segment notes first, so that the next startup knows about the gaps that this pass creates.
-  await log.runTask(() => log.damage.saveNotes({ cleanedOffset: endOffset, sync: false }))
+  // Save the segment notes first, so that the next startup knows about the gaps that this pass creates, and about
+  // the records that it relies on.
+  await log.runTask(async () => {
+    const { successors, epochs, highWatermark } = log.state
+    log.state.setSuccessors(addSuccessors(successors, Math.min(endOffset, highWatermark), epochs))
+    await log.damage.saveNotes({ cleanedOffset: endOffset, sync: false })
+  })
 
   let lacksRoom = false
   for (const group of groupSegments(log, cleanable)) {

@@ -11,7 +11,7 @@ import { type DiskError, systemErrorCode, type World } from '@odradek/world'
 import { METADATA_TOPIC, offsetName, parseSegmentFile, type TopicPartition } from '../directory/layout.ts'
 import { SEGMENT_NOTES, SKIPPED_SUFFIX } from '../directory/own-files.ts'
 import type { LogStateView } from '../log/log-state.ts'
-import type { Removals } from '../log/removals.ts'
+import type { Removals, Successors } from '../log/removals.ts'
 import type { DamagedRange, Segment } from '../segment/segment.ts'
 import {
   type Action,
@@ -403,6 +403,7 @@ export class LogDamage {
     cleanedOffset = 0,
     hasUnverifiedGaps = this.#hasUnverifiedGaps,
     removals = this.#log.state.removals,
+    successors = this.#log.state.successors,
     sync = true
   }: NewNotes = {}): Promise<void> {
     const { state, node, path } = this.#log
@@ -420,7 +421,8 @@ export class LogDamage {
       gaps: this.#gaps,
       hasUnverifiedGaps,
       damaged: state.segments.filter(({ damage }) => damage.length > 0).map(({ baseOffset }) => baseOffset),
-      removals
+      removals,
+      successors
     })
     await node.world.disk.writeFileAtomic(`${path}/${SEGMENT_NOTES}`, notes, { sync })
     this.#notedPath = path
@@ -432,6 +434,7 @@ interface NewNotes {
   readonly cleanedOffset?: number
   readonly hasUnverifiedGaps?: boolean
   readonly removals?: Removals
+  readonly successors?: Successors
   /** Default true. */
   readonly sync?: boolean
 }

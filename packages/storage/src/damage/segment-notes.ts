@@ -9,7 +9,7 @@ import { crc32c, type OffsetSpan } from '@odradek/base'
 import type { Disk } from '@odradek/world'
 import { parsePartitionDirectory } from '../directory/layout.ts'
 import { CHECKED_DIRECTORIES, SEGMENT_NOTES } from '../directory/own-files.ts'
-import type { Removals } from '../log/removals.ts'
+import type { Removals, Successors } from '../log/removals.ts'
 
 const INT32_MAX = 2147483647
 const FORMAT_VERSION = 1
@@ -24,6 +24,8 @@ export interface SegmentNotes {
   readonly damaged: readonly number[]
   /** Releases up to 0.8 do not record removals, and drop this field when they clean the log. */
   readonly removals?: Removals | undefined
+  /** Releases up to 0.9 drop this field when they write the notes, so it is never out of date. */
+  readonly successors?: Successors | undefined
 }
 
 /** The file stores `hasUnverifiedGaps` as `hasDoubts`. */
@@ -38,9 +40,10 @@ export function formatSegmentNotes({
   gaps,
   hasUnverifiedGaps,
   damaged,
-  removals
+  removals,
+  successors
 }: SegmentNotes): Buffer {
-  const stored: StoredNotes = { cleanedOffset, gaps, hasDoubts: hasUnverifiedGaps, damaged, removals }
+  const stored: StoredNotes = { cleanedOffset, gaps, hasDoubts: hasUnverifiedGaps, damaged, removals, successors }
   const line = JSON.stringify(stored)
   return Buffer.from(`${line}\n${line}\n${formatTrailer(line)}\n`)
 }

@@ -11,7 +11,7 @@ import type { RecordBatch } from '@odradek/protocol'
 import type { ProducerState } from '../producers/producer-state.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { EpochCache } from './epoch-cache.ts'
-import { NO_REMOVALS, type Removals } from './removals.ts'
+import { NO_REMOVALS, NO_SUCCESSORS, type Removals, type Successors } from './removals.ts'
 
 export interface LoadedState {
   /** Ascending, at least one. */
@@ -49,6 +49,7 @@ export class LogState {
   /** Below this offset only the latest value of each key remains; stored in cleaner-offset-checkpoint. */
   cleanedOffset = 0
   removals: Removals = NO_REMOVALS
+  successors: Successors = NO_SUCCESSORS
   /** The remote store has all local records below this offset. */
   copiedEndOffset = 0
   /** Counts truncations, deletions and replacements of segments: a read during one starts again. */
@@ -167,6 +168,10 @@ export class LogState {
   /** Everything below `offset` was compacted. */
   cleaned(offset: number): void {
     this.cleanedOffset = offset
+  }
+
+  setSuccessors(successors: Successors): void {
+    this.successors = successors
   }
 
   setRemovals(removals: Removals): void {
@@ -290,9 +295,13 @@ export class LogState {
   takeContent(copy: LogStateView): void {
     this.#truncatedOffset = 0
     this.logStartOffset = Math.max(this.logStartOffset, copy.logStartOffset)
-    this.highWatermark = Math.max(this.highWatermark, copy.highWatermark)
+    // After an unclean election, the copy has other records below this log's high watermark, or none.
+    const last = this.highWatermark - 1
+    const isShared = last < copy.logEndOffset && this.epochs.epochForOffset(last) === copy.epochs.epochForOffset(last)
+    this.highWatermark = Math.max(isShared ? this.highWatermark : this.logStartOffset, copy.highWatermark)
     this.logEndOffset = copy.logEndOffset
     this.removals = copy.removals
+    this.successors = copy.successors
     this.epochs.reset(copy.epochs.entries)
     this.epochs.truncateFromStart(this.logStartOffset)
     this.producers.replace(copy.producers)

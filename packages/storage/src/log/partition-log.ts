@@ -35,7 +35,7 @@ import { LogWriter } from './log-writer.ts'
 import type { OpenLog, SmallFiles } from './open-log.ts'
 import type { ReadOptions, ReadResult, RemoteRecords, TimestampAndOffset } from './read-types.ts'
 import type { RecordsLoan } from './records-loan.ts'
-import type { Removals } from './removals.ts'
+import type { CompactionRecord } from './removals.ts'
 import { drawRollJitter, isOffsetTooFar, shouldRoll } from './roll-policy.ts'
 import { LogTail } from './tail-cache.ts'
 import { validateAppend } from './validate-append.ts'
@@ -538,11 +538,12 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   }
 
   /** Stores the record, and then applies it. `change` gets the current record. */
-  saveRemovals(change: (current: Removals) => Removals): Promise<void> {
+  saveCompaction(change: (current: CompactionRecord) => Partial<CompactionRecord>): Promise<void> {
     return this.runTask(async () => {
-      const removals = change(this.state.removals)
-      await this.damage.saveNotes({ removals })
+      const { removals = this.state.removals, successors = this.state.successors } = change(this.state)
+      await this.damage.saveNotes({ removals, successors })
       this.state.setRemovals(removals)
+      this.state.setSuccessors(successors)
     })
   }
 

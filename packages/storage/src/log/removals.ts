@@ -1,6 +1,7 @@
-// The record of what compaction has removed from a log. Only removed tombstones and transaction markers count: a replica
-// that lacks one keeps a deleted key or an open transaction forever. The record is stored in the log's segment notes
-// before the removal, and a leader sends it to its followers (docs/internals/broker.md).
+// The record of what compaction has done to a log. `Removals` covers tombstones and transaction markers: a replica that
+// lacks one keeps a deleted key or an open transaction forever. `Successors` covers overwritten values: a replica that
+// loses the newer value loses the key. Both are stored in the log's segment notes before the removal, and a leader sends
+// them to its followers (docs/internals/broker.md).
 import type { World } from '@odradek/world'
 
 export interface Removals {
@@ -22,6 +23,24 @@ export interface CopySource {
   readonly cleanedOffset: number
 }
 
+/** The records in whose favour the log lacks older values. A log that is still being copied may not have them yet. */
+export interface Successors {
+  /** They are all below this offset. */
+  readonly endOffset: number
+  /** The leader epoch of the record before `endOffset`. */
+  readonly epoch: number
+  /** True if that record may be from an earlier epoch too. */
+  readonly isEstimate?: boolean
+  /** The last epoch in which this log, or one that it was copied from, began to lead without its successors; else -1. */
+  readonly lossEpoch: number
+}
+
+export interface CompactionRecord {
+  readonly removals: Removals
+  readonly successors: Successors
+}
+
+export const NO_SUCCESSORS: Successors = { endOffset: 0, epoch: -1, lossEpoch: -1 }
 export const NO_REMOVALS: Removals = { endOffset: 0, id: 0 }
 
 const ID_BYTES = 6
@@ -30,4 +49,14 @@ const ID_BYTES = 6
 export function addRemovals(before: Removals, endOffset: number, { random }: Pick<World, 'random'>): Removals {
   const id = 1 + random.bytes(ID_BYTES).readUIntBE(0, ID_BYTES)
   return { ...before, endOffset: Math.max(before.endOffset, endOffset), id }
+}
+
+/** The record once the log's own records below `endOffset` may have replaced older values. */
+export function addSuccessors(before: Successors, endOffset: number, epochs: Epochs): Successors {
+  if (endOffset <= before.endOffset) return before
+  return { endOffset, epoch: epochs.epochForOffset(endOffset - 1), lossEpoch: before.lossEpoch }
+}
+
+interface Epochs {
+  epochForOffset(offset: number): number
 }

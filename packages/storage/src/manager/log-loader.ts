@@ -29,6 +29,7 @@ import type { StorageNode } from '../directory/storage-node.ts'
 import { EpochCache } from '../log/epoch-cache.ts'
 import { type LogConfig, localRetention } from '../log/log-config.ts'
 import { NOT_SAVED, saveEpochs } from '../log/log-flush.ts'
+import { addSuccessors, NO_SUCCESSORS } from '../log/removals.ts'
 import { PartitionLog } from '../log/partition-log.ts'
 import { loadProducers, recallUncommitted } from '../producers/producer-rebuild.ts'
 import { ProducerState } from '../producers/producer-state.ts'
@@ -168,13 +169,21 @@ class Loader {
 
   /**
    * Apache Kafka and earlier releases do not record removals. A compacted log that they have left is assumed to lack
-   * tombstones anywhere among its committed records.
+   * tombstones anywhere among its committed records, and to rely on all of those as successors.
    */
   async #loadRemovals(log: PartitionLog, names: readonly string[]): Promise<void> {
     const { config, holes, directory } = this.options
     const cleanerOffset = holes?.cleanerOffset ?? 0
     const hasNotes = names.includes(SEGMENT_NOTES)
     const notes = hasNotes ? await readSegmentNotes(this.node.world.disk, this.path, cleanerOffset) : undefined
+
+    if (notes?.successors !== undefined) {
+      log.state.setSuccessors(notes.successors)
+    } else if (config.isCompact || cleanerOffset > 0) {
+      const cleanedOffset = Math.min(Math.max(cleanerOffset, notes?.cleanedOffset ?? 0), log.logEndOffset)
+      const endOffset = Math.max(log.highWatermark, cleanedOffset)
+      log.state.setSuccessors(addSuccessors(NO_SUCCESSORS, endOffset, log.state.epochs))
+    }
 
     if (notes?.removals !== undefined) {
       log.state.setRemovals(notes.removals)

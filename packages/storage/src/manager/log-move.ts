@@ -6,6 +6,7 @@ import { assertDeletable } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
 import { Stopped } from '../cleaner/slicer.ts'
 import { writeLogStartOffsets } from '../directory/directory-files.ts'
+import { describeCopy, describeSource, findGapEnd, inheritRecord, judgeCopy } from '../log/continuation.ts'
 import { saveEpochs } from '../log/log-flush.ts'
 import { producerSnapshotAt } from '../log/log-tier.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
@@ -124,11 +125,33 @@ export class LogMove {
     if (sizeInBytes > Math.max(future.directory.backgroundRoomBytes, 0))
       throw new Error(`${future.directory.path} has no room for the copy`)
 
+    if (!(await this.#prepareFor(buffers))) {
+      release?.()
+      return sizeInBytes
+    }
+
     for (const buffer of buffers) this.#append(buffer)
     // The append has copied the buffers.
     release?.()
     await future.writer.whenWritten(future.logEndOffset)
     return sizeInBytes
+  }
+
+  /** Stores what the copy inherits with these records. Returns false if it had to start again instead. */
+  async #prepareFor(buffers: readonly Buffer[]): Promise<boolean> {
+    const { log, future } = this
+    if (!log.damage.isCompacted) return true
+
+    const copy = describeCopy(future.state)
+    const facts = { ...describeSource(log.state), gapEndOffset: findGapEnd(Buffer.concat(buffers), copy.endOffset) }
+    if (judgeCopy(copy, facts) !== 'continue') {
+      await this.#restart()
+      return false
+    }
+
+    const next = inheritRecord(copy, facts, log.node.world)
+    if (next.removals !== copy.removals || next.successors !== copy.successors) await future.saveCompaction(() => next)
+    return true
   }
 
   #append(buffer: Buffer): void {
@@ -209,8 +232,7 @@ export class LogMove {
     this.#catchUp()
     await future.writer.whenWritten(future.logEndOffset)
     await future.flush()
-    const { removals } = this.log.state
-    if (removals.id !== 0) await future.saveRemovals(() => removals)
+    if (this.log.damage.isCompacted || this.log.state.removals.id !== 0) await future.saveCompaction(() => this.log.state)
     await future.whenIdle()
   }
 

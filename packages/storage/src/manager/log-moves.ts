@@ -8,6 +8,7 @@ import { hasRoomForFutureName, PARTITION_METADATA, partitionName } from '../dire
 import type { LogDirectory } from '../directory/log-directory.ts'
 import { MOVED_FILE } from '../directory/own-files.ts'
 import type { StorageNode } from '../directory/storage-node.ts'
+import { describeCopy, describeSource, judgeCopy } from '../log/continuation.ts'
 import { savePartitionMetadata } from '../log/log-flush.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { copyFolderPath, removeInPlace, renameAway, takeOverFolder } from './log-folders.ts'
@@ -108,7 +109,7 @@ export class LogMoves {
     // A copy from an earlier attempt continues where it agrees with the log.
     log.state.takeTruncatedOffset()
     try {
-      await future.truncateTo(commonEnd(log, future))
+      await future.truncateTo(findUsableEnd(log, future))
       await savePartitionMetadata(future)
       if (log.isClosed) throw new OdradekError('STORAGE_NO_LOG', `${log.name} was deleted`)
     } catch (error) {
@@ -176,6 +177,14 @@ export class LogMoves {
     for (const move of this.#moves.values()) move.cancel()
     await Promise.all([...this.#moves.values()].map(({ done }) => done))
   }
+}
+
+/** The log may have been replaced while the copy's directory was away. `LogMove` finds missed removals by their gaps. */
+function findUsableEnd(log: PartitionLog, future: PartitionLog): number {
+  const endOffset = commonEnd(log, future)
+  const copy = describeCopy(future.state, endOffset)
+  const facts = { ...describeSource(log.state), epochEnd: log.endOffsetForEpoch(copy.successors.epoch) }
+  return judgeCopy(copy, facts) === 'continue' ? endOffset : 0
 }
 
 /**

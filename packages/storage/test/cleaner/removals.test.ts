@@ -6,6 +6,7 @@ import { cleanableRange } from '../../src/cleaner/cleanable.ts'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
 import { Slicer } from '../../src/cleaner/slicer.ts'
 import { formatSegmentNotes, parseSegmentNotes } from '../../src/damage/segment-notes.ts'
+import { SecondCopy } from '../../src/manager/second-copy.ts'
 import { append, appendMarker, batchOf, clockedWorld, createLog, logConfig, openManager, settle } from '../support.ts'
 
 const DAY_MS = 86_400_000
@@ -87,6 +88,57 @@ test('a log that an earlier release has cleaned may lack any tombstone, and keep
   const upgraded = await restart()
   assert.equal(upgraded.removals?.endOffset, 2)
   assert.deepEqual((await restart(upgraded.manager)).removals, upgraded.removals)
+})
+
+test('a pass records the successors that it relies on, and a log without that record relies on all its records', async () => {
+  const { world, log, put, cleanAfter, restart } = await openCompacted()
+  put('a', 'old')
+  put('a', 'new')
+  await cleanAfter(0)
+  put('b', 'not cleaned')
+  await settle(log)
+  const again = await restart()
+  assert.equal(again.manager.get(TP)?.state.successors.endOffset, 3)
+
+  const path = `${log.path}/odradek-segments`
+  const notes = parseSegmentNotes(String(await world.disk.readFile(path))) ?? assert.fail()
+  await world.disk.writeFileAtomic(path, formatSegmentNotes({ ...notes, successors: undefined }))
+  assert.equal((await restart(again.manager)).manager.get(TP)?.state.successors.endOffset, 4)
+})
+
+test('the cleaner checkpoint of a log is reset on disk before a second copy replaces the log', async () => {
+  const { world, log, put, cleanAfter } = await openCompacted()
+  for (const key of 'abc') put(key, 'v')
+  await cleanAfter(0)
+  const readCheckpoint = async () => String(await world.disk.readFile(`${log.directory.path}/cleaner-offset-checkpoint`))
+  assert.match(await readCheckpoint(), /topic 0 4\n/)
+
+  const seen: string[] = []
+  const copy = await SecondCopy.open(log, 0)
+  await copy.complete(async () => void seen.push(await readCheckpoint()))
+  assert.match(seen[0], /topic 0 1\n/)
+})
+
+test('a move that resumes after a tombstone was removed starts again', async () => {
+  const { world, manager, log, put, seal, cleanAfter, restart } = await openCompacted()
+  put('a', 'deleted later')
+  await seal()
+  const target = log.directory.path === '/a' ? '/b' : '/a'
+  const names = ['00000000000000000000.log', 'partition.metadata', 'leader-epoch-checkpoint']
+  await log.flush()
+  const files = await Promise.all(names.map((name) => world.disk.readFile(`${log.path}/${name}`)))
+
+  put('a', null)
+  for (const ms of [0, DAY_MS]) await cleanAfter(ms)
+  const future = `${target}/topic-0.${'1'.repeat(32)}-future`
+  await world.disk.mkdir(future)
+  for (const [index, name] of names.entries()) await world.disk.writeFileAtomic(`${future}/${name}`, files[index])
+
+  const again = (await restart(manager)).manager
+  await again.whenMoved(TP)
+  const moved = again.get(TP) ?? assert.fail()
+  const { buffers } = await moved.read(0, { maxBytes: 1 << 20, minOneBatch: true })
+  assert.deepEqual([moved.directory.path, Buffer.concat(buffers).includes('deleted later')], [target, false])
 })
 
 test('a pass does not start from a clean offset that a replacement of the records has reset', async () => {

@@ -150,7 +150,7 @@ const changes: readonly Change[] = [
       log.state.cleaned(10)
       await log.runTask(() => writeCleanerOffsets(log.directory))
       const copy = await SecondCopy.open(log, 0)
-      await copy.log.saveRemovals(() => ({ endOffset: 19, id: 1 }))
+      await copy.log.saveCompaction(() => ({ removals: { endOffset: 19, id: 1 } }))
       for (const baseOffset of COPIED_OFFSETS) {
         const batch = encodeBatch({ baseOffset, timestamp: NOW, records: [{ key: `k${baseOffset}`, value: 'copied' }] })
         copy.log.append(batch, { origin: 'replication', leaderEpoch: 0, now: NOW })

@@ -10,6 +10,7 @@ import { CLEANED_SUFFIX, LOG_SUFFIX } from '../../directory/layout.ts'
 import { REPAIR_SUFFIX } from '../../directory/own-files.ts'
 import { producersAt } from '../../log/log-tier.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
+import { addSuccessors } from '../../log/removals.ts'
 import type { ProducerState } from '../../producers/producer-state.ts'
 import type { DamagedRange, Segment } from '../../segment/segment.ts'
 import { abortedTxnsIn } from '../../segment/txn-index-files.ts'
@@ -71,6 +72,8 @@ async function cleanFromStart(log: PartitionLog): Promise<void> {
   // Save the notes first: startup ignores notes that are behind the checkpoint, and would mistake holes for gaps.
   await log.runTask(() => {
     log.state.setRemovals({ ...log.state.removals, source: undefined })
+    // The other replica may have cleaned further than this one.
+    log.state.setSuccessors(addSuccessors(log.state.successors, log.highWatermark, log.state.epochs))
     return log.damage.saveNotes({ cleanedOffset: COMPACTED_MARK })
   })
   log.state.cleaned(COMPACTED_MARK)

@@ -2,32 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'
-import type { PartitionLog, Removals } from '@odradek/storage'
+import { NO_SUCCESSORS, type PartitionLog, type Removals } from '@odradek/storage'
 import { testSeeds } from '@odradek/testkit'
 import { partial } from '@odradek/testkit/partial'
-import { MissedRemovals, needsNoRemoved, reportRemovals } from '../../src/replica/missed-removals.ts'
+import { CompactionGuard } from '../../src/replica/compaction-guard.ts'
+import { reportCompaction } from '../../src/replica/compaction-report.ts'
 import { batchAt } from '../support/virtual-node.ts'
 
 const HALF_DAY_MS = 43_200_000
-
-test('a log needs no removed tombstone if it is past them, or was copied from a log that no longer had their values', () => {
-  const leader = { endOffset: 50, id: 7, cleanedOffset: 90 }
-  const rows = [
-    [{ endOffset: 50 }, true],
-    [{ endOffset: 49 }, false],
-    [{ isEmpty: true }, true],
-    [{ source: { id: 7, sinceOffset: 10, cleanedOffset: 0 }, hasOpenTransactions: true }, true],
-    [{ source: { id: 7, sinceOffset: 11, cleanedOffset: 0 } }, false],
-    [{ source: { id: 8, sinceOffset: 0, cleanedOffset: 50 } }, true],
-    [{ source: { id: 8, sinceOffset: 0, cleanedOffset: 49 } }, false],
-    [{ source: { id: 8, sinceOffset: 0, cleanedOffset: 50 }, hasOpenTransactions: true }, false]
-  ] as const
-  for (const [row, expected] of rows) {
-    const removals = { endOffset: 0, id: 0, source: 'source' in row ? row.source : undefined }
-    const log = { isEmpty: false, endOffset: 10, hasOpenTransactions: false, ...row, removals }
-    assert.equal(needsNoRemoved(log, leader), expected, JSON.stringify(row))
-  }
-})
 
 interface Entry {
   readonly offset: number
@@ -41,9 +23,13 @@ interface Entry {
 class Replica {
   entries: Entry[] = []
   readonly log: PartitionLog
-  readonly check: MissedRemovals
+  readonly guard: CompactionGuard
   readonly state = {
     removals: { endOffset: 0, id: 0 } as Removals,
+    successors: NO_SUCCESSORS,
+    setSuccessors(successors: typeof NO_SUCCESSORS) {
+      this.successors = successors
+    },
     localLogStartOffset: 0,
     logEndOffset: 0,
     cleanedOffset: 0,
@@ -55,13 +41,11 @@ class Replica {
   constructor(random: Prng, isCompact = true) {
     this.#random = random
     const { state } = this
-    const saveRemovals = async (change: (current: Removals) => Removals): Promise<void> => {
-      state.removals = change(state.removals)
-    }
+    const saveCompaction = async (change: () => object) => void Object.assign(state, change())
     const config = { isCompact, deleteRetentionMs: 2 * HALF_DAY_MS }
-    const node = { world: { random: { bytes: (size: number) => random.bytes(size) } } }
-    this.log = partial<PartitionLog>({ state, config, node, saveRemovals })
-    this.check = new MissedRemovals(this.log)
+    const node = { world: { clock: { monotonicMs: () => 0 }, random: { bytes: (size: number) => random.bytes(size) } } }
+    this.log = partial<PartitionLog>({ state, config, node, saveCompaction })
+    this.guard = new CompactionGuard(this.log)
   }
 
   append(entries: readonly Entry[]): void {
@@ -100,14 +84,14 @@ class Replica {
   async fetch(leader: Replica, count: number): Promise<boolean> {
     const entries = leader.entries.filter(({ offset }) => offset >= this.state.logEndOffset).slice(0, count)
     const records = Buffer.concat(entries.map(({ offset }) => batchAt(offset)))
-    const unknownTaggedFields = reportRemovals(leader.log)
+    const unknownTaggedFields = reportCompaction(leader.log)
     const fetched = { records, highWatermark: leader.state.logEndOffset, logStartOffset: 0, unknownTaggedFields }
     for (let steps = 0; ; steps++) {
-      const step = this.check.check(fetched, 3, { requestedMs: 0, nowMs: 0 })
-      if (step === 'recopy') return false
-      if (step === 'append') break
+      const next = this.guard.admit(fetched, 3, { requestedMs: 0, nowMs: 0 })
+      if (next.action === 'copyAgain') return false
+      if (next.action === 'append') break
       assert.equal(steps, 0, 'one write of the record is enough')
-      await step()
+      await next.step()
     }
     this.append(entries)
     return true
@@ -192,18 +176,18 @@ test('without a report, a gap below the high watermark counts unless the log is 
   const fetched = { records: batchAt(9), highWatermark: 10, logStartOffset: 0 }
   for (const [steps, laterMs, mustCopy] of rows) {
     const replica = new Replica(createPrng(1))
-    const { check, state } = replica
-    if (steps.includes('emptied')) check.check(fetched, 3, { requestedMs: startMs, nowMs: startMs })
+    const { guard, state } = replica
+    if (steps.includes('emptied')) guard.admit(fetched, 3, { requestedMs: startMs, nowMs: startMs })
     replica.append([{ offset: 0, key: 0 }])
-    if (steps.includes('caught up')) check.onCaughtUp(startMs)
-    if (steps.includes('truncated')) check.onTruncated()
+    if (steps.includes('caught up')) guard.estimate.onCaughtUp(startMs)
+    if (steps.includes('truncated')) guard.estimate.onTruncated()
     if (steps.includes('written')) state.segments = [{ size: 1, maxTimestamp: startMs, lastModifiedMs: startMs }]
     if (steps.includes('dated ahead')) state.segments = [{ size: 1, maxTimestamp: 2 * startMs, lastModifiedMs: 0 }]
 
     const times = { requestedMs: startMs, nowMs: startMs + laterMs }
-    const step = check.check(fetched, steps.includes('elected') ? 4 : 3, times)
-    assert.equal(step === 'recopy', mustCopy, `${steps} ${laterMs}`)
-    if (typeof step === 'function') await step()
+    const next = guard.admit(fetched, steps.includes('elected') ? 4 : 3, times)
+    assert.equal(next.action === 'copyAgain', mustCopy, `${steps} ${laterMs}`)
+    if (next.action === 'prepare') await next.step()
     assert.equal(state.removals.endOffset, mustCopy ? 0 : 10)
   }
 })
@@ -216,6 +200,6 @@ test('without a report, gaps do not count in a topic that is not compacted, or i
     const replica = new Replica(createPrng(1), isCompact)
     replica.append([{ offset: 0, key: 0 }])
     const times = { requestedMs: 10 * HALF_DAY_MS, nowMs: 10 * HALF_DAY_MS }
-    assert.equal(replica.check.check({ records: batchAt(9), highWatermark, logStartOffset: 0 }, 3, times), 'append')
+    assert.equal(replica.guard.admit({ records: batchAt(9), highWatermark, logStartOffset: 0 }, 3, times).action, 'append')
   }
 })

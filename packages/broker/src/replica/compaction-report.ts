@@ -1,0 +1,38 @@
+// The record of compaction that a leader sends with its records, in two tagged fields. Release 0.9 sends only the
+// removals. Apache Kafka and earlier releases send neither.
+import { ExtensionTag, extensionField, readExtension, type UnknownTaggedField } from '@odradek/protocol'
+import { describeSource, type PartitionLog, type RemovalReport, type Successors } from '@odradek/storage'
+import type { FetchedRecords } from './fetched-records.ts'
+
+const REMOVALS_BYTES = 24
+const SUCCESSORS_BYTES = 16
+
+/** The tagged fields of a leader's response to a follower; undefined for a log that was never compacted. */
+export function reportCompaction({ state, config }: PartitionLog): UnknownTaggedField[] | undefined {
+  if (!config.isCompact && state.removals.id === 0 && state.successors.endOffset === 0) return undefined
+  const { removals, successors } = describeSource(state)
+
+  const first = Buffer.allocUnsafe(REMOVALS_BYTES)
+  first.writeBigInt64BE(BigInt(removals.endOffset), 0)
+  first.writeBigInt64BE(BigInt(removals.id), 8)
+  first.writeBigInt64BE(BigInt(removals.cleanedOffset), 16)
+
+  const second = Buffer.allocUnsafe(SUCCESSORS_BYTES)
+  second.writeBigInt64BE(BigInt(successors.endOffset), 0)
+  second.writeInt32BE(successors.epoch, 8)
+  second.writeInt32BE(successors.lossEpoch, 12)
+  return [extensionField(ExtensionTag.REMOVALS, first), extensionField(ExtensionTag.SUCCESSORS, second)]
+}
+
+export function readRemovals(fetched: FetchedRecords): RemovalReport | undefined {
+  const data = readExtension(fetched, ExtensionTag.REMOVALS)
+  if (data?.length !== REMOVALS_BYTES) return undefined
+  const [endOffset, id, cleanedOffset] = [0, 8, 16].map((at) => Number(data.readBigInt64BE(at)))
+  return { endOffset, id, cleanedOffset }
+}
+
+export function readSuccessors(fetched: FetchedRecords): Successors | undefined {
+  const data = readExtension(fetched, ExtensionTag.SUCCESSORS)
+  if (data?.length !== SUCCESSORS_BYTES) return undefined
+  return { endOffset: Number(data.readBigInt64BE(0)), epoch: data.readInt32BE(8), lossEpoch: data.readInt32BE(12) }
+}

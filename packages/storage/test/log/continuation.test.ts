@@ -1,0 +1,49 @@
+// The decision whether a copy of a compacted log may continue from a source (O4).
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type CopyState, type CopyVerdict, judgeCopy, type SourceFacts } from '../../src/log/continuation.ts'
+import { NO_REMOVALS, NO_SUCCESSORS } from '../../src/log/removals.ts'
+
+const COPY: CopyState = { isEmpty: false, endOffset: 10, hasOpenTransactions: false, removals: NO_REMOVALS, successors: NO_SUCCESSORS }
+
+test('a log needs no removed tombstone if it is past them, or was copied from a log that no longer had their values', () => {
+  const removals = { endOffset: 50, id: 7, cleanedOffset: 90 }
+  const rows = [
+    [{ endOffset: 50 }, true],
+    [{ endOffset: 49 }, false],
+    [{ isEmpty: true }, true],
+    [{ source: { id: 7, sinceOffset: 10, cleanedOffset: 0 }, hasOpenTransactions: true }, true],
+    [{ source: { id: 7, sinceOffset: 11, cleanedOffset: 0 } }, false],
+    [{ source: { id: 8, sinceOffset: 0, cleanedOffset: 50 } }, true],
+    [{ source: { id: 8, sinceOffset: 0, cleanedOffset: 49 } }, false],
+    [{ source: { id: 8, sinceOffset: 0, cleanedOffset: 50 }, hasOpenTransactions: true }, false]
+  ] as const
+  for (const [row, mayContinue] of rows) {
+    const copy = { ...COPY, ...row, removals: { ...NO_REMOVALS, source: 'source' in row ? row.source : undefined } }
+    const expected = mayContinue ? 'continue' : 'missedRemovals'
+    assert.equal(judgeCopy(copy, { removals, gapEndOffset: 60 }), expected, JSON.stringify(row))
+    assert.equal(judgeCopy(copy, { removals, gapEndOffset: 0 }), 'continue', 'nothing is missed without a gap')
+  }
+})
+
+test('a copy continues only from a source that has its successors, and has lost the same keys', () => {
+  const successors = { endOffset: 30, epoch: 4, lossEpoch: -1 }
+  const estimated = { successors: { ...successors, isEstimate: true } }
+  const rows: [Partial<CopyState>, SourceFacts, CopyVerdict][] = [
+    [{}, { divergingOffset: 30 }, 'continue'],
+    [{}, { divergingOffset: 29 }, 'lostSuccessors'],
+    [{ isEmpty: true }, { divergingOffset: 0 }, 'continue'],
+    [{}, { epochEnd: { epoch: 4, endOffset: 30 } }, 'continue'],
+    [{}, { epochEnd: { epoch: 4, endOffset: 29 } }, 'lostSuccessors'],
+    [{}, { epochEnd: { epoch: 3, endOffset: 99 } }, 'lostSuccessors'],
+    [estimated, { epochEnd: { epoch: 3, endOffset: 30 } }, 'continue'],
+    [estimated, { epochEnd: { epoch: 3, endOffset: 29 } }, 'lostSuccessors'],
+    [{ successors: NO_SUCCESSORS }, { epochEnd: { epoch: -1, endOffset: -1 } }, 'continue'],
+    [{}, { successors: NO_SUCCESSORS }, 'continue'],
+    [{}, { successors: { ...successors, lossEpoch: 5 } }, 'otherLosses'],
+    [{ successors: { ...successors, lossEpoch: 5 } }, { successors }, 'otherLosses']
+  ]
+  for (const [copy, source, expected] of rows) {
+    assert.equal(judgeCopy({ ...COPY, successors, ...copy }, source), expected, JSON.stringify([copy, source]))
+  }
+})

@@ -1,0 +1,17 @@
+// Lets brokers run an earlier release. OLD_RELEASE is its checkout, after `npm ci`. OLD_BROKERS lists their ids.
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { Release } from '../sim-cluster.ts'
+
+const { OLD_RELEASE, OLD_BROKERS = '2' } = process.env
+
+async function load(folder: string): Promise<Release> {
+  const from = (name: string) => import(pathToFileURL(resolve(folder, 'packages', name, 'src/index.ts')).href)
+  return { BrokerServer: (await from('broker')).BrokerServer, loadBrokerConfig: (await from('config')).loadBrokerConfig }
+}
+
+const release = OLD_RELEASE === undefined ? undefined : await load(OLD_RELEASE)
+
+export function releaseOf(brokerId: number): Release | undefined {
+  return OLD_BROKERS.split(',').includes(String(brokerId)) ? release : undefined
+}
