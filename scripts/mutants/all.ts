@@ -16,6 +16,7 @@ import { producerMutants } from './producers.ts'
 import { quorumMutants } from './quorum.ts'
 import { readerMutants } from './readers.ts'
 import { registryHistoryMutants } from './registry-histories.ts'
+import { copyMutants } from './copies.ts'
 import { removalMutants } from './removals.ts'
 import { replayMutants } from './replays.ts'
 import { leadershipMutants, pausedLeaderMutants, replicationMutants } from './replication.ts'
@@ -59,6 +60,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...changelogMutants,
   ...removalMutants,
   ...readerMutants,
+  ...copyMutants,
   ...replayMutants,
   ...routeMutants,
   ...pauseMutants,

@@ -2,22 +2,79 @@ import type { Mutant } from './mutant.ts'
 
 /** Second copies, moves between disks, and the successors of values that compaction has removed. */
 export const copyMutants: readonly Mutant[] = [
-{
-name: "a second copy replaces the log of a replica that has become the leader", breaks: "L4", file: "packages/broker/src/replica/recopy.ts", edits: [["    if (!this.#isFollowing(need)) return\n    const offset", "    const offset"]], killedBy: { file: "packages/broker/test/replica/recopy.test.ts", title: "a replica whose role changes while its copy is synced" } },
-{
-name: "the cleaner checkpoint of a replaced log applies to its second copy", breaks: "O4", file: "packages/storage/src/manager/second-copy.ts", edits: [["original.state.cleaned(Math.min(original.state.cleanedOffset, COMPACTED_MARK))", ""]], killedBy: { file: "packages/storage/test/cleaner/removals.test.ts", title: "the cleaner checkpoint of a log is reset on disk" } },
-{
-name: "a follower truncates the successors of removed values", breaks: "O4", file: "packages/storage/src/log/continuation.ts", edits: [["if (divergingOffset < successors.endOffset) return false", ""]], killedBy: { file: "packages/broker/test/replica/recopy.test.ts", title: "a diverged log that was cleaned stays" } },
-{
-name: "a replaced log keeps the high watermark of its lost records", breaks: "O1", file: "packages/storage/src/log/log-state.ts", edits: [["isShared ? this.highWatermark : this.logStartOffset", "Math.min(this.highWatermark, copy.logEndOffset)"]], killedBy: { file: "packages/broker/test/replica/recopy.test.ts", title: "a diverged log that was cleaned stays" } },
-{
-name: "the cleaner does not record its successors", breaks: "O4", file: "packages/storage/src/cleaner/clean-log.ts", edits: [["Math.min(endOffset, highWatermark), epochs", "0, epochs"]], killedBy: { file: "packages/storage/test/cleaner/removals.test.ts", title: "a pass records the successors" } },
-{
-name: "a log of an earlier release is assumed to rely on no successors", breaks: "O4", file: "packages/storage/src/manager/log-loader.ts", edits: [["addSuccessors(NO_SUCCESSORS, endOffset,", "addSuccessors(NO_SUCCESSORS, 0,"]], killedBy: { file: "packages/storage/test/cleaner/removals.test.ts", title: "a pass records the successors" } },
-{
-name: "an unfinished copy does not ask a new leader for its successors", breaks: "O4", file: "packages/broker/src/replica/compaction-guard.ts", edits: [["this.#lacksSuccessors && this.#confirmedEpoch !== leaderEpoch", "false"]], killedBy: { file: "packages/broker/test/replica/recopy.test.ts", title: "a log that has copied gaps fetches from a new leader only" } },
-{
-name: "an elected unfinished copy hides its lost keys", breaks: "O4", file: "packages/broker/src/replica/compaction-guard.ts", edits: [["hasLost ? leaderEpoch : successors.lossEpoch", "successors.lossEpoch"]], killedBy: { file: "packages/broker/test/replica/recopy.test.ts", title: "an unfinished copy that is elected" } },
-{
-name: "a resumed move ignores the removals that it has missed", breaks: "O4", file: "packages/storage/src/manager/log-move.ts", edits: [["judgeCopy(copy, facts) !== 'continue'", "false"]], killedBy: { file: "packages/storage/test/cleaner/removals.test.ts", title: "a move that resumes after a tombstone was removed" } }
+  {
+    name: 'a second copy replaces the log of a replica that has become the leader',
+    breaks: 'L4',
+    file: 'packages/broker/src/replica/recopy.ts',
+    edits: [['    if (!this.#isFollowing(need)) return\n    const offset', '    const offset']],
+    killedBy: {
+      file: 'packages/broker/test/replica/recopy.test.ts',
+      title: 'a replica whose role changes while its copy is synced'
+    }
+  },
+  {
+    name: 'the cleaner checkpoint of a replaced log applies to its second copy',
+    breaks: 'O4',
+    file: 'packages/storage/src/manager/second-copy.ts',
+    edits: [['original.state.cleaned(Math.min(original.state.cleanedOffset, COMPACTED_MARK))', '']],
+    killedBy: {
+      file: 'packages/storage/test/cleaner/removals.test.ts',
+      title: 'the cleaner checkpoint of a log is reset on disk'
+    }
+  },
+  {
+    name: 'a follower truncates the successors of removed values',
+    breaks: 'O4',
+    file: 'packages/storage/src/log/continuation.ts',
+    edits: [['if (divergingOffset < successors.endOffset) return false', '']],
+    killedBy: { file: 'packages/broker/test/replica/recopy.test.ts', title: 'a diverged log that was cleaned stays' }
+  },
+  {
+    name: 'a replaced log keeps the high watermark of its lost records',
+    breaks: 'O1',
+    file: 'packages/storage/src/log/log-state.ts',
+    edits: [['isShared ? this.highWatermark : this.logStartOffset', 'Math.min(this.highWatermark, copy.logEndOffset)']],
+    killedBy: { file: 'packages/broker/test/replica/recopy.test.ts', title: 'a diverged log that was cleaned stays' }
+  },
+  {
+    name: 'the cleaner does not record its successors',
+    breaks: 'O4',
+    file: 'packages/storage/src/cleaner/clean-log.ts',
+    edits: [['Math.min(endOffset, highWatermark), epochs', '0, epochs']],
+    killedBy: { file: 'packages/storage/test/cleaner/removals.test.ts', title: 'a pass records the successors' }
+  },
+  {
+    name: 'a log of an earlier release is assumed to rely on no successors',
+    breaks: 'O4',
+    file: 'packages/storage/src/manager/log-loader.ts',
+    edits: [['addSuccessors(NO_SUCCESSORS, endOffset,', 'addSuccessors(NO_SUCCESSORS, 0,']],
+    killedBy: { file: 'packages/storage/test/cleaner/removals.test.ts', title: 'a pass records the successors' }
+  },
+  {
+    name: 'an unfinished copy does not ask a new leader for its successors',
+    breaks: 'O4',
+    file: 'packages/broker/src/replica/compaction-guard.ts',
+    edits: [['this.#lacksSuccessors && this.#confirmedEpoch !== leaderEpoch', 'false']],
+    killedBy: {
+      file: 'packages/broker/test/replica/recopy.test.ts',
+      title: 'a log that has copied gaps fetches from a new leader only'
+    }
+  },
+  {
+    name: 'an elected unfinished copy hides its lost keys',
+    breaks: 'O4',
+    file: 'packages/broker/src/replica/compaction-guard.ts',
+    edits: [['hasLost ? leaderEpoch : successors.lossEpoch', 'successors.lossEpoch']],
+    killedBy: { file: 'packages/broker/test/replica/recopy.test.ts', title: 'an unfinished copy that is elected' }
+  },
+  {
+    name: 'a resumed move ignores the removals that it has missed',
+    breaks: 'O4',
+    file: 'packages/storage/src/manager/log-move.ts',
+    edits: [["judgeCopy(copy, facts) !== 'continue'", 'false']],
+    killedBy: {
+      file: 'packages/storage/test/cleaner/removals.test.ts',
+      title: 'a move that resumes after a tombstone was removed'
+    }
+  }
 ]

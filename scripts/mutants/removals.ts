@@ -6,7 +6,10 @@ export const removalMutants: readonly Mutant[] = [
     name: 'a follower takes the gaps of delayed records for compaction',
     breaks: 'L2',
     file: 'packages/broker/src/replica/compaction-guard.ts',
-    edits: [['reported !== undefined || config.isCompact ? highWatermark : 0', 'highWatermark'], ['!config.isCompact && !hasRecord', 'false && !hasRecord']],
+    edits: [
+      ['reported !== undefined || config.isCompact ? highWatermark : 0', 'highWatermark'],
+      ['!config.isCompact && !hasRecord', 'false && !hasRecord']
+    ],
     killedBy: {
       file: 'packages/broker/test/replica/compaction-guard.test.ts',
       title: 'without a report, gaps do not count in a topic that is not compacted'

@@ -34,6 +34,17 @@ export * from './directory/own-files.ts'
 export { findRemoteData } from './directory/remote-data.ts'
 export { SharedRun } from './directory/shared-run.ts'
 export { defaultStorageLimits, type StorageLimits } from './directory/storage-node.ts'
+export {
+  type CopyVerdict,
+  describeCopy,
+  describeSource,
+  findGapEnd,
+  inheritRecord,
+  judgeCopy,
+  type RemovalReport,
+  type SourceFacts,
+  UNKNOWN_ID
+} from './log/continuation.ts'
 export { EpochCache } from './log/epoch-cache.ts'
 export type { LogConfig, TierConfig } from './log/log-config.ts'
 export { decompressedBytesMax, defaultLogConfig, localRetention, mayHaveDelayedRecords } from './log/log-config.ts'
@@ -60,17 +71,6 @@ export type {
   TimestampAndOffset
 } from './log/read-types.ts'
 export { RecordsLoan } from './log/records-loan.ts'
-export {
-  type CopyVerdict,
-  describeCopy,
-  describeSource,
-  findGapEnd,
-  inheritRecord,
-  judgeCopy,
-  type RemovalReport,
-  type SourceFacts,
-  UNKNOWN_ID
-} from './log/continuation.ts'
 export { addSuccessors, NO_REMOVALS, NO_SUCCESSORS, type Removals, type Successors } from './log/removals.ts'
 export { deleteOldSegments } from './log/retention.ts'
 export type { DirectoryInfo, LogManagerOptions } from './manager/log-manager.ts'

@@ -1,6 +1,9 @@
 // Copies of a compacted log that take days, and replicas that return after a night or a week.
 import assert from 'node:assert/strict'
 import { CONFIG_RESOURCE_BROKER } from '@odradek/metadata'
+import { Kafka } from '@odradek/client'
+import { examineCluster } from '@odradek/operations/checkup'
+import { clientsOf } from '@odradek/server/clients'
 import { decodeRecords, encodeBatch, iterateBatches } from '@odradek/protocol'
 import { type Incident, incident } from '../incident.ts'
 
@@ -148,6 +151,26 @@ async function missRemoval(steps: Incident): Promise<void> {
   await put(steps, 'key 0', null)
   for (const ms of [0, 7 * DAY_MS]) await cleanAfter(steps, ms)
 }
+
+incident('the doctor reports the progress of a second copy, and the log its end', CLUSTER, async (steps) => {
+  await missRemoval(steps)
+  await steps.start(3)
+  const { sim } = steps.cluster
+  const { world } = sim.node('operator')
+  const clients = clientsOf(new Kafka({ brokers: ['broker1:9092'], world }), new Map(), world)
+  const left: number[] = []
+  for (const offset of [1, 6]) {
+    await steps.until(() => Number(steps.replica(3)?.recopy?.target?.log.logEndOffset) > offset)
+    const { findings } = await sim.complete(examineCluster(clients))
+    const found = findings.map((finding) => JSON.stringify(finding)).filter((text) => text.includes('orders-0'))
+    assert.equal(found.length, 1, found.join())
+    left.push(Number(/partitions-copied-again.*orders-0 on broker 3 \((\d+)/.exec(found[0])?.[1]))
+  }
+  assert.ok(left[1] < left[0], String(left))
+
+  await steps.until(() => steps.state().isr.includes(3))
+  assert.equal(steps.logged(/second copy of orders-0 is complete/).length, 1)
+})
 
 incident('a replica waits for the room of its interrupted copy, and keeps its log', CLUSTER, async (steps) => {
   await missRemoval(steps)

@@ -7,7 +7,10 @@ const { OLD_RELEASE, OLD_BROKERS = '2' } = process.env
 
 async function load(folder: string): Promise<Release> {
   const from = (name: string) => import(pathToFileURL(resolve(folder, 'packages', name, 'src/index.ts')).href)
-  return { BrokerServer: (await from('broker')).BrokerServer, loadBrokerConfig: (await from('config')).loadBrokerConfig }
+  return {
+    BrokerServer: (await from('broker')).BrokerServer,
+    loadBrokerConfig: (await from('config')).loadBrokerConfig
+  }
 }
 
 const release = OLD_RELEASE === undefined ? undefined : await load(OLD_RELEASE)

@@ -106,7 +106,12 @@ export async function addReplicaAndElect(scenario: Scenario): Promise<void> {
   if (random.chance(0.5)) await table.change()
   await scenario.start(first)
   const current = [first, stale, added].filter((broker) => broker.release === undefined || broker === elected)
-  if (current.length < 3) await reassign(scenario, table.topic, current.map(({ id }) => id))
+  if (current.length < 3)
+    await reassign(
+      scenario,
+      table.topic,
+      current.map(({ id }) => id)
+    )
   // A follower learns of an elected copy's losses only from a fetch, which may add it to the ISR first.
   if (elected === added) await scenario.settle().then(() => scenario.sleep(2000))
   await table.verify()

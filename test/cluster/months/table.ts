@@ -113,7 +113,9 @@ export class Table {
 
     const keys = new Map<string, string>()
     for (const { offset, key, value, kind, producerId } of view.records.values()) {
-      const isAborted = aborted.some((txn) => txn.producerId === producerId && txn.firstOffset <= offset && offset <= txn.lastOffset)
+      const isAborted = aborted.some(
+        (txn) => txn.producerId === producerId && txn.firstOffset <= offset && offset <= txn.lastOffset
+      )
       if (kind !== 'data' || isAborted || key === null || key === FILLER) continue
       if (value === null) keys.delete(key)
       else keys.set(key, value)

@@ -7,13 +7,18 @@
 
 import { errorText, type OffsetSpan, SerialQueue } from '@odradek/base'
 import { CommandSetting } from '@odradek/protocol'
-import { describeSource, judgeCopy, NO_REMOVALS, NO_SUCCESSORS, type RemovalReport,
+import {
   compareGaps,
   type DamagedRange,
+  describeSource,
   inspect,
+  judgeCopy,
+  NO_REMOVALS,
+  NO_SUCCESSORS,
   type PartitionLog,
   patchRange,
   type ReadCopy,
+  type RemovalReport,
   repairLog,
   repairWithoutTornTail,
   type Segment
@@ -204,7 +209,13 @@ export class Repairs {
   #reportOutdated({ name }: PartitionLog, { sources }: ReplicaCopies, removals: RemovalReport): void {
     for (const [brokerId, endOffset] of sources) {
       // The repair has continued that replica's records with this log's.
-      const copy = { isEmpty: false, endOffset, hasOpenTransactions: false, removals: NO_REMOVALS, successors: NO_SUCCESSORS }
+      const copy = {
+        isEmpty: false,
+        endOffset,
+        hasOpenTransactions: false,
+        removals: NO_REMOVALS,
+        successors: NO_SUCCESSORS
+      }
       if (judgeCopy(copy, { removals, gapEndOffset: removals.endOffset }) === 'continue') continue
       const what = `The repair of ${name} used records of broker ${brokerId}, which has missed tombstones from offset ${endOffset} on`
       const advice = 'Keys that were deleted since then may exist again: delete them again'

@@ -34,7 +34,10 @@ export async function confirmSuccessors(partition: Partition, leader: LeaderQuer
 async function copyAgain(partition: Partition, leaderEnd: EpochEnd, leader: LeaderQueries): Promise<void> {
   const { leaderEpoch, log } = partition
   // The logs may diverge even earlier, but the copy must be able to reach this offset.
-  const divergingOffset = Math.min(findCommonEnd(log, leaderEnd), leaderEnd.endOffset < 0 ? Infinity : leaderEnd.endOffset)
+  const divergingOffset = Math.min(
+    findCommonEnd(log, leaderEnd),
+    leaderEnd.endOffset < 0 ? Infinity : leaderEnd.endOffset
+  )
   const logStartOffset = await leader.logStartOffset()
   const previous = await leader.endOffsetForEpoch(leaderEpoch - 1)
   if (partition.leaderEpoch !== leaderEpoch || partition.isLeader) return

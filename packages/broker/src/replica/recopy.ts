@@ -207,7 +207,8 @@ export class Recopy {
 
   #report({ cause }: CopyNeed, startOffset: number, consequence: string): void {
     const { log, leaderId } = this.#follower
-    const advice = cause === 'missedRemovals' ? '. If this repeats, raise delete.retention.ms or the replication throttle' : ''
+    const advice =
+      cause === 'missedRemovals' ? '. If this repeats, raise delete.retention.ms or the replication throttle' : ''
     this.#events.write(
       'rebuilt',
       `${log.name} is copied again from offset ${startOffset}: broker ${leaderId} ${CAUSES[cause]}. The replica ends at offset ${log.logEndOffset}. ${consequence}${advice}`

@@ -26,10 +26,10 @@ import { FetchSession, type SendOptions, type SessionPartition, type SessionRequ
 import { atEndOfTurn, exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
 import type { Traffic } from '../metrics/traffic.ts'
 import { appendFailure, type FetchFailure, leaderFailure, restoreFailure, truncationFailure } from './fetch-failures.ts'
-import type { FetchTimes } from './removal-estimate.ts'
+import { alignWithLeader, confirmSuccessors, type LeaderQueries } from './lost-successors.ts'
 import type { Partition } from './partition.ts'
 import type { CopyStep } from './recopy.ts'
-import { alignWithLeader, confirmSuccessors, type LeaderQueries } from './lost-successors.ts'
+import type { FetchTimes } from './removal-estimate.ts'
 import type { ReplicaEvents } from './replica-events.ts'
 
 /** The connection to the leader; a PeerConnection. */
@@ -620,7 +620,8 @@ export class ReplicaFetcher {
       const nowMs = this.#options.world.clock.monotonicMs()
       await partition.truncateTo(impossible.startOffset, { unwanted, copies, nowMs })
     } else if (latest < log.logEndOffset) {
-      if (partition.fetchTarget.guard.mayTruncateTo(latest)) await partition.truncateTo(latest, { unwanted: [beyondLeader] })
+      if (partition.fetchTarget.guard.mayTruncateTo(latest))
+        await partition.truncateTo(latest, { unwanted: [beyondLeader] })
       else await alignWithLeader(partition, { epoch: log.latestEpoch, endOffset: latest }, this.#queries(copied))
     } else if (earliest > log.logEndOffset) {
       const message = `${log.name} ends at offset ${log.logEndOffset} and continues at ${earliest}: the leader has deleted the records before`

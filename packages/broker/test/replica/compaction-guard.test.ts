@@ -200,6 +200,9 @@ test('without a report, gaps do not count in a topic that is not compacted, or i
     const replica = new Replica(createPrng(1), isCompact)
     replica.append([{ offset: 0, key: 0 }])
     const times = { requestedMs: 10 * HALF_DAY_MS, nowMs: 10 * HALF_DAY_MS }
-    assert.equal(replica.guard.admit({ records: batchAt(9), highWatermark, logStartOffset: 0 }, 3, times).action, 'append')
+    assert.equal(
+      replica.guard.admit({ records: batchAt(9), highWatermark, logStartOffset: 0 }, 3, times).action,
+      'append'
+    )
   }
 })

@@ -14,10 +14,22 @@ const COMPACTED = { 'log.cleanup.policy': 'compact', 'replica.lag.time.max.ms': 
 /** A response of a leader whose log ends at 10, and who has removed tombstones below offset 6. */
 function compacted(
   offsets: number[],
-  { id = 1, endOffset = 6, successors = NO_SUCCESSORS, ...fields }: Fetched & { id?: number; endOffset?: number; successors?: typeof NO_SUCCESSORS } = {}
+  {
+    id = 1,
+    endOffset = 6,
+    successors = NO_SUCCESSORS,
+    ...fields
+  }: Fetched & { id?: number; endOffset?: number; successors?: typeof NO_SUCCESSORS } = {}
 ): Fetched {
   const epochs = { epochForOffset: () => successors.epoch }
-  const state = { removals: { endOffset, id }, successors, epochs, cleanedOffset: 0, logStartOffset: 0, logEndOffset: 10 }
+  const state = {
+    removals: { endOffset, id },
+    successors,
+    epochs,
+    cleanedOffset: 0,
+    logStartOffset: 0,
+    logEndOffset: 10
+  }
   const unknownTaggedFields = reportCompaction(partial({ state, config: { isCompact: true } }))
   const records = Buffer.concat(offsets.map((offset) => batchAt(offset)))
   return { records, highWatermark: 10, unknownTaggedFields, ...fields }
@@ -169,7 +181,9 @@ test('the lag is that of the second copy', async () => {
 })
 
 /** The leader's epoch 3 has overwritten values with records below offset 9. The follower has copied up to offset 5. */
-async function openUnfinished(fetched = compacted([4], { endOffset: 0, successors: { endOffset: 9, epoch: 3, lossEpoch: -1 } })) {
+async function openUnfinished(
+  fetched = compacted([4], { endOffset: 0, successors: { endOffset: 9, epoch: 3, lossEpoch: -1 } })
+) {
   const follower = await openFollower(OUT_OF_SYNC, COMPACTED)
   await follower.respond(fetched)
   assert.deepEqual(follower.range(), [0, 5])
@@ -180,7 +194,10 @@ test('a log that has copied gaps fetches from a new leader only if that one has 
   const ofRelease09 = compacted([4], { endOffset: 0 })
   ofRelease09.unknownTaggedFields = ofRelease09.unknownTaggedFields?.slice(0, 1)
   for (const fetched of [undefined, ofRelease09]) {
-    for (const [endOffset, position] of [[10, 5], [8, 0]]) {
+    for (const [endOffset, position] of [
+      [10, 5],
+      [8, 0]
+    ]) {
       const { node, leader, respond, range, waiting } = await openUnfinished(fetched)
       leader.epochEnd = { leaderEpoch: 3, endOffset }
       node.place({ ...OUT_OF_SYNC, leaderEpoch: 4 })

@@ -124,19 +124,25 @@ async function findSecondCopies(admin: Clients['admin'], reduced: readonly Parti
     [...directories.values()]
       .flatMap(({ replicas }) => [...replicas.values()])
       .filter(({ isFuture, offsetLag }) => !isFuture && offsetLag > 0)
-      .map((log) => ({ key: topicPartitionKey(log), brokerId, lag: log.offsetLag }))
+      .map((log) => ({ key: topicPartitionKey(log), brokerId: Number(brokerId), lag: log.offsetLag }))
   )
 }
 
 function secondCopyFindings(copies: readonly SecondCopy[]): Finding[] {
-  const examples = copies.map(({ key, brokerId, lag }) => `${key} on broker ${brokerId} (${counted(lag, 'offset', 'offsets')} left)`)
+  const examples = copies.map(
+    ({ key, brokerId, lag }) => `${key} on broker ${brokerId} (${counted(lag, 'offset', 'offsets')} left)`
+  )
   return createFinding('partitions-copied-again', 'warning', examples, () => ({
     what: `${counted(copies.length, 'replica is', 'replicas are')} out of sync while making a second copy of a compacted log`,
     advice: `Wait, and run the check again: the offsets left should fall. Do not restart broker ${listed(copies.map(({ brokerId }) => brokerId))}, which would discard the copy. Its log has a WARN with the cause. If the copy is slow, raise the replication throttle.`
   }))
 }
 
-async function underMinIsrFindings(admin: Clients['admin'], reduced: readonly PartitionInfo[], secondCopies: readonly SecondCopy[]): Promise<Finding[]> {
+async function underMinIsrFindings(
+  admin: Clients['admin'],
+  reduced: readonly PartitionInfo[],
+  secondCopies: readonly SecondCopy[]
+): Promise<Finding[]> {
   const topics = [...new Set(reduced.map(({ topic }) => topic))].slice(0, TOPICS_MAX)
   const { values } = await admin.describeConfigs(topics.map((name) => ({ type: 'TOPIC', name }))).outcomes()
   const found = reduced.filter(({ topic, inSyncReplicas, replicas }) => {

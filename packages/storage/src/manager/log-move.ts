@@ -232,7 +232,8 @@ export class LogMove {
     this.#catchUp()
     await future.writer.whenWritten(future.logEndOffset)
     await future.flush()
-    if (this.log.damage.isCompacted || this.log.state.removals.id !== 0) await future.saveCompaction(() => this.log.state)
+    if (this.log.damage.isCompacted || this.log.state.removals.id !== 0)
+      await future.saveCompaction(() => this.log.state)
     await future.whenIdle()
   }
 

@@ -110,7 +110,8 @@ test('the cleaner checkpoint of a log is reset on disk before a second copy repl
   const { world, log, put, cleanAfter } = await openCompacted()
   for (const key of 'abc') put(key, 'v')
   await cleanAfter(0)
-  const readCheckpoint = async () => String(await world.disk.readFile(`${log.directory.path}/cleaner-offset-checkpoint`))
+  const readCheckpoint = async () =>
+    String(await world.disk.readFile(`${log.directory.path}/cleaner-offset-checkpoint`))
   assert.match(await readCheckpoint(), /topic 0 4\n/)
 
   const seen: string[] = []

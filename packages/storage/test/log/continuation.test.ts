@@ -4,7 +4,13 @@ import { test } from 'node:test'
 import { type CopyState, type CopyVerdict, judgeCopy, type SourceFacts } from '../../src/log/continuation.ts'
 import { NO_REMOVALS, NO_SUCCESSORS } from '../../src/log/removals.ts'
 
-const COPY: CopyState = { isEmpty: false, endOffset: 10, hasOpenTransactions: false, removals: NO_REMOVALS, successors: NO_SUCCESSORS }
+const COPY: CopyState = {
+  isEmpty: false,
+  endOffset: 10,
+  hasOpenTransactions: false,
+  removals: NO_REMOVALS,
+  successors: NO_SUCCESSORS
+}
 
 test('a log needs no removed tombstone if it is past them, or was copied from a log that no longer had their values', () => {
   const removals = { endOffset: 50, id: 7, cleanedOffset: 90 }
