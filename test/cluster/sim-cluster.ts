@@ -103,7 +103,7 @@ export class SimServer {
       (server) => {
         if (!process.isAlive) return
         this.server = server
-        watchConfirmations(this.#sim, server)
+        if (this.release === undefined) watchConfirmations(this.#sim, server)
       },
       (error) => {
         if (process.isAlive) this.onHalt('it does not start', error)

@@ -32,7 +32,8 @@ export class Table {
       await table.#send([first, first + 1, first + 2].map((key) => ({ key: `key ${key}`, value: 'first' })))
       scenario.sim.jumpWallClocks(1000)
     }
-    await table.change()
+    // The first transaction creates the coordinator's topic, which needs all brokers.
+    await table.change({ transactionChance: 1 })
     return table
   }
 
@@ -54,7 +55,7 @@ export class Table {
   }
 
   /** Overwrites and deletes keys, partly in a transaction that commits or aborts. */
-  async change(): Promise<void> {
+  async change({ transactionChance = 0.5 } = {}): Promise<void> {
     const scenario = this.#scenario
     const { random } = scenario
     const draw = () =>
@@ -63,7 +64,7 @@ export class Table {
         value: random.chance(0.4) ? null : `value ${scenario.nextNumber()}`
       }))
     await this.#send(draw())
-    if (random.chance(0.5) || this.hasHangingTransaction) return
+    if (!random.chance(transactionChance) || this.hasHangingTransaction) return
 
     const [records, isAborted, abort] = [draw(), random.chance(0.5), new Error('abort')]
     await using producer = scenario.kafka.producer({ transactionalId: this.topic, lingerMs: 0 })
