@@ -37,9 +37,9 @@ async function failOver(scenario: Scenario, table: Table, from: SimServer, other
   return leader
 }
 
-/** Slows a broker's copy of the table down to about a fetch a second. */
+/** Slows a broker's copy of the table down to a batch in a few seconds. */
 async function throttle(scenario: Scenario, { topic }: Table, { id }: SimServer): Promise<() => Promise<void>> {
-  await scenario.configure('', { 'follower.replication.throttled.rate': '200' })
+  await scenario.configure('', { 'follower.replication.throttled.rate': '40' })
   await scenario.configure(topic, { 'follower.replication.throttled.replicas': `0:${id}` })
   return () => scenario.configure(topic, { 'follower.replication.throttled.replicas': null })
 }
@@ -90,6 +90,10 @@ export async function electUncleanly(scenario: Scenario): Promise<void> {
 export async function addReplicaAndElect(scenario: Scenario): Promise<void> {
   const { random } = scenario
   const [added, stale, first] = drawBrokers(scenario)
+  // One batch for each fetch, so that the copy can be interrupted anywhere.
+  added.properties['replica.fetch.max.bytes'] = '1'
+  await scenario.restart(added)
+  await scenario.settle()
   const table = await Table.create(scenario, [first, stale])
   await takeDown(scenario, stale)
   for (let count = 0; count < 2; count++) await table.change()
@@ -97,13 +101,15 @@ export async function addReplicaAndElect(scenario: Scenario): Promise<void> {
 
   const endThrottle = await throttle(scenario, table, added)
   await reassign(scenario, table.topic, [first.id, stale.id, added.id])
-  await scenario.until('the new replica has records', () => Number(table.replica(added)?.log.logEndOffset) > 0, 2)
+  const offset = random.below(8)
+  await scenario.until('the new replica has records', () => Number(table.replica(added)?.log.logEndOffset) > offset, 2)
   if (random.chance(0.5)) await scenario.stop(added, 'kill')
 
   const elected = await failOver(scenario, table, first, [stale, added])
   scenario.note(`${elected === added ? 'the new' : 'the outdated'} replica leads`)
   await endThrottle()
-  if (random.chance(0.5)) await table.change()
+  // The transaction coordinator may be waiting for the stopped broker.
+  if (random.chance(0.5)) await table.change({ transactionChance: 0 })
   await scenario.start(first)
   const current = [first, stale, added].filter((broker) => broker.release === undefined || broker === elected)
   if (current.length < 3)
