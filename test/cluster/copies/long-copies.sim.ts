@@ -1,10 +1,10 @@
 // Copies of a compacted log that take days, and replicas that return after a night or a week.
 import assert from 'node:assert/strict'
-import { CONFIG_RESOURCE_BROKER } from '@odradek/metadata'
 import { Kafka } from '@odradek/client'
+import { CONFIG_RESOURCE_BROKER } from '@odradek/metadata'
 import { examineCluster } from '@odradek/operations/checkup'
-import { clientsOf } from '@odradek/server/clients'
 import { decodeRecords, encodeBatch, iterateBatches } from '@odradek/protocol'
+import { clientsOf } from '@odradek/server/clients'
 import { type Incident, incident } from '../incident.ts'
 
 const HOUR_MS = 3_600_000

@@ -112,7 +112,8 @@ export async function addReplicaAndElect(scenario: Scenario): Promise<void> {
   if (random.chance(0.5)) await table.change({ transactionChance: 0 })
   await scenario.start(first)
   const current = [first, stale, added].filter((broker) => broker.release === undefined || broker === elected)
-  if (current.length < 3)
+  // A single old replica is not expected to recover. A cluster of old brokers shows what the faults do to it.
+  if (current.length === 2)
     await reassign(
       scenario,
       table.topic,
