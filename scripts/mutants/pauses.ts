@@ -150,7 +150,7 @@ export const pauseMutants: readonly Mutant[] = [
     name: 'pauses: a repair from an outdated replica is silent',
     breaks: 'O4',
     file: 'packages/broker/src/repair/repairs.ts',
-    edits: [['if (endOffset >= removedEndOffset) continue', 'continue']],
+    edits: [['gapEndOffset: removals.endOffset }', 'gapEndOffset: 0 }']],
     killedBy: {
       file: 'test/cluster/healing/pauses.sim.ts',
       title: 'a repair from a replica that missed removed tombstones is reported'

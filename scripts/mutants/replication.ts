@@ -161,8 +161,8 @@ export const replicationMutants: MutantsBySimulation = {
       file: 'packages/broker/src/replica/partition.ts',
       edits: [
         [
-          'this.#moveHighWatermark(Math.min(this.#leaderHighWatermark, log.ackOffset))',
-          'this.#moveHighWatermark(Math.min(this.#leaderHighWatermark, log.logEndOffset))'
+          'const sharedEndOffset = Math.min(log.ackOffset, this.recopy?.target',
+          'const sharedEndOffset = Math.min(log.logEndOffset, this.recopy?.target'
         ]
       ],
       killedBy: {
@@ -176,8 +176,8 @@ export const replicationMutants: MutantsBySimulation = {
       file: 'packages/broker/src/replica/replica-fetcher.ts',
       edits: [
         [
-          'return !isBusy && retryAtMs <= nowMs && log.ackOffset >= log.logEndOffset',
-          'return !isBusy && retryAtMs <= nowMs'
+          'if (isBusy || retryAtMs > nowMs || log.ackOffset < log.logEndOffset) return false',
+          'if (isBusy || retryAtMs > nowMs) return false'
         ]
       ],
       killedBy: {

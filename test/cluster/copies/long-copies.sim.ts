@@ -157,7 +157,7 @@ incident('the doctor reports the progress of a second copy, and the log its end'
   await steps.start(3)
   const { sim } = steps.cluster
   const { world } = sim.node('operator')
-  const clients = clientsOf(new Kafka({ brokers: ['broker1:9092'], world }), new Map(), world)
+  const clients = clientsOf(new Kafka({ brokers: ['broker1:9092'], world }), {}, world)
   const left: number[] = []
   for (const offset of [1, 6]) {
     await steps.until(() => Number(steps.replica(3)?.recopy?.target?.log.logEndOffset) > offset)
