@@ -82,5 +82,19 @@ export const routeMutants: readonly Mutant[] = [
     file: 'packages/cli/src/commands/kafka-configs-quotas.ts',
     edits: [['add.size === 0 ? undefined', 'true ? undefined']],
     killedBy: { file: 'test/operations/shop/exposure.sim.ts', title: 'kafka-configs reports the credential' }
+  },
+  {
+    name: 'routes: a task starts for a user who may not move replicas',
+    breaks: 'a refused request changes nothing',
+    file: 'packages/operations/src/permissions.ts',
+    edits: [['if (moves.length === 0 ||', 'if (moves.length >= 0 ||']],
+    killedBy: inRoutes('refused-actions', 'a task that moves replicas does not start')
+  },
+  {
+    name: 'routes: JSON passes control characters to a terminal',
+    breaks: "users' text stays text",
+    file: 'packages/odradek/src/commands/consume.ts',
+    edits: [['shown(toJson(record, mark))', 'toJson(record, mark)']],
+    killedBy: { file: 'test/operations/shop/exposure.sim.ts', title: 'escape sequences in records and names' }
   }
 ]

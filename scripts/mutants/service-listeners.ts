@@ -46,5 +46,19 @@ export const serviceListenerMutants: readonly Mutant[] = [
     file: 'packages/operations/src/cluster/logins.ts',
     edits: [['(credentials, {}, STREAM_TRUST_MS)', '(credentials, {})']],
     killedBy: { file: SOCKET_TEST, title: 'the password of an open stream is checked again within half a minute' }
+  },
+  {
+    name: 'services: a running registry stays open after its listener closes',
+    breaks: 'a service is as closed as the client listeners',
+    file: 'packages/server/src/console/node-console.ts',
+    edits: [[' && followedListeners(config).hasAnonymousTls', '']],
+    killedBy: { file: CHOICE_TEST, title: 'a change of settings can close the registry to anonymous callers' }
+  },
+  {
+    name: "services: the HTTP service accepts a private listener's tokens",
+    breaks: 'a service is as closed as the client listeners',
+    file: CHOICE,
+    edits: [['clients.includes(one) || one ===', 'true || one ===']],
+    killedBy: { file: SOCKET_TEST, title: "the HTTP service accepts the inter-broker listener's tokens only if" }
   }
 ]

@@ -54,7 +54,7 @@ interface StartSettings {
 }
 
 function welcome(
-  { bootstrap, directories, console: shown, registry, http, metrics = [], corePorts = [] }: Started,
+  { bootstrap, directories, console: shown, registry, http, followed, metrics = [], corePorts = [] }: Started,
   { variables, clientFile, isEphemeral, tier }: StartSettings
 ): string {
   const data = isEphemeral ? 'in memory, gone when the broker stops' : directories.join(', ')
@@ -67,6 +67,7 @@ function welcome(
   const pages = shown === undefined ? '' : `\n  console            ${shown}`
   const schemas = registry === undefined ? '' : `\n  schema registry    ${registry}`
   const overHttp = http === undefined ? '' : `\n  HTTP service       ${http}`
+  const listeners = followed === undefined ? '' : `\n  services follow    listener ${followed}`
   const scraped = metrics.length === 0 ? '' : `\n  metrics            ${metrics.join()} (GET /metrics)`
   const settings = variables.length === 0 ? '' : `\n  settings           also loaded from ${variables.join(', ')}`
   // npx would first install a checkout into its cache.
@@ -79,7 +80,7 @@ function welcome(
 Odradek serves the Kafka protocol.
 
   bootstrap server   ${bootstrap}${cores}
-  data               ${data}${store}${settings}${admin}${pages}${schemas}${overHttp}${scraped}
+  data               ${data}${store}${settings}${admin}${pages}${schemas}${overHttp}${listeners}${scraped}
 
 Try it in another terminal, with the tools of Apache Kafka:
 

@@ -81,10 +81,10 @@ describe('odradek start', () => {
       `ssl.truststore.location=${data}-secure/ca.pem`
     ].flatMap((setting) => ['--override', setting])
     const generated = () => /password="(.+)"/.exec(readFileSync(`${data}-secure/admin.properties`, 'utf8'))?.[1]
-    for (const { options, password } of [
+    for (const { options, password, followed } of [
       { options: ['--ephemeral'] },
-      { options: ['--secure', '--data', data], password: generated },
-      { options: ['--data', join(folder, 'mixed'), ...mixed], password: () => 'secret' }
+      { options: ['--secure', '--data', data], password: generated, followed: 'SASL_SSL' },
+      { options: ['--data', join(folder, 'mixed'), ...mixed], password: () => 'secret', followed: 'USERS' }
     ]) {
       const child = spawn(process.execPath, [bin, 'start', '--port', '0', ...options], {
         stdio: ['ignore', 'pipe', 'inherit']
@@ -93,6 +93,7 @@ describe('odradek start', () => {
       let output = ''
       while (!/Ctrl-C/.test(output)) output += (await once(child.stdout, 'data'))[0]
       child.stdout.resume()
+      assert.equal(/^ {2}services follow +listener (.+)/m.exec(output)?.[1], followed)
       const url = /^ {2}console +(http:\S+)/m.exec(output)?.[1] as string
       assert.equal((await fetch(`${url}/api/topics`)).status, password ? 401 : 200)
       const response = await fetch(url, {

@@ -17,6 +17,8 @@ export interface NodeServices {
   readonly registry: NodeConsole | undefined
   readonly http: NodeConsole | undefined
   /** Lets the services finish their requests. The brokers must keep running until it resolves. */
+  /** For display: the listeners that the services of a secured node follow. */
+  readonly followed: string | undefined
   close(): Promise<unknown>
 }
 
@@ -58,7 +60,8 @@ export async function serveNodeServices(
       for (const service of [registry, http, shown]) service?.follow?.(next)
       reporter?.report(next)
     })
-    return { console: shown, registry, http, close }
+    const followed = plan.isSecured && (shown ?? registry ?? http) !== undefined ? plan.followed : undefined
+    return { console: shown, registry, http, followed, close }
   } catch (error) {
     await close()
     throw error

@@ -46,7 +46,8 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
         ),
         console: services?.console?.text,
         http: services?.http?.text,
-        registry: services?.registry?.text
+        registry: services?.registry?.text,
+        followed: services?.followed
       })
   }
 

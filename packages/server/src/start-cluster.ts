@@ -99,7 +99,7 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
       const logger = createNodeLogger({ level: logLevel })
       const isReady =
         (await declared?.complete({ plan: plans[0], registry: services.registry, logger, stopped })) ?? true
-      if (isReady) options.onStarted({ bootstrap, directories: [data], ...texts, metrics })
+      if (isReady) options.onStarted({ bootstrap, directories: [data], ...texts, followed: services.followed, metrics })
       await stopped
     }
   } finally {

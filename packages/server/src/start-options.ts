@@ -45,6 +45,8 @@ export interface Started {
   /** Like `console`, for the schema registry. */
   readonly registry?: string
   readonly http?: string
+  /** The listeners that these services follow, if the node is secured. */
+  readonly followed?: string
   /** The metrics address of each node in the cluster. */
   readonly metrics?: readonly string[]
 }

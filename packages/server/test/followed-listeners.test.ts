@@ -48,7 +48,7 @@ function layout(kinds: Readonly<Record<string, Kind>>, keyStore = (_name: string
 }
 
 function summarize(listeners: readonly ListenerFacts[], names: readonly string[]): string {
-  const { hasAnonymousTls, httpKey: _, registryKey: key, ...rest } = chooseListeners(listeners, names)
+  const { hasAnonymousTls, httpKey: _, httpTokens: __, registryKey: key, ...rest } = chooseListeners(listeners, names)
   const parts = Object.entries({ ...rest, key }).flatMap(([what, chosen]) => {
     const text = [chosen ?? []].flat().map(({ name }) => name)
     return text.length === 0 ? [] : `${what}=${text}`
@@ -202,4 +202,31 @@ test('a running service gets a new key, restarts for a new truststore, and repor
 
   assert.deepEqual(reports[0].open, [])
   assert.deepEqual(Object.keys(reports[0].certificates), ['SCHEMA_REGISTRY'])
+})
+
+/** A node with the inter-broker listener B on port 1, and the client listener C on port 2. */
+function twoListeners(protocols: string, settings: Record<string, string>) {
+  const config = nodeConfig({
+    listeners: 'B://127.0.0.1:1,C://127.0.0.1:2,CONTROLLER://127.0.0.1:3',
+    'advertised.listeners': 'B://127.0.0.1:1,C://127.0.0.1:2',
+    'listener.security.protocol.map': `${protocols},CONTROLLER:PLAINTEXT`,
+    'inter.broker.listener.name': 'B',
+    ...settings
+  })
+  const listeners = ['B', 'C'].map((name, index) => ({ name, host: '127.0.0.1', port: index + 1, isController: false }))
+  return { config, listeners }
+}
+
+test('a change of settings can close the registry to anonymous callers, but cannot open it', () => {
+  for (const [first, next] of [
+    ['requested', 'required'],
+    ['required', 'requested']
+  ]) {
+    const server = twoListeners('B:PLAINTEXT,C:SSL', { 'ssl.client.auth': first })
+    const seen = [planConsole(server).registry.hasAnonymousTls]
+    watchPlan(server, (plan) => seen.push(plan.registry.hasAnonymousTls))
+    const perBroker = new Map([['listener.name.c.ssl.client.auth', next]])
+    server.config.reconfigure({ perBroker, clusterWide: new Map() })
+    assert.deepEqual(seen, [first === 'requested', false])
+  }
 })

@@ -10,18 +10,21 @@ import { until } from './fakes.ts'
 import { basic } from './secured-cluster.ts'
 
 const PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
+const LISTENERS = {
+  'inter.broker.listener.name': 'BROKERS',
+  'listener.security.protocol.map': 'BROKERS:SASL_PLAINTEXT,CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
+  'sasl.enabled.mechanisms': 'PLAIN',
+  'connection.failed.authentication.delay.ms': 0,
+  'listener.name.clients.plain.sasl.jaas.config': `${PLAIN} user_ann="right";`
+}
 const [clients, registry, http] = [await freePort(), await freePort(), await freePort()]
 const kafka = await startKafka({
   logLevel: 'OFF',
   config: {
     listeners: `BROKERS://127.0.0.1:0,CLIENTS://127.0.0.1:${clients},CONTROLLER://127.0.0.1:0`,
-    'inter.broker.listener.name': 'BROKERS',
-    'listener.security.protocol.map': 'BROKERS:SASL_PLAINTEXT,CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
-    'sasl.enabled.mechanisms': 'PLAIN',
+    ...LISTENERS,
     'sasl.mechanism.inter.broker.protocol': 'PLAIN',
-    'connection.failed.authentication.delay.ms': 0,
     'listener.name.brokers.plain.sasl.jaas.config': `${PLAIN} username="node" password="right" user_node="right";`,
-    'listener.name.clients.plain.sasl.jaas.config': `${PLAIN} user_ann="right";`,
     'odradek.schema.registry.listener': `127.0.0.1:${registry}`,
     'odradek.http.listener': `127.0.0.1:${http}`
   }
@@ -60,4 +63,31 @@ test('the password of an open stream is checked again within half a minute', asy
   check()
   assert.equal(checks.callCount(), 1)
   await until(() => closes.callCount() === 1)
+})
+
+test("the HTTP service accepts the inter-broker listener's tokens only if the setting names that listener", async () => {
+  const module = 'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required'
+  const token = [{ alg: 'none' }, { sub: 'node', exp: Date.now() / 1000 + 3600 }]
+    .map((part) => `${Buffer.from(JSON.stringify(part)).toString('base64url')}.`)
+    .join('')
+
+  for (const [names, expected] of Object.entries({ '': 401, 'CLIENTS,BROKERS': 200 })) {
+    const port = await freePort()
+    await using _ = await startKafka({
+      logLevel: 'OFF',
+      config: {
+        ...LISTENERS,
+        listeners: `BROKERS://127.0.0.1:0,CLIENTS://127.0.0.1:${await freePort()},CONTROLLER://127.0.0.1:0`,
+        'sasl.mechanism.inter.broker.protocol': 'OAUTHBEARER',
+        'listener.name.brokers.sasl.enabled.mechanisms': 'OAUTHBEARER',
+        'listener.name.brokers.oauthbearer.sasl.jaas.config': `${module} unsecuredLoginStringClaim_sub=node;`,
+        'odradek.services.listener.names': names,
+        'odradek.http.listener': `127.0.0.1:${port}`
+      }
+    })
+    const status = async (headers: Record<string, string>) =>
+      (await fetch(`http://127.0.0.1:${port}/topics`, { headers })).status
+    assert.equal(await status({ authorization: `Bearer ${token}` }), expected)
+    assert.equal(await status(basic('ann:right')), 200)
+  }
 })

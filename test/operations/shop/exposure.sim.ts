@@ -42,6 +42,8 @@ test('escape sequences in records and names are escaped only on a terminal', asy
   const consume = 'consume orders --offset -1 -e -f \\x1b[1m%v'
   assert.equal(await run(consume, true), `\u001b[1m${escaped}`)
   assert.equal(await run(consume, false), `\u001b[1m${hostile}`)
+  // JSON.stringify does not escape the control characters above U+007E.
+  assert.match(await run('consume orders --offset -1 -e -o json', true), /\\u009b2J/)
   assert.ok((await run('group ls -o table', true)).includes(escaped))
   assert.ok((await run('group ls -o table', false)).includes(hostile))
 })

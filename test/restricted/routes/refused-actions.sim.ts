@@ -123,3 +123,19 @@ scenario('a queue is emptied and deleted completely or not at all', async (teams
   ])
   assert.ok(deleted.includes('no topic mail.jobs'))
 })
+
+scenario(
+  'a task that moves replicas does not start for a user who may only change settings',
+  async (teams) => {
+    await teams.cluster.admin.createTopics([{ name: 'a', replicasAssignments: { 0: [1] } }])
+    const resources = ['TOPIC a', 'CLUSTER kafka-cluster']
+    await teams.allow('shop', ...resources.flatMap((one) => [`DESCRIBE ${one}`, `ALTER_CONFIGS ${one}`]))
+
+    const grow = posting(teams, '/nodes/replicas', 'topic=a&factor=2&throttle=1000000&confirmed=yes')
+    assert.deepEqual(
+      await teams.watch(() => assert.rejects(grow, /403 .*Alter permission on the cluster to move/s)),
+      []
+    )
+  },
+  2
+)

@@ -39,9 +39,13 @@ export interface ConsolePlan {
     readonly properties: Readonly<Record<string, string>>
     /** The `ssl.*` settings of the listener whose certificate the service presents. */
     readonly listenerTls?: Readonly<Record<string, string>> | undefined
+    /** The listeners that check the service's OAuth tokens. */
+    readonly tokens?: readonly NodeClient[] | undefined
   }
   /** For display: the listeners that the services follow. */
   readonly followed?: string | undefined
+  /** A broker listener of the node has TLS or SASL. */
+  readonly isSecured?: boolean
   /** No client listener of the node accepts anonymous clients. */
   readonly requiresCredentials?: boolean
   /** How the console connects to the node, or the reason why it cannot. */
@@ -101,12 +105,14 @@ function planFor(server: ServingNode, followed: FollowedListeners): ConsolePlan 
   const tokens = followed.tokens.flatMap((listener) =>
     connectTo(server, listener).map((client) => ({ ...client, subjectClaim: subjectClaim(config, listener.name) }))
   )
+  const httpTokens = followed.httpTokens.flatMap((listener) => connectTo(server, listener))
   const listenerTls = followed.httpKey && tlsSettings(config, followed.httpKey.name)
   return {
     listener: config.consoleListener,
     registry: { ...planRegistry(server, followed), tokens },
-    http: { listener: config.httpListener, properties: config.httpProperties, listenerTls },
+    http: { listener: config.httpListener, properties: config.httpProperties, listenerTls, tokens: httpTokens },
     followed: describeListeners(followed),
+    isSecured: config.brokerListeners.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT'),
     requiresCredentials: requiresCredentials(readListenerFacts(config)),
     access: planAccess(server, followed),
     hasAcls: Boolean(config.get('authorizer.class.name')),
@@ -204,15 +210,17 @@ export function mergePlans(plans: readonly ConsolePlan[]): ConsolePlan {
   const findAccess = ({ access }: ConsolePlan) => (typeof access === 'string' ? undefined : access)
 
   const [plan] = plans
-  const { access, registry } = plan
+  const { access, registry, http } = plan
   const client = registry.client && merge(registry.client, (each) => each.registry.client)
   const tokens = registry.tokens?.map((one, index) => merge(one, (each) => each.registry.tokens?.[index]))
+  const httpTokens = http.tokens?.map((one, index) => merge(one, (each) => each.http.tokens?.[index]))
   const otherListeners = findAccess(plan)?.otherListeners?.map((one, index) =>
     merge(one, (each) => findAccess(each)?.otherListeners?.[index])
   )
   return {
     ...plan,
     access: typeof access === 'string' ? access : { ...merge(access, findAccess), otherListeners },
-    registry: { ...registry, client, tokens }
+    registry: { ...registry, client, tokens },
+    http: { ...http, tokens: httpTokens }
   }
 }

@@ -36,7 +36,7 @@ export async function serveNodeRest(
   const ownKey = keySettings(plan.http.properties)
   const optionsFor = (current: ConsolePlan): RestServerOptions => ({
     // The properties keep the first key, so that a new one does not restart the service.
-    properties: nodeProperties({ ...current, http: plan.http }, listener),
+    properties: nodeProperties({ ...current, http: { ...plan.http, tokens: current.http.tokens } }, listener),
     keySource: ownKey || !current.http.listenerTls ? undefined : { listenerTls: keySettings(current.http.listenerTls) },
     otherListeners: otherListeners(current),
     registry
@@ -131,20 +131,19 @@ function nodeProperties(plan: ConsolePlan, { host, port }: HostPort): Properties
   }
 }
 
-const firstListener = ({ access, registry }: ConsolePlan) =>
-  typeof access === 'string' ? registry.tokens?.at(0) : access
+const firstListener = ({ access, http }: ConsolePlan) => (typeof access === 'string' ? http.tokens?.at(0) : access)
 
 function otherListeners(plan: ConsolePlan): RestServerOptions['otherListeners'] {
-  const { access, registry, http } = plan
+  const { access, http } = plan
   if ('bootstrap.servers' in http.properties) return undefined
   return {
     passwords: typeof access === 'string' ? undefined : access.otherListeners,
-    tokens: registry.tokens?.filter(({ brokers }) => brokers !== firstListener(plan)?.brokers)
+    tokens: http.tokens?.filter(({ brokers }) => brokers !== firstListener(plan)?.brokers)
   }
 }
 
 function clientProperties(plan: ConsolePlan): Properties {
-  const { access, registry } = plan
+  const { access, http } = plan
   const first = firstListener(plan)
   if (first === undefined) {
     const remedy = 'set odradek.http.bootstrap.servers and odradek.http.client.*, or run kafka-rest-start'
@@ -155,7 +154,7 @@ function clientProperties(plan: ConsolePlan): Properties {
   }
 
   const acceptsPasswords = typeof access !== 'string' && access.hasLogin
-  const acceptsOauth = registry.tokens?.at(0) !== undefined
+  const acceptsOauth = http.tokens?.at(0) !== undefined
   return {
     ...Object.fromEntries(Object.entries(first.settings).map(([name, value]) => [`client.${name}`, value])),
     'bootstrap.servers': first.brokers,

@@ -24,6 +24,8 @@ export interface FollowedListeners {
   /** In the order in which a password is tried. */
   readonly passwords: readonly ListenerFacts[]
   readonly tokens: readonly ListenerFacts[]
+  /** The listeners of `tokens` that the HTTP service uses. */
+  readonly httpTokens: readonly ListenerFacts[]
   /** The listener whose truststore verifies client certificates. A port can have only one. */
   readonly certificates: ListenerFacts | undefined
   /** The listeners whose certificates the services present. Without one, a service has no TLS. */
@@ -67,6 +69,8 @@ export function chooseListeners(listeners: readonly ListenerFacts[], names: read
   const first = usable.find(({ protocol }) => protocol === 'SASL_PLAINTEXT') ?? usable.at(0)
   const passwords = [...new Set([first ?? [], clients.filter(takesPasswords)].flat())]
   const tokens = all.filter(takesTokens)
+  // A private listener may accept unsigned tokens, so it counts only if the HTTP service connects through it anyway.
+  const httpTokens = tokens.filter((one) => clients.includes(one) || one === (passwords.at(0) ?? tokens[0]))
   const certificates = clients.find(takesCertificates) ?? all.find(takesCertificates)
 
   const httpKey = isNamed ? named.find(hasTls) : defaultKey(all, clients)
@@ -75,7 +79,7 @@ export function chooseListeners(listeners: readonly ListenerFacts[], names: read
 
   const hasAnonymousTls = passwords.length === 0 && all.some(isAnonymousTls) && clients.some(takesAnonymous)
   const main = [...named, ...passwords, ...tokens, certificates, ...clients].find((one) => one && clients.includes(one))
-  return { main, open, hasAnonymousTls, passwords, tokens, certificates, httpKey, registryKey }
+  return { main, open, hasAnonymousTls, passwords, tokens, httpTokens, certificates, httpKey, registryKey }
 }
 
 /** Existing callers may trust only the inter-broker listener's certificate, so a different one never replaces it. */
