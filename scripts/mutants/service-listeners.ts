@@ -59,6 +59,13 @@ export const serviceListenerMutants: readonly Mutant[] = [
     breaks: 'a service is as closed as the client listeners',
     file: CHOICE,
     edits: [['clients.includes(one) || one ===', 'true || one ===']],
-    killedBy: { file: SOCKET_TEST, title: "the HTTP service accepts the inter-broker listener's tokens only if" }
+    killedBy: { file: CHOICE_TEST, title: "a private listener's unsigned tokens count only if" }
+  },
+  {
+    name: "services: the registry accepts a private listener's unsigned tokens",
+    breaks: 'a service is as closed as the client listeners',
+    file: CHOICE,
+    edits: [[' && !isLeak(one)', '']],
+    killedBy: { file: SOCKET_TEST, title: "the services accept the inter-broker listener's unsigned tokens only if" }
   }
 ]

@@ -1,6 +1,6 @@
 export type { AuditEvent } from './access/audit-log.ts'
 export type { ServicesStatus } from './authentication/service-status.ts'
-export { subjectClaim } from './authentication/token-keys.ts'
+export { subjectClaim, unsecuredOptions } from './authentication/token-keys.ts'
 export { isNodeClientId } from './cluster/node-client-id.ts'
 export type { DeclaredTopic } from './cluster/topic-creation.ts'
 export { serveMetrics } from './metrics/metrics-endpoint.ts'

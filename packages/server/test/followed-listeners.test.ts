@@ -91,6 +91,24 @@ test('the services follow a client listener, and the setting replaces the choice
   assert.equal(describeListeners(chooseListeners(separate, ['C'])), 'C')
 })
 
+test("a private listener's unsigned tokens count only if it is named, or if clients need no login", () => {
+  const rows: [Record<string, Kind>, string[], string][] = [
+    [{ B: 'oauth' }, [], 'B B'],
+    [{ B: 'oauth', C: 'oauth' }, [], 'C C'],
+    [{ B: 'oauth', C: 'scram' }, [], ' '],
+    [{ B: 'oauth', C: 'scram' }, ['C', 'B'], 'B B'],
+    [{ B: 'oauth', C: 'plaintext' }, [], 'B B']
+  ]
+  for (const [kinds, names, expected] of rows) {
+    const listeners = layout(kinds).map((one) => ({ ...one, takesUnsignedTokens: true }))
+    const { tokens, httpTokens } = chooseListeners(listeners, names)
+    assert.equal([tokens, httpTokens].map((list) => list.map(({ name }) => name)).join(' '), expected)
+  }
+
+  const signed = chooseListeners(layout({ B: 'oauth', C: 'scram' }), [])
+  assert.deepEqual([signed.tokens.length, signed.httpTokens.length], [1, 0])
+})
+
 /** The four separate choices of release 0.9. */
 function releasedChoice(all: readonly ListenerFacts[]) {
   const usable = all.filter(({ mechanisms }) => /PLAIN|SCRAM/.test(mechanisms[0]))

@@ -65,14 +65,14 @@ test('the password of an open stream is checked again within half a minute', asy
   await until(() => closes.callCount() === 1)
 })
 
-test("the HTTP service accepts the inter-broker listener's tokens only if the setting names that listener", async () => {
+test("the services accept the inter-broker listener's unsigned tokens only if the setting names it", async () => {
   const module = 'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required'
   const token = [{ alg: 'none' }, { sub: 'node', exp: Date.now() / 1000 + 3600 }]
     .map((part) => `${Buffer.from(JSON.stringify(part)).toString('base64url')}.`)
     .join('')
 
   for (const [names, expected] of Object.entries({ '': 401, 'CLIENTS,BROKERS': 200 })) {
-    const port = await freePort()
+    const [httpPort, registryPort] = [await freePort(), await freePort()]
     await using _ = await startKafka({
       logLevel: 'OFF',
       config: {
@@ -82,12 +82,14 @@ test("the HTTP service accepts the inter-broker listener's tokens only if the se
         'listener.name.brokers.sasl.enabled.mechanisms': 'OAUTHBEARER',
         'listener.name.brokers.oauthbearer.sasl.jaas.config': `${module} unsecuredLoginStringClaim_sub=node;`,
         'odradek.services.listener.names': names,
-        'odradek.http.listener': `127.0.0.1:${port}`
+        'odradek.http.listener': `127.0.0.1:${httpPort}`,
+        'odradek.schema.registry.listener': `127.0.0.1:${registryPort}`
       }
     })
-    const status = async (headers: Record<string, string>) =>
-      (await fetch(`http://127.0.0.1:${port}/topics`, { headers })).status
-    assert.equal(await status({ authorization: `Bearer ${token}` }), expected)
-    assert.equal(await status(basic('ann:right')), 200)
+    for (const url of [`http://127.0.0.1:${httpPort}/topics`, `http://127.0.0.1:${registryPort}/subjects`]) {
+      const status = async (headers: Record<string, string>) => (await fetch(url, { headers })).status
+      assert.equal(await status({ authorization: `Bearer ${token}` }), expected, url)
+      assert.equal(await status(basic('ann:right')), 200, url)
+    }
   }
 })

@@ -1,5 +1,6 @@
 // Decides which Kafka listeners the console, the schema registry and the HTTP service follow. No other code chooses a
 // listener for their callers. docs/internals/server.md has the invariants.
+import { unsecuredOptions } from '@odradek/broker'
 import type { BrokerConfig, SecurityProtocol } from '@odradek/config'
 
 export interface ListenerFacts {
@@ -8,6 +9,8 @@ export interface ListenerFacts {
   readonly isInterBroker: boolean
   /** The SASL mechanisms that work without a client certificate. */
   readonly mechanisms: readonly string[]
+  /** Anyone can make a token for any user. */
+  readonly takesUnsignedTokens?: boolean
   /** The ssl.client.auth of an SSL listener. */
   readonly clientAuth: string
   /** Equal for listeners whose static settings name the same keystore. */
@@ -68,8 +71,11 @@ export function chooseListeners(listeners: readonly ListenerFacts[], names: read
   const usable = isNamed ? [] : all.filter(takesPasswords)
   const first = usable.find(({ protocol }) => protocol === 'SASL_PLAINTEXT') ?? usable.at(0)
   const passwords = [...new Set([first ?? [], clients.filter(takesPasswords)].flat())]
-  const tokens = all.filter(takesTokens)
-  // A private listener may accept unsigned tokens, so it counts only if the HTTP service connects through it anyway.
+  // An unsigned token proves nothing, so a private listener's must not open services that clients have to log in to.
+  const isLeak = (one: ListenerFacts): boolean =>
+    one.takesUnsignedTokens === true && !clients.includes(one) && requiresCredentials(listeners)
+  const tokens = all.filter((one) => takesTokens(one) && !isLeak(one))
+  // A private listener counts only if the HTTP service connects through it anyway.
   const httpTokens = tokens.filter((one) => clients.includes(one) || one === (passwords.at(0) ?? tokens[0]))
   const certificates = clients.find(takesCertificates) ?? all.find(takesCertificates)
 
@@ -119,6 +125,7 @@ export function readListenerFacts(config: BrokerConfig): ListenerFacts[] {
       protocol,
       isInterBroker: name === config.interBrokerListenerName,
       mechanisms: hasSasl ? config.getForListener(name, 'sasl.enabled.mechanisms') : [],
+      takesUnsignedTokens: hasSasl && unsecuredOptions(config, name) !== undefined,
       clientAuth: config.getForListener(name, 'ssl.client.auth'),
       keyStore: keyStore.join()
     }
