@@ -179,3 +179,22 @@ for (const [kind, program] of Object.entries({ task: table, global: globalTable 
     })
   })
 }
+
+test("a store on disk is reused after a reassignment that keeps its changelog's leader", (t) => {
+  const storage = new DurableStorage()
+  t.mock.method(StateFolder.prototype, 'openTask', async () => storage)
+
+  return withTopic(async (topic) => {
+    const { cluster } = topic
+    const before = await start(topic, 'a', table, { stateDir: '/state' })
+    await send(topic, range(5), 'v')
+    await cluster.admin.alterPartitionReassignments([{ topic: CHANGELOG, partition: 0, targetReplicas: [2, 1] }])
+    await cluster.until(async () => (await cluster.admin.listPartitionReassignments()).size === 0)
+    await send(topic, range(5), 'w')
+    await before.streams.close()
+
+    const { rebuilds, entries } = await start(topic, 'a', table, { stateDir: '/state' })
+    await send(topic, ['last'], 'v')
+    assert.deepEqual([rebuilds, entries()], [[], await topic.table()])
+  })
+})

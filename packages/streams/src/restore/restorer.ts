@@ -127,12 +127,12 @@ export async function seekToStores(
 export async function renewCheckpoints(
   { admin, world }: ChangelogHost,
   changelogs: readonly TaskChangelog[],
-  signal: AbortSignal
+  options: CallOptions
 ): Promise<void> {
   const nowMs = world.clock.now()
   if (changelogs.length === 0) return
   const wanted = changelogs.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const }))
-  const ends = await admin.listOffsets(wanted, { signal })
+  const ends = await admin.listOffsets(wanted, options)
   for (const { topic, partition, details, isTransactional, position, task } of changelogs) {
     const { offset: endOffset, leaderEpoch } = ends.get(partitionKey(topic, partition)) ?? {}
     if (endOffset === undefined || !details.isFollowed) continue

@@ -43,6 +43,8 @@ export interface ThreadHost extends MemberHost {
 
 /** A commit that waits for its records polls this often. */
 const COMMIT_POLL_MS = 1000
+/** The commit before tasks close waits this long for the leader epochs of their changelogs. */
+const LAST_RENEWAL_MS = 1000
 /** Changes to stores on disk stay in memory until the commit. The thread commits early when they exceed this size. */
 const UNWRITTEN_BYTES_MAX = 32_000_000
 const RETRY_MS = 100
@@ -405,6 +407,7 @@ export class StreamThread {
   /** `canPoll` is false inside a poll. */
   async #commit({ isRoutine = false, canPoll = false } = {}): Promise<void> {
     const begin = this.#now()
+    if (!canPoll) await this.#tasks.renewCheckpoints(LAST_RENEWAL_MS)
     const running = await this.#finishRecords(canPoll)
     if (canPoll && canCommit(this.#state))
       await this.#tasks.maintenance.write(this.#collector, new Set(running.map(({ task }) => task)))

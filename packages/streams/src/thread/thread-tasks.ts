@@ -416,15 +416,16 @@ export class ThreadTasks {
       }
       if (isDue || [...positions.keys()].some((name) => !hasChangelog(topology, name))) storage.commit(positions)
     }
-    if (world.clock.monotonicMs() >= this.#nextRenewalMs) void this.#renewCheckpoints()
+    if (world.clock.monotonicMs() >= this.#nextRenewalMs) void this.renewCheckpoints()
   }
 
-  async #renewCheckpoints(): Promise<void> {
+  /** Also updates the leader epochs. With an outdated one, the next startup would rebuild the store. */
+  async renewCheckpoints(timeoutMs?: number): Promise<void> {
     if (this.#host.options.settings['state.dir'] === '') return
     this.#nextRenewalMs = Number.POSITIVE_INFINITY
     const changelogs = [...this.#slots.values()].flatMap((slot) => this.#restorations(slot, new Map()))
     // After a failure the checkpoints keep their earlier time, which is safe.
-    await renewCheckpoints(this.#host, changelogs, this.#events.abandoning).catch(() => {})
+    await renewCheckpoints(this.#host, changelogs, { signal: this.#events.abandoning, timeoutMs }).catch(() => {})
     this.#nextRenewalMs = this.#host.world.clock.monotonicMs() + RENEW_MS
   }
 
