@@ -68,6 +68,16 @@ export const copyMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/broker/test/replica/recopy.test.ts', title: 'an unfinished copy that is elected' }
   },
   {
+    name: 'a copy of a log that has lost keys starts again forever',
+    breaks: 'X2',
+    file: 'packages/storage/src/log/continuation.ts',
+    edits: [['lossEpoch: theirs.lossEpoch', 'lossEpoch: own.lossEpoch']],
+    killedBy: {
+      file: 'packages/storage/test/log/continuation.test.ts',
+      title: 'a new copy continues from a source that has lost keys'
+    }
+  },
+  {
     name: 'a resumed move ignores the removals that it has missed',
     breaks: 'O4',
     file: 'packages/storage/src/manager/log-move.ts',

@@ -30,6 +30,20 @@ export const readerMutants: readonly Mutant[] = [
     killedBy: { file: guardTest, title: 'a reader loses no record if the retention cannot be read' }
   },
   {
+    name: 'readers: a long pause of a load goes unnoticed',
+    breaks,
+    file: guard,
+    edits: [[' || isLoadResuming', '']],
+    killedBy: { file: guardTest, title: 'a reader that is behind the end is not up to date' }
+  },
+  {
+    name: 'readers: a lagging reader counts as up to date',
+    breaks,
+    file: guard,
+    edits: [[' || position.offset < followed.target', '']],
+    killedBy: { file: guardTest, title: 'a reader that is behind the end is not up to date' }
+  },
+  {
     name: 'readers: a reset goes unnoticed',
     breaks,
     file: guard,

@@ -1,7 +1,15 @@
 // The decision whether a copy of a compacted log may continue from a source (O4).
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type CopyState, type CopyVerdict, judgeCopy, type SourceFacts } from '../../src/log/continuation.ts'
+import { partial } from '@odradek/testkit/partial'
+import type { World } from '@odradek/world'
+import {
+  type CopyState,
+  type CopyVerdict,
+  inheritRecord,
+  judgeCopy,
+  type SourceFacts
+} from '../../src/log/continuation.ts'
 import { NO_REMOVALS, NO_SUCCESSORS } from '../../src/log/removals.ts'
 
 const COPY: CopyState = {
@@ -52,4 +60,10 @@ test('a copy continues only from a source that has its successors, and has lost 
   for (const [copy, source, expected] of rows) {
     assert.equal(judgeCopy({ ...COPY, successors, ...copy }, source), expected, JSON.stringify([copy, source]))
   }
+})
+
+test('a new copy continues from a source that has lost keys, after it has taken its first records', () => {
+  const source = { successors: { ...NO_SUCCESSORS, lossEpoch: 5 } }
+  const record = inheritRecord({ ...COPY, isEmpty: true }, source, partial<World>({}))
+  assert.equal(judgeCopy({ ...COPY, ...record }, source), 'continue')
 })

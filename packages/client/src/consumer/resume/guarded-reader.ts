@@ -29,7 +29,7 @@ export interface StalePartition extends TopicPartition {
 }
 
 export interface GuardedReaderOptions {
-  /** Called only when a log lacks offsets. Infinity if the topic is not compacted. */
+  /** Called only when a log may lack offsets. Infinity if the topic is not compacted. */
   readonly readTombstoneRetentionMs: (topic: string) => Promise<number> | number
 }
 
@@ -147,10 +147,13 @@ export class GuardedReader {
     const { state, freshness } = followed
     const { version, gapCount } = state
     const ageMs = nowMs - freshness.upToDateMs
+    // Progress resets the age of a load, so a pause is judged now, even if the gap comes after these records.
+    const isLoadResuming =
+      freshness.isLoading && followed.target !== undefined && state.position.offset > followed.position.offset
     const evidence = {
       offset: followed.position.offset,
       isReset: version !== followed.version,
-      hasGap: gapCount !== followed.gapCount,
+      hasGap: gapCount !== followed.gapCount || isLoadResuming,
       ageMs: freshness.isLoading && ageMs < LOADING_PAUSE_MS ? undefined : ageMs
     }
 

@@ -109,6 +109,27 @@ test('a topic that keeps no tombstones can be loaded', () =>
     }
   }))
 
+for (const isLoading of [true, false]) {
+  test(`a reader that is behind the end is not up to date (${isLoading ? 'paused load' : 'existing state'})`, () =>
+    withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+      const producer = cluster.kafka.producer()
+      for (const key of 'xy') await producer.send('t', { key, value: 'v' })
+      await writeGap(cluster)
+      const { world } = cluster.machine('reader')
+      const consumer = cluster.connect(world).consumer({ maxPollRecords: 1 })
+      const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => DAY_MS })
+      consumer.assign([partition])
+      const upToDateMs = world.clock.now() - DAY_MS / 2
+      if (isLoading) reader.seekToBeginning(partition)
+      else reader.seek(partition, { offset: 1, leaderEpoch: -1 }, { upToDateMs, isLoading })
+
+      assert.equal([...(await reader.poll({ timeoutMs: 1000 }))].length, 1)
+      cluster.sim.jumpWallClocks(isLoading ? DAY_MS : DAY_MS / 2)
+      for (let polls = 0; polls < 3; polls++) await reader.poll({ timeoutMs: 500 })
+      assert.deepEqual(reader.stale, [{ ...partition, reason: 'too-old' }])
+    }))
+}
+
 test('a queue worker forgets a parked job whose tombstone it has missed', () =>
   withCluster({ settings, topics: { jobs: 1, 'jobs.set-aside': 1 } }, async (cluster) => {
     const { kafka } = cluster
