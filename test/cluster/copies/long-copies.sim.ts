@@ -170,6 +170,7 @@ incident('the doctor reports the progress of a second copy, and the log its end'
 
   await steps.until(() => steps.state().isr.includes(3))
   assert.equal(steps.logged(/second copy of orders-0 is complete/).length, 1)
+  assert.doesNotMatch(JSON.stringify((await sim.complete(examineCluster(clients))).findings), /copied-again/)
 })
 
 incident('a replica waits for the room of its interrupted copy, and keeps its log', CLUSTER, async (steps) => {

@@ -20,6 +20,14 @@ public final class ConsumerGroups {
     return new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
   }
 
+  /** A cooperative classic member reads during a rebalance, and its automatic commits omit those records of a revoked partition. */
+  static void subscribeClassic(KafkaConsumer<String, String> member, List<String> topics) {
+    member.subscribe(topics, new ConsumerRebalanceListener() {
+      public void onPartitionsAssigned(Collection<TopicPartition> partitions) {}
+      public void onPartitionsRevoked(Collection<TopicPartition> partitions) { member.commitSync(); }
+    });
+  }
+
   /** Polls all members until each has its share and every record so far was seen. */
   static void settle(Map<String, Integer> seen, int records, int partitions, List<KafkaConsumer<String, String>> members) {
     long deadline = System.currentTimeMillis() + 45_000;
@@ -51,8 +59,8 @@ public final class ConsumerGroups {
       List<String> topics = List.of("moving-0", "moving-1");
       produce(producer, 0, 500);
       KafkaConsumer<String, String> a = consumer(bootstrap, "classic"), b = consumer(bootstrap, "classic");
-      a.subscribe(topics);
-      b.subscribe(topics);
+      subscribeClassic(a, topics);
+      subscribeClassic(b, topics);
       settle(seen, 500, 6, List.of(a, b));
       KafkaConsumer<String, String> c = consumer(bootstrap, "consumer", "group.instance.id", "c");
       c.subscribe(topics);
@@ -70,7 +78,7 @@ public final class ConsumerGroups {
       produce(producer, 1000, 1500);
       settle(seen, 1500, 6, List.of(c, d));
       KafkaConsumer<String, String> e = consumer(bootstrap, "classic");
-      e.subscribe(topics);
+      subscribeClassic(e, topics);
       settle(seen, 1500, 6, List.of(c, d, e));
       d.close();
       c.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));

@@ -48,6 +48,7 @@ function create(idleMs = 0) {
     partial({
       settings: { 'max.task.idle.ms': idleMs },
       tasks: { running: () => slots },
+      global: { isRebuilding: false },
       collector,
       slices,
       metrics,
