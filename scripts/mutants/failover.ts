@@ -191,7 +191,10 @@ export const failoverMutants: MutantsBySimulation = {
       breaks: 'D1',
       file: 'packages/broker/src/produce/late-retries.ts',
       edits: [['? batch : undefined', '? batch : batch']],
-      killedBy: { file: 'test/cluster/shapes/shapes.sim.ts', title: 'our failover rules are never worse' }
+      killedBy: {
+        file: 'packages/broker/test/produce/late-retries.test.ts',
+        title: 'other records with old sequence numbers are refused'
+      }
     }
   ]
 }
