@@ -6,8 +6,22 @@ export const misuseMutants: readonly Mutant[] = [
     name: 'misuse: a second reader is admitted while the first handles a record',
     breaks: 'a refused call leaves the running reader alone',
     file: 'packages/client/src/consumer/reader-slot.ts',
-    edits: [[' || this.holder?.isActive() === true', '']],
+    edits: [[' || this.#isRunning', '']],
     killedBy: { file: 'packages/client/test/consumer/second-reader.test.ts', title: 'continues after other readers' }
+  },
+  {
+    name: 'misuse: a replaced loop gets the records of the newer one',
+    breaks: 'a loop gets only the records of its own topics',
+    file: 'packages/client/src/consumer/run/stream.ts',
+    edits: [['this.#hasRead = true', 'this.#hasRead = false']],
+    killedBy: { file: 'packages/client/test/consumer/second-reader.test.ts', title: 'another loop has replaced' }
+  },
+  {
+    name: 'misuse: a poll finishes the buffered records of a loop',
+    breaks: 'only delivered records are committed',
+    file: 'packages/client/src/consumer/reader-slot.ts',
+    edits: [['this.holder.hasUndelivered()', 'false']],
+    killedBy: { file: 'packages/client/test/consumer/second-reader.test.ts', title: 'a poll is refused if' }
   },
   {
     name: 'misuse: an iterator of headers is empty when it is read again',

@@ -266,7 +266,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    */
   async poll(options: PollOptions | number = {}): Promise<ConsumerRecords<K, V>> {
     const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
-    this.#slot.requireFree()
+    this.#slot.requireFreeForPoll()
     this.#beginPoll()
     try {
       // Each poll marks the records of the previous poll as finished.

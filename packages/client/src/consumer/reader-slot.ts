@@ -1,10 +1,13 @@
 // A consumer has one reader at a time: a poll, a run, or a stream. A second reader is refused before it changes the
-// subscription or anything else, so the first one continues.
+// subscription or anything else, so the first one continues. A stream refuses others only while it polls: between two
+// records, it looks the same as an iterator that its program has dropped.
 import { illegalState, type KafkaError } from '../errors.ts'
 
 export interface Reader {
-  /** False if another reader may take over. */
+  /** False if the reader is not expected to read again. */
   isActive(): boolean
+  /** True if it has fetched records that it has yet to deliver. */
+  hasUndelivered(): boolean
 }
 
 export function busyError(): KafkaError {
@@ -19,16 +22,23 @@ interface ConsumerState {
 }
 
 export class ReaderSlot {
-  /** The run or stream that has read last. */
+  /** The stream that has read last, unless a run has started since. */
   holder: Reader | undefined
   readonly #consumer: ConsumerState
+  #isRunning = false
 
   constructor(consumer: ConsumerState) {
     this.#consumer = consumer
   }
 
+  /** True if a new reader is refused. */
   get isBusy(): boolean {
-    return this.#consumer.isPolling() || this.holder?.isActive() === true
+    return this.#consumer.isPolling() || this.#isRunning
+  }
+
+  /** Also true while a loop handles a record. */
+  get isInUse(): boolean {
+    return this.isBusy || this.holder?.isActive() === true
   }
 
   /** A closed consumer reports that it is closed instead. */
@@ -36,14 +46,21 @@ export class ReaderSlot {
     if (this.isBusy && !this.#consumer.isClosed()) throw busyError()
   }
 
+  /** A poll marks all fetched records as finished, so it would commit those that a loop has not delivered. */
+  requireFreeForPoll(): void {
+    this.requireFree()
+    if (this.holder?.isActive() && this.holder.hasUndelivered()) throw busyError()
+  }
+
   /** Holds the slot until `run` settles, which includes its preparation and its shutdown. */
   async hold(run: () => Promise<void>): Promise<void> {
     this.requireFree()
-    this.holder = { isActive: () => true }
+    this.holder = undefined
+    this.#isRunning = true
     try {
       await run()
     } finally {
-      this.holder = undefined
+      this.#isRunning = false
     }
   }
 }

@@ -36,7 +36,7 @@ async function assertRefusesReaders(consumer: AnyConsumer): Promise<void> {
 }
 
 for (const [kind, read] of Object.entries(WAYS_TO_READ)) {
-  test(`a ${kind} continues after other readers were refused, whether it waits or handles a record`, () =>
+  test(`a ${kind} continues after other readers were refused`, () =>
     withReader(MEMBER, async ({ cluster, consumer, committed }) => {
       const early = consumer.stream('a')
       const handled: number[] = []
@@ -45,7 +45,8 @@ for (const [kind, read] of Object.entries(WAYS_TO_READ)) {
         await cluster.sleep(500)
       })
       await assertRefusesReaders(consumer)
-      await cluster.until(() => handled.length === 2)
+      // A run also refuses them while it handles a record.
+      if (kind === 'run') await cluster.until(() => handled.length === 2)
       await assertRefusesReaders(consumer)
       await assert.rejects(early.next(), { code: 'ILLEGAL_STATE' })
       await early.return()
@@ -88,4 +89,46 @@ test('readers may follow each other, even if a stream was dropped without being 
     const stop = new AbortController()
     await consumer.run(undefined, () => stop.abort(), { signal: stop.signal })
     await assert.rejects(consumer.poll(0), /Nothing to read/)
+  }))
+
+test('a program may take one record from an iterator, drop it, and read again, as on 0.9', () =>
+  withReader({}, async ({ consumer }) => {
+    const seek = (offset: number) => consumer.seek({ topic: 'a', partition: 0 }, offset)
+    for (const offset of [3, 1]) {
+      seek(offset)
+      assert.equal((await consumer.stream()[Symbol.asyncIterator]().next()).value?.offset, offset)
+    }
+    seek(2)
+    assert.equal((await consumer.poll(10_000)).toArray()[0].offset, 2)
+
+    seek(0)
+    const stop = new AbortController()
+    await consumer.run(undefined, () => stop.abort(), { signal: stop.signal })
+  }))
+
+test('a loop that another loop has replaced fails, and commits none of the records that it has not handled', () =>
+  withReader(MEMBER, async ({ cluster, consumer, committed }) => {
+    await cluster.admin.createTopics([{ name: 'b', numPartitions: 1 }])
+    await cluster.kafka.producer().send('b', { value: 'other' })
+    const first = consumer.stream('a')[Symbol.asyncIterator]()
+    await first.next()
+    await first.next()
+
+    for await (const { topic } of consumer.stream('b')) {
+      assert.equal(topic, 'b')
+      await assert.rejects(first.next(), { code: 'ILLEGAL_STATE' })
+      await first.return()
+      assert.deepEqual(consumer.subscription(), ['b'])
+      break
+    }
+    assert.equal(await committed(), 1)
+  }))
+
+test('a poll is refused if it would commit the records that a loop has buffered', () =>
+  withReader({}, async ({ consumer, committed }) => {
+    for await (const { offset } of consumer.stream()) {
+      await assert.rejects(consumer.poll(0), { code: 'ILLEGAL_STATE' })
+      if (offset === 1) break
+    }
+    assert.equal(await committed(), 1)
   }))

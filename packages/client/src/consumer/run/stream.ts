@@ -70,7 +70,11 @@ export class RecordStream<K = Buffer, V = Buffer>
   #onReaderReturned: (() => void) | undefined
   /** A loop or pipeline ends its stream. A program that calls `next` itself may drop the stream, and read otherwise. */
   #isLoop = false
-  readonly #reader: Reader = { isActive: () => this.#isLoop && !this.#isOver }
+  #hasRead = false
+  readonly #reader: Reader = {
+    isActive: () => this.#isLoop && !this.#isOver,
+    hasUndelivered: () => [...this.#parked, ...this.#pulled.slice(this.#at)].some(isCurrent)
+  }
 
   constructor(engine: ConsumerEngine<K, V>, options: StreamOptions, ownsSubscription: boolean) {
     this.#engine = engine
@@ -93,7 +97,9 @@ export class RecordStream<K = Buffer, V = Buffer>
     if (this.#isOver) return this.return()
 
     if (this.#engine.slot.holder !== this.#reader) {
-      if (this.#engine.slot.isBusy) return Promise.reject(busyError())
+      // A new stream may replace a loop. The replaced one must not continue, because it would get the new one's records.
+      if (this.#hasRead ? this.#isDisplaced : this.#engine.slot.isBusy) return Promise.reject(busyError())
+      this.#hasRead = true
       this.#engine.slot.holder = this.#reader
       this.#setDrain()
     }
@@ -148,7 +154,7 @@ export class RecordStream<K = Buffer, V = Buffer>
 
   /** True while another reader has the consumer, whose subscription and positions this stream must not touch. */
   get #isDisplaced(): boolean {
-    return this.#engine.slot.holder !== this.#reader && this.#engine.slot.isBusy
+    return this.#engine.slot.holder !== this.#reader && this.#engine.slot.isInUse
   }
 
   async #keepUp(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
