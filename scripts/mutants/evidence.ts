@@ -22,6 +22,13 @@ export const evidenceMutants: readonly Mutant[] = [
     killedBy: LIVE
   },
   {
+    name: 'evidence: every producer is visible',
+    breaks,
+    file,
+    edits: [['visible.has(producerId)', 'true']],
+    killedBy: LIVE
+  },
+  {
     name: 'evidence: a coordinator cannot move during a listing',
     breaks,
     file,

@@ -30,9 +30,15 @@ export async function transactionFindings(
   const lacksCoordinator = unserved.some(({ topic }) => topic === TRANSACTION_STATE_TOPIC)
   const open = await openTransactions(clients, lacksCoordinator ? [] : partitions, onUnchecked)
   const inspected = await inspectTransactions(admin, open, { brokerIds })
-  const hanging = inspected.filter(({ verdict }) => verdict === 'hanging')
-  if (inspected.some((one) => one.verdict === 'unproven' && world.clock.now() - one.producer.lastTimestamp > OLD_MS))
-    onUnchecked?.(UNPROVEN_REASON)
+  const proven = inspected.filter(({ verdict }) => verdict === 'hanging')
+  const suspected = inspected.filter(
+    ({ verdict, producer }) => verdict === 'unproven' && world.clock.now() - producer.lastTimestamp > OLD_MS
+  )
+  const hanging = [...proven, ...suspected]
+  const problem =
+    suspected.length === 0
+      ? 'a transaction that no coordinator will end: read_committed consumers are blocked indefinitely'
+      : `an open transaction with old records that no coordinator lists. It may still be live, because ${UNPROVEN_REASON}`
 
   return [
     ...createFinding('transactions-overdue', 'error', overdue, () => ({
@@ -45,7 +51,7 @@ export async function transactionFindings(
       'error',
       hanging.map((one) => `${topicPartitionKey(one)} from offset ${one.producer.currentTransactionStartOffset}`),
       () => ({
-        what: `${counted(hanging.length, 'partition has', 'partitions have')} a transaction that no coordinator will end: read_committed consumers are blocked indefinitely`,
+        what: `${counted(hanging.length, 'partition has', 'partitions have')} ${problem}`,
         advice: `To check the first transaction again, and to abort it if it still hangs: ${abortCommand(hanging[0])}`
       })
     )

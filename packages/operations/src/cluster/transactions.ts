@@ -154,6 +154,8 @@ export async function inspectTransactions(
   const isKnown = (one: OpenTransaction) => findId(one) !== undefined || undescribed.includes(one.producer.producerId)
   if (open.every(isKnown)) return open.map((one) => ({ ...one, verdict: 'known', transactionalId: findId(one) }))
 
+  // A producer id has one transactional id, so ACLs hide nothing of a producer that is listed in any state.
+  const visible = new Set((await admin.listTransactions({ ...scope, producerIds })).map((one) => one.producerId))
   const hasAskedAll = epochs !== undefined && epochs === (await readCoordinatorEpochs(admin))
   const isComplete = hasAskedAll && (epochs === '' || (await seesAllTransactions(admin)))
   const queries = partitions.map((one) => ({ ...one, spec: 'latest' as const, readers: [] }))
@@ -165,7 +167,7 @@ export async function inspectTransactions(
     const producer = after.get(topicPartitionKey(one))?.find((each) => each.producerId === producerId)
     if (producer?.currentTransactionStartOffset !== startOffset) return 'ended'
     if (isKnown(one)) return 'known'
-    if (isComplete) return 'hanging'
+    if (isComplete || (hasAskedAll && visible.has(producerId))) return 'hanging'
 
     const { offset = -1, unread } = stable.get(topicPartitionKey(one)) ?? {}
     if (unread === undefined) return 'unproven'
@@ -201,7 +203,7 @@ async function readCoordinatorEpochs(admin: Admin): Promise<string | undefined> 
   return epochs.includes(undefined) ? undefined : epochs.join()
 }
 
-export const UNPROVEN_REASON = `the coordinators' lists may be incomplete: all coordinators must be running, and this user needs the Describe permission on the cluster, on ${TRANSACTION_STATE_TOPIC} and on all transactional ids`
+export const UNPROVEN_REASON = `the coordinators' lists may be incomplete: all coordinators must be running, and this user needs the Describe permission on the cluster, on ${TRANSACTION_STATE_TOPIC} and on the producer's transactional id, or on all of them if that id has expired`
 
 /**
  * Aborts a transaction in one partition, but only if it is proven to hang. Otherwise its producer could still commit

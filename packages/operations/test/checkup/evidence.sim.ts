@@ -152,3 +152,34 @@ scenario(
     await abort(2)
   }
 )
+
+/** A transaction hangs from offset 2, on brokers that report no ages, and the user may not see every transactional id. */
+async function hangForRestrictedUser(site: Site, { isVisible }: { readonly isVisible: boolean }): Promise<void> {
+  const { clients, cluster } = site
+  hideProgress(clients)
+  site.inject('DescribeAcls', { error: 'CLUSTER_AUTHORIZATION_FAILED' })
+  const writer = await beginBackfill(site)
+  await assert.rejects(abortHanging(clients, FIRST), { code: 'CONFLICT' })
+  await writer.commitTransaction()
+  await site.pass(500)
+
+  const [[own]] = (await clients.admin.describeProducers([EVENTS])).values()
+  const { producerId, producerEpoch } = isVisible ? own : { producerId: 77, producerEpoch: 0 }
+  const producer = { producerId, producerEpoch, baseSequence: 0, isTransactional: true }
+  const now = clients.world.clock.now()
+  const batch = encodeBatch({ records: [{ value: 'hangs' }], timestamp: Math.floor(now) - HOUR_MS, ...producer })
+  assert.equal(cluster.replica(1)?.append(batch, { origin: 'client', now }).errorCode, 0)
+  await site.pass(500)
+}
+
+scenario('a restricted user aborts a hanging transaction of an id that it may see, as on 0.9', ONE, async (site) => {
+  await hangForRestrictedUser(site, { isVisible: true })
+  await abortHanging(site.clients, { ...EVENTS, offset: 2 })
+  assert.deepEqual(await examine(site), [])
+})
+
+scenario('an old transaction whose id may be hidden is reported as on 0.9, but is not aborted', ONE, async (site) => {
+  await hangForRestrictedUser(site, { isVisible: false })
+  assert.deepEqual(await examine(site), ['transactions-hanging'])
+  await assert.rejects(abortHanging(site.clients, { ...EVENTS, offset: 2 }), { code: 'CONFLICT' })
+})
