@@ -6,6 +6,14 @@ import { parse } from '../src/formats/avro.ts'
 const record = (name: string, ...fields: object[]) => ({ type: 'record', name, fields })
 const validate = (schema: object) => parse(JSON.stringify(schema), []).validate()
 
+function createSerde(schema: object) {
+  const stored = { id: 1, version: 1, subject: 's-value', schema: JSON.stringify(schema) }
+  const respond = async (url: unknown, init?: RequestInit) =>
+    Response.json(init?.method === 'GET' && /versions(\?|$)/.test(String(url)) ? [1] : stored)
+  const registry = new SchemaRegistry({ url: 'http://localhost', fetch: respond })
+  return avro<Record<string, unknown>>({ registry, topic: 's', schema: stored.schema })
+}
+
 test("the registry accepts exactly the names that Java's Avro accepts", () => {
   const uses = (name: string) => [
     record(name),
@@ -24,14 +32,21 @@ test('records with such names are encoded and decoded, also in the branches of a
   const schema = record('가게.주문', { name: '고객', type: { type: 'array', items: branches } })
   validate(schema)
 
-  const stored = { id: 1, version: 1, subject: 's-value', schema: JSON.stringify(schema) }
-  const respond = async (url: unknown, init?: RequestInit) =>
-    Response.json(init?.method === 'GET' && /versions(\?|$)/.test(String(url)) ? [1] : stored)
-  const registry = new SchemaRegistry({ url: 'http://localhost', fetch: respond })
-  const serde = await avro({ registry, topic: 's', schema: stored.schema })
+  const serde = await createSerde(schema)
   const value = { 고객: [{ '가게.사람': { 이름: 'a' } }, { '가게.회사': { größe: 'grün' } }] }
   const bytes = Buffer.from(serde.serialize(value, 's') ?? '')
   assert.deepEqual([...bytes.subarray(5)], [4, 0, 2, 97, 2, 2, 0])
   await serde.load(bytes)
   assert.deepEqual(serde.deserialize(bytes, 's'), value)
+})
+
+test('a program writes and reads a union branch under the same key as on 0.9, unless that key is ambiguous', async () => {
+  const branches = ['Größe', '사람', '회사'].map((name) => record(`shop.${name}`, { name: 'n', type: 'int' }))
+  const serde = await createSerde(record('Item', { name: 'detail', type: branches }))
+  const bytes = Buffer.from(serde.serialize({ detail: { 'shop.Gr__e': { n: 1 } } }, 's') ?? '')
+  await serde.load(bytes)
+  const detail = serde.deserialize(bytes, 's')?.detail as Record<string, unknown>
+  assert.deepEqual(detail['shop.Gr__e'], { n: 1 })
+  assert.deepEqual(Object.keys(detail), ['shop.Größe'])
+  assert.throws(() => serde.serialize({ detail: { 'shop.__': { n: 1 } } }, 's'))
 })

@@ -42,14 +42,42 @@ export function translateNames(type: Type, value: unknown, to: 'escaped' | 'orig
     })
     return Object.fromEntries(entries)
   }
-  if (typeName !== 'map' && typeName !== 'union:wrapped') return value
-  const entries = Object.entries(value).map(([key, inner]) => {
-    if (typeName === 'map') return [key, translate(valuesType, inner)]
-    const branch = branches.find(({ branchName = '' }) => branchName === key || restoreFullName(branchName) === key)
-    if (branch?.branchName === undefined) return [key, inner]
-    return [to === 'escaped' ? branch.branchName : restoreFullName(branch.branchName), translate(branch, inner)]
+  if (typeName === 'map')
+    return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, translate(valuesType, inner)]))
+  return typeName === 'union:wrapped' ? translateBranch(branches, value, to) : value
+}
+
+function translateBranch(branches: readonly Type[], value: object, to: 'escaped' | 'original'): unknown {
+  const entries = Object.entries(value)
+  if (entries.length !== 1) return value
+  const [[key, inner]] = entries
+  const branch = findBranch(branches, key)
+  if (branch?.branchName === undefined) return value
+
+  const translated = translateNames(branch, inner, to)
+  if (to === 'escaped') return { [branch.branchName]: translated }
+
+  const name = restoreFullName(branch.branchName)
+  const alias = asciiKey(branch)
+  const wrapped = { [name]: translated }
+  if (alias === name || findBranch(branches, alias) !== branch) return wrapped
+  return Object.defineProperty(wrapped, alias, {
+    get: () => wrapped[name],
+    set: (next) => void Object.assign(wrapped, { [name]: next })
   })
-  return Object.fromEntries(entries)
+}
+
+function findBranch(branches: readonly Type[], key: string): Type | undefined {
+  const named = branches.find(({ branchName = '' }) => branchName === key || restoreFullName(branchName) === key)
+  if (named !== undefined) return named
+
+  const aliased = branches.filter((branch) => asciiKey(branch) === key)
+  return aliased.length === 1 ? aliased[0] : undefined
+}
+
+/** The key of a branch up to release 0.9, which the types that it generated still use: `Gr__e` for `Größe`. */
+function asciiKey({ branchName = '' }: Type): string {
+  return restoreFullName(branchName).replace(/[^\w.]/g, '_')
 }
 
 type Composite = types.RecordType & types.WrappedUnionType & types.ArrayType & types.MapType
