@@ -77,7 +77,9 @@ test('Streams reports an input or a global table that it may not see, and the br
   })
 
   try {
-    await assert.rejects(streams.start(), { code: 'TOPIC_AUTHORIZATION_FAILED', message: /Read on hidden, rates/ })
+    // Programs of 0.9 retry on this code until their input and its ACLs have been created.
+    const code = 'UNKNOWN_TOPIC_OR_PARTITION'
+    await assert.rejects(streams.start(), { code, reason: 'PERMISSION_MISSING', message: /Read on hidden, rates/ })
     for (const name of ['hidden', 'rates']) assert.ok(warnings.join().includes(`"${name}" }, operations: [Read]`), name)
   } finally {
     await streams.close()

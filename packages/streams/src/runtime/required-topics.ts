@@ -12,7 +12,10 @@ export async function rejectUnlisted(
   const denied = await listDeniedTopics(admin, 'READ', [...inputs, ...globals])
   if (denied.length > 0) {
     const message = `The application needs the permission Read on ${denied.join(', ')}. The role streams-application has all permissions that an application needs`
-    throw new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, { message })
+    // A hidden input has the code of a missing one, because programs retry on it until the topic and its ACLs exist.
+    const code = inputs.length > 0 ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    const details = { operation: 'Read', resourceType: 'topic', resourceName: denied[0] }
+    throw new KafkaError(code, { message, retriable: false, reason: 'PERMISSION_MISSING', details })
   }
 
   // A global store reports its own missing topic.
