@@ -11,7 +11,7 @@ export interface DeclaredChangelog {
   readonly storeRetentionMs: number
   /** The application has asked for the brokers' deletion by age, or for none. */
   readonly choosesRetention: boolean
-  /** The topic had a sentinel when the application created it, or last read its settings at startup. */
+  /** The topic had a sentinel when the application created it or last read it at startup, or 0.9 has asked for one. */
   readonly hadSentinel: boolean
 }
 

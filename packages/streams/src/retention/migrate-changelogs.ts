@@ -72,7 +72,7 @@ export async function migrateChangelogs(
       original,
       storeRetentionMs: store.retentionMs ?? 0,
       choosesRetention: choosesRetention(store, topicConfigs),
-      hadSentinel: note === 'created-protected'
+      hadSentinel: note === 'created-protected' || note === 'assumed-protected'
     }
     topics.set(store.name, new ChangelogTopic(host, declared))
   }
@@ -101,13 +101,16 @@ async function protectExisting(host: MigrationHost, changelog: Changelog): Promi
   if (note === 'created-protected' || note === 'changed') return overrides === 'denied' ? note : 'changed'
   if (isProtected(original)) return note
 
+  const isExpiredSince09 = note === 'warned' || note === 'assumed-protected'
+  if (isExpiredSince09 && overrides === 'denied') return assumeProtected(host, changelog)
+
   const changes = protectiveChanges(original)
   const command = `odradek config set topic ${topic} ${formatSettings(changes[0])}`
   if (overrides === 'denied') {
     const remedy = `It also deletes no expired windows until it has DescribeConfigs on that topic. Grant that permission. Run: ${command}`
     return report(host, changelog, describeExposure(changelog, 'it needs AlterConfigs to', remedy))
   }
-  if (!isOriginal(overrides, original)) return note
+  if (!isOriginal(overrides, original)) return isExpiredSince09 ? 'reported' : note
 
   try {
     const { choice } = await firstAccepted(changes, (change) => {
@@ -123,14 +126,22 @@ async function protectExisting(host: MigrationHost, changelog: Changelog): Promi
   }
 }
 
+/**
+ * Release 0.9 has told the operator to set the sentinel, and has deleted the expired windows since. With that sentinel,
+ * nothing else deletes them, so the topic would grow forever if the application stopped doing so.
+ */
+function assumeProtected(host: MigrationHost, { topic, note }: Changelog): Note {
+  const message = `As on release 0.9, the application deletes expired windows from ${topic} regardless of that topic's retention, which it may not read. To keep them longer, grant it DescribeConfigs on the topic, or set retention.ms in the store's logging too`
+  if (note === 'warned') host.warn(message)
+  else host.world.logger.log('INFO', 'odradek.streams', message)
+  return 'assumed-protected'
+}
+
 /** Warns once. If the application may not create topics, an administrator has chosen these settings. */
 async function report(host: MigrationHost, { topic, counts, note }: Changelog, message: string): Promise<Note> {
   const isDenied = (error: unknown): boolean =>
     error instanceof KafkaError && error.code.endsWith('AUTHORIZATION_FAILED')
-  // Release 0.9 has deleted expired windows from a changelog that it has warned of.
-  const isQuiet =
-    note === 'reported' ||
-    (note !== 'warned' && (await host.validateCreation(topic, counts).then(() => false, isDenied)))
+  const isQuiet = note === 'reported' || (await host.validateCreation(topic, counts).then(() => false, isDenied))
   if (isQuiet) host.world.logger.log('INFO', 'odradek.streams', message)
   else host.warn(message)
   return 'reported'

@@ -67,9 +67,13 @@ export interface StateDescription {
  * What an application remembers of the retention of each changelog:
  * - `created-protected`: it had a sentinel when it was created or last read.
  * - `changed`: its owner has replaced the sentinel.
- * - `reported`: it could not be given a sentinel. Release 0.9 wrote `warned`.
+ * - `reported`: it could not be given a sentinel.
+ * - `warned`: release 0.9 could not read its settings, asked the operator for a sentinel, and deleted expired windows.
+ * - `assumed-protected`: the same, after a later release has warned that it continues to delete them.
  */
-export type ChangelogNotes = Readonly<Record<string, 'created-protected' | 'changed' | 'reported' | 'warned'>>
+export type ChangelogNotes = Readonly<
+  Record<string, 'created-protected' | 'changed' | 'reported' | 'warned' | 'assumed-protected'>
+>
 
 /** The description of the topology that started last, with what is remembered of earlier ones. */
 export interface StoredDescription extends StateDescription {

@@ -219,3 +219,42 @@ scenario('an idle changelog keeps no value of a window that idle time has expire
   assert.equal(records.filter(({ rawValue }) => rawValue !== null).length, 0)
   assert.deepEqual(months.warnings, [])
 })
+
+/** Leaves the note with which release 0.9 remembers that it has printed the command for the sentinel. */
+async function warnAsRelease09(months: Months): Promise<void> {
+  await (await months.start(hourly())).close()
+  const topic = 'app-odradek-topology'
+  const [{ rawKey, rawValue }] = await months.cluster.read(topic)
+  const description = { ...JSON.parse(String(rawValue)), changelogNotes: { 'hourly-changelog': 'warned' } }
+  await using producer = months.cluster.kafka.producer()
+  await producer.send(topic, { key: rawKey, value: JSON.stringify(description) })
+}
+
+scenario('without DescribeConfigs, a changelog that 0.9 has expired does not start to grow', async (months) => {
+  await warnAsRelease09(months)
+  months.denyConfigs()
+  await (await months.start(hourly())).close()
+  await months.start(hourly())
+  await expireWindow(months)
+  assert.equal((await months.liveKeys('hourly')).length, 1)
+  assert.equal(months.warnings.length, 1)
+  assert.match(months.warnings[0], /deletes expired windows from app-hourly-changelog/)
+})
+
+for (const remedy of ['logging', 'DescribeConfigs']) {
+  scenario(`a changelog that 0.9 has expired keeps its windows after the remedy: ${remedy}`, async (months) => {
+    await warnAsRelease09(months)
+    const unlimited = { 'retention.ms': '-1' }
+    await months.configure('hourly', unlimited)
+    {
+      using _denial = months.cluster.inject('DescribeConfigs', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+      await (await months.start(hourly())).close()
+    }
+    if (remedy === 'DescribeConfigs') await (await months.start(hourly())).close()
+
+    months.denyConfigs()
+    await months.start(hourly(remedy === 'logging' ? unlimited : undefined))
+    await expireWindow(months)
+    assert.equal((await months.liveKeys('hourly')).length, 2)
+  })
+}
