@@ -22,12 +22,12 @@ import {
   readMembership,
   type TaskClients
 } from '@odradek/operations/tasks'
-import { AUDIT_FILE, readMetaProperties } from '@odradek/storage'
+import { readMetaProperties } from '@odradek/storage'
 import { sleep, unlessAborted } from '@odradek/world'
 import { readProperties } from '../properties-file.ts'
 import { loadConfig } from '../run-server.ts'
 import { checkCompatibility, checkCores, checkEmpty, refused } from './checks.ts'
-import { AUDIT_LOG, type Joined, readJoined, writeJoined } from './joined-files.ts'
+import { type Joined, readJoined, writeJoined } from './joined-files.ts'
 import {
   BOOTSTRAP_SERVERS,
   explicitSetting,
@@ -38,6 +38,7 @@ import {
   wantsVote
 } from './node-settings.ts'
 
+const AUDIT_LOG = 'odradek.audit.log'
 const CALL_MS = 15_000
 /** How long a restart waits for the cluster. Kept short, because the quorum may depend on this node. */
 const REFRESH_MS = 2000
@@ -100,10 +101,7 @@ async function joinForFirstTime(
   const admission = await planJoin(clients, request)
 
   const { isVoter, inheritance } = admission
-  const takenOver = [
-    ...settingsOfReplaced(command, admission),
-    ...auditLogSetting(command, admission.brokerSettings, draft)
-  ]
+  const takenOver = settingsOfReplaced(command, admission)
   const properties = { ...admission.properties, ...Object.fromEntries(takenOver) }
   const planned = configFor(command, { ...admission, properties })
   await checkCompatibility(command, admission, planned)
@@ -113,6 +111,7 @@ async function joinForFirstTime(
   const role = isVoter ? 'as a voter' : 'as a non-voter'
   print(`This machine ${isDryRun ? 'would join' : 'joins'} cluster ${clusterId} as node ${id}, ${role}.`)
   for (const [name, text] of takenOver) print(`It inherits ${name}=${text}.`)
+  warnOfMissingAuditLog(command, admission)
   if (isEmpty) warnOfLostPartitions(command, admission)
   if (isDryRun) return undefined
 
@@ -132,25 +131,21 @@ function warnOfLostPartitions({ print }: JoinCommand, { id, withoutReplica }: Ad
   print(`WARNING: ${problem}. If its disk is lost, delete those topics and restore them from a backup.`)
 }
 
+/** The setting is not inherited, because the file would grow on a machine where nobody rotates it. */
+function warnOfMissingAuditLog(command: JoinCommand, { brokerSettings }: Pick<Admission, 'brokerSettings'>): void {
+  if (!brokerSettings.get(AUDIT_LOG)?.value || explicitSetting(command, AUDIT_LOG) !== undefined) return
+
+  const problem =
+    'The cluster has an audit log, but this node writes none, so the requests that it denies are not audited'
+  command.print(`WARNING: ${problem}. Start it with --override ${AUDIT_LOG}=FILE, and rotate that file.`)
+}
+
 /** The rack and the cores of the replaced node, unless the user has set them. */
 function settingsOfReplaced(command: JoinCommand, { replaced }: Admission): [name: string, text: string][] {
   const settings = new Map<string, string>()
   if (replaced?.rack !== undefined) settings.set('broker.rack', replaced.rack)
   if (replaced !== undefined && replaced.cores > 1) settings.set('odradek.cores', String(replaced.cores))
   return [...settings].filter(([name]) => explicitSetting(command, name) === undefined)
-}
-
-/**
- * A node that joins a cluster with an audit log writes one too. The file is in its own data directory, because the
- * cluster's path may not exist on this machine, or may be another node's file.
- */
-function auditLogSetting(
-  command: JoinCommand,
-  brokerSettings: Admission['brokerSettings'],
-  { metadataLogDir }: BrokerConfig
-): [name: string, text: string][] {
-  const isInherited = Boolean(brokerSettings.get(AUDIT_LOG)?.value) && explicitSetting(command, AUDIT_LOG) === undefined
-  return isInherited ? [[AUDIT_LOG, `${metadataLogDir}/${AUDIT_FILE}`]] : []
 }
 
 /** Refreshes the voters and inherited settings. Rejects if the cluster does not respond within REFRESH_MS. */
@@ -162,15 +157,11 @@ async function refreshJoined(command: JoinCommand, stored: Joined, clusterId: st
 
   return await withCluster(command, { timeoutMs: REFRESH_MS }, async (clients) => {
     if ((await clients.admin.describeCluster()).clusterId !== clusterId) return stored
-    const current = await withCurrentVoters(clients, stored)
+    const joined = await withCurrentVoters(clients, stored)
 
-    const {
-      inheritance: read,
-      unknown,
-      brokerSettings
-    } = await readInheritance(clients, current, { timeoutMs: REFRESH_MS })
-    const audit = Object.fromEntries(auditLogSetting(command, brokerSettings, configFor(command, current)))
-    const joined = { ...current, properties: { ...current.properties, ...audit } }
+    const cluster = await readInheritance(clients, joined, { timeoutMs: REFRESH_MS })
+    warnOfMissingAuditLog(command, cluster)
+    const { inheritance: read, unknown } = cluster
     if (unknown.length > 0) return joined
 
     const config = configFor(command, joined)

@@ -10,10 +10,8 @@ import {
   type SettingTexts,
   settingScope
 } from '@odradek/config'
-import { AUDIT_FILE, INHERITED_FILE, JOINED_FILE } from '@odradek/storage'
+import { INHERITED_FILE, JOINED_FILE } from '@odradek/storage'
 import { type Disk, sleep, type World } from '@odradek/world'
-
-export const AUDIT_LOG = 'odradek.audit.log'
 
 export interface Joined {
   readonly id: number
@@ -21,7 +19,7 @@ export interface Joined {
   readonly isVoter: boolean
   /** The node has been a voter. If it is not one now, an operator has removed it. */
   readonly hadVote: boolean
-  /** The quorum's addresses, an inherited audit log, and the rack and cores of a node that this one has replaced. */
+  /** The quorum's addresses, and the rack and cores of a node that this one has replaced. */
   readonly properties: SettingTexts
   readonly inheritance: Inheritance
 }
@@ -40,10 +38,7 @@ export async function readJoined(
   if (!(await disk.exists(path))) return undefined
   const stored = parseJoined(path, String(await disk.readFile(path)), hasJoinOption)
   // If the metadata log was cleared to recover from a lost quorum, the node must ask to become a voter again.
-  const hadVote = stored.hadVote && (await hasMetadataLog(disk, directory))
-  // An inherited audit log is in the directory, which may have moved.
-  const audit = AUDIT_LOG in stored.properties && { [AUDIT_LOG]: `${directory}/${AUDIT_FILE}` }
-  const joined = { ...stored, hadVote, properties: { ...stored.properties, ...audit } }
+  const joined = { ...stored, hadVote: stored.hadVote && (await hasMetadataLog(disk, directory)) }
 
   try {
     const text = String(await disk.readFile(`${directory}/${INHERITED_FILE}`))

@@ -246,17 +246,25 @@ scenario(
   }
 )
 
-scenario('a joined node writes an audit log in its data directory if the cluster has one', async ({ machines }) => {
-  const [first, second, third] = machines
-  await first.start()
-  await second.start({ join: first })
-  assert.equal(second.config.get('odradek.audit.log'), null)
+scenario(
+  "a joined node warns if it lacks the cluster's audit log, and writes none, as on 0.9",
+  async ({ machines }) => {
+    const [first, second, third] = machines
+    await first.start()
+    await second.start({ join: first })
+    assert.doesNotMatch(second.printed.join(), /audit/)
 
-  await first.restart({ settings: { 'odradek.audit.log': '/first.log' } })
-  await second.restart({ join: first })
-  await third.start({ join: first })
-  for (const { node } of [second, third]) assert.ok(await node.world.disk.exists('/data/audit.log'))
+    await first.restart({ settings: { 'odradek.audit.log': '/first.log' } })
+    await second.restart({ join: first })
+    await third.start({ join: first })
+    for (const { config, printed } of [second, third]) {
+      assert.equal(config.get('odradek.audit.log'), null)
+      assert.match(printed.join(), /WARNING: .* --override odradek\.audit\.log=FILE/)
+    }
 
-  await third.restart({ join: first, settings: { 'odradek.audit.log': '/third.log' } })
-  assert.equal(third.config.get('odradek.audit.log'), '/third.log')
-})
+    third.printed.length = 0
+    await third.restart({ join: first, settings: { 'odradek.audit.log': '/third.log' } })
+    assert.ok(await third.node.world.disk.exists('/third.log'))
+    assert.doesNotMatch(third.printed.join(), /audit/)
+  }
+)

@@ -16,7 +16,6 @@ export const coreMarkerName = (core: number | string): string => `core-${core}.m
 export const HAS_RUN_FILE = 'odradek-controller'
 export const JOINED_FILE = 'joined.json'
 export const INHERITED_FILE = 'inherited.json'
-export const AUDIT_FILE = 'audit.log'
 export const ZOOKEEPER_MEMBER_FILE = 'zookeeper-member.json'
 export const MIGRATED_META_PROPERTIES = `${META_PROPERTIES}.zookeeper`
 export const MIGRATED_TOPIC_IDS = 'topic-ids.zookeeper'
@@ -131,15 +130,6 @@ export const OWN_FILES: readonly OwnFile[] = [
     writer: 'a joined broker, when they change',
     reader: 'startup',
     loss: 'retention and compaction wait until the settings are read from the cluster',
-    apacheKafka: 'ignores it'
-  },
-  {
-    name: AUDIT_FILE,
-    folder: 'directory',
-    content: 'the audit log of a joined node that does not set `odradek.audit.log`',
-    writer: 'a node that has joined a cluster with an audit log',
-    reader: 'an operator, who also rotates it',
-    loss: 'those entries are gone',
     apacheKafka: 'ignores it'
   },
   {
