@@ -3,6 +3,16 @@ import type { Mutant } from './mutant.ts'
 
 export const upstreamMutants: readonly Mutant[] = [
   {
+    name: 'upstream: a symbolic link leaves the allowed paths',
+    breaks: 'a config provider reads only files within allowed.paths',
+    file: 'packages/config/src/config-providers.ts',
+    edits: [['isInside(target, roots.map(resolveLinks))', 'true']],
+    killedBy: {
+      file: 'packages/server/test/connect/worker-command.test.ts',
+      title: 'a provider follows symbolic links'
+    }
+  },
+  {
     name: 'upstream: altered share offsets keep their epoch',
     breaks: 'a late write does not undo a reset of offsets',
     file: 'packages/coordinator/src/share/offsets.ts',

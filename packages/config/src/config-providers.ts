@@ -15,6 +15,8 @@ import { parseProperties } from './properties.ts'
 export interface ProviderSources {
   readonly env: Readonly<Record<string, string | undefined>>
   kindOf(path: string): 'file' | 'directory' | 'other' | undefined
+  /** Resolves all symbolic links. Throws an error with the reason if that fails. */
+  realPath(path: string): string
   /** Throws an error with the reason if the file cannot be read. */
   readText(path: string): string
 }
@@ -153,7 +155,7 @@ function wholeMatch(pattern: string, parameter: string): RegExp {
 }
 
 function fileProvider(allowedPaths: string | undefined, parameter: string, sources: ProviderSources): Provider {
-  const allow = pathsAllowed(allowedPaths, parameter, sources)
+  const { allow, read } = pathsAllowed(allowedPaths, parameter, sources)
   const files = new Map<string, Texts>()
   return (path, key) => {
     if (path === '') return { reason: 'it has no path between provider and key' }
@@ -161,7 +163,7 @@ function fileProvider(allowedPaths: string | undefined, parameter: string, sourc
     if (typeof allowed !== 'string') return allowed
     let properties = files.get(allowed)
     if (properties === undefined) {
-      properties = parseProperties(readText(sources, allowed, `Could not read properties from file ${path}`))
+      properties = parseProperties(readText(read, allowed, `Could not read properties from file ${path}`))
       files.set(allowed, properties)
     }
     const value = properties.get(key)
@@ -170,7 +172,7 @@ function fileProvider(allowedPaths: string | undefined, parameter: string, sourc
 }
 
 function directoryProvider(allowedPaths: string | undefined, parameter: string, sources: ProviderSources): Provider {
-  const allow = pathsAllowed(allowedPaths, parameter, sources)
+  const { allow, read } = pathsAllowed(allowedPaths, parameter, sources)
   return (path, key) => {
     if (path === '') return { reason: 'it has no path between provider and key' }
     const allowed = allow(path)
@@ -179,20 +181,19 @@ function directoryProvider(allowedPaths: string | undefined, parameter: string, 
     const file = posix.join(allowed, key)
     const isNameOfFile = key !== '' && !withSlashes(key).includes('/') && sources.kindOf(file) === 'file'
     if (!isNameOfFile) return { reason: `${path} has no file "${key}"` }
-    return { value: readText(sources, file, `Could not read file ${file} for property ${key}`) }
+    return { value: readText(read, file, `Could not read file ${file} for property ${key}`) }
   }
 }
 
-/**
- * The returned function gives the path to read, or the reason for rejecting it. Symbolic links are followed, as in
- * Kafka, so a user with write access to an allowed directory can choose the file that is read.
- */
-function pathsAllowed(
-  list: string | undefined,
-  parameter: string,
-  sources: ProviderSources
-): (path: string) => string | { reason: string } {
-  if (list === undefined || list === '') return (path) => path
+interface AllowedPaths {
+  /** Returns the path to read, or the reason for rejecting it. It does not access the disk. */
+  allow(path: string): string | { reason: string }
+  /** Throws if a symbolic link leads out of the allowed paths (KAFKA-20700). */
+  read(file: string): string
+}
+
+function pathsAllowed(list: string | undefined, parameter: string, sources: ProviderSources): AllowedPaths {
+  if (list === undefined || list === '') return { allow: (path) => path, read: (file) => sources.readText(file) }
   const roots = list.split(',').map(normalized)
   for (const root of roots) {
     if (!isAbsolute(root))
@@ -200,11 +201,23 @@ function pathsAllowed(
     if (sources.kindOf(root) === undefined)
       throw configInvalid(`Path ${root} does not exist: create it, or remove it from ${parameter}`)
   }
-  return (path) => {
-    const asked = normalized(path)
-    const isInside = roots.some((root) => asked === root || asked.startsWith(root === '/' ? root : `${root}/`))
-    return isInside ? asked : { reason: `${parameter} does not allow the path ${path}` }
+  const resolveLinks = (path: string): string => normalized(sources.realPath(path))
+  return {
+    allow(path) {
+      const asked = normalized(path)
+      return isInside(asked, roots) ? asked : { reason: `${parameter} does not allow the path ${path}` }
+    },
+    read(file) {
+      // An allowed path may itself be a link, as each file of a mounted Kubernetes Secret is.
+      const target = resolveLinks(file)
+      if (isInside(target, roots.map(resolveLinks))) return sources.readText(target)
+      throw new Error(`a symbolic link leads outside ${parameter}. If that is intended, add the link's target to it`)
+    }
   }
+}
+
+function isInside(path: string, roots: readonly string[]): boolean {
+  return roots.some((root) => path === root || path.startsWith(root === '/' ? root : `${root}/`))
 }
 
 /** On Windows `..\` leaves a folder too. */
@@ -212,9 +225,9 @@ const withSlashes = (path: string): string => path.replaceAll(sep, '/')
 
 const normalized = (path: string): string => withSlashes(normalize(path)).replace(/(.)\/+$/, '$1')
 
-function readText(sources: ProviderSources, path: string, failure: string): string {
+function readText(read: AllowedPaths['read'], path: string, failure: string): string {
   try {
-    return sources.readText(path)
+    return read(path)
   } catch (error) {
     throw new OdradekError('CONFIG_INVALID', `${failure}: ${(error as Error).message}`, { cause: error })
   }

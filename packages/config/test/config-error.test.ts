@@ -11,6 +11,6 @@ test('an invalid value reports its setting and its problem as data', () => {
 
 test('an unresolved provider reference has a reason', () => {
   const texts = new Map(Object.entries({ 'config.providers': 'env', password: `\${env:PASSWORD}` }))
-  const sources = { env: {}, readText: () => '', kindOf: () => undefined }
+  const sources = { env: {}, readText: () => '', kindOf: () => undefined, realPath: String }
   assert.throws(() => resolveConfigProviders(texts, sources), { reason: 'CONFIG_REFERENCE_UNRESOLVED' })
 })

@@ -23,6 +23,7 @@ function machine(files: Texts, variables: Texts = {}): ProviderSources & { reads
   return {
     reads,
     env: variables,
+    realPath: (path) => path,
     kindOf(path) {
       if (Object.hasOwn(files, path)) return 'file'
       return Object.keys(files).some((each) => each.startsWith(`${path}/`)) ? 'directory' : undefined

@@ -29,6 +29,7 @@ export interface BrokerConfigSources {
 const nothing: ProviderSources = {
   env: {},
   kindOf: () => undefined,
+  realPath: (path) => path,
   readText() {
     throw new Error('this node has no access to files')
   }

@@ -1,6 +1,6 @@
 // The sources of config.providers: the environment and small files, which are read synchronously before a process does
 // anything else.
-import { readFileSync, statSync } from 'node:fs'
+import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { fileText } from '@odradek/base'
 import { systemErrorCode } from '../disk-error.ts'
@@ -18,6 +18,13 @@ export function createNodeProviderSources(
       const stat = statSync(resolve(cwd, path), { throwIfNoEntry: false })
       if (stat === undefined) return undefined
       return stat.isFile() ? 'file' : stat.isDirectory() ? 'directory' : 'other'
+    },
+    realPath(path: string): string {
+      try {
+        return realpathSync.native(resolve(cwd, path))
+      } catch (error) {
+        throw systemErrorCode(error) === 'ENOENT' ? new Error('there is no such file', { cause: error }) : error
+      }
     },
     readText(path: string): string {
       const file = resolve(cwd, path)
