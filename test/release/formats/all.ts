@@ -1,4 +1,5 @@
 import { backups } from './backups.ts'
+import { changelogs } from './changelogs.ts'
 import { chartValues } from './chart-values.ts'
 import { cursors } from './cursors.ts'
 import { declarations } from './declarations.ts'
@@ -14,11 +15,13 @@ import { lineages } from './lineages.ts'
 import { logDirectories } from './log-directories.ts'
 import { names } from './names.ts'
 import { postgresSource } from './postgres-source.ts'
+import { producerEpochs } from './producer-epochs.ts'
 import { queueLimits } from './queue-limits.ts'
 import { queues } from './queues.ts'
 import { removals } from './removals.ts'
 import { retries } from './retries.ts'
 import { schemas } from './schemas.ts'
+import { successors } from './successors.ts'
 import { tables } from './tables.ts'
 import { topologies } from './topologies.ts'
 import { windows } from './windows.ts'
@@ -45,6 +48,9 @@ export const featureFormats = [
   failedIds,
   keptRetries,
   queueLimits,
-  schemas
+  schemas,
+  changelogs,
+  successors,
+  producerEpochs
 ]
 export const allFormats = [names, logDirectories, ...featureFormats]

@@ -1,8 +1,8 @@
 // A kept retry ahead of its id's pending job, and a job that was postponed in its first attempt.
 import assert from 'node:assert/strict'
-import { RetryLater } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { RetryLater } from 'odradek'
 import { archived } from './archive.ts'
 import { startNode } from './test-node.ts'
 

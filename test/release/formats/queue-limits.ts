@@ -1,8 +1,13 @@
-// A paused queue with a concurrency and a rate.
+// A paused queue with a concurrency and a rate, and a queue that a worker has paused.
 import assert from 'node:assert/strict'
+import { eventually } from '@odradek/testkit'
+import { RetryLater } from 'odradek'
 import { archived } from './archive.ts'
 import { readJson, writeJson } from './format.ts'
 import { startNode } from './test-node.ts'
+
+const HOUR_MS = 3_600_000
+const WAIT_MS = 60_000
 
 export const queueLimits = archived({
   name: 'queue-limits',
@@ -15,12 +20,20 @@ export const queueLimits = archived({
     await queue.pause()
     await queue.add('held')
     writeJson('limits.json', await queue.limits())
+
+    const mail = node.kafka.queue<string>('mail', { partitions: 1 })
+    await mail.add('refused')
+    const working = mail.work(() => Promise.reject(new RetryLater({ afterMs: HOUR_MS, pauseQueue: true })))
+    await eventually(async () => assert.equal((await mail.limits()).pause?.by, 'worker'), WAIT_MS)
+    writeJson('worker-pause.json', await mail.limits())
+    await Promise.all([mail.close(), working])
   },
 
   async verify() {
     await using node = await startNode({ dataDir: 'data' })
     const queue = node.kafka.queue<string>('sms')
     assert.deepEqual(await queue.limits(), readJson('limits.json'))
+    assert.deepEqual(await node.kafka.queue('mail').limits(), readJson('worker-pause.json'))
 
     await queue.resume()
     const ran = Promise.withResolvers<string>()

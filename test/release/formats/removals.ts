@@ -10,7 +10,7 @@ import { startNode, type TestNode } from './test-node.ts'
 
 const WAIT_MS = 60_000
 const CLUSTER = { dataDir: 'data', brokers: 2, config: { 'log.cleaner.backoff.ms': 50, 'min.insync.replicas': 1 } }
-const CONFIGS = {
+export const CONFIGS = {
   'cleanup.policy': 'compact',
   'delete.retention.ms': '0',
   'min.cleanable.dirty.ratio': '0',
@@ -55,7 +55,7 @@ export const removals = archived({
 })
 
 /** Keeps rolling the active segment, which the cleaner leaves alone. */
-function compactUntil({ producer }: TestNode, check: () => unknown): Promise<void> {
+export function compactUntil({ producer }: TestNode, check: () => unknown): Promise<void> {
   return eventually(async () => {
     await producer.send('users', { key: 'filler', value: '' })
     await check()
@@ -68,12 +68,12 @@ function expectInSync({ admin }: TestNode): Promise<void> {
   }, WAIT_MS)
 }
 
-async function readUsers(node: TestNode): Promise<string[]> {
+export async function readUsers(node: TestNode): Promise<string[]> {
   return (await node.read('users')).map(({ key, value }) => `${key} ${value}`).filter((line) => line !== 'filler ')
 }
 
 /** In the order of the brokers. */
-function readNotes() {
+export function readNotes() {
   const files = globSync('data/**/users-0/odradek-segments').sort()
   return files.map((file) => parseSegmentNotes(readFileSync(file, 'utf8')) ?? assert.fail(`${file} is unreadable`))
 }
