@@ -15,7 +15,7 @@ const prefixes: Readonly<Record<string, string>> = {
   'packages/base/src/version.ts': "VERSION = '",
   'deploy/helm/odradek/Chart.yaml': '^(?:version: |appVersion: ")',
   'deploy/Dockerfile': 'image\\.version=',
-  'docs/**/*.md': '\\bodradek(?:-[a-z-]+)?[-:](?=0\\.)'
+  'docs/**/*.md': '(?:\\bodradek(?:-[a-z-]+)?[-:](?=0\\.)|^npm version |"protocol":\\d+,"version":")'
 }
 
 const matchCopies = (prefix: string): RegExp => new RegExp(`(?<=${prefix})\\d+\\.\\d+\\.\\d+`, 'gm')
