@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { RetryLater } from 'odradek'
-import { archived } from './archive.ts'
-import { readJson, writeJson } from './format.ts'
-import { startNode } from './test-node.ts'
+import { archived } from '../archive.ts'
+import { readJson, writeJson } from '../format.ts'
+import { startNode } from '../test-node.ts'
 
 const HOUR_MS = 3_600_000
 const WAIT_MS = 60_000

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { type Job, PermanentError } from 'odradek'
-import { writeParkedJobs } from '../../../packages/client/test/support/parked-jobs.ts'
-import { archived, withPortableStack } from './archive.ts'
-import { startNode, type TestNode } from './test-node.ts'
+import { writeParkedJobs } from '../../../../packages/client/test/support/parked-jobs.ts'
+import { archived, withPortableStack } from '../archive.ts'
+import { startNode, type TestNode } from '../test-node.ts'
 
 const HOUR_MS = 3_600_000
 const RETRYING = Array.from({ length: 80 }, (_, index) => `retrying-${index}`)

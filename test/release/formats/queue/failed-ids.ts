@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { archived, withPortableStack } from './archive.ts'
-import { startNode } from './test-node.ts'
+import { archived, withPortableStack } from '../archive.ts'
+import { startNode } from '../test-node.ts'
 
 const HOUR_MS = 3_600_000
 const WAIT_MS = 60_000

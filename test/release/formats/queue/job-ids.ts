@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { archived } from './archive.ts'
-import { readJson, writeJson } from './format.ts'
-import { startNode } from './test-node.ts'
+import { archived } from '../archive.ts'
+import { readJson, writeJson } from '../format.ts'
+import { startNode } from '../test-node.ts'
 
 const HOUR_MS = 3_600_000
 const WAIT_MS = 60_000
