@@ -7,7 +7,7 @@ export const misuseMutants: readonly Mutant[] = [
     breaks: 'a refused call leaves the running reader alone',
     file: 'packages/client/src/consumer/reader-slot.ts',
     edits: [[' || this.#isRunning', '']],
-    killedBy: { file: 'packages/client/test/consumer/second-reader.test.ts', title: 'continues after other readers' }
+    killedBy: { file: 'packages/client/test/consumer/second-reader.test.ts', title: 'a stopping run refuses' }
   },
   {
     name: 'misuse: a replaced loop gets the records of the newer one',

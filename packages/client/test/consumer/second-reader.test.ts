@@ -132,3 +132,17 @@ test('a poll is refused if it would commit the records that a loop has buffered'
     }
     assert.equal(await committed(), 1)
   }))
+
+test('a stopping run refuses other readers until its handler has finished', () =>
+  withReader(MEMBER, async ({ cluster, consumer }) => {
+    const stop = new AbortController()
+    const handle = async () => {
+      stop.abort()
+      await cluster.sleep(2000)
+    }
+    const running = consumer.run('a', handle, { signal: stop.signal })
+    await cluster.until(() => stop.signal.aborted)
+    await cluster.sleep(500)
+    await assert.rejects(consumer.poll(0), /Another poll/)
+    await running
+  }))
