@@ -156,7 +156,7 @@ export const failoverMutants: MutantsBySimulation = {
       'the controller hands over while other brokers are overdue',
       CONTROLLER,
       [' || hasOverdueBroker(this.#state())', ''],
-      'brokers that are lost together are replaced within about one session'
+      'a broker that fails just before a hand-over keeps no second session'
     ),
     mutant(
       'an offline broker counts its links as broken',
@@ -170,12 +170,16 @@ export const failoverMutants: MutantsBySimulation = {
       ['      release()\n', ''],
       'an acks=1 write with two replicas waits only for the next controller'
     ),
-    mutant(
-      'a client asks only connected brokers',
-      'packages/client/src/network/metadata-loader.ts',
-      ['this.#avoided[0] !== suspect', 'true'],
-      'a client leaves two brokers that are cut off together'
-    ),
+    {
+      name: 'failover: a client asks only connected brokers',
+      breaks: 'X4',
+      file: 'packages/client/src/network/metadata-loader.ts',
+      edits: [['this.#avoided[0] !== suspect', 'true']],
+      killedBy: {
+        file: 'packages/client/test/network/metadata-loader.test.ts',
+        title: 'the other brokers are asked in turn'
+      }
+    },
     {
       name: 'failover: a follower that fetches is removed for failed probes',
       breaks: 'a follower that keeps up stays in the ISR',
