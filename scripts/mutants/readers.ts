@@ -5,6 +5,7 @@ const breaks = "A reader has every key's last value"
 const guard = 'packages/client/src/consumer/resume/guarded-reader.ts'
 const guardTest = 'packages/client/test/consumer/resume/guarded-reader.sim.ts'
 const connectTest = 'packages/connect/test/distributed/topic-log.sim.ts'
+const awaitedTest = 'test/cluster/readers/awaited-offsets.sim.ts'
 const streamsTest = 'test/cluster/readers/streams.sim.ts'
 
 export const readerMutants: readonly Mutant[] = [
@@ -98,5 +99,33 @@ export const readerMutants: readonly Mutant[] = [
     file: 'packages/streams/src/thread/task-executor.ts',
     edits: [['if (this.#parts.global.isRebuilding) return false', '']],
     killedBy: { file: streamsTest, title: 'no record is joined with a global table while it is rebuilt' }
+  },
+  {
+    name: 'readers: a reader waits for a truncated end offset',
+    breaks: 'X2',
+    file: guard,
+    edits: [['else if (this.#isTooShort(followed))', 'else if (false)']],
+    killedBy: { file: guardTest, title: 'a reader stops waiting for an end offset' }
+  },
+  {
+    name: 'readers: a restoration waits for a truncated end offset',
+    breaks: 'X2',
+    file: 'packages/streams/src/restore/restorer.ts',
+    edits: [['reading.reader.expect(changelog, changelog.upTo)', '']],
+    killedBy: { file: awaitedTest, title: 'a task finishes its restoration' }
+  },
+  {
+    name: 'readers: a global table waits for a truncated end offset',
+    breaks: 'X2',
+    file: 'packages/streams/src/restore/global-stores.ts',
+    edits: [['reader.expect(topicPartition, endOffset(topicPartition))', '']],
+    killedBy: { file: awaitedTest, title: 'a global table finishes loading' }
+  },
+  {
+    name: 'readers: a worker waits for a truncated end offset',
+    breaks: 'X2',
+    file: 'packages/connect/src/distributed/topic-log.ts',
+    edits: [['this.#reader.expect({ topic, partition }, end)', 'void 0']],
+    killedBy: { file: awaitedTest, title: 'a Connect worker finishes reading' }
   }
 ]
