@@ -1,6 +1,7 @@
 // A cluster that changes or fails during a backup, or that hides a part of itself.
 
 import assert from 'node:assert/strict'
+import { backUp } from '@odradek/backup'
 import type { AclBinding } from '@odradek/client'
 import { restoreMark } from '@odradek/protocol'
 import type { BackupFixture } from '../support/backup-fixture.ts'
@@ -292,3 +293,17 @@ scenario(
   },
   { brokers: 3 }
 )
+
+scenario('a location with the backups of another cluster is refused', async (fixture) => {
+  await create(fixture)
+  await fixture.backUp()
+  const before = await newestManifest(fixture)
+
+  const backingUp = fixture.run(async (job) => {
+    const described = await job.admin.describeCluster()
+    job.admin.describeCluster = async () => ({ ...described, clusterId: 'other' })
+    return backUp(job)
+  })
+  await assert.rejects(backingUp, ({ details }) => details.findings[0].code === 'LOCATION_OF_OTHER_CLUSTER')
+  assert.deepEqual(await newestManifest(fixture), before)
+})

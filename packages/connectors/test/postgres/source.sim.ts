@@ -735,3 +735,16 @@ for (const [cause, expected, intercept] of [
     await task.pass(2000)
     assert.deepEqual([waitsFor(), task.events().at(-1)], [[], 'r a1 old'])
   })
+
+test('a batch that changes the known tables has its offset stored before the next batch', async (t) => {
+  const server = new FakePrimary(t).create('a', [1])
+  const task = await server.start()
+  server.create('b', [1])
+  server.commit(['b', 1, 'new'])
+  await task.pass(60_000)
+
+  const ends = task.batches.map((batch) => batch[batch.length - 1])
+  const registries = ends.map(({ offset }) => JSON.stringify(fromOffset(offset)?.registry))
+  const changes = ends.filter((_, at) => registries[at] !== registries[at - 1])
+  assert.deepEqual(new Set(changes.map(({ storesOffsets }) => storesOffsets)), new Set([true]))
+})

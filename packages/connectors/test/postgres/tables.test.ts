@@ -9,6 +9,8 @@ import type { OpenTable } from '../../src/postgres/snapshots/table-reading.ts'
 import { parseVisibility } from '../../src/postgres/snapshots/watermark.ts'
 import { identifyColumns } from '../../src/postgres/tables/identify.ts'
 import { type ColumnShape, decideChange, type TableShape } from '../../src/postgres/tables/shape.ts'
+import type { TableState } from '../../src/postgres/tables/state.ts'
+import { advanceShape, toShape } from '../../src/postgres/tables/transitions.ts'
 
 /** A hyphen stands for a dropped column. `last` overrides properties of the last column. */
 function createShape(text: string, last: Partial<ColumnShape> = {}, table: Partial<TableShape> = {}): TableShape {
@@ -106,4 +108,26 @@ test('a chunk is patched with the changes that it missed, and keeps unchanged la
   patch({ before: ['3', null, null] })
   assert.deepEqual([...rows.values()], [['1', null, 'large']])
   assert.equal(patch({ after: ['1', 'x'] }, { ...table, columns: table.columns.slice(0, 2) }), false)
+})
+
+test('the shape version grows with each change of the columns, and only then', () => {
+  let state = partial<TableState>({ shape: createShape('id a'), version: 1, formerNames: [], describesColumns: true })
+  const versions = ['id a', 'id b', 'id b', 'id a'].map((columns) => {
+    state = advanceShape(state, createShape(columns), partial({ resendsRows: false }))
+    return state.version
+  })
+  assert.deepEqual(versions, [1, 2, 2, 3])
+})
+
+test('an excluded column stays excluded under a new name', () => {
+  const columns = ['id', 'renamed'].map((name, at) => ({ name, number: at + 1, isLogged: true }))
+  const shape = toShape(
+    partial({ hasColumn: (name: string) => name !== 'public.users.secret', customKeys: [] }),
+    partial({ registry: { restricted: { '1.2': ['public.users.secret'] } } }),
+    partial({ id: 1, schema: 'public', name: 'users', columns, key: [], uniqueKey: [] })
+  )
+  assert.deepEqual(
+    shape.columns.map(({ isExcluded }) => isExcluded),
+    [false, true]
+  )
 })

@@ -92,6 +92,7 @@ test('each kind of evidence has its finding and severity', () => {
     [withGroup({ isExact: false }, [], true), 'GROUP_ACTIVE'],
     [withGroup({ targetOffset: undefined }), 'GROUP_NOT_SYNCED'],
     [withGroup({ targetOffset: 4, isExact: false }), 'GROUP_NOT_SYNCED'],
+    [withGroup({ lacksFill: true }), 'FILL_NOT_SYNCED'],
     [withGroup({ targetOffset: 6 }), 'GROUP_AHEAD'],
     [withGroup({ isExact: false }), '(GROUP_REPLAYS)'],
     [withGroup({ isExact: false }, ['g-s-changelog']), 'GROUP_REPLAYS'],

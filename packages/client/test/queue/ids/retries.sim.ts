@@ -76,6 +76,18 @@ scenario('the log says whether a failed job is retried or superseded', async (sc
   assert.match(scene.warnings[1], /: it is retried(?!,)/)
 })
 
+scenario('a stored retry has the offset of the record that failed', async ({ kafka, queue }) => {
+  await queue.add('job', { id: 'a' })
+  await using consumer = kafka.consumer({ autoOffsetReset: 'earliest' })
+  consumer.assign([{ topic: 'sync.jobs', partition: 0 }])
+  void queue.work((_, { attempt }) => assert.equal(attempt, 2))
+
+  const [failed] = await consumer.poll({ timeoutMs: 8000 })
+  const [retry] = await consumer.poll({ timeoutMs: 8000 })
+  const state = retry.headers.findLast(({ key }) => key === 'queue.retry')
+  assert.equal(JSON.parse(String(state?.value)).failedOffset, failed.offset)
+})
+
 scenario('keepRetries retries a job although its id has a pending one', async (scene) => {
   assert.deepEqual(await failOnce(scene, true), ['alone', 'chained'])
 })

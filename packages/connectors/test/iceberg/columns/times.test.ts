@@ -4,6 +4,7 @@ import { AvroModel } from '@odradek/schema-registry/avro-model'
 import type { AvroOptions } from '../../../src/converters/avro-from-connect.ts'
 import { ConnectSchemaBuilder } from '../../../src/converters/avro-to-connect.ts'
 import { createCast } from '../../../src/iceberg/columns/casts.ts'
+import { formatMoment } from '../../../src/iceberg/columns/times.ts'
 import { struct } from '../data/tables.ts'
 import { MemoryTable } from './tables.ts'
 
@@ -39,4 +40,8 @@ test('microseconds without a unit are not taken for milliseconds', () => {
     for (const value of [MICROS, -MICROS]) assert.equal(cast(value, schema), undefined)
   assert.equal(cast(Date.UTC(9999, 11, 31), null), 253_402_214_400_000_000n)
   assert.equal(cast(new Date(MICROS), null), BigInt(MICROS) * 1000n)
+})
+
+test('a negative time, as MySQL has, keeps its sign and its digits', () => {
+  assert.equal(formatMoment(-3_723_500_000_001n, 'time'), '-01:02:03.500000001')
 })
