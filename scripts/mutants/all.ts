@@ -1,9 +1,12 @@
 import { addingAndStoppingMutants } from './adding-and-stopping.ts'
 import { applicationExitMutants } from './application-exits.ts'
+import { applicationMutants } from './applications.ts'
 import { applyMutants } from './apply.ts'
+import { backupMutants } from './backups.ts'
 import { clientMutants } from './client.ts'
 import { connectCompactionMutants } from './connect-compaction.ts'
 import { connectLookupMutants } from './connect-lookups.ts'
+import { coordinatorMutants } from './coordinators.ts'
 import { copyMutants } from './copies.ts'
 import { deadLetterMutants } from './dead-letters.ts'
 import { deployedPauseMutants } from './deployed-pauses.ts'
@@ -14,12 +17,14 @@ import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
 import { keptRetryMutants } from './kept-retries.ts'
 import { loadMutants } from './load.ts'
+import { logRuleMutants } from './log-rules.ts'
 import { missingAnswerMutants } from './missing-answers.ts'
 import { misuseMutants } from './misuse.ts'
 import type { Mutant } from './mutant.ts'
 import { offsetMutants } from './offsets.ts'
 import { otherProgramMutants } from './other-programs.ts'
 import { pauseMutants } from './pauses.ts'
+import { pipelineMutants } from './pipelines.ts'
 import { producerMutants } from './producers.ts'
 import { queueLimitMutants } from './queue-limits.ts'
 import { quorumMutants } from './quorum.ts'
@@ -61,6 +66,11 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...simulationMutants,
   ...restrictedMutants,
   ...ruleMutants,
+  ...backupMutants,
+  ...pipelineMutants,
+  ...applicationMutants,
+  ...coordinatorMutants,
+  ...logRuleMutants,
   ...scheduleMutants,
   ...addingAndStoppingMutants,
   ...retryMutants,

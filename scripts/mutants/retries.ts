@@ -8,8 +8,8 @@ export const retryMutants: readonly Mutant[] = [
     file: 'packages/client/src/queue/retry-store.ts',
     edits: [['{ ...state, failedOffset }', 'state']],
     killedBy: {
-      file: 'packages/client/test/queue/ids/model.sim.ts',
-      title: 'no id overlaps, no job or failure is lost'
+      file: 'packages/client/test/queue/ids/retries.sim.ts',
+      title: 'a stored retry has the offset of the record that failed'
     }
   },
   {

@@ -1,5 +1,5 @@
 // The package odradek, installed from its tarball into an empty project, and used there by ES modules, CommonJS,
-// TypeScript and the oldest supported Node. publish-features.e2e.ts has the slower tests, which the gate does not run.
+// TypeScript and the oldest supported Node. publish-features.e2e.ts has the slower tests.
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { before, describe, test } from 'node:test'

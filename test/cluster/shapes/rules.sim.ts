@@ -74,13 +74,17 @@ const WINS: Record<string, Row> = {
   }
 }
 
-for (const [title, row] of Object.entries(WINS)) {
-  test(`our rules win when ${title}`, async () => {
-    await assertBound(row)
+for (const [title, row] of Object.entries(WINS)) test(`our rules win when ${title}`, () => assertBound(row))
+
+test('the plain rules exceed the bound of each win', async () => {
+  for (const [title, row] of Object.entries(WINS)) {
     const plain = await runScenario(toScenario(row), { rules: 'plain', windowMs: row.boundMs + 12_000 })
-    assert.ok(longest(plain, row) > row.boundMs, `the plain rules are as good: ${JSON.stringify(plain.outages)}`)
-  })
-}
+    assert.ok(
+      longest(plain, row) > row.boundMs,
+      `the plain rules are as good when ${title}: ${JSON.stringify(plain.outages)}`
+    )
+  }
+})
 
 /** Either end of the first link may be fenced, so each end loses the second link once. */
 const linksInTurn = (faulty: number, first: number): Row => ({
