@@ -532,10 +532,7 @@ export interface OffsetExpiry {
 }
 
 export function offsetExpiryField({ leftMs, periodMs }: OffsetExpiry): UnknownTaggedField {
-  const data = Buffer.alloc(16)
-  data.writeDoubleBE(leftMs)
-  data.writeDoubleBE(periodMs, 8)
-  return extensionField(ExtensionTag.OFFSET_EXPIRY, data)
+  return extensionField(ExtensionTag.OFFSET_EXPIRY, encodeNumbers([leftMs, periodMs]))
 }
 
 export function readOffsetExpiry(partition: Extensible): OffsetExpiry | undefined {
@@ -591,7 +588,9 @@ const READER_HEADER_BYTES = 12
 
 /** Each value is a float64, and NaN means that it is not reported. */
 function encodeNumbers(values: readonly (number | undefined)[]): Buffer {
-  const data = Buffer.alloc(8 * values.length)
+  // Uses Node's pool, because a response can have a field for each of a node's offsets. As many separate allocations
+  // stall the event loop for hundreds of milliseconds, even if the response is encoded in slices.
+  const data = Buffer.allocUnsafe(8 * values.length)
   for (const [index, value] of values.entries()) data.writeDoubleBE(value ?? Number.NaN, 8 * index)
   return data
 }
