@@ -1,7 +1,7 @@
 // One partition of `__share_group_state`: the progress of share groups in their partitions. The topic is not compacted.
 // Instead, a state that has not changed for a long time is written again as a snapshot, so that all records before the
 // oldest snapshot can be deleted.
-import { TimelineCell, TimelineMap } from '@odradek/base'
+import { TimelineCell, TimelineMap, type Uuid } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { ErrorCode, ShareSnapshotValue, ShareUpdateValue } from '@odradek/protocol'
 import type { CoordinatorResult, CoordinatorShard, ShardEnvironment } from '../runtime/shard.ts'
@@ -55,6 +55,10 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   readonly states: TimelineMap<string, ShareState>
   /** The offset of the last tombstone, or 0. */
   readonly #lastDeletion: TimelineCell<number>
+  /** The topics that may have a state here. It needs no rollback, because an extra id only causes a needless scan. */
+  readonly #topicIds = new Set<Uuid>()
+  /** True until a scan finds no state of a deleted topic, so that the next deletion retries a failed cleanup. */
+  #needsCleanup = false
   readonly #environment: ShardEnvironment<ShareStateRecord>
   readonly #config: ShareCoordinatorConfig
   readonly #image: () => MetadataImage
@@ -83,6 +87,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
       this.#lastDeletion.set(offset)
     } else if (kind === 'snapshot') {
       this.states.set(id, toShareState(key, value, offset))
+      this.#topicIds.add(key.topicId)
     } else {
       const before = this.states.get(id)
       // An update without a snapshot belongs to a deleted partition and is ignored.
@@ -100,7 +105,10 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   }
 
   onMetadata({ deletedTopics }: MetadataDelta): void {
-    if (deletedTopics.size > 0) this.#forgetDeletedTopics()
+    for (const topicId of deletedTopics.keys()) {
+      if (this.#topicIds.delete(topicId)) this.#needsCleanup = true
+    }
+    if (deletedTopics.size > 0 && this.#needsCleanup) this.#forgetDeletedTopics()
   }
 
   onUnloaded(): void {}
@@ -233,6 +241,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
       for (const { key } of this.states.values()) {
         if (image.topicById(key.topicId) === undefined) records.push({ kind: 'snapshot', key, value: null })
       }
+      this.#needsCleanup = records.length > 0
       return { records, response: undefined, isSplittable: true }
     })
   }

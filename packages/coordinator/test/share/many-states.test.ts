@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { MetadataDelta, MetadataImage, metadataRecord } from '@odradek/metadata'
 import { AlterShareGroupOffsetsRequest, ErrorCode, ShareGroupHeartbeatRequest } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { ShareCoordinator } from '../../src/index.ts'
@@ -281,4 +282,29 @@ test('a description reads a limited number of states in each turn, of many topic
   }
   assert.equal(await mostInTurn(400, 10), await mostInTurn(100, 10))
   assert.equal(await mostInTurn(1, 4000), await mostInTurn(1, 1000))
+})
+
+test('the deletion of a topic visits the states only if it has one, or if an earlier cleanup may have failed', async (t) => {
+  const { bench, shareState, reload, finish } = await prepare()
+  bench.setTopics({ a: 1, b: 1, c: 1, d: 1, e: 1 })
+  await finish(Promise.all(KEYS.map((key) => shareState.initialize(key, { stateEpoch: 1, startOffset: 0 }))))
+  await reload()
+  const { mock } = t.mock.method(MetadataImage.prototype, 'topicById')
+  const remove = async (...names: string[]) => {
+    const delta = new MetadataDelta(bench.image)
+    for (const name of names)
+      delta.replay(metadataRecord('RemoveTopicRecord', 0, { topicId: bench.image.topicIds.get(name) }))
+    bench.image = delta.apply(bench.image.provenance)
+    mock.resetCalls()
+    shareState.onMetadata(delta, bench.image)
+    await finish(bench.advance(0))
+    return { visited: mock.callCount(), left: shareState.states(8)?.length }
+  }
+
+  assert.deepEqual(await remove('a'), { visited: 0, left: 8 })
+  bench.shareLog.failures.push(ErrorCode.NOT_ENOUGH_REPLICAS)
+  assert.deepEqual(await remove('x', 'b'), { visited: 8, left: 8 })
+  assert.deepEqual(await remove('c'), { visited: 8, left: 4 })
+  await remove('d')
+  assert.deepEqual(await remove('e'), { visited: 0, left: 4 })
 })
