@@ -29,6 +29,7 @@ import {
   QueueReport,
   timeField
 } from '@odradek/protocol'
+import { runInSlices, type Steps } from '@odradek/world'
 import { CLUSTER_ACTION, configsCode, DESCRIBE_CONFIGS, forEachItem, unlessCluster } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
 import { describeLoggers } from '../cluster/broker-loggers.ts'
@@ -76,13 +77,25 @@ function handleDescribeConfigs(
   node: NodeContext,
   request: DescribeConfigsRequest,
   context: RequestContext
-): Input<DescribeConfigsResponse> {
+): Input<DescribeConfigsResponse> | Promise<Input<DescribeConfigsResponse>> {
+  // Only the overview of a large cluster takes several steps. Its response is small, so it needs no permit, and does
+  // not queue behind large reads.
+  const steps = describeResources(node, request, context)
+  const first = steps.next()
+  return first.done ? first.value : runInSlices(steps, node.world.scheduler.slices('metrics'))
+}
+
+function* describeResources(
+  node: NodeContext,
+  request: DescribeConfigsRequest,
+  context: RequestContext
+): Steps<Input<DescribeConfigsResponse>> {
   limitRepeats(request.resources.map(({ resourceType, resourceName }) => `${resourceType} ${resourceName}`))
   // Only the first resource of this broker gets metrics, so that one request cannot keep the broker busy with them.
   const own = request.resources.find(
     (one) => one.resourceType === CONFIG_RESOURCE_BROKER && one.resourceName === String(node.nodeId)
   )
-  const metrics = describeClusterMetrics(node, own?.configurationKeys ?? [], createGate(node, context))
+  const metrics = yield* describeClusterMetrics(node, own?.configurationKeys ?? [], createGate(node, context))
   const unknownTaggedFields = [
     ...(hasExtension(request, ExtensionTag.CLOCK) ? [timeField(ExtensionTag.CLOCK, node.world.clock.now())] : []),
     ...(hasExtension(request, ExtensionTag.JOB_IDS)

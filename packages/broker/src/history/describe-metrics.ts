@@ -13,7 +13,7 @@ import {
   listOwnExtensions,
   METRIC_ENTRY_PREFIX
 } from '@odradek/protocol'
-import type { World } from '@odradek/world'
+import type { Steps, World } from '@odradek/world'
 import { DESCRIBE, GROUP, TOPIC } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
 import type { Authentication } from '../authentication/authentication.ts'
@@ -44,30 +44,29 @@ const HELD_UP_MS_MIN = 5000
 const DEFAULT_CONFIG = 5
 const STRING = 2
 
-export function describeClusterMetrics(
+export function* describeClusterMetrics(
   node: HistorySources,
   names: readonly string[],
   gate: Gate | undefined
-): ConfigEntry[] {
+): Steps<ConfigEntry[]> {
   if (node.history === undefined) return []
   const wanted = names.filter((name) => name.startsWith(METRIC_ENTRY_PREFIX)).slice(0, METRICS_MAX)
-  return wanted.flatMap((name) => {
-    const metric = readClusterMetric(node, name, gate)
-    if (metric === undefined) return []
-    const value = JSON.stringify(metric)
-    return [
-      {
-        name,
-        value,
-        source: DEFAULT_CONFIG,
-        synonyms: [],
-        type: STRING,
-        documentation: null,
-        readOnly: true,
-        isSensitive: false
-      }
-    ]
-  })
+  const entries: ConfigEntry[] = []
+  for (const name of wanted) {
+    const metric = yield* readClusterMetric(node, name, gate)
+    if (metric === undefined) continue
+    entries.push({
+      name,
+      value: JSON.stringify(metric),
+      source: DEFAULT_CONFIG,
+      synonyms: [],
+      type: STRING,
+      documentation: null,
+      readOnly: true,
+      isSensitive: false
+    })
+  }
+  return entries
 }
 
 /**
@@ -94,7 +93,11 @@ function damageReport({ request, served, repairs }: Scrubber, gate: Gate | undef
 }
 
 /** Undefined for a metric that this broker does not have, or that the client may not see. */
-function readClusterMetric(node: HistorySources, entryName: string, gate: Gate | undefined): object | undefined {
+function* readClusterMetric(
+  node: HistorySources,
+  entryName: string,
+  gate: Gate | undefined
+): Steps<object | undefined> {
   const [metric, ...rest] = entryName.slice(METRIC_ENTRY_PREFIX.length).split(':')
   const argument = rest.length === 0 ? undefined : rest.join(':')
 
@@ -102,7 +105,7 @@ function readClusterMetric(node: HistorySources, entryName: string, gate: Gate |
     case ClusterMetric.EXTENSIONS:
       return { version: VERSION, extensions: listOwnExtensions() } satisfies ExtensionsReport
     case ClusterMetric.OVERVIEW:
-      return clusterOverview(node.image, gate)
+      return yield* clusterOverview(node.image, gate)
     case ClusterMetric.TOPICS:
       return listTopicPage(node.image, gate, argument ?? '')
     case ClusterMetric.TIERED:

@@ -1,14 +1,16 @@
 // The counts of a console's overview and of its list of topics, for which a client would have to read the metadata of
 // every partition. Topics that the client may not describe are left out, as in Metadata.
 import type { MetadataImage, TopicImage } from '@odradek/metadata'
+import type { Steps } from '@odradek/world'
 import { DESCRIBE, TOPIC } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
 
+const STEP_PARTITIONS = 5_000
 const PAGE_SIZE = 50
 /** The page number, whether to include internal topics, and a substring of the name: `2:false:ord`. */
 const PAGE_QUERY = /^([1-9]\d*):(true|false):(.*)$/s
 
-export function clusterOverview(image: MetadataImage, gate: Gate | undefined): object {
+export function* clusterOverview(image: MetadataImage, gate: Gate | undefined): Steps<object> {
   const brokers = new Map<number, { leaders: number; replicas: number }>()
   const brokerCounts = (id: number) => {
     const counts = brokers.get(id) ?? { leaders: 0, replicas: 0 }
@@ -17,7 +19,12 @@ export function clusterOverview(image: MetadataImage, gate: Gate | undefined): o
   }
   const topics = shownTopics(image, gate)
   let [partitions, internalTopics, isHealthy] = [0, 0, true]
+  let stepStart = 0
   for (const topic of topics) {
+    if (partitions - stepStart >= STEP_PARTITIONS) {
+      stepStart = partitions
+      yield
+    }
     if (topic.name.startsWith('__')) internalTopics++
     partitions += topic.partitions.size
     for (let index = 0; index < topic.partitions.size; index++) {
@@ -64,6 +71,5 @@ export function listTopicPage(image: MetadataImage, gate: Gate | undefined, quer
 }
 
 function shownTopics(image: MetadataImage, gate: Gate | undefined): TopicImage[] {
-  const all = [...image.topicsById.values()]
-  return gate === undefined ? all : all.filter(({ name }) => gate.shows(DESCRIBE, TOPIC, name))
+  return image.topicsById.valuesWhere(({ name }) => gate?.shows(DESCRIBE, TOPIC, name) ?? true)
 }

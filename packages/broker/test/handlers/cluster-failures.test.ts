@@ -16,6 +16,7 @@ import {
 import { Identity } from '@odradek/security'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
+import { runAtOnce } from '@odradek/world'
 import { filterGroupsByAssignedTopics } from '../../src/access/access.ts'
 import type { AuditEvent } from '../../src/access/audit-log.ts'
 import { type Need, nameIn } from '../../src/access/authorizer.ts'
@@ -410,7 +411,7 @@ test('the reports for a console show damage and trouble only of topics that the 
   const gate = { shows: (_operation: number, _type: number, name: string) => name !== 'hidden' }
   const sources: Omit<typeof broker, 'authentication'> = broker
   const read = (name: string) =>
-    JSON.parse(String(describeClusterMetrics(sources, [`odradek.figures.${name}`], partial(gate))[0].value))
+    JSON.parse(String(runAtOnce(describeClusterMetrics(sources, [`odradek.figures.${name}`], partial(gate)))[0].value))
   assert.deepEqual(read('tiered'), status.slice(0, 2))
   assert.deepEqual(read('tiered:events'), [status[3]])
   assert.deepEqual(read('damage').damaged, [status[3]])

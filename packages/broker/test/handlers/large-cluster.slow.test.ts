@@ -6,6 +6,7 @@ import { MetadataDelta, MetadataImage, type MetadataRecord, metadataRecord } fro
 import {
   AclOperation,
   type DescribeAclsResponse,
+  type DescribeConfigsResponse,
   decodeResponseHeader,
   encodeRequestFrame,
   type MetadataResponse,
@@ -20,6 +21,7 @@ import { authorizerFrom } from '../../src/access/authorizer.ts'
 import { metadataHandler } from '../../src/handlers/03-metadata.ts'
 import { findCoordinatorHandler } from '../../src/handlers/10-find-coordinator.ts'
 import { describeAclsHandler } from '../../src/handlers/29-describe-acls.ts'
+import { describeConfigsHandler } from '../../src/handlers/32-describe-configs.ts'
 import { describeClientQuotasHandler } from '../../src/handlers/48-describe-client-quotas.ts'
 import { describeUserScramCredentialsHandler } from '../../src/handlers/50-describe-user-scram-credentials.ts'
 import { describeTopicPartitionsHandler } from '../../src/handlers/75-describe-topic-partitions.ts'
@@ -282,5 +284,30 @@ test('a description of many ACLs takes many turns, and that of a few takes none'
     const { resources } = await dispatch<DescribeAclsResponse>(broker, describeAclsHandler, filter, () => turns++)
     assert.equal(resources.flatMap(({ acls }) => acls).length, count)
     assert.ok(count === 6 ? turns === 0 : turns >= 30, `${turns} turns`)
+  }
+})
+
+test("the console's overview can pause after every 5,000 partitions, and counts the cluster as it was at the start", async () => {
+  for (const [topics, expectedPauses] of [
+    [4, 0],
+    [16, 2]
+  ]) {
+    const broker = createBroker(range(topics, (index) => topicRecords(index, 1000)).flat())
+    let pauses = 0
+    const slices = () => async () => broker.publish(...topicRecords(100 + pauses++, 1))
+    Object.assign(broker, { history: {}, world: { ...broker.world, scheduler: { slices } } })
+
+    const resources = [{ resourceType: 4, resourceName: '1', configurationKeys: ['odradek.figures.overview'] }]
+    const { results } = await callHandler<DescribeConfigsResponse>(describeConfigsHandler, broker, { resources })
+    const partitions = topics * 1000
+    assert.deepEqual(JSON.parse(String(results[0].configs[0].value)), {
+      topics,
+      internalTopics: 0,
+      partitions,
+      isHealthy: true,
+      leaders: [[1, partitions]],
+      replicas: [[1, partitions]]
+    })
+    assert.equal(pauses, expectedPauses)
   }
 })
