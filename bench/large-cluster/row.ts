@@ -6,6 +6,8 @@ import { Connection } from './connection.ts'
 import type { Reading } from './meter.ts'
 
 const ROW_TIMEOUT_MS = 360_000
+const MINUTE_MS = 60_000
+const MINUTE_MARGIN_MS = 1500
 const IDLE = { intervalMs: 500, cpuMsMax: 50 }
 
 /** Work may resolve to the CPU time of a command or of the console. */
@@ -84,8 +86,16 @@ async function saveProfile(cluster: Cluster, file: string | undefined): Promise<
   if (file !== undefined) writeFileSync(file, JSON.stringify((await askMeters(cluster, 'stop-profile'))[0]))
 }
 
+/** At each full minute, a node measures the lag of all groups. That costs many times as much as a short row. */
+async function avoidFullMinute(): Promise<void> {
+  const leftMs = 2 * MINUTE_MARGIN_MS - ((Date.now() + MINUTE_MARGIN_MS) % MINUTE_MS)
+  if (leftMs > 0) await setTimeout(leftMs)
+}
+
 async function run(cluster: Cluster, { prepare, isCompared }: Row, profileFile?: string): Promise<Figures> {
   const work = await prepare(cluster)
+  // The preparation of a compared row may have started the timer or the load that it measures.
+  if (!isCompared) await avoidFullMinute()
   await askMeters(cluster, profileFile === undefined ? '' : 'start-profile')
 
   const done = new AbortController()

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { freePort } from '@odradek/testkit/ports'
 import { cpuSeconds } from '../support.ts'
 import { type Cluster, retry } from './cluster.ts'
@@ -11,12 +12,14 @@ import { type Row, row, ToolTime } from './row.ts'
 const TOOL_TIMEOUT_MS = 300_000
 /** The heap that a node with 4 GB gives its console. */
 const CONSOLE_HEAP = '--max-old-space-size=2048'
+const WITHOUT_SAMPLES = `--import=${new URL('without-samples.ts', import.meta.url)}`
+const IDLE = { intervalMs: 1000, cpuSecondsMax: 0.1 }
 const REPORT_CPU = 'data:text/javascript,process.on("exit", () => console.error(JSON.stringify(process.cpuUsage())))'
 
-function startTool({ ports }: Cluster, words: readonly string[], nodeFlag: string) {
+function startTool({ ports }: Cluster, words: readonly string[], ...nodeFlags: string[]) {
   const built = process.env.ODRADEK_PACKAGE
   const bin = built === undefined ? join(import.meta.dirname, '../../packages/odradek/bin') : join(built, 'lib/bin')
-  const args = [nodeFlag, join(bin, 'odradek.mjs'), ...words, '--brokers', `127.0.0.1:${ports.broker}`]
+  const args = [...nodeFlags, join(bin, 'odradek.mjs'), ...words, '--brokers', `127.0.0.1:${ports.broker}`]
   return spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
@@ -32,16 +35,37 @@ const command = (line: string): Row =>
     return new ToolTime((user + system) / 1000)
   })
 
-/** Each page gets a new console, so that it finds nothing in a cache and leaves no background work. */
+async function startConsole(cluster: Cluster, ...nodeFlags: string[]) {
+  const port = await freePort()
+  const child = startTool(cluster, ['console', '--port', String(port)], CONSOLE_HEAP, ...nodeFlags)
+  const [errors, exited] = [text(child.stderr), once(child, 'exit')]
+  cluster.resources.defer(() => void child.kill('SIGKILL'))
+  await retry(() => fetch(`http://127.0.0.1:${port}/api/openapi.json`))
+  return { port, child, errors, exited }
+}
+
+/** A new console reads all partitions and committed offsets. It has finished when it and the node are idle. */
+const firstSample = row('console: startup and the first sample for its charts', 10, async (cluster) => {
+  const { child, exited } = await startConsole(cluster)
+  const readTotal = () => cpuSeconds(child.pid as number) + cpuSeconds(cluster.node.pid)
+  try {
+    for (let before = 0; readTotal() - before > IDLE.cpuSecondsMax; await sleep(IDLE.intervalMs)) before = readTotal()
+    return new ToolTime(1000 * cpuSeconds(child.pid as number))
+  } finally {
+    child.kill('SIGKILL')
+    await exited
+  }
+})
+
+/**
+ * Each page gets a new console, so that it finds nothing in a cache and leaves no background work. That console takes
+ * no samples, because an arbitrary part of the first one would be counted for the page.
+ */
 const page = (path: string): Row => ({
   name: `console ${path}`,
   growth: 10,
   async prepare(cluster) {
-    const port = await freePort()
-    const child = startTool(cluster, ['console', '--port', String(port)], CONSOLE_HEAP)
-    const [errors, exited] = [text(child.stderr), once(child, 'exit')]
-    cluster.resources.defer(() => void child.kill('SIGKILL'))
-    await retry(() => fetch(`http://127.0.0.1:${port}/api/openapi.json`))
+    const { port, child, errors, exited } = await startConsole(cluster, WITHOUT_SAMPLES)
 
     return async () => {
       try {
@@ -78,5 +102,6 @@ export const TOOL_ROWS: readonly Row[] = [
     `/topics/${TOPIC}`,
     `/topics/${TOPIC}/groups`
   ].map(page),
-  ...['/groups', '/groups/application-0', '/access', '/transactions', '/queues', '/reassignments'].map(page)
+  ...['/groups', '/groups/application-0', '/access', '/transactions', '/queues', '/reassignments'].map(page),
+  firstSample
 ]
