@@ -73,8 +73,10 @@ const page = (path: string): Row => ({
         const response = await fetch(`http://127.0.0.1:${port}${path}`, {
           signal: AbortSignal.timeout(TOOL_TIMEOUT_MS)
         })
-        await response.arrayBuffer()
+        const html = await response.text()
         if (!response.ok) throw new Error(`status ${response.status}`)
+        // These pages omit the groups whose offsets cannot be read, which would look fast.
+        if (path.endsWith('/groups') && !html.includes('application-')) throw new Error('the page omits the groups')
         return new ToolTime(1000 * (cpuSeconds(child.pid as number) - before))
       } catch (error) {
         child.kill('SIGKILL')

@@ -6,7 +6,6 @@
 // and "Without it:". A value also says what "Apache Kafka:" does with it; for the other lists that is the same
 // throughout. A broker reports the entries that it was built with (`listOwnExtensions`). An entry whose meaning changes
 // needs a new name.
-import type { UnknownTaggedField } from './codec.ts'
 
 /** Apache Kafka numbers its tags from 0. A number is never used again: another layout of a field needs another tag. */
 export const ExtensionTag = {
@@ -486,6 +485,12 @@ export interface OpenService {
 
 interface Extensible {
   readonly unknownTaggedFields?: readonly UnknownTaggedField[] | undefined
+}
+
+/** A tagged field that the schema does not know, kept so that the message is written back unchanged. */
+export interface UnknownTaggedField {
+  tag: number
+  data: Buffer
 }
 
 const EMPTY = Buffer.alloc(0)

@@ -2,6 +2,7 @@
 // bytes exist before it reads or allocates, and throws a DecodeError otherwise.
 import { isUtf8 } from 'node:buffer'
 import { DecodeError, LONG_MAX, LONG_MIN } from '@odradek/base'
+import { ExtensionTag, type UnknownTaggedField } from './extensions.ts'
 import { decodeName, decodeUuid } from './recent-values.ts'
 
 /**
@@ -10,6 +11,7 @@ import { decodeName, decodeUuid } from './recent-values.ts'
  */
 export const DECODED_ELEMENTS_MAX = 1_000_000
 const UNKNOWN_TAG_ELEMENTS = 16
+const OFFSET_TAGS: readonly number[] = [ExtensionTag.OFFSET_EXPIRY, ExtensionTag.OFFSET_PROGRESS]
 /** Kafka's limit, because non-compact strings have an int16 length. */
 export const STRING_BYTES_MAX = 32767
 
@@ -123,14 +125,17 @@ function takeText(r: Reader, bytes: Buffer, field: string): void {
 
 /**
  * A tagged field that the schema does not know; its bytes stay a view. Valid messages contain few of them, so each
- * counts as sixteen elements.
+ * counts as sixteen elements, of which the caller has taken one. The exception is the fields that a client can request
+ * for every committed offset: they count as part of that offset.
  */
 function unknownTag(
   r: Reader,
   list: UnknownTaggedField[] | undefined,
   { b, tag, p, size }: { b: Buffer; tag: number; p: number; size: number }
 ): UnknownTaggedField[] {
-  takeElements(r, UNKNOWN_TAG_ELEMENTS - 1)
+  const isPartOfOffset =
+    r.message === 'OffsetFetchResponse' && OFFSET_TAGS.includes(tag) && (list?.length ?? 0) < OFFSET_TAGS.length
+  takeElements(r, isPartOfOffset ? -1 : UNKNOWN_TAG_ELEMENTS - 1)
   const field = { tag, data: size === 0 ? EMPTY : b.subarray(p, p + size) }
   if (list === undefined) return [field]
   list.push(field)
@@ -141,11 +146,7 @@ function wrongTagSize(r: Reader, field: string, size: number, used: number): nev
   fail(r, `the tagged field ${field} claims a size of ${size} and takes ${used}`)
 }
 
-/** A tagged field that the schema does not know, kept so that the message is written back unchanged. */
-export interface UnknownTaggedField {
-  tag: number
-  data: Buffer
-}
+export type { UnknownTaggedField }
 
 /** The helpers by the names that compiled decoders use. */
 export const decodeSupport = {
