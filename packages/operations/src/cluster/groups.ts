@@ -171,13 +171,14 @@ const committed = async (result: ReturnType<Admin['listConsumerGroupOffsets']>):
 
 /** The offsets of all groups whose coordinators respond, using a few batched requests. */
 export async function listGroupOffsets(
-  admin: Admin
+  admin: Admin,
+  { includeProgress = false } = {}
 ): Promise<(GroupListing & { readonly offsets: readonly PartitionOffset[] })[]> {
   const groups = await admin.listGroups()
   const groupIds = (isShare: boolean): string[] =>
     groups.filter(({ type }) => (type === 'share') === isShare).map(({ groupId }) => groupId)
   const [usual, shared] = await Promise.all([
-    admin.listConsumerGroupOffsets(groupIds(false), WITH_PROGRESS).outcomes(),
+    admin.listConsumerGroupOffsets(groupIds(false), { includeProgress }).outcomes(),
     admin.listShareGroupOffsets(groupIds(true)).outcomes()
   ])
 

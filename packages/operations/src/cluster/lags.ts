@@ -41,7 +41,7 @@ export class LagWatch {
   #seenAtMs = new Map<string, number>()
 
   async read(clients: Clients): Promise<GroupLag[]> {
-    const groups = await listGroupOffsets(clients.admin)
+    const groups = await listGroupOffsets(clients.admin, { includeProgress: true })
     const { lagAt } = await readLags(
       clients.admin,
       groups.flatMap(({ offsets }) => offsets),

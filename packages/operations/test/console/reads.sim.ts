@@ -1,6 +1,6 @@
 // Records, lags and listings while partitions are silent, requests fail and the cluster changes.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { Console } from '@odradek/console'
 import {
   busiestTopics,
@@ -603,3 +603,15 @@ scenario(
     assert.equal(await follow('orders', reconnecting), 200)
   }
 )
+
+scenario('only the list of groups asks for the progress of all offsets', [], async (_, clients) => {
+  const { mock: listing } = mock.method(clients.admin, 'listConsumerGroupOffsets')
+  await listReaders(clients, 'orders')
+  await new Samples(clients).sample()
+  await clients.lags.read(clients)
+
+  assert.deepEqual(
+    listing.calls.map((call) => call.arguments[1]?.includeProgress === true),
+    [false, false, true]
+  )
+})
