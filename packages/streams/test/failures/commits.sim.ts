@@ -679,3 +679,22 @@ scenario(
   },
   { topics: { quiet: 1 } }
 )
+
+scenario(
+  'a purge keeps the input, and repartitioned records that arrive after the commit',
+  async (app, cluster) => {
+    const partitions = ['app-r-repartition', 'in'].map((topic) => ({ topic, partition: 0 }))
+    const consumer = cluster.kafka.consumer()
+    const start = async (at: number) => [...(await consumer.beginningOffsets([partitions[at]])).values()][0]
+    await app.start({ ...CLASSIC, repartitionPurgeIntervalMs: 1000 }, withRepartition())
+
+    cluster.before('DeleteRecords', async () => {
+      cluster.inject('OffsetCommit', { error: 'REBALANCE_IN_PROGRESS' })
+      await app.send('c', 'app-r-repartition')
+    })
+    await app.send('ab')
+    await cluster.until(async () => (await start(0)) + (await start(1)) > 0)
+    assert.deepEqual([await start(0), await start(1)], [2, 0])
+  },
+  TWO_PARTITIONS
+)
