@@ -13,8 +13,10 @@ import { deployedPauseMutants } from './deployed-pauses.ts'
 import { errorGroupMutants } from './error-groups.ts'
 import { evidenceMutants } from './evidence.ts'
 import { failoverMutants } from './failover.ts'
+import { handoverMutants } from './handovers.ts'
 import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
+import { irreversibleStepMutants } from './irreversible-steps.ts'
 import { keptRetryMutants } from './kept-retries.ts'
 import { loadMutants } from './load.ts'
 import { logRuleMutants } from './log-rules.ts'
@@ -71,6 +73,8 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...applicationMutants,
   ...coordinatorMutants,
   ...logRuleMutants,
+  ...handoverMutants,
+  ...irreversibleStepMutants,
   ...scheduleMutants,
   ...addingAndStoppingMutants,
   ...retryMutants,

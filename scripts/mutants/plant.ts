@@ -2,7 +2,7 @@ import { stripTypeScriptTypes } from 'node:module'
 import type { Mutant } from './mutant.ts'
 
 /** Returns the source with the bug, or the reason why the edits do not apply. */
-export function plant(original: string, { edits }: Mutant): { text: string } | { problem: string } {
+export function plant(original: string, { file, edits }: Mutant): { text: string } | { problem: string } {
   let text = original
   for (const [find, replace] of edits) {
     const count = text.split(find).length - 1
@@ -10,7 +10,7 @@ export function plant(original: string, { edits }: Mutant): { text: string } | {
     text = text.replace(find, () => replace)
   }
   try {
-    stripTypeScriptTypes(text)
+    if (!file.endsWith('.md')) stripTypeScriptTypes(text)
   } catch (error) {
     return { problem: `does not parse: ${(error as Error).message.split('\n')[0]}` }
   }

@@ -148,7 +148,6 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/mirror/test/cutover/model.sim.ts',
   'packages/mirror/test/faults.sim.ts',
   'packages/mirror/test/new-copies.sim.ts',
-  'packages/mirror/test/portable-settings.sim.ts',
   'packages/mirror/test/queue-limits.sim.ts',
   'packages/odradek/test/cluster.slow.test.ts',
   'packages/odradek/test/console/console.slow.test.ts',
