@@ -82,7 +82,7 @@ export const handoverMutants: readonly Mutant[] = [
     file: 'packages/connectors/src/postgres/snapshots/blocking.ts',
     edits: [['position: tail.position, isBarrier: true', 'position: tail.position']],
     killedBy: {
-      file: 'packages/connectors/test/postgres/source.sim.ts',
+      file: 'packages/connectors/test/postgres/snapshots.test.ts',
       title: 'a generation completes only after its loading records are acknowledged'
     }
   },
@@ -92,7 +92,7 @@ export const handoverMutants: readonly Mutant[] = [
     file: 'packages/connectors/src/postgres/snapshots/incremental.ts',
     edits: [['position: beforeLast, isBarrier: true', 'position: beforeLast']],
     killedBy: {
-      file: 'packages/connectors/test/postgres/source.sim.ts',
+      file: 'packages/connectors/test/postgres/snapshots.test.ts',
       title: 'a generation completes only after its loading records are acknowledged'
     }
   },
@@ -102,7 +102,7 @@ export const handoverMutants: readonly Mutant[] = [
     file: 'packages/connectors/src/postgres/snapshots/lock-guard.ts',
     edits: [['waiters.length === 0 || !this.#isArmed', 'true']],
     killedBy: {
-      file: 'packages/connectors/test/postgres/source.sim.ts',
+      file: 'packages/connectors/test/postgres/snapshots.test.ts',
       title: 'a snapshot releases its locks only when another statement waits'
     }
   },
@@ -112,7 +112,7 @@ export const handoverMutants: readonly Mutant[] = [
     file: 'packages/connectors/src/postgres/snapshots/chunk.ts',
     edits: [['await guard.arm()', '']],
     killedBy: {
-      file: 'packages/connectors/test/postgres/source.sim.ts',
+      file: 'packages/connectors/test/postgres/snapshots.test.ts',
       title: 'a snapshot releases its locks only when another statement waits'
     }
   },

@@ -5,7 +5,7 @@ import type { ConnectObject, SourceRecord } from '@odradek/connect'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { formatLsn, fromOffset } from '../../src/postgres/position.ts'
 import { postgresSource } from '../../src/postgres/source.ts'
-import { NO_RESPONSE, refusal } from './fake-driver.ts'
+import { refusal } from './fake-driver.ts'
 import { describe, FakePrimary, UNCHANGED } from './fake-primary.ts'
 
 const PARTITION = '{"server":"db"}'
@@ -747,46 +747,4 @@ test('a batch that changes the known tables has its offset stored before the nex
   const registries = ends.map(({ offset }) => JSON.stringify(fromOffset(offset)?.registry))
   const changes = ends.filter((_, at) => registries[at] !== registries[at - 1])
   assert.deepEqual(new Set(changes.map(({ storesOffsets }) => storesOffsets)), new Set([true]))
-})
-
-test('a generation completes only after its loading records are acknowledged', async (t) => {
-  // The first table gets a blocking snapshot, and the second an incremental one.
-  const server = new FakePrimary(t).create('a', [1, 2, 3, 4, 5])
-  const task = await server.start({ 'unlogged.changes': 'snapshot', 'skipped.operations': 'none' })
-  server.create('b', [1, 2, 3, 4, 5])
-  await task.pass(2000)
-  await task.stop()
-
-  const records = task.batches.flat()
-  for (const table of ['a', 'b']) {
-    const isIn =
-      (phase: string) =>
-      ({ topic, headers }: SourceRecord) =>
-        topic === `db.public.${table}` && headers?.some(({ value }) => String(value).startsWith(`${phase}:`))
-    const between = records.slice(records.findLastIndex(isIn('loading')), records.findIndex(isIn('complete')))
-    assert.ok(records.some(isIn('complete')), `${table} is complete`)
-    assert.ok(
-      between.some(({ storesOffsets }) => storesOffsets),
-      `${table} waits for Kafka`
-    )
-  }
-})
-
-test('a snapshot releases its locks only when another statement waits', async (t) => {
-  for (const isIncremental of [false, true]) {
-    const server = new FakePrimary(t).create('a', [1])
-    const running = isIncremental ? await server.start({ 'unlogged.changes': 'snapshot' }) : undefined
-    let hasWaiter = false
-    server.intercept = (text) =>
-      text.startsWith('FETCH') ? NO_RESPONSE : hasWaiter && text.includes('locks waiting') && [['1']]
-    server.create('b', [1])
-    const task = running ?? (await server.start())
-    await task.pass(2000)
-    assert.equal(server.matching(/pg_terminate_backend/).length, 0)
-
-    hasWaiter = true
-    await task.pass(200)
-    assert.equal(server.matching(/pg_terminate_backend/).length, 1)
-    await task.stop()
-  }
 })
