@@ -271,6 +271,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     try {
       // Each poll marks the records of the previous poll as finished.
       this.#assignment.finishDelivered()
+      this.#slot.holder?.releaseUndelivered()
 
       const records: ConsumerRecord<K, V>[] = []
       const taken = await this.#take(records, { timeoutMs, signal, max: this.#settings['max.poll.records'] })

@@ -8,6 +8,8 @@ export interface Reader {
   isActive(): boolean
   /** True if it has fetched records that it has yet to deliver. */
   hasUndelivered(): boolean
+  /** Rewinds the partitions of those records, so that the next reader does not skip them. */
+  releaseUndelivered(): void
 }
 
 export function busyError(): KafkaError {
@@ -46,7 +48,7 @@ export class ReaderSlot {
     if (this.isBusy && !this.#consumer.isClosed()) throw busyError()
   }
 
-  /** A poll marks all fetched records as finished, so it would commit those that a loop has not delivered. */
+  /** A poll would take and commit the records that a loop has buffered, so the loop would never see them. */
   requireFreeForPoll(): void {
     this.requireFree()
     if (this.holder?.isActive() && this.holder.hasUndelivered()) throw busyError()
@@ -55,6 +57,7 @@ export class ReaderSlot {
   /** Holds the slot until `run` settles, which includes its preparation and its shutdown. */
   async hold(run: () => Promise<void>): Promise<void> {
     this.requireFree()
+    this.holder?.releaseUndelivered()
     this.holder = undefined
     this.#isRunning = true
     try {

@@ -146,3 +146,26 @@ test('a stopping run refuses other readers until its handler has finished', () =
     await assert.rejects(consumer.poll(0), /Another poll/)
     await running
   }))
+
+test('a poll returns the records that a dropped stream has buffered', () =>
+  withReader({}, async ({ consumer }) => {
+    assert.equal((await consumer.stream().next()).value?.offset, 0)
+    const offsets = Array.from(await consumer.poll(10_000), ({ offset }) => offset)
+    assert.deepEqual(offsets, [1, 2, 3, 4])
+  }))
+
+for (const kind of ['run', 'loop']) {
+  test(`a ${kind} continues at the first unfinished record of a dropped stream`, () =>
+    withReader({}, async ({ cluster, consumer }) => {
+      const dropped = consumer.stream()
+      await dropped.next()
+      await dropped.next()
+
+      const offsets: number[] = []
+      const handle = ({ offset }: ConsumerRecord): void => void offsets.push(offset)
+      const reading = kind === 'run' ? consumer.run(undefined, handle) : Array.fromAsync(consumer.stream(), handle)
+      await cluster.until(() => offsets.includes(4))
+      await Promise.all([consumer.close(), reading])
+      assert.deepEqual(offsets, [1, 2, 3, 4])
+    }))
+}

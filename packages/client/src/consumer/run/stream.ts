@@ -73,7 +73,8 @@ export class RecordStream<K = Buffer, V = Buffer>
   #hasRead = false
   readonly #reader: Reader = {
     isActive: () => this.#isLoop && !this.#isOver,
-    hasUndelivered: () => [...this.#parked, ...this.#pulled.slice(this.#at)].some(isCurrent)
+    hasUndelivered: () => this.#undelivered.some(isCurrent),
+    releaseUndelivered: () => this.#releaseUndelivered()
   }
 
   constructor(engine: ConsumerEngine<K, V>, options: StreamOptions, ownsSubscription: boolean) {
@@ -99,6 +100,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     if (this.#engine.slot.holder !== this.#reader) {
       // A new stream may replace a loop. The replaced one must not continue, because it would get the new one's records.
       if (this.#hasRead ? this.#isDisplaced : this.#engine.slot.isBusy) return Promise.reject(busyError())
+      if (!this.#hasRead) this.#engine.slot.holder?.releaseUndelivered()
       this.#hasRead = true
       this.#engine.slot.holder = this.#reader
       this.#setDrain()
@@ -155,6 +157,21 @@ export class RecordStream<K = Buffer, V = Buffer>
   /** True while another reader has the consumer, whose subscription and positions this stream must not touch. */
   get #isDisplaced(): boolean {
     return this.#engine.slot.holder !== this.#reader && this.#engine.slot.isInUse
+  }
+
+  get #undelivered(): Pulled<K, V>[] {
+    return [...this.#parked, ...this.#pulled.slice(this.#at)]
+  }
+
+  /** A delivered record that is unfinished is read again, as after the end of a stream. */
+  #releaseUndelivered(): void {
+    for (const pulled of this.#undelivered) {
+      // After the rewind, the partition's later records are no longer current.
+      if (isCurrent(pulled)) rewindTo(pulled.state, pulled.state.unfinished.first ?? pulled.record.offset)
+    }
+    this.#parked = []
+    this.#pulled = []
+    this.#at = 0
   }
 
   async #keepUp(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
@@ -245,10 +262,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     // Without a group, nothing is committed, so a reader has no reason to acknowledge records.
     if (!this.#isManual || this.#engine.groupId === '') return
 
-    const waiting = Map.groupBy(
-      [...this.#parked, ...this.#pulled.slice(this.#at), ...(current ? [current] : [])],
-      ({ state }) => state
-    )
+    const waiting = Map.groupBy([...this.#undelivered, ...(current ? [current] : [])], ({ state }) => state)
     for (const state of this.#seen) {
       const offset = state.unfinished.first
       if (offset === undefined || state.isGone || state.isLeaving) continue
@@ -345,15 +359,18 @@ export class RecordStream<K = Buffer, V = Buffer>
     for (const state of this.#seen) {
       const first = state.unfinished.first
       if (state.isGone || first === undefined) continue
-
-      // Keep the topic id, which later shows whether the topic has been recreated.
-      const { topicId } = state
-      state.seek(first, state.position.epoch)
-      state.topicId = topicId
+      rewindTo(state, first)
     }
   }
 }
 
 function isCurrent({ state, version }: Pulled<unknown, unknown>): boolean {
   return !state.isGone && !state.isLeaving && state.version === version
+}
+
+/** Keeps the topic id, which later shows whether the topic has been recreated. */
+function rewindTo(state: PartitionState, offset: number): void {
+  const { topicId } = state
+  state.seek(offset, state.position.epoch)
+  state.topicId = topicId
 }
