@@ -1,4 +1,4 @@
-// A real Prometheus with the shipped files watches real processes, in which each alert's condition is caused.
+// A real Prometheus with the shipped files watches real processes, in which the alerts' conditions are caused.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -113,14 +113,16 @@ async function missBackups(repair: Promise<void>): Promise<void> {
   await limitBackupAge(3_600_000)
 }
 
-async function hangTransaction(): Promise<void> {
+/** A transaction hangs only after 20 minutes, so `checkup/evidence.sim.ts` raises that metric in virtual time. */
+async function backfillInTransaction(): Promise<void> {
   await targets.kafka.admin().createTopics([{ name: 'ledger', replicasAssignments: { 0: [1, 2, 3] } }])
   await using producer = targets.kafka.producer({ transactionalId: 'teller', transactionTimeoutMs: 600_000 })
   await producer.initTransactions()
   producer.beginTransaction()
-  // A transaction hangs after 20 minutes, which a partition measures from the timestamp of the last record.
   await producer.send('ledger', { value: 'open', timestamp: Date.now() - 21 * 60_000 })
-  await expectAlerts({ KafkaTransactionsHanging: onNode(1) }, () => producer.abortTransaction())
+  await expectValues({ [`kafka_cluster_partition_laststableoffsetlag{${onNode(1)},topic="ledger"}`]: [1] })
+  await expectValues({ 'max(max_over_time(kafka_server_replicamanager_partitionswithlatetransactionscount[1h]))': [0] })
+  await producer.abortTransaction()
 }
 
 async function exhaustFileDescriptors(): Promise<void> {
@@ -228,7 +230,7 @@ describe('Prometheus with the shipped files', { skip: skipWithout('prometheus') 
     const faults = { failDisk: () => repair, missBackups: () => missBackups(repair) }
     const others = [
       pauseConsumer,
-      hangTransaction,
+      backfillInTransaction,
       exhaustFileDescriptors,
       fillHeap,
       failConnector,
@@ -249,8 +251,7 @@ describe('Prometheus with the shipped files', { skip: skipWithout('prometheus') 
       'KafkaMirrorStalled',
       'KafkaPartitionsOffline',
       'KafkaPartitionsUnderMinIsr',
-      'KafkaPartitionsUnderReplicated',
-      'KafkaTransactionsHanging'
+      'KafkaPartitionsUnderReplicated'
     ])
     // A lag that stays constant raises no alert.
     await expectValues({ 'max_over_time(ALERTS{alertstate="firing",consumergroup="billing"}[1h])': [] })
