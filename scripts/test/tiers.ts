@@ -53,8 +53,11 @@ export const FULL_SUITE_TITLES: Readonly<Record<string, readonly string[] | unde
     'a worker without the package pg runs, and the task explains how to install it',
     'a distributed worker that is killed in a snapshot and in a transaction delivers exactly once'
   ],
-  // It installs an S3 server in each new checkout.
-  'test/iceberg/command.e2e.ts': ['a table in S3 has one writer at a time too'],
+  'test/iceberg/command.e2e.ts': [
+    "the suggested commands omit the password in a catalog's URL",
+    // It installs an S3 server in each new checkout.
+    'a table in S3 has one writer at a time too'
+  ],
   'test/interop/new-groups.e2e.ts': ["Apache's Java share consumers share records, release some and reject others"],
   // The static check of types compiles the same files with the same options.
   'test/release/streams-programs.e2e.ts': ['the Streams programs of 8ee7d4b compile'],
@@ -197,6 +200,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/storage/test/recovery/full-renames.sim.ts',
   'packages/storage/test/recovery/interrupted.sim.ts',
   'packages/streams/test/failures/contract.sim.ts',
+  'packages/streams/test/failures/expired-group.sim.ts',
   'packages/streams/test/failures/rare-faults.sim.ts',
   'packages/streams/test/instances.sim.ts',
   'packages/streams/test/joins.sim.ts',
@@ -231,6 +235,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/cluster/failures/failed-steps.sim.ts',
   'test/cluster/healing/fail-over.sim.ts',
   'test/cluster/large-batches.sim.ts',
+  'test/cluster/leadership/leader-acks.sim.ts',
   'test/cluster/liveness/reclaim.sim.ts',
   'test/cluster/liveness/targets.sim.ts',
   'test/cluster/months/months.sim.ts',
@@ -261,6 +266,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/operations/shop/commands.sim.ts',
   'test/operations/shop/error-groups.sim.ts',
   'test/operations/shop/several-items.sim.ts',
+  'test/operations/shop/special-clusters.sim.ts',
   'test/operations/slow-clients.sim.ts',
   'test/operations/storage-remedies.sim.ts',
   'test/quorum/lost-quorum.sim.ts',

@@ -1,9 +1,13 @@
 // `odradek table` on a folder and on a real S3 server (moto).
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { cpSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import type { Settings } from '@odradek/connect'
@@ -13,7 +17,7 @@ import { Kafka, startKafka } from 'odradek'
 import { createBucket, startS3 } from '../../examples/collaboration/servers/s3.ts'
 import { eventually } from '../../packages/connect/test/support/test-worker.ts'
 import { serverOrSkip } from '../connect/local-servers.ts'
-import { BUCKET, findTable, readTable } from './support/fake-lake.ts'
+import { BUCKET, FakeLake, findTable, readTable } from './support/fake-lake.ts'
 import { runToSuccess } from './support/run-command.ts'
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'odradek-table-')))
@@ -121,6 +125,32 @@ test('a topic that is restored from an older backup adds only its new records', 
   await assert.rejects(run(line), /add --sink iceberg.restored.records=skip/)
   await run(`${line} --sink iceberg.restored.records=skip`)
   assert.deepEqual(await read('sales'), [{ id: 0 }, { id: 2 }, { id: 4 }])
+})
+
+test("the suggested commands omit the password in a catalog's URL", async () => {
+  const lake = new FakeLake()
+  lake.warehouse = join(cwd, 'managed')
+  await using server = createServer(async (request, response) => {
+    const given =
+      request.method === 'POST'
+        ? ({ method: 'POST', body: await buffer(request) } as const)
+        : ({ method: 'GET' } as const)
+    const { status, body } = lake.handle({
+      ...given,
+      url: `http://catalog${request.url}`,
+      headers: {},
+      timeoutMs: 0,
+      bodyBytesMax: 0
+    })
+    response.writeHead(status).end(body)
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
+
+  await send('private', 0)
+  const { stdout, stderr } = await run(`table private --catalog http://ann:sesame@${address} --name db.private -e`)
+  assert.match(stdout, new RegExp(`RestCatalog.*${address}`))
+  assert.doesNotMatch(stdout + stderr, /sesame/)
 })
 
 test('a table in S3 has one writer at a time too', async (t) => {

@@ -61,6 +61,25 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     await browser.until(`${newest} === 'while paused'`)
   })
 
+  test("a long error leaves a failed job's buttons in view", { timeout: 60_000 }, async (t) => {
+    const laptop = { width: 1280, height: 800, deviceScaleFactor: 1, mobile: false }
+    await browser.call('Emulation.setDeviceMetricsOverride', laptop)
+    t.after(() => browser.call('Emulation.clearDeviceMetricsOverride', {}))
+
+    const queue = client.queue('failing')
+    await queue.add('job')
+    const stop = new AbortController()
+    const working = queue.work(() => Promise.reject(new Error('x'.repeat(500))), { attempts: 1, signal: stop.signal })
+    const button = "[...document.querySelectorAll('td button')].find((one) => one.textContent === 'Discard')"
+    do {
+      await browser.goTo(`${url}/queues/failing?state=failed`)
+    } while (await browser.evaluate(`${button} === undefined`))
+    stop.abort()
+    await working
+
+    assert.equal(await browser.evaluate(`${button}.getBoundingClientRect().right <= innerWidth`), true)
+  })
+
   test('no record between the page and its button is missed, and a flood leaves the newest rows', {
     timeout: 120_000
   }, async () => {

@@ -62,6 +62,9 @@ test('headers in a Map or another iterable are sent', async (t) => {
   await producer.send({ topic: 'a', messages: [message] })
   const headers = ['1', '2'].map((value) => ['a', value])
   assert.deepEqual(calls('send')[0], ['a', { partition: 0, key: 'k', value: null, timestamp: 7, headers }])
+
+  await producer.send({ topic: 'a', messages: [{ ...message, headers: new Map([['b', '3']]) as never }] })
+  assertFields(calls('send')[1], ['a', { headers: [['b', '3']] }])
 })
 
 test('a send has the acks that it names, and reports the first offset of its messages', async (t) => {

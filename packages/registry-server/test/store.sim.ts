@@ -332,6 +332,34 @@ scenario('a reader continues when the broker has lost records, but a writer does
   assert.match((await register(registry, 'v')).message, /has lost records/)
 })
 
+scenario(
+  'a registry forgets the records that an unclean election has lost, once its topic has grown again',
+  async (newTopic, cluster) => {
+    const topic = newTopic()
+    const { name } = topic
+    await cluster.admin.createTopics([
+      { name, replicasAssignments: { 0: [2, 3] }, configs: { 'cleanup.policy': 'compact' } }
+    ])
+    const append = (subject: string) => {
+      const value = version(subject, 1, 'int')
+      return topic.append({ key: schemaKey(value), value })
+    }
+    await append('kept')
+    await cluster.stopBroker(3)
+    await append('lost')
+    const registry = topic.open()
+    assert.deepEqual(await call(registry, 'GET /subjects'), ['kept', 'lost'])
+
+    await cluster.stopBroker(2)
+    await cluster.restartBroker(3)
+    await cluster.admin.electLeaders('UNCLEAN', [{ topic: name, partition: 0 }])
+    for (const subject of ['new', 'newer']) await append(subject)
+    await cluster.until(async () => (await call(registry, 'GET /subjects')).includes('newer'))
+    assert.deepEqual(await call(registry, 'GET /subjects'), ['kept', 'new', 'newer'])
+  },
+  { brokerCount: 3 }
+)
+
 scenario('a decision that must wait for a check in its turn leaves the queue', async (newTopic, cluster) => {
   const topic = newTopic()
   const registry = topic.open({ runElsewhere: async () => ({ failure: 'checked elsewhere' }) })

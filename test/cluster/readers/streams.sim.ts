@@ -115,7 +115,7 @@ test('no record is joined with a global table while it is rebuilt', () =>
         .to('out', text)
     await topic.put(['deleted'])
     for (const key of range(20)) await topic.put([key], 'found')
-    const { rebuilds, entries } = await start(topic, 'a', join, {
+    const { streams, rebuilds, entries } = await start(topic, 'a', join, {
       consumer: { maxPartitionFetchBytes: 1, sessionTimeoutMs: 60_000 }
     })
 
@@ -125,7 +125,11 @@ test('no record is joined with a global table while it is rebuilt', () =>
     await topic.compact()
     using _slow = cluster.inject('Fetch', { delayMs: 100 })
     cluster.sim.node('a').resume()
+    const querying = cluster
+      .until(() => rebuilds.length > 0)
+      .then(() => assert.throws(() => streams.keyValueStore('s').get('k19'), { code: 'STORE_UNAVAILABLE' }))
     for (const _ of range(6)) await send(topic, ['k19'], 'v')
+    await querying
 
     await cluster.until(async () => (await cluster.values('out')).length === 6)
     assert.deepEqual(new Set(await cluster.values('out')), new Set(['found']))
@@ -217,5 +221,20 @@ test("a store on disk is reused after a reassignment that keeps its changelog's 
     const { rebuilds, entries } = await start(topic, 'a', table, { stateDir: '/state' })
     await send(topic, ['last'], 'v')
     assert.deepEqual([rebuilds, entries()], [[], await topic.table()])
+  })
+})
+
+test('a checkpoint without leader epochs, as 0.9 wrote it, opens without a rebuild', (t) => {
+  const storage = new DurableStorage()
+  t.mock.method(StateFolder.prototype, 'openTask', async () => storage)
+
+  return withTopic(async (topic) => {
+    const before = await start(topic, 'a', table, { stateDir: '/state' })
+    await send(topic, range(5), 'v')
+    await before.streams.close()
+    storage.details('s').leaderEpochs = []
+
+    const { rebuilds, entries } = await start(topic, 'a', table, { stateDir: '/state' })
+    assert.deepEqual([rebuilds, entries().size], [[], 5])
   })
 })

@@ -40,6 +40,7 @@ export class FakeLake {
   readonly objects = new Map<string, Buffer>()
   readonly tables = new Map<string, { metadata: TableMetadata; 'metadata-location': string }>()
   vended: object = {}
+  warehouse = 's3://lake'
   #versions = 0
 
   handle(request: HttpRequest): HttpResponse {
@@ -80,7 +81,7 @@ export class FakeLake {
     const found = this.tables.get(name)
     const store = (metadata: TableMetadata): HttpResponse =>
       reply(200, this.tables.set(name, { metadata, 'metadata-location': `v${++this.#versions}` }).get(name))
-    const identity = { uuid: `uuid${this.#versions}`, location: `s3://lake/${name}`, nowMs: 0 }
+    const identity = { uuid: `uuid${this.#versions}`, location: `${this.warehouse}/${name}`, nowMs: 0 }
     if (last === '') return found ? reply(409) : store(firstMetadata(given, identity))
     if (found === undefined) return reply(404)
     if (body === undefined) return reply(200, { ...found, ...this.vended })

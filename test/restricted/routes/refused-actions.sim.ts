@@ -94,6 +94,16 @@ scenario('a refused skip copies no record, and a refused deletion deletes no top
   assert.deepEqual(topics.sort(), ['no topic a', 'no topic b'])
 })
 
+scenario('an export without Read and an import without Write respond with 403', async (teams) => {
+  await teams.cluster.createTopics({ a: 1 })
+  await teams.cluster.kafka.producer().send('a', { value: 'v' })
+  await teams.allow('shop', 'DESCRIBE TOPIC a')
+  const clients = connect(teams, 'shop')
+  const exported = await visit(clients, 'GET /api/topics/a/export')
+  const imported = await visit(clients, 'POST /api/topics/a/import', { lines: '{"value":"v"}' })
+  assert.deepEqual([exported.status, imported.status], [403, 403])
+})
+
 scenario('an export that is never read closes its consumer when the caller has gone', async (teams) => {
   await teams.cluster.createTopics({ a: 1 })
   await teams.cluster.kafka.producer().send('a', { value: 'v' })

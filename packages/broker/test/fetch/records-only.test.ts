@@ -63,7 +63,13 @@ test('an old consumer gets exactly the due records with any fetch size, and reac
   for (const bytes of [1, 150, 1 << 20]) {
     const values = ['a', 'b', 'c', 'd']
     assert.deepEqual(await readAll(await broker.connect(), 'batches', bytes), { values, offset: highWatermark })
-    assert.deepEqual((await readAll(await broker.connect(), 'records', bytes)).values, values)
+
+    const rskafka = await broker.connect()
+    await rskafka.call(ApiVersionsRequest, ApiVersionsResponse, 3, {
+      clientSoftwareName: 'rskafka',
+      clientSoftwareVersion: '0.6.0'
+    })
+    assert.deepEqual((await readAll(rskafka, 'records', bytes)).values, values)
   }
 })
 

@@ -207,9 +207,14 @@ test('a log that has copied gaps fetches from a new leader only if that one has 
   }
 })
 
-test('an unfinished copy that is elected makes followers with more keys copy it again', async () => {
+test('an unfinished copy that is elected makes followers with more keys copy it again', async (t) => {
   const elected = await openUnfinished()
+  const logged = t.mock.method(elected.world.logger, 'log').mock
   elected.node.place({ leader: 1, isr: [1], leaderEpoch: 4 })
+  assert.match(
+    logged.calls.map((call) => call.arguments).join('\n'),
+    /WARN.*leads with an unfinished copy of a compacted log, which ends at offset 5/
+  )
   const { respond, waiting } = await openFollower(OUT_OF_SYNC, COMPACTED)
   await respond({ highWatermark: 3, unknownTaggedFields: reportCompaction(elected.log) })
   assert.equal(waiting[0].body.topics[0].partitions[0].fetchOffset, 0)

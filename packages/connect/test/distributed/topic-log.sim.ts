@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
+import { statusRecords } from '../../src/distributed/status-state.ts'
+import { StatusStore } from '../../src/distributed/status-store.ts'
 import { LogBacking } from '../../src/offsets/log-backing.ts'
 import { ALL_RUNNING, SOURCE, Workers } from './workers.ts'
 
@@ -72,6 +74,19 @@ test('a worker reads the partitions that are added to its topic', () =>
     await cluster.admin.createPartitions({ t: { totalCount: 3 } })
     await write('b', 2)
     await cluster.until(() => keys() === 'ab', 35_000)
+  }))
+
+test('a worker reads a partition that is added to its status topic', () =>
+  withCluster({ topics: { t: 1 } }, async (cluster) => {
+    const { world } = cluster.machine('worker')
+    const worker = { 'status.storage.topic': 't' }
+    const store = new StatusStore({ world, kafka: cluster.connect(world), worker, clientId: 'w', workerId: 'w' })
+    await store.start()
+
+    await cluster.admin.createPartitions({ t: { totalCount: 2 } })
+    const record = statusRecords.topic('orders', { connector: 'c', task: 0 }, 1)
+    await cluster.kafka.producer().send('t', { ...record, partition: 1 })
+    await cluster.until(() => store.state.hasTopic('c', 'orders'), 35_000)
   }))
 
 test('a worker forgets the entries of a topic that was recreated with fewer partitions', () =>

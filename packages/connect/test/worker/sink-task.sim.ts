@@ -733,3 +733,15 @@ scenario('a partial revocation commits both the partitions that move and those t
   assert.deepEqual([first.writtenValues(), second.writtenValues()], [[1, 1, 2], [2]])
   assert.deepEqual([offsets.get('wide-0')?.offset, offsets.get('wide-1')?.offset], [2, 2])
 })
+
+scenario('an idle sink renews its committed offsets', async (bench, cluster) => {
+  await start(bench, ['1'])
+  await untilCommitted(bench, 1)
+  const commits = cluster.inject('OffsetCommit', {})
+  await bench.settle()
+  assert.equal(commits.count, 0)
+
+  cluster.sim.jumpWallClocks(2 * 3_600_000)
+  await bench.settle()
+  assert.deepEqual([commits.count, await committed(bench)], [1, 1])
+})

@@ -227,6 +227,13 @@ test("Apicurio 2's global id is in a header, or before the payload", async () =>
   await assert.rejects(async () => reader.toConnect(Buffer.alloc(10), 't'), DataError)
 })
 
+test('Avro names may have letters outside ASCII', async () => {
+  const avro = converter('confluent.connect.avro')
+  const schema = { type: 'STRUCT', name: '가게.고객', fields: [{ name: '이름', schema: { type: 'INT32' } }] } as const
+  const read = await avro.toConnect(await avro.fromConnect(schema, { 이름: 1 }, 't'), 't')
+  assert.deepEqual([read.schema?.name, payload(read)], [schema.name, '{"이름":1}'])
+})
+
 test('an Avro namespace may have the dashes of a topic prefix, but a name may not', async () => {
   const avro = converter('confluent.connect.avro')
   const schema = { type: 'STRUCT', name: 'my-shop.Value', fields: [{ name: 'n', schema: { type: 'INT32' } }] } as const

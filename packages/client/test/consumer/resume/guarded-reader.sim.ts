@@ -130,32 +130,57 @@ for (const isLoading of [true, false]) {
     }))
 }
 
+function openParkingLog({ kafka }: SimulatedCluster) {
+  const options = { cluster: kafka.consumer()[INSPECT].cluster, jobsTopic: 'jobs', groupId: 'g' }
+  const log = new ParkingLog({ ...options, createReader: (settings) => kafka.consumer(settings) })
+  const state = {
+    owner: '',
+    deliveryCount: 1,
+    topicId: 'id',
+    asideTopicId: undefined,
+    partition: 0,
+    offset: 0,
+    leaderEpoch: 0,
+    timestamp: 0,
+    timestampType: 'CreateTime'
+  } as const
+  const producer = kafka.producer()
+  const write = async (id: string, isFinished = false): Promise<void> => {
+    const { topic, key, value, headers } = log.encode(
+      id,
+      isFinished ? undefined : { id, state, key: null, value: null, headers: [] }
+    )
+    await producer.send(topic, { key, value, headers })
+  }
+  const { signal } = new AbortController()
+  return { log, write, signal }
+}
+
+test('a queue worker forgets a parked job that an unclean election has lost', () =>
+  withCluster({ brokerCount: 3 }, async (cluster) => {
+    const topic = 'jobs.set-aside'
+    await cluster.admin.createTopics([
+      { name: 'jobs', replicasAssignments: { 0: [1] } },
+      { name: topic, replicasAssignments: { 0: [2, 3] } }
+    ])
+    const { log, write, signal } = openParkingLog(cluster)
+    await write('a')
+    await cluster.stopBroker(3)
+    await write('lost')
+    await log.catchUp(signal)
+    assert.ok(log.entries.has('lost'))
+
+    await cluster.stopBroker(2)
+    await cluster.restartBroker(3)
+    await cluster.admin.electLeaders('UNCLEAN', [{ topic, partition: 0 }])
+    for (const id of 'bc') await write(id)
+    await log.catchUp(signal)
+    assert.deepEqual([...log.entries.keys()], [...'abc'])
+  }))
+
 test('a queue worker forgets a parked job whose tombstone it has missed', () =>
   withCluster({ settings, topics: { jobs: 1, 'jobs.set-aside': 1 } }, async (cluster) => {
-    const { kafka } = cluster
-    const options = { cluster: kafka.consumer()[INSPECT].cluster, jobsTopic: 'jobs', groupId: 'g' }
-    const log = new ParkingLog({ ...options, createReader: (settings) => kafka.consumer(settings) })
-    const state = {
-      owner: '',
-      deliveryCount: 1,
-      topicId: 'id',
-      asideTopicId: undefined,
-      partition: 0,
-      offset: 0,
-      leaderEpoch: 0,
-      timestamp: 0,
-      timestampType: 'CreateTime'
-    } as const
-    const producer = kafka.producer()
-    const write = async (id: string, isFinished = false): Promise<void> => {
-      const { topic, key, value, headers } = log.encode(
-        id,
-        isFinished ? undefined : { id, state, key: null, value: null, headers: [] }
-      )
-      await producer.send(topic, { key, value, headers })
-    }
-    const { signal } = new AbortController()
-
+    const { log, write, signal } = openParkingLog(cluster)
     await write('finished')
     await log.catchUp(signal)
     await write('finished', true)
