@@ -6,8 +6,8 @@
 const SMALLEST = 16 * 1024
 /** A response may hold thousands of buffers below this size, so their size classes are finer. Larger classes double. */
 const FINE_STEPS_BELOW = 128 * 1024
-/** Pooled memory that is unused for this long is freed. */
-export const UNUSED_MEMORY_MS = 30_000
+/** Pooled memory that is unused for this long is freed. A job that runs every five minutes still finds its buffers. */
+export const UNUSED_MEMORY_MS = 330_000
 
 /** The unused buffers of one size. The last one is taken first, so those at the start have waited longest. */
 interface FreeList {

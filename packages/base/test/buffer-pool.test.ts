@@ -31,11 +31,11 @@ test('buffers of an earlier size give way to those that are needed now', () => {
   assert.equal(pool.take(64 * KIB), larger)
 })
 
-test('a pool drops the buffers that were unused for 30 s, and has room for new ones', () => {
+test('a pool drops the buffers that were unused for 330 s, and has room for new ones', () => {
   const pool = new BufferPool(32 * KIB)
   const [unused, used] = [pool.take(1), pool.take(1)]
   for (const buffer of [unused, used]) pool.release(buffer)
-  for (let nowMs = 0; nowMs <= 30_000; nowMs += 5_000) {
+  for (let nowMs = 0; nowMs <= 330_000; nowMs += 5_000) {
     pool.trim(nowMs)
     assert.equal(pool.take(1), used)
     pool.release(used)
@@ -43,8 +43,8 @@ test('a pool drops the buffers that were unused for 30 s, and has room for new o
   const [first, second] = [pool.take(1), pool.take(1)]
   assert.ok(first === used && second !== unused)
   for (const buffer of [first, second]) pool.release(buffer)
-  pool.trim(35_000)
-  pool.trim(64_999)
+  pool.trim(335_000)
+  pool.trim(664_999)
   assert.ok(pool.take(1) === second && pool.take(1) === first)
 })
 

@@ -1,49 +1,30 @@
-// Returns the memory of a load to the system when the server has been idle for a while. The pools have dropped their
-// buffers by then, but an idle process has no full collection that would free them, and glibc keeps freed memory that
-// lies below a block in use.
+// Returns the memory of a load to the system while the server is idle. The pools drop their unused buffers, but an idle
+// process has no full collection that would free them, and glibc keeps freed memory that lies below a block in use.
 const { performance } = process.getBuiltinModule('node:perf_hooks')
-const v8 = process.getBuiltinModule('node:v8')
 
-const CHECK_MS = 5000
-/** The last pool drops its buffers 45 s after a load. */
-const IDLE_CHECKS = 10
-/** Pools that a light load still uses are looked at again after five minutes. */
-const LIGHT_LOAD_CHECKS = 60
+export const CHECK_MS = 180_000
+/** By the last of these releases, the pools have dropped the buffers of the load (UNUSED_MEMORY_MS). */
+const RELEASES_AFTER_GROWTH = 3
 const IDLE_UTILIZATION_MAX = 0.05
-/** Less memory is not worth a pause of the event loop. */
+/** Less memory is not worth a collection. */
 const GAIN_BYTES_MIN = 16 * 1024 * 1024
-/** A full collection takes about a ms for each MB of the heap. */
-const COLLECTED_BYTES_MAX = 128 * 1024 * 1024
 /** V8 frees the collected buffers on another thread. */
 const SWEEP_MS = 500
 
-/** Returns a function to call on any sign of work. It starts checks, which end when there is no memory to return. */
-export function watchLoads(server = thisServer()) {
+export function releaseMemoryWhenIdle(server = thisServer()) {
   let settledBytes = server.residentBytes()
   let holdsBuffers = false
-  let isWatching = false
-  let idleChecks = 0
-  const check = () => {
-    idleChecks = server.utilization() < IDLE_UTILIZATION_MAX ? idleChecks + 1 : 0
-    const hasGrown = server.residentBytes() > settledBytes + GAIN_BYTES_MIN
-    if (!hasGrown && !holdsBuffers) isWatching = false
-    else if (idleChecks < (hasGrown ? IDLE_CHECKS : LIGHT_LOAD_CHECKS)) setTimeout(check, CHECK_MS).unref()
-    else server.release(onReleased)
-  }
-  const onReleased = () => {
+  let releasesDue = 0
+  setInterval(async () => {
+    if (server.residentBytes() > settledBytes + GAIN_BYTES_MIN) releasesDue = RELEASES_AFTER_GROWTH
+    const isIdle = server.utilization() < IDLE_UTILIZATION_MAX
+    if (!isIdle || (releasesDue === 0 && !holdsBuffers)) return
+
+    releasesDue = Math.max(0, releasesDue - 1)
+    await server.release()
     settledBytes = server.residentBytes()
     holdsBuffers = server.bufferBytes() > GAIN_BYTES_MIN
-    start()
-  }
-  const start = () => {
-    isWatching = true
-    idleChecks = 0
-    server.utilization()
-    setTimeout(check, CHECK_MS).unref()
-  }
-  return () => {
-    if (!isWatching) start()
-  }
+  }, CHECK_MS).unref()
 }
 
 export function thisServer() {
@@ -57,12 +38,10 @@ export function thisServer() {
       since = performance.eventLoopUtilization()
       return performance.eventLoopUtilization(since, before).utilization
     },
-    release(onDone) {
-      if (v8.getHeapStatistics().used_heap_size < COLLECTED_BYTES_MAX) collectGarbage('regular')
-      setTimeout(() => {
-        trimAllocator()
-        onDone()
-      }, SWEEP_MS).unref()
+    async release() {
+      await collectIncrementally()
+      await new Promise((resolve) => setTimeout(resolve, SWEEP_MS).unref())
+      trimAllocator()
     }
   }
 }
@@ -76,12 +55,16 @@ function memoryUsage() {
   }
 }
 
-/** The flavor `last-resort` also releases the empty pages of the heap, but takes three times as long. */
-export function collectGarbage(flavor) {
-  v8.setFlagsFromString('--expose-gc')
-  const gc = process.getBuiltinModule('node:vm').runInNewContext('globalThis.gc')
-  v8.setFlagsFromString('--no-expose-gc')
-  gc?.({ type: 'major', execution: 'sync', flavor })
+/**
+ * A measurement is the only way to request an incremental collection, which V8 starts within 20 s. Unlike `gc()`, it
+ * keeps the hidden classes that have no instance, and therefore the optimised code that refers to them.
+ */
+async function collectIncrementally() {
+  try {
+    await process.getBuiltinModule('node:vm').measureMemory()
+  } catch {
+    // Bun and Deno lack this function, and collect on their own schedule.
+  }
 }
 
 function trimAllocator() {

@@ -1,7 +1,7 @@
 // Keeps the heap of a running server small, and its collections out of the way. V8 refuses cached code once one of
 // these flags is set, so launch.mjs loads this file after the start. Flags on Node's command line would need a second
 // start of Node, a quarter of a broker's start.
-import { collectGarbage, watchLoads } from './idle-memory.mjs'
+import { CHECK_MS, releaseMemoryWhenIdle } from './idle-memory.mjs'
 
 const { PerformanceObserver, performance } = process.getBuiltinModule('node:perf_hooks')
 const v8 = process.getBuiltinModule('node:v8')
@@ -22,10 +22,10 @@ const GROWTH_STEP_PERCENT = 50
 /** The full collections of a node with many partitions took half of its CPU time when its heap could grow only by half. */
 const LARGE_GROWTH_PERCENT = 150
 /**
- * V8 shrinks the heap after 8 quiet seconds, which discards most optimised code. The pools keep their buffers for this
- * time too.
+ * V8 shrinks the heap 8 s after its last full collection, which discards most optimised code. With this delay, each
+ * collection of idle-memory.mjs postpones that, so it happens only after the pools have dropped their buffers.
  */
-const SHRINK_DELAY_MS = 45_000
+const SHRINK_DELAY_MS = 2 * CHECK_MS
 const IDLE_MS = 2000
 const IDLE_UTILIZATION_MAX = 0.1
 /** A full collection of a larger heap would be a noticeable pause. */
@@ -46,17 +46,22 @@ export function keepHeapSmall() {
   v8.setFlagsFromString('--no-allocation-site-pretenuring')
   // Older releases would print an error for this flag.
   if (Number.parseInt(process.versions.node, 10) >= 26) setFlag('memory-reducer-delay-ms', SHRINK_DELAY_MS)
-  const onWork = watchLoads()
-  new PerformanceObserver(() => {
-    adjust()
-    onWork()
-  }).observe({ entryTypes: ['gc'] })
+  new PerformanceObserver(adjust).observe({ entryTypes: ['gc'] })
+  releaseMemoryWhenIdle()
   const began = performance.eventLoopUtilization()
   setTimeout(() => {
     const isIdle = performance.eventLoopUtilization(began).utilization < IDLE_UTILIZATION_MAX
-    // V8 would return the garbage of the start only after half a minute.
-    if (isIdle && v8.getHeapStatistics().used_heap_size < COLLECTED_BYTES_MAX) collectGarbage('last-resort')
+    // V8 would return the garbage of the start only after minutes.
+    if (isIdle && v8.getHeapStatistics().used_heap_size < COLLECTED_BYTES_MAX) shrinkHeap()
   }, IDLE_MS).unref()
+}
+
+/** The flavor `last-resort` also releases the empty pages of the heap. */
+function shrinkHeap() {
+  v8.setFlagsFromString('--expose-gc')
+  const gc = process.getBuiltinModule('node:vm').runInNewContext('globalThis.gc')
+  v8.setFlagsFromString('--no-expose-gc')
+  gc?.({ type: 'major', execution: 'sync', flavor: 'last-resort' })
 }
 
 /**

@@ -1,90 +1,105 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { type TestContext, test } from 'node:test'
+import { BufferPool, createPrng } from '@odradek/base'
 
 const MODULE = new URL('../bin/idle-memory.mjs', import.meta.url).href
-const { watchLoads } = await import(MODULE)
+const { releaseMemoryWhenIdle } = await import(MODULE)
 const MB = 1e6
+const BASE_BYTES = 70 * MB
+/** How often a node trims its pools. */
+const STEP_SECONDS = 15
 
-/** A server whose figures the test sets. A release leaves it with its buffers and 70 MB. */
+/** A server with a real pool. A release frees its garbage, and its buffers if the pool has dropped them. */
 function watched(t: TestContext) {
-  t.mock.timers.enable({ apis: ['setTimeout'] })
-  const state = { resident: 70 * MB, buffers: 0, utilization: 0, releases: 0, checks: 0 }
-  const onWork: () => void = watchLoads({
-    residentBytes: () => state.resident,
+  t.mock.timers.reset()
+  t.mock.timers.enable({ apis: ['setInterval'] })
+  const state = { garbage: 0, buffers: 0, utilization: 0.01, releases: 0 }
+  const residentBytes = () => BASE_BYTES + state.garbage + state.buffers
+  let unusedMs = 0
+  releaseMemoryWhenIdle({
+    residentBytes,
     bufferBytes: () => state.buffers,
-    utilization: () => {
-      state.checks++
-      return state.utilization
-    },
-    release: (onDone: () => void) => {
+    utilization: () => state.utilization,
+    release() {
       state.releases++
-      state.resident = 70 * MB + state.buffers
-      onDone()
+      state.garbage = 0
+      if (!isPooledAfter(unusedMs - STEP_SECONDS * 1000)) state.buffers = 0
     }
   })
-  const releasesAfter = (seconds: number): number => {
-    for (let second = 0; second < seconds; second++) t.mock.timers.tick(1000)
-    return state.releases
+  const load = (bytes: { garbage: number; buffers: number }): void => {
+    Object.assign(state, bytes)
+    unusedMs = 0
   }
-  return { state, onWork, releasesAfter }
+  const wait = async (minutes: number): Promise<void> => {
+    for (let seconds = 0; seconds < minutes * 60; seconds += STEP_SECONDS) {
+      unusedMs += STEP_SECONDS * 1000
+      t.mock.timers.tick(STEP_SECONDS * 1000)
+      await Promise.resolve()
+    }
+  }
+  return { state, residentBytes, load, wait }
 }
 
-test('a server releases memory once, 50 s after a load, and then has no timer', (t) => {
-  const { state, onWork, releasesAfter } = watched(t)
-  Object.assign(state, { resident: 290 * MB, utilization: 0.3 })
-  onWork()
-  assert.equal(releasesAfter(600), 0)
+function isPooledAfter(ms: number): boolean {
+  const pool = new BufferPool(MB)
+  const buffer = pool.take(1)
+  pool.release(buffer)
+  pool.trim(0)
+  pool.trim(ms)
+  return pool.take(1) === buffer
+}
+
+test('buffers outlast pauses of five minutes; all memory returns within ten, and the collections then end', async (t) => {
+  for (let seed = 1; seed <= 40; seed++) {
+    const random = createPrng(seed)
+    const { state, residentBytes, load, wait } = watched(t)
+    await wait(random.below(12) / 4)
+    // Each alone is a reason to release: the garbage, or buffers that a light load keeps in use.
+    const bytes = random.pick([
+      { garbage: 40 * MB, buffers: 10 * MB },
+      { garbage: 0, buffers: 90 * MB }
+    ])
+    for (let loads = random.between(1, 6); loads > 0; loads--) {
+      load(bytes)
+      await wait(5)
+      assert.equal(state.buffers, bytes.buffers, `seed ${seed}`)
+    }
+
+    await wait(5)
+    assert.equal(residentBytes(), BASE_BYTES, `seed ${seed}`)
+    const { releases } = state
+    await wait(30)
+    assert.equal(state.releases, releases, `seed ${seed}`)
+  }
+})
+
+test('a busy server releases nothing until it is idle', async (t) => {
+  const { state, residentBytes, load, wait } = watched(t)
+  state.utilization = 0.3
+  load({ garbage: 200 * MB, buffers: 0 })
+  await wait(60)
+  assert.equal(state.releases, 0)
+
   state.utilization = 0.01
-  assert.deepEqual([releasesAfter(49), releasesAfter(1), releasesAfter(10)], [0, 1, 1])
-  const { checks } = state
-  assert.equal(releasesAfter(3600), 1)
-  assert.deepEqual(state.checks, checks)
+  await wait(3)
+  assert.equal(residentBytes(), BASE_BYTES)
 })
 
-test('a server that has not grown releases nothing', (t) => {
-  const { onWork, releasesAfter } = watched(t)
-  onWork()
-  assert.equal(releasesAfter(3600), 0)
+test('a server that has hardly grown releases nothing', async (t) => {
+  const { state, load, wait } = watched(t)
+  load({ garbage: 10 * MB, buffers: 0 })
+  await wait(60)
+  assert.equal(state.releases, 0)
 })
 
-test('buffers that a light load has kept are released after its end', (t) => {
-  const { state, onWork, releasesAfter } = watched(t)
-  Object.assign(state, { resident: 150 * MB, buffers: 50 * MB })
-  onWork()
-  assert.deepEqual([releasesAfter(50), releasesAfter(299)], [1, 1])
-  state.buffers = 0
-  assert.equal(releasesAfter(1), 2)
-  assert.equal(releasesAfter(3600), 2)
-  assert.deepEqual(state.resident, 70 * MB)
-})
-
-const hasGlibc = 'glibcVersionRuntime' in (process.report.getReport() as { header: object }).header
-const canTrim = hasGlibc && process.getBuiltinModule('node:ffi') !== undefined
-
-test('a release returns freed buffers that lie between buffers in use', { skip: !canTrim }, () => {
-  // Blocks below 128 KiB have no mapping of their own.
-  const program = `import { thisServer } from '${MODULE}'
-    let buffers = Array.from({ length: 1000 }, () => Buffer.allocUnsafeSlow(100_000).fill(1))
-    const before = process.memoryUsage.rss()
-    buffers = buffers.filter((_, index) => index % 20 === 19)
-    const alive = setInterval(() => buffers.length, 60_000)
-    thisServer().release(() => {
-      console.log(before - process.memoryUsage.rss())
-      clearInterval(alive)
-    })`
-  const { stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
-    encoding: 'utf8',
-    timeout: 60_000
-  })
-  assert.ok(Number(stdout) > 50 * MB, `${stdout}${stderr}`)
-})
-
-test('a server starts where /proc is hidden, so that Node cannot determine its memory', () => {
-  const program = `import { watchLoads } from '${MODULE}'
-    const fail = () => { throw new Error('ENOENT: no such file or directory, uv_resident_set_memory') }
+test('a server survives where /proc is hidden, or where the runtime cannot measure its memory', () => {
+  const program = `import { releaseMemoryWhenIdle, thisServer } from '${MODULE}'
+    const fail = () => { throw new Error('not available') }
     process.memoryUsage = Object.assign(fail, { rss: fail })
-    watchLoads()()`
+    process.getBuiltinModule('node:vm').measureMemory = fail
+    releaseMemoryWhenIdle()
+    thisServer().release()`
   const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
     encoding: 'utf8',
     timeout: 60_000

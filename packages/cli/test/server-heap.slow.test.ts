@@ -101,3 +101,51 @@ test('a short pause after a load starts no collection that would discard optimis
   )
   assert.deepEqual([stdout, stderr], ['', ''])
 })
+
+const IDLE_MEMORY = new URL('../bin/idle-memory.mjs', import.meta.url)
+const hasGlibc = 'glibcVersionRuntime' in (process.report.getReport() as { header: object }).header
+const canTrim = hasGlibc && process.getBuiltinModule('node:ffi') !== undefined
+
+test('a release keeps optimised code whose class has no instance, and prints no warning', () => {
+  const { stdout, stderr } = serve(
+    `const { thisServer } = await import('${IDLE_MEMORY}')
+    // A large heap is not shrunk after the start.
+    globalThis.state = Array.from({ length: 1e5 }, () => new Array(100).fill(0))
+    class Request { size = 1 }
+    const readSize = (request) => request.size
+    const handle = () => readSize(new Request());
+    %PrepareFunctionForOptimization(readSize)
+    for (let count = 0; count < 50; count++) handle();
+    %OptimizeFunctionOnNextCall(readSize)
+    handle()
+    const garbage = (() => new WeakRef({}))()
+    const alive = setInterval(handle, 60_000)
+    await setImmediate()
+    await thisServer().release()
+    clearInterval(alive)
+    console.log(garbage.deref(), %ActiveTierIsTurbofan(readSize))`,
+    ['--allow-natives-syntax', '--no-memory-reducer']
+  )
+  assert.deepEqual([stdout, stderr], ['undefined true\n', ''])
+})
+
+test('a release returns freed buffers that lie between buffers in use', { skip: !canTrim }, () => {
+  // Blocks below 128 KiB have no mapping of their own.
+  const { stdout } = serve(`const { thisServer } = await import('${IDLE_MEMORY}')
+    let buffers = Array.from({ length: 1000 }, () => Buffer.allocUnsafeSlow(100_000).fill(1))
+    const before = process.memoryUsage.rss()
+    buffers = buffers.filter((_, index) => index % 20 === 19)
+    const alive = setInterval(() => buffers.length, 60_000)
+    await thisServer().release()
+    clearInterval(alive)
+    console.log(before - process.memoryUsage.rss())`)
+  assert.ok(Number(stdout) > 50 * MiB, stdout)
+})
+
+test('a pending release does not delay the exit', () => {
+  const { stdout } = serve(`const { thisServer } = await import('${IDLE_MEMORY}')
+    const garbage = (() => new WeakRef({}))()
+    thisServer().release()
+    process.on('exit', () => console.log(garbage.deref()))`)
+  assert.equal(stdout, '{}\n')
+})

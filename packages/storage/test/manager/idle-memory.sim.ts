@@ -12,7 +12,7 @@ setFlagsFromString('--expose-gc')
 const collectGarbage: () => void = runInNewContext('gc')
 const MIB = 1024 * 1024
 
-test('a node keeps its buffers under load, and nothing refers to them 40 s after the load', async () => {
+test('a node keeps its buffers for five minutes after a load, and nothing refers to them a minute later', async () => {
   const used: WeakRef<ArrayBufferLike>[] = []
   let kept: unknown
   await simulate({ seed: 'idle' }, async (sim) => {
@@ -36,9 +36,10 @@ test('a node keeps its buffers under load, and nothing refers to them 40 s after
     }
     // The reader leaves a range that was read ahead.
     for (const offset of [0, 2]) (await sim.complete(Promise.resolve(log.read(offset, { maxBytes: MIB })))).release?.()
+    await sim.advance(300_000)
     assert.deepEqual(tail.sizeInBytes, 6 * MIB)
     assert.deepEqual(ahead.usedBytes, MIB)
-    await sim.advance(40_000)
+    await sim.advance(60_000)
     assert.deepEqual(tail.sizeInBytes, 2 * MIB)
     assert.equal(ahead.usedBytes, 0)
     buffers.take = take
