@@ -590,6 +590,13 @@ export interface UnreadReport {
 /** A leader ignores further readers of a partition. */
 const READERS_MAX = 1000
 const READER_HEADER_BYTES = 12
+/** A partition with readers counts as up to 18 of the 25,000 elements that a broker accepts in a request by default. */
+const UNREAD_QUERIES_MAX = 1000
+
+/** Divides the partitions of one leader into requests that it accepts. */
+export function splitUnreadQueries<T>(partitions: readonly T[]): T[][] {
+  return [...Map.groupBy(partitions, (_, index) => Math.floor(index / UNREAD_QUERIES_MAX)).values()]
+}
 
 /** Each value is a float64, and NaN means that it is not reported. */
 function encodeNumbers(values: readonly (number | undefined)[]): Buffer {

@@ -1,5 +1,5 @@
 // Counts the lag of this coordinator's groups on topics with delayed delivery, where offsets do not measure it. Each
-// scrape sends one request to each leader of such partitions, and none if the groups read no such topic.
+// scrape asks each leader of such partitions, and sends no request if the groups read no such topic.
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { CONFIG_RESOURCE_TOPIC, type MetadataImage } from '@odradek/metadata'
 import {
@@ -8,6 +8,7 @@ import {
   ListOffsetsResponse,
   ListOffsetsTimestamp,
   readUnreadReport,
+  splitUnreadQueries,
   unreadQueryField
 } from '@odradek/protocol'
 import type { World } from '@odradek/world'
@@ -44,7 +45,9 @@ export async function countDelayedLags(broker: Sources, peers: Peers): Promise<C
 
   await Promise.all(
     Array.from(byLeader, ([leader, own]) =>
-      leader === broker.nodeId ? countLocally(broker, own) : askLeader(broker.world, peers.get(leader), own)
+      leader === broker.nodeId
+        ? countLocally(broker, own)
+        : Promise.all(splitUnreadQueries(own).map((part) => askLeader(broker.world, peers.get(leader), part)))
     )
   )
   return (topic, partition, offset) => {

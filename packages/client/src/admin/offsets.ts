@@ -13,6 +13,7 @@ import {
   MetadataResponse,
   type PartitionReader,
   readUnreadReport,
+  splitUnreadQueries,
   type UnreadReport,
   unreadQueryField
 } from '@odradek/protocol'
@@ -56,8 +57,6 @@ const CONSUMER_REPLICA_ID = -1
 const DEBUGGING_REPLICA_ID = -2
 /** The first version of ListOffsets with tagged fields. */
 const FLEXIBLE_VERSION = 6
-/** A query with readers counts as up to 18 of the 25,000 elements that a broker accepts in a request by default. */
-const READER_QUERIES_MAX = 1000
 
 /** The special timestamps of ListOffsets, each with the first version that supports it. */
 const specs = {
@@ -91,10 +90,8 @@ function forget(cluster: Cluster, partitions: ReadonlyMap<string, TopicPartition
 function toLeadersByVersion(cluster: Cluster, wanted: ReadonlyMap<string, OffsetQuery>): Router {
   const route = toLeaders(cluster, wanted)
   const requiredVersion = (key: string): number => encodeOffsetSpec((wanted.get(key) as OffsetQuery).spec).minVersion
-  const withinLimit = (keys: string[]): string[][] => {
-    if (keys.every((key) => wanted.get(key)?.readers === undefined)) return [keys]
-    return [...Map.groupBy(keys, (_, index) => Math.floor(index / READER_QUERIES_MAX)).values()]
-  }
+  const withinLimit = (keys: string[]): string[][] =>
+    keys.every((key) => wanted.get(key)?.readers === undefined) ? [keys] : splitUnreadQueries(keys)
   return async (keys, signal) => {
     const { batches, errors } = await route(keys, signal)
     return {
