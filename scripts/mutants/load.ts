@@ -174,25 +174,11 @@ export const loadMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/world/test/node/tuning/low-water.test.ts', title: 'a mark expires' }
   },
   {
-    name: 'load: the budget of a read turn never grows',
-    breaks: 'other work does not starve heavy connections',
-    file: 'packages/world/src/node/tuning/read-turns.ts',
-    edits: [['const BUDGET_STEP = 1.1', 'const BUDGET_STEP = 1']],
-    killedBy: { file: 'packages/world/test/node/tuning/read-turns.test.ts', title: 'over a quarter of the time' }
-  },
-  {
-    name: 'load: every connection waits for a read turn',
-    breaks: 'only heavy connections wait',
-    file: 'packages/world/src/node/tuning/read-turns.ts',
-    edits: [['(hasRoom || !isHeavy)', 'hasRoom']],
-    killedBy: { file: 'packages/world/test/node/tuning/read-turns.test.ts', title: 'connections that deliver little' }
-  },
-  {
-    name: 'load: a server does not tune its reads',
-    breaks: 'a small request does not wait for all bulk data',
-    file: 'packages/server/src/server-world.ts',
-    edits: [['tunesReads: true', 'tunesReads: false']],
-    killedBy: { file: 'packages/server/test/server-world.test.ts', title: 'tunes its reads' }
+    name: 'load: a server ignores the switch of the socket tuning',
+    breaks: 'an operator can turn the tuning off',
+    file: 'packages/server/src/run-server.ts',
+    edits: [["config.get('odradek.socket.tuning.enable')", 'true']],
+    killedBy: { file: 'packages/server/test/run-server.test.ts', title: 'the socket tuning and its metric follow' }
   },
   {
     name: 'load: a connection does not report its missing bytes',
@@ -203,20 +189,6 @@ export const loadMutants: readonly Mutant[] = [
       file: 'packages/transport/test/server-connection.test.ts',
       title: 'how many bytes the current frame lacks'
     }
-  },
-  {
-    name: 'load: a socket that waits for its turn is still read',
-    breaks: 'a small request does not wait for all bulk data',
-    file: 'packages/world/src/node/socket.ts',
-    edits: [['return this.mayRead', 'return !this.isPaused']],
-    killedBy: { file: 'packages/world/test/node/tuning/read-tuning.test.ts', title: 'not read before its turn' }
-  },
-  {
-    name: 'load: resuming a socket skips the wait for its turn',
-    breaks: 'heavy connections are read in rotation',
-    file: 'packages/world/src/node/socket.ts',
-    edits: [['if (this.#reads.mayRead) this.#socket.resume()', 'this.#socket.resume()']],
-    killedBy: { file: 'packages/world/test/node/tuning/read-tuning.test.ts', title: 'not read before its turn' }
   },
   {
     name: 'load: a closed socket keeps its large send buffer',

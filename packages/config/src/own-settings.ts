@@ -259,6 +259,10 @@ const ofBrokers = {
   'odradek.services.listener.names': list(
     'The listeners whose users the console, the schema registry and the HTTP service accept. The first one with TLS provides the certificate. If unset, the node chooses them and logs its choice.'
   ),
+  'odradek.socket.tuning.enable': flag(
+    true,
+    'Saves CPU time on Linux: the kernel collects the small pieces of a large request, and zero copy gets large send buffers. It has no effect on an embedded broker.'
+  ),
   'odradek.throttle.earlier.rates': {
     ...text(
       'The previous throttle rates of a broker, as LEADER,FOLLOWER, saved by a command with --throttle. The controller restores them when the reassignments finish.'

@@ -116,8 +116,9 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     copy: options.writeLog
   })
   const watchesDisk = config.get('odradek.disk.stall.ms') > 0
+  const tunesSockets = config.get('odradek.socket.tuning.enable')
   const stalls = new StallWatch(
-    createServerWorld({ logger, disk: options.disk, usesMachineFiles: true, watchesDisk }),
+    createServerWorld({ logger, disk: options.disk, usesMachineFiles: true, watchesDisk, tunesSockets }),
     threadCpuMs
   )
   const { world } = stalls

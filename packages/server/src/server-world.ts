@@ -1,7 +1,7 @@
 import type { World } from '@odradek/world'
 import { createNodeWorld, LoopWatch, type NodeWorldOptions } from '@odradek/world/node'
 
-/** The World for a broker that runs in a dedicated process, with zero copy, tuned reads and disk stall detection. */
+/** The World for a broker that runs in a dedicated process, with zero copy and disk stall detection. */
 export function createServerWorld({
   watchesDisk = true,
   ...options
@@ -9,7 +9,6 @@ export function createServerWorld({
   return createNodeWorld({
     ...options,
     zeroCopy: true,
-    tunesReads: true,
     createDiskWatch: watchesDisk ? (logger) => new LoopWatch({ logger }) : undefined
   })
 }

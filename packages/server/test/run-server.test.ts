@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import childProcess from 'node:child_process'
 import { readdirSync, statSync, writeFileSync, writeSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { OdradekError } from '@odradek/base'
@@ -11,7 +12,8 @@ import { developmentProperties } from '@odradek/config'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
 import { freePort } from '@odradek/testkit/ports'
-import { createMemoryDisk } from '@odradek/world/node'
+import type { World } from '@odradek/world'
+import { createMemoryDisk, createRuntimeMetrics } from '@odradek/world/node'
 import { runNode } from '../src/broker-child.ts'
 import { untilStopped } from '../src/connect/worker-command.ts'
 import { notifyStarted, startDaemon } from '../src/daemon.ts'
@@ -220,3 +222,47 @@ test('a node with cores that has served fails with a broker that cannot return, 
   await Promise.all([assert.rejects(running, { code: 'BROKER_ENDED' }), children[0].exit()])
   assert.equal(await isInUse(spare), false)
 })
+
+for (const [setting, isTuned] of [
+  [undefined, true],
+  ['false', false]
+] as const) {
+  test(`the socket tuning and its metric follow odradek.socket.tuning.enable: ${setting ?? 'unset'}`, {
+    skip: process.platform !== 'linux' && 'needs Linux'
+  }, async (t) => {
+    const { run, start, pass } = setUp(t)
+    start.mockImplementation(async ({ world }: BrokerServerOptions): Promise<never> => {
+      await receiveInTwoPieces(world, () => pass(10))
+      throw new Error('received')
+    })
+    const measure = createRuntimeMetrics()
+    const before = measure().odradek_socket_tuning_wait_seconds_total
+    const overrides = new Map(setting && [['odradek.socket.tuning.enable', setting]])
+    await assert.rejects(run({ overrides }), /received/)
+    assert.equal(measure().odradek_socket_tuning_wait_seconds_total > before, isTuned)
+  })
+}
+
+/** The rest of a large frame is sent after its first, small piece has been read. */
+async function receiveInTwoPieces({ network }: World, between: () => Promise<void>): Promise<void> {
+  const [read, closed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  let missingBytes = 100_000
+  const listener = await network.listen({ host, port: 0 }, (socket) =>
+    socket.setHandlers({
+      missingBytes: () => missingBytes,
+      onData({ length }) {
+        missingBytes -= length
+        read.resolve()
+      },
+      onDrain() {},
+      onEnd() {},
+      onClose: () => closed.resolve()
+    })
+  )
+  const peer = connect(listener.port, host)
+  peer.write(Buffer.alloc(100))
+  await read.promise.then(between)
+  peer.end(Buffer.alloc(missingBytes))
+  await closed.promise
+  await listener.close()
+}

@@ -54,11 +54,8 @@ export interface NodeWorldOptions {
    * broker.
    */
   zeroCopy?: boolean
-  /**
-   * Reads accepted sockets in turns, and with low-water marks. It uses node:ffi too, and assumes that no application
-   * shares the event loop.
-   */
-  tunesReads?: boolean
+  /** Gives accepted sockets low-water marks, and large send buffers for zero copy. It uses node:ffi too. */
+  tunesSockets?: boolean
   /**
    * With a watch, the default disk runs operations on the event loop only while the node is busy, and a watchdog thread
    * reports a hung operation on standard output.
@@ -88,7 +85,7 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
     random: nodeRandom,
     disk: options.disk ?? createNodeDisk(logger, { zeroCopy: options.zeroCopy, watch }),
     machineDisk: options.usesMachineFiles === true ? createNodeDisk() : undefined,
-    network: createNodeNetwork(logger, { isService: options.isService, tunesReads: options.tunesReads }),
+    network: createNodeNetwork(logger, { isService: options.isService, tunesSockets: options.tunesSockets }),
     codecThreads,
     kerberos,
     kerberosPrincipal: environmentProperties(process.env).get('sun.security.krb5.principal'),

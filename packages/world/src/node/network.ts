@@ -36,14 +36,14 @@ function recordServiceConnection(socket: NodeSocket): Socket {
   return socket
 }
 
-export function createNodeNetwork(logger: Logger, { isService = false, tunesReads = false } = {}): Network {
+export function createNodeNetwork(logger: Logger, { isService = false, tunesSockets = false } = {}): Network {
   const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES)
   const resolver = new Resolver()
   // The HTTP modules need megabytes, and most processes never use them.
   let http: Promise<Pick<Network, 'request'>> | undefined
   return {
     listen: (options, onConnection) =>
-      listen(options, (socket) => onConnection(tunesReads ? socket.tuneReads() : socket), { logger, scratch }),
+      listen(options, (socket) => onConnection(tunesSockets ? socket.tune() : socket), { logger, scratch }),
     connect(options) {
       const connecting = connect(options, { scratch, resolver })
       return isService ? connecting.then(recordServiceConnection) : connecting

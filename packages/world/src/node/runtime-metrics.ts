@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { monitorEventLoopDelay, PerformanceObserver, performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 import { zeroCopy } from './linux-calls.ts'
+import { lowWaterMarks } from './tuning/low-water.ts'
 
 const NANOS_PER_SECOND = 1e9
 const LAG_SAMPLE_MS = 20
@@ -50,6 +51,7 @@ export function createRuntimeMetrics(machineShare = 1): () => Record<string, num
       jvm_gc_collection_seconds_count: collections.count,
       jvm_gc_collection_seconds_sum: collections.ms / 1000,
       odradek_zero_copy_bytes_total: zeroCopy.sentBytes,
+      odradek_socket_tuning_wait_seconds_total: lowWaterMarks.waitedMs / 1000,
       ...linuxMetrics()
     }
     delay.reset()

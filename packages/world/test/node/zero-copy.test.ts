@@ -137,8 +137,17 @@ function limitSendBuffer(kernel: Kernel): { sizeBytes: number } {
 test('a region that fills the send buffer enlarges it, and continues without a copy', async (t) => {
   const { kernel, socket, lend } = setUp(t).open()
   limitSendBuffer(kernel)
-  socket.write([lend(0, 600_000)])
+  socket.tune().write([lend(0, 600_000)])
   assert.deepEqual([kernel.received.map(({ length }) => length), kernel.pending], [[5000, 595_000], []])
+})
+
+test('a socket without tuning keeps the size of its send buffer', async (t) => {
+  const { kernel, socket, lend } = setUp(t).open()
+  const buffer = limitSendBuffer(kernel)
+  socket.write([lend()])
+  await kernel.finish()
+  assert.equal(buffer.sizeBytes, 5000)
+  assert.ok(Buffer.concat(kernel.received).equals(CONTENT.subarray(0, 20_000)))
 })
 
 test('a closed socket leaves its large send buffer to the next one', async (t) => {
@@ -146,7 +155,7 @@ test('a closed socket leaves its large send buffer to the next one', async (t) =
   for (let count = 0; count <= LARGE_BUFFERS_MAX; count++) {
     const { kernel, socket, lend } = open()
     const buffer = limitSendBuffer(kernel)
-    socket.write([lend()])
+    socket.tune().write([lend()])
     assert.equal(buffer.sizeBytes, 8 * 1024 * 1024, `socket ${count}`)
     socket.destroy()
     await turn()

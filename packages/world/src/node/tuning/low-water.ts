@@ -1,6 +1,8 @@
 // Lets the kernel collect part of a large frame before it wakes the event loop (SO_RCVLOWAT). librdkafka sends each TLS
 // record of one or two kilobytes by itself, so a node that keeps up would wake for every few of them.
-import type { Timers } from '../../ports.ts'
+import type { Clock, Timers } from '../../ports.ts'
+import { nodeClock, realTimers } from '../clock.ts'
+import { type LinuxCalls, loadLinuxCalls } from '../linux-calls.ts'
 
 /** Only a smaller read starts a mark. A peer that sends large pieces would gain nothing, and lose some throughput. */
 const SMALL_READ_BYTES = 8 * 1024
@@ -29,11 +31,16 @@ function markFor(missingBytes: number, isTls: boolean): number {
 }
 
 export class LowWaterMarks {
+  /** How long the sockets have had a mark, in total. */
+  waitedMs = 0
+  readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #timers: Pick<Timers, 'schedule'>
   readonly #marks = new Map<MarkedSocket, number>()
+  #countedUntilMs = 0
   #isExpiryDue = false
 
-  constructor(timers: Pick<Timers, 'schedule'>) {
+  constructor(clock: Pick<Clock, 'monotonicMs'>, timers: Pick<Timers, 'schedule'>) {
+    this.#clock = clock
     this.#timers = timers
   }
 
@@ -42,6 +49,7 @@ export class LowWaterMarks {
     if (earlierMark === NO_MARK && bytes >= SMALL_READ_BYTES) return
     const mark = markFor(missingBytes, socket.isTls)
     if (mark === earlierMark || !socket.setMark(mark)) return
+    this.#countWaits()
     if (mark === NO_MARK) this.#marks.delete(socket)
     else this.#marks.set(socket, mark)
 
@@ -56,6 +64,23 @@ export class LowWaterMarks {
       socket.setMark(NO_MARK)
       socket.poll()
     }
+    this.#countWaits()
     this.#marks.clear()
   }
+
+  /** Called before the number of marks changes. */
+  #countWaits(): void {
+    const nowMs = this.#clock.monotonicMs()
+    this.waitedMs += this.#marks.size * (nowMs - this.#countedUntilMs)
+    this.#countedUntilMs = nowMs
+  }
+}
+
+/** Shared by all nodes of the process. */
+export const lowWaterMarks = new LowWaterMarks(nodeClock, realTimers)
+let calls: LinuxCalls | string | undefined
+
+export function setLowWater(descriptor: number, bytes: number): boolean {
+  calls ??= loadLinuxCalls()
+  return typeof calls !== 'string' && calls.setSocketOption(descriptor, 'lowWater', bytes)
 }

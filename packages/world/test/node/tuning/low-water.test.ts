@@ -8,7 +8,10 @@ const TLS_RECORD_BYTES = 16_384
 /** A socket whose kernel wakes the event loop once it has as many bytes as the mark. */
 function setUp(isTls: boolean) {
   const timers: { delayMs: number; callback: () => void }[] = []
-  const marks = new LowWaterMarks({ schedule: (delayMs, callback) => timers.push({ delayMs, callback }) as never })
+  const clock = { nowMs: 1000, monotonicMs: () => clock.nowMs }
+  const marks = new LowWaterMarks(clock, {
+    schedule: (delayMs, callback) => timers.push({ delayMs, callback }) as never
+  })
   const socket = {
     isTls,
     mark: 1,
@@ -35,7 +38,7 @@ function setUp(isTls: boolean) {
     assert.equal(readBytes, frameBytes, 'the last byte wakes the event loop')
     return wakeUps
   }
-  return { marks, socket, timers, receive }
+  return { clock, marks, socket, timers, receive }
 }
 
 test('a frame of 1 MB in packets of 1 KB takes few wake-ups', () => {
@@ -73,4 +76,18 @@ test('a mark expires, and the socket is then polled again', () => {
     timers.pop()?.callback()
     assert.deepEqual([socket.mark, socket.polls], [1, polls])
   }
+})
+
+test('the waiting time is the sum over all sockets, until each mark is removed or expires', () => {
+  const { clock, marks, socket, timers } = setUp(false)
+  marks.onRead(socket, 1000, 500_000)
+  clock.nowMs += 3
+  marks.onRead({ ...socket }, 1000, 500_000)
+  clock.nowMs += 7
+  marks.onRead(socket, 500_000, 0)
+  clock.nowMs += 40
+  timers.pop()?.callback()
+  clock.nowMs += 1000
+  marks.onRead(socket, 1000, 500_000)
+  assert.equal(marks.waitedMs, 10 + 47)
 })

@@ -10,7 +10,7 @@ import { createNodeWorld } from '@odradek/world/node'
 import { certificates } from '../certificates.ts'
 import { turn } from '../mocks.ts'
 
-const { network } = createNodeWorld({ logLevel: 'OFF', tunesReads: true })
+const { network } = createNodeWorld({ logLevel: 'OFF', tunesSockets: true })
 const CONTENT = createPrng(1).bytes(6_000_000)
 const needsLinux = { skip: process.platform !== 'linux' && 'needs Linux' }
 
