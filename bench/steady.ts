@@ -13,7 +13,7 @@ import { type BulkWork, COLUMNS, type Load, measure, type Sample } from './stead
 import { isSteady } from './warm/steady.ts'
 
 const WARM_TURN_SECONDS = 10
-/** A warm cluster still gets a short turn, because V8 discards the optimised code of a node that is idle for 45 s. */
+/** A warm cluster still gets a short turn, because V8 discards the optimised code of a node that has been idle. */
 const KEEP_WARM_SECONDS = 1
 const REPORT_FILE = join(import.meta.dirname, 'results/steady.md')
 

@@ -27,6 +27,7 @@ const EXCEPTIONS: Readonly<Record<string, readonly [count: number, why: string]>
   'connect/src/rest/api.ts': [1, 'redacts a value'],
   'odradek/src/commands/cluster-events.ts': [1, 'escapes control characters'],
   'operations/src/typed-values.ts': [1, "parses a user's input"],
+  'protocol/src/reader.ts': [1, 'tests the name of a protocol message'],
   'protocol/src/schema.ts': [1, 'tests the name of a protocol message'],
   'security/src/sasl/oauthbearer-server.ts': [1, 'parses a SASL message'],
   'security/src/sasl/scram-server.ts': [2, 'parses SASL messages'],
