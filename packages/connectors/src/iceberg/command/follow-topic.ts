@@ -116,6 +116,7 @@ async function open(world: World, options: FollowOptions, resumedAt?: TableConte
     log: (message) => reporter.warn(message),
     reject: (record, error) => badRecords.reject((record as ReadRecord).original, error),
     flushRejected: () => badRecords.flush(),
+    // The reader holds a truncate back until a broker confirms that all partitions are assigned.
     countPartitions: async () => consumer.assignment().length,
     isInOrder: (record) => hasOwnTimestamp(consumer, record, consumer.assignment()),
     endOffset: async (partition) =>

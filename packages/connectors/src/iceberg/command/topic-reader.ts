@@ -155,7 +155,8 @@ export class TopicReader {
     const { clock } = this.#environment.world
     if (clock.monotonicMs() < this.#assignAtMs) return
 
-    const partitions = await this.#listPartitions()
+    // The command outlasts the deletion of its topic, and a later lookup finds the partitions that this one misses.
+    const partitions = await this.#listPartitions({ mayBeStale: true })
     const known = new Set(consumer.assignment().map(({ partition }) => partition))
     const added = partitions.filter(({ partition }) => !known.has(partition))
     if (added.length > 0) {
@@ -169,11 +170,14 @@ export class TopicReader {
     this.#assignAtMs = clock.monotonicMs() + NEW_PARTITIONS_MS
   }
 
-  /** The consumer's own list may be minutes old. */
-  async #listPartitions(): Promise<SinkPartition[]> {
+  /** The consumer's own list may be minutes old, so it cannot show that the topic has not grown. */
+  async #listPartitions({ mayBeStale = false } = {}): Promise<SinkPartition[]> {
     const { consumer, losses, topic } = this.#options
     const isFirst = consumer.assignment().length === 0
     const described = isFirst ? undefined : await losses?.admin.describeTopics([topic]).outcomes()
+    const error = described?.errors.get(topic)
+    if (error !== undefined && !mayBeStale) throw error
+
     const partitions = described?.values.get(topic)?.partitions ?? (await consumer.partitionsFor(topic))
     return partitions.map(({ partition }) => ({ topic, partition }))
   }
