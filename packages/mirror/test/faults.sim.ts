@@ -1,6 +1,6 @@
 // MirrorMaker while records are refused, topics are denied or deleted, requests fail, and clusters have just started.
 import assert from 'node:assert/strict'
-import { CHECKPOINTS, EXACTLY_ONCE, type Flow, OFFSETS, offsetKey, scenario } from './flow.ts'
+import { CHECKPOINTS, EXACTLY_ONCE, type Flow, OFFSETS, OFTEN, offsetKey, scenario } from './flow.ts'
 
 const WITH_ACLS = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -263,3 +263,38 @@ scenario("a limit on the age of records that the target's administrator has set 
   await flow.west.sleep(5000)
   assert.equal(await readAgeLimit(flow, 'west.a'), '4000')
 })
+
+const QUICK_COMPACTION = {
+  'log.cleaner.backoff.ms': '200',
+  'log.cleaner.min.cleanable.ratio': '0',
+  'log.initial.task.delay.ms': '0',
+  'log.roll.ms': '500',
+  'log.cleaner.delete.retention.ms': '2000'
+}
+
+scenario(
+  'a worker that missed the tombstone of an offset does not resume from that offset',
+  async (flow) => {
+    const key = offsetKey('a')
+    const hasKey = async () => (await flow.east.read(OFFSETS)).some(({ rawKey }) => String(rawKey) === key)
+    await flow.storeOffset(key, { offset: 1 })
+    await flow.createTopic('other', '1')
+    await flow.start(OFTEN)
+    await flow.expectCopy('other', '1')
+
+    {
+      using _cut = flow.east.cutOff('mirror')
+      await flow.east.sleep(8000)
+      await flow.east.kafka.producer().send(OFFSETS, { key, value: null })
+      for (let round = 0; await hasKey(); round++) {
+        assert.ok(round < 30, 'the tombstone is removed')
+        await flow.east.sleep(1000)
+        await flow.storeOffset(offsetKey('unused'), { offset: round })
+      }
+    }
+
+    await flow.createTopic('a', 'abc')
+    await flow.expectCopy('a', 'abc')
+  },
+  QUICK_COMPACTION
+)
