@@ -3,7 +3,7 @@ import { applicationExitMutants } from './application-exits.ts'
 import { applicationMutants } from './applications.ts'
 import { applyMutants } from './apply.ts'
 import { backupMutants } from './backups.ts'
-import { clientMutants } from './client.ts'
+import { clientMutants, droppedStreamMutants } from './client.ts'
 import { connectCompactionMutants } from './connect-compaction.ts'
 import { connectLookupMutants } from './connect-lookups.ts'
 import { coordinatorMutants } from './coordinators.ts'
@@ -15,7 +15,7 @@ import { evidenceMutants } from './evidence.ts'
 import { failoverMutants } from './failover.ts'
 import { handoverMutants } from './handovers.ts'
 import { httpMutants } from './http.ts'
-import { icebergMutants } from './iceberg.ts'
+import { icebergMutants, icebergPublicationMutants } from './iceberg.ts'
 import { irreversibleStepMutants } from './irreversible-steps.ts'
 import { keptRetryMutants } from './kept-retries.ts'
 import { loadMutants } from './load.ts'
@@ -42,7 +42,7 @@ import { ruleMutants } from './rules.ts'
 import { scheduleMutants } from './schedules.ts'
 import { serviceListenerMutants } from './service-listeners.ts'
 import { stallMutants } from './stalls.ts'
-import { storageMutants } from './storage.ts'
+import { storageMutants, syncMutants } from './storage.ts'
 import { changelogMutants, streamsMutants } from './streams.ts'
 import { testSecurityMutants } from './test-security.ts'
 import { tieredMutants } from './tiered.ts'
@@ -69,6 +69,9 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...restrictedMutants,
   ...ruleMutants,
   ...backupMutants,
+  ...syncMutants,
+  ...icebergPublicationMutants,
+  ...droppedStreamMutants,
   ...pipelineMutants,
   ...applicationMutants,
   ...coordinatorMutants,

@@ -85,5 +85,40 @@ export const backupMutants: readonly Mutant[] = [
       file: 'packages/backup/test/restore-plan.test.ts',
       title: 'a plan has exactly the findings of its situation'
     }
+  },
+  {
+    name: 'backups: the last copy of a lost log gets no hold',
+    breaks: 'the last copy of lost records is kept',
+    file: 'packages/backup/src/backup/plan.ts',
+    edits: [['if (topics.length > 0) holds.push({ backup, topics })', '']],
+    killedBy: { file: 'packages/backup/test/backup-plan.test.ts', title: 'a diverged log is lost' }
+  },
+  {
+    name: 'backups: a hold is reported but not stored',
+    breaks: 'the last copy of lost records is kept',
+    file: 'packages/backup/src/backup/backup.ts',
+    edits: [['await archive.hold(backup, topics)', 'void 0']],
+    killedBy: { file: 'packages/backup/test/backup/holds.sim.ts', title: 'a lost topic is held' }
+  },
+  {
+    name: 'backups: pruning ignores a hold',
+    breaks: 'the last copy of lost records is kept',
+    file: 'packages/backup/src/prune/plan.ts',
+    edits: [["if (backup.isHeld) reasons.push('held')", '']],
+    killedBy: { file: 'packages/backup/test/prune-plan.test.ts', title: 'every held backup is kept' }
+  },
+  {
+    name: 'backups: a partition without the marker of a commit counts as complete',
+    breaks: 'T1',
+    file: 'packages/backup/src/backup/cut.ts',
+    edits: [[' || producer?.currentTransactionStartOffset !== undefined', '']],
+    killedBy: { file: 'packages/backup/test/backup/cut.test.ts', title: 'the marker of a commit never arrives' }
+  },
+  {
+    name: 'backups: a partition with unknown producers counts as having its marker',
+    breaks: 'T1',
+    file: 'packages/backup/src/backup/cut.ts',
+    edits: [['producers === undefined || ', '']],
+    killedBy: { file: 'packages/backup/test/backup/cut.test.ts', title: 'the marker of a commit never arrives' }
   }
 ]

@@ -1,4 +1,4 @@
-import type { MutantsBySimulation } from './mutant.ts'
+import type { Mutant, MutantsBySimulation } from './mutant.ts'
 
 export const clientMutants: MutantsBySimulation = {
   'test/cluster/months/months.sim.ts': [
@@ -60,3 +60,36 @@ export const clientMutants: MutantsBySimulation = {
     }
   ]
 }
+
+export const droppedStreamMutants: readonly Mutant[] = [
+  {
+    name: 'a poll skips the records of a dropped stream',
+    breaks: 'G2',
+    file: 'packages/client/src/consumer/consumer.ts',
+    edits: [['this.#slot.holder?.releaseUndelivered()', '']],
+    killedBy: {
+      file: 'packages/client/test/consumer/second-reader.test.ts',
+      title: 'a poll returns the records that a dropped stream has buffered'
+    }
+  },
+  {
+    name: 'a run skips the records of a dropped stream',
+    breaks: 'G2',
+    file: 'packages/client/src/consumer/reader-slot.ts',
+    edits: [['this.holder?.releaseUndelivered()', '']],
+    killedBy: {
+      file: 'packages/client/test/consumer/second-reader.test.ts',
+      title: 'continues at the first unfinished record of a dropped stream'
+    }
+  },
+  {
+    name: 'a loop skips the records of a dropped stream',
+    breaks: 'G2',
+    file: 'packages/client/src/consumer/run/stream.ts',
+    edits: [['if (!this.#hasRead) this.#engine.slot.holder?.releaseUndelivered()', '']],
+    killedBy: {
+      file: 'packages/client/test/consumer/second-reader.test.ts',
+      title: 'continues at the first unfinished record of a dropped stream'
+    }
+  }
+]

@@ -1,4 +1,4 @@
-import type { MutantsBySimulation } from './mutant.ts'
+import type { Mutant, MutantsBySimulation } from './mutant.ts'
 
 export const icebergMutants: MutantsBySimulation = {
   'test/iceberg/generations.sim.ts': [
@@ -128,3 +128,62 @@ export const icebergMutants: MutantsBySimulation = {
     }
   ]
 }
+
+export const icebergPublicationMutants: readonly Mutant[] = [
+  {
+    name: 'iceberg: staged rows are committed to the visible branch',
+    breaks: 'I3',
+    file: 'packages/connectors/src/iceberg/generations/staging.ts',
+    edits: [['[name === undefined ? update : {', '[update, name === undefined ? update : {']],
+    killedBy: { file: 'test/iceberg/generations.sim.ts', title: 'an abandoned generation loses its branch and files' }
+  },
+  {
+    name: 'iceberg: a commit is conditional on only one head',
+    breaks: 'I1',
+    file: 'packages/connectors/src/iceberg/table/rest-catalog.ts',
+    edits: [['found.push(...generationBranches(base, updates).map(ref))', '']],
+    killedBy: { file: 'test/iceberg/generations.sim.ts', title: 'is conditional on the head of the staging branch too' }
+  },
+  {
+    name: 'iceberg: a new column is not backfilled',
+    breaks: 'I1',
+    file: 'packages/connectors/src/iceberg/table-changes.ts',
+    edits: [['plan.backfill !== undefined', 'false']],
+    killedBy: { file: 'test/iceberg/generations.sim.ts', title: 'a new column with a default is backfilled' }
+  },
+  {
+    name: 'iceberg: rows from before a backfill are committed after it',
+    breaks: 'I1',
+    file: 'packages/connectors/src/iceberg/generations/tracker.ts',
+    edits: [['hasOtherColumns || ', '']],
+    killedBy: { file: 'test/iceberg/generations.sim.ts', title: 'before another task swapped or backfilled' }
+  },
+  {
+    name: 'iceberg: a truncate is published without the rest of its transaction',
+    breaks: 'I3',
+    file: 'packages/connectors/src/iceberg/sink.ts',
+    edits: [['!table.isDraft && findTransactionId(record) !== undefined', 'false']],
+    killedBy: { file: 'test/iceberg/publication.sim.ts', title: 'a task that stops during a reload keeps the old rows' }
+  },
+  {
+    name: 'iceberg: a stale task publishes its draft',
+    breaks: 'I1',
+    file: 'packages/connectors/src/iceberg/reload.ts',
+    edits: [['!isDeepStrictEqual(describe(table.metadata), describe(this.#base))', 'false']],
+    killedBy: { file: 'test/iceberg/publication.sim.ts', title: 'a stale task cannot publish its reload' }
+  },
+  {
+    name: 'iceberg: a published draft keeps the truncated rows',
+    breaks: 'I1',
+    file: 'packages/connectors/src/iceberg/reload.ts',
+    edits: [['truncates: true', 'truncates: false']],
+    killedBy: { file: 'test/iceberg/publication.sim.ts', title: 'a lone truncate is published after three seconds' }
+  },
+  {
+    name: 'iceberg: the command uses a cached partition count after a failed lookup',
+    breaks: 'a truncate is applied only in its order',
+    file: 'packages/connectors/src/iceberg/command/topic-reader.ts',
+    edits: [['error !== undefined && !mayBeStale', 'false']],
+    killedBy: { file: 'test/iceberg/grown-topic.sim.ts', title: 'the command does not take a failed lookup' }
+  }
+]

@@ -1,4 +1,4 @@
-import type { MutantsBySimulation } from './mutant.ts'
+import type { Mutant, MutantsBySimulation } from './mutant.ts'
 
 export const storageMutants: MutantsBySimulation = {
   'packages/storage/test/recovery/crash.sim.ts': [
@@ -81,3 +81,46 @@ export const storageMutants: MutantsBySimulation = {
     }
   ]
 }
+
+export const syncMutants: readonly Mutant[] = [
+  {
+    name: 'an unsynced time index counts as durable',
+    breaks: 'D2',
+    file: 'packages/storage/src/segment/segment.ts',
+    edits: [[' || times.synced < times.count', '']],
+    killedBy: {
+      file: 'packages/storage/test/segment/segment.test.ts',
+      title: 'counts as durable only after its own sync'
+    }
+  },
+  {
+    name: 'a move swaps in a copy with unsynced records',
+    breaks: 'D2',
+    file: 'packages/storage/src/manager/log-move.ts',
+    edits: [['(future.logEndOffset)\n    await future.flush()', '(future.logEndOffset)']],
+    killedBy: {
+      file: 'packages/storage/test/recovery/power-loss.sim.ts',
+      title: 'records that were synced just before the swap of a move'
+    }
+  },
+  {
+    name: 'a compacted log writes its next segment before the previous one is synced',
+    breaks: 'O2',
+    file: 'packages/storage/src/log/partition-log.ts',
+    edits: [['return syncSegment(this, previous)', 'return undefined']],
+    killedBy: {
+      file: 'packages/storage/test/recovery/power-loss.sim.ts',
+      title: 'a compacted log loses only its end in a power loss'
+    }
+  },
+  {
+    name: 'retention deletes a segment of a tiered topic before it checkpoints the start offset',
+    breaks: 'S1',
+    file: 'packages/storage/src/log/retention.ts',
+    edits: [['isMovingStart && log.config.isRemoteStorageEnabled', 'false']],
+    killedBy: {
+      file: 'packages/storage/test/recovery/power-loss.sim.ts',
+      title: 'retention checkpoints the start offset before it deletes a segment'
+    }
+  }
+]

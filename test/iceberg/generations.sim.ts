@@ -444,3 +444,25 @@ test('a row with an omitted TOAST value may change its key twice, with a commit 
   await run(lake, topic.put(moved).records)
   assert.deepEqual(await run(lake, topic.delete(2).put({ id: 3, text: 'large' }).records), topic.rows)
 })
+
+test('a new column with a default is backfilled in the existing rows', async () => {
+  const [lake, topic] = [new VirtualLake(), loaded({ id: 1 }, { id: 2 })]
+  await run(lake, topic.records)
+  const rows = await run(lake, topic.addColumn('n', 7).put({ id: 3, n: 8 }).records)
+  assert.deepEqual(
+    rows.map(({ n }) => n),
+    [7, 7, 8]
+  )
+})
+
+test('a commit to the visible table is conditional on the head of the staging branch too', async () => {
+  const [lake, topic] = [new VirtualLake(), loaded({ id: 0 })]
+  await run(lake, topic.records)
+  const late = await lake.open(CDC, { progress: { ends: assert.fail, positions: assert.fail } })
+  await late.write(...topic.put({ id: 1 }).records)
+
+  const staged = topic.load([{ id: 3 }]).records.filter(({ partition }) => partition === 0)
+  lake.before(isCommit, () => run(lake, staged))
+  await late.commit()
+  assert.deepEqual([late.rewinds, await lake.ids()], [1, [0]])
+})

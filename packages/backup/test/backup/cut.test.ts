@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import { encodeBatch, RecordBatch, TransactionLogValue } from '@odradek/protocol'
+import { simulate } from '@odradek/testkit'
 import { partial } from '@odradek/testkit/partial'
 import { createNodeWorld } from '@odradek/world/node'
 import { takeCut } from '../../src/backup/cut.ts'
@@ -12,8 +13,8 @@ const VERSION = Buffer.alloc(2)
 const PREPARE_COMMIT = 2
 const COMPLETE_COMMIT = 4
 
-function encodeState(transactionStatus: number): RecordBatch {
-  const value = Buffer.concat([VERSION, TransactionLogValue.encode({ transactionStatus }, 0)])
+function encodeState(transactionStatus: number, more: Partial<TransactionLogValue> = {}): RecordBatch {
+  const value = Buffer.concat([VERSION, TransactionLogValue.encode({ ...more, transactionStatus }, 0)])
   return new RecordBatch(encodeBatch({ baseOffset: 0, records: [{ key: VERSION, value }] }), 0)
 }
 
@@ -52,4 +53,32 @@ test('a cut waits for the markers of a commit, even without the transaction logs
     const [orders] = await cutGrowingLogs(topics, markerOffset)
     assert.ok(orders.cut < markerOffset && markerOffset < orders.end, 'the backup contains the marker')
   }
+})
+
+test('a partition fails if the marker of a commit never arrives, or if its producers are unknown', async () => {
+  const topics = ['marked', 'unmarked', 'unknown']
+  const transactionPartitions = topics.map((topic) => ({ topic, partitionIds: [0] }))
+  const batches = [encodeState(PREPARE_COMMIT, { producerId: 7, transactionPartitions })]
+  const read = () => [{ batches }]
+  const copies = [...topics, 'unrelated', TRANSACTION_STATE_TOPIC].map((topic) =>
+    partial<PartitionCopy>({
+      source: { key: `${topic}-0`, name: { topic }, listed: {}, noteEpoch() {}, read, listOffset: () => 1 },
+      unlessUnavailable: (work: () => unknown) => work()
+    })
+  )
+
+  const respondWith = (entries: [string, object][]) => () => ({ outcomes: () => ({ values: new Map(entries) }) })
+  const admin = {
+    listOffsets: respondWith(copies.map(({ source }) => [source.key, { offset: 1 }])),
+    describeProducers: respondWith([
+      ['marked-0', [{ producerId: 6, currentTransactionStartOffset: 0 }, { producerId: 7 }]],
+      ['unmarked-0', [{ producerId: 7, currentTransactionStartOffset: 0 }]]
+    ])
+  }
+  await simulate({ seed: 1 }, async (sim) => {
+    await sim.complete(takeCut(partial<Job>({ admin, cluster: { world: sim.node('backup').world } }), copies, {}))
+  })
+
+  const failed = copies.filter(({ failure }) => failure !== undefined).map(({ source }) => source.name.topic)
+  assert.deepEqual(failed, ['unmarked', 'unknown'])
 })

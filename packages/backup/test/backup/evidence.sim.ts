@@ -1,8 +1,6 @@
 // An increment has evidence for its base, or copies again.
 import assert from 'node:assert/strict'
-import { posix } from 'node:path'
 import { backUp, openArchive, release, verify } from '@odradek/backup'
-import type { Disk } from '@odradek/world'
 import { type BackupFixture, FOLDER } from '../support/backup-fixture.ts'
 import {
   COMPACTED,
@@ -21,34 +19,7 @@ import {
   write
 } from '../support/backup-steps.ts'
 import { blockedBy } from '../support/findings.ts'
-
-/** The node is its own controller, so its leader epochs go back with its files. */
-const ONE_NODE = { isCombined: true }
-
-async function whileStopped(fixture: BackupFixture, work: (disk: Disk) => Promise<void>): Promise<void> {
-  const [broker] = fixture.cluster.brokers
-  broker.node.kill()
-  await work(broker.node.restart().disk)
-  await fixture.sleep(300)
-  broker.boot()
-  while (!broker.isUp) await fixture.sleep(100)
-}
-
-/** Copies the node's files. The result puts the copy back. */
-async function copyFiles(fixture: BackupFixture): Promise<() => Promise<void>> {
-  const files = new Map<string, Buffer>()
-  await whileStopped(fixture, async (disk) => {
-    for (const path of await listFiles(disk, '/data')) files.set(path, await disk.readFile(path))
-  })
-  return () =>
-    whileStopped(fixture, async (disk) => {
-      await disk.removeTree('/data')
-      for (const [path, bytes] of files) {
-        await disk.mkdir(posix.dirname(path))
-        await disk.writeFileAtomic(path, bytes)
-      }
-    })
-}
+import { copyFiles, ONE_NODE } from '../support/rollback.ts'
 
 /** Has the second of the records `ann=1 bob=1` removed. Returns a time before that. */
 async function removeBob(fixture: BackupFixture, removal: string): Promise<number> {
@@ -648,28 +619,6 @@ for (const isFull of [false, true]) {
     { brokers: 3 }
   )
 }
-
-scenario(
-  'a lost topic is held although it is created again between two jobs with --topic',
-  async (fixture) => {
-    await create(fixture, {}, 'other')
-    const goBack = await copyFiles(fixture)
-    await create(fixture)
-    await write(fixture, 'a=1')
-    await fixture.backUp()
-    await goBack()
-
-    await fixture.backUp({ topics: ['other'] })
-    await create(fixture)
-    await fixture.backUp({ topics: ['orders'] })
-    assert.deepEqual((await fixture.backUp({ keep: { count: 1 } })).pruned, [2, 3])
-
-    await fixture.delete('orders', 'other')
-    await fixture.restore()
-    assert.match(fixture.warnings.join(), /may have lost.* --backup 1 --topic orders/)
-  },
-  ONE_NODE
-)
 
 const WITH_ACLS = {
   ...ONE_NODE,

@@ -4,6 +4,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simulate, sweepSeeds } from '@odradek/testkit'
+import { deleteOldSegments } from '../../src/index.ts'
+import { BEFORE_SWAP, Replica, replicaTest } from '../damage/replica.ts'
 import { append, appendMarker, batchOf, createLog, logConfig, NOW, openManager, settle, values } from '../support.ts'
 
 const TP = { topic: 'topic', partition: 0 }
@@ -272,3 +274,38 @@ for (const lost of ['the last write of their file', 'only the sync of their file
     ])
   })
 }
+
+sweepSeeds(
+  'records that were synced just before the swap of a move survive a power loss',
+  { seeds: 8 },
+  async (sim) => {
+    const replica = await sim.complete(Replica.open(sim, 'za'))
+    await sim.complete(replica.addDirectory())
+    replica.log.advanceLogStartOffset(1)
+    replica.before(BEFORE_SWAP, () => {
+      replica.append('bc')
+      return replica.log.flush()
+    })
+    await sim.complete(replica.move())
+
+    await sim.complete(replica.restart('power-loss'))
+    assert.deepEqual([replica.log.directory.path, await sim.complete(replica.read())], ['/other', 'abc'])
+  }
+)
+
+replicaTest(
+  'with remote storage enabled, retention checkpoints the start offset before it deletes a segment',
+  'ab|c',
+  async (replica) => {
+    const readCheckpoint = () =>
+      replica
+        .files(/log-start-offset-checkpoint$/)
+        .map((path) => replica.node.storage.peek(path))
+        .join()
+    let checkpoint = ''
+    replica.before({ operation: 'rename', path: /0\.log/ }, () => (checkpoint = readCheckpoint()))
+    await deleteOldSegments(replica.log)
+    assert.match(checkpoint, /^topic 0 2$/m)
+  },
+  { isRemoteStorageEnabled: true, retentionBytes: 1 }
+)
