@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test'
 import { connect as connectTls } from 'node:tls'
 import { createPrng } from '@odradek/base'
 import type { Socket, SocketHandlers } from '@odradek/world'
-import { createNodeWorld } from '@odradek/world/node'
+import { createNodeWorld, createRuntimeMetrics } from '@odradek/world/node'
 import { certificates } from '../certificates.ts'
 import { turn } from '../mocks.ts'
 
@@ -114,3 +114,34 @@ for (const isTls of [false, true]) {
     for (const each of [light, ...heavy]) await each.assertReceived()
   })
 }
+
+test(
+  'a socket stays paused when its mark expires, and the metric reports the wait in seconds',
+  needsLinux,
+  async (t) => {
+    const measure = createRuntimeMetrics()
+    const paused = await open(t, 100_000, false)
+    const stalled = await open(t, 5000, false)
+    const beforeSeconds = measure().odradek_socket_tuning_wait_seconds_total
+    const beganMs = performance.now()
+    paused.peer.write(CONTENT.subarray(0, 1000))
+    while (paused.receiver.filled < 1000) await turn()
+    paused.receiver.socket.pause()
+    paused.peer.write(CONTENT.subarray(1000, 100_000))
+
+    // This frame completes only when the marks expire.
+    stalled.receiver.missingBytes = () => (stalled.receiver.filled < 5000 ? 1_000_000 : 0)
+    await stalled.trickle(1000)
+    await stalled.assertReceived()
+    await turn().then(turn)
+    assert.equal(paused.receiver.filled, 1000)
+
+    // Sockets of earlier tests may still have had a mark.
+    const waitedSeconds = measure().odradek_socket_tuning_wait_seconds_total - beforeSeconds
+    const elapsedSeconds = (performance.now() - beganMs) / 1000
+    assert.ok(waitedSeconds > 0 && waitedSeconds < 100 * elapsedSeconds, `${waitedSeconds} s in ${elapsedSeconds} s`)
+
+    paused.receiver.socket.resume()
+    await paused.assertReceived()
+  }
+)
