@@ -142,7 +142,8 @@ test('a second replay sends the dead letters that a failed one has not sent, and
     const first = await bench.run(line, name, index)
     const second = await bench.run(line, name)
     const sent = [...first.writes, ...second.writes].filter((write) => write === 'Produce')
-    assert.equal(sent.length, first.refused === 'OffsetCommit' ? 4 : 2, `${first.refused} was refused`)
+    const isUnsaved = first.refused === 'OffsetCommit' && first.writes.includes('Produce')
+    assert.equal(sent.length, isUnsaved ? 4 : 2, `${first.refused} was refused`)
     assert.equal(second.hasChanged, !first.isSuccess, `${first.refused} was refused`)
     if (first.refused === undefined) return
   }

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { allMutants } from '../../../scripts/mutants/all.ts'
 import { fitToBudget, planGate } from '../../../scripts/test/budget.ts'
 import { FILE_BUDGET_SECONDS, readCosts } from '../../../scripts/test/measured/costs.ts'
+import { FULL_SUITE_TITLES } from '../../../scripts/test/tiers.ts'
 import { reportExpensiveFiles } from '../../../scripts/test/times.ts'
 
 /** The costs are multiples of the budget. */
@@ -52,7 +53,7 @@ test('the gate omits only the listed tests of an end-to-end file', () => {
   const parts = planGate(['test/iceberg/command.e2e.ts', 'test/queue/apache.e2e.ts'], readCosts())
   assert.deepEqual(
     [...parts].map(([file, { omittedTitles }]) => [file, omittedTitles]),
-    [['test/iceberg/command.e2e.ts', ['a table in S3 has one writer at a time too']]]
+    [['test/iceberg/command.e2e.ts', FULL_SUITE_TITLES['test/iceberg/command.e2e.ts']]]
   )
 })
 
