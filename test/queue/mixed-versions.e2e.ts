@@ -152,7 +152,7 @@ test('kept retries and postponed jobs run with brokers and workers of 0.9', {
     assert.deepEqual(runs, ['old 1', 'old 2', 'old 2', 'new 1', 'limited 1', 'other 1', 'limited 1'])
     assert.ok(times[5] - times[4] >= 1500)
     assert.deepEqual(
-      warnings.map((text) => /it is retried|only this worker pauses/.exec(text)?.[0]),
+      warnings.map((text) => /it is retried|only this worker pauses/.exec(text)?.[0] ?? text),
       ['it is retried', 'only this worker pauses']
     )
   })

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
-import { type AclBinding, Kafka, string } from '@odradek/client'
+import { type AclBinding, type ConsumerRecord, Kafka, string } from '@odradek/client'
 import { KafkaStreams, StreamsBuilder, type StreamsOptions, TimeWindows } from '@odradek/streams'
 import { type BrokerProcess, freePort, startBroker, temporaryDir } from '../interop/support/brokers.ts'
 import { eventually } from '../interop/support/secured.ts'
@@ -103,21 +103,27 @@ describe('window changelogs on Apache Kafka with ACLs', { timeout: 240_000 }, ()
       await setTimeout(4 * CHECK_MS)
     }
 
-    async function read(topic: string, format: (value: Buffer) => unknown): Promise<string> {
+    async function read(topic: string): Promise<ConsumerRecord[]> {
       await using consumer = kafka.consumer({ autoOffsetReset: 'earliest', isolationLevel: 'read_committed' })
       const partition = { topic, partition: 0 }
       consumer.assign([partition])
       const [end] = (await consumer.endOffsets([partition])).values()
-      const values = []
-      while ((await consumer.position(partition)) < end)
-        for (const { rawValue } of await consumer.poll(100)) values.push(rawValue === null ? 'null' : format(rawValue))
-      return values.join(' ')
+      const records = []
+      while ((await consumer.position(partition)) < end) records.push(...(await consumer.poll(100)))
+      return records
     }
+    const formatCount = (record?: ConsumerRecord): string => String(record?.rawValue?.readBigInt64BE() ?? null)
     return {
       run,
       warnings,
-      results: () => read(output, String),
-      changelog: () => read(changelog, (value) => value.readBigInt64BE())
+      results: async () => (await read(output)).map(({ rawValue }) => String(rawValue)).join(' '),
+      changelog: async () => (await read(changelog)).map(formatCount).join(' '),
+      /** The last value of each window. */
+      async windows() {
+        const entries = (await read(changelog)).filter(({ rawKey }) => rawKey?.includes('till'))
+        const byWindow = Map.groupBy(entries, ({ rawKey }) => rawKey?.toString('hex'))
+        return Array.from(byWindow.values(), (records) => formatCount(records.at(-1)))
+      }
     }
   }
 
@@ -132,7 +138,8 @@ describe('window changelogs on Apache Kafka with ACLs', { timeout: 240_000 }, ()
       await app.run([0, 0], options)
       await app.run([0, 3 * DAY], options)
       assert.equal(await app.results(), '3')
-      assert.equal(await app.changelog(), '1 2 3 1 null')
+      // The application cannot see whether the retention was changed back, so it also rewrites its open windows.
+      assert.deepEqual(await app.windows(), ['null', '1'])
       assert.deepEqual(app.warnings, [])
     })
   }
