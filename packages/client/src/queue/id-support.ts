@@ -46,6 +46,9 @@ export async function requireJobIds(cluster: Cluster): Promise<{ readonly isGuar
 
 /** True if the leader is unknown or silent, because a leader without support rejects a kept retry anyway. */
 export async function mayStoreKeptRetries(cluster: Cluster, topic: string): Promise<boolean> {
+  await cluster
+    .within('work()', { timeoutMs: TIMEOUT_MS }, (signal) => cluster.metadata([topic], { signal }))
+    .catch(() => {})
   const leader = cluster.findLeader(topic, JOB_ID_PARTITION)
   const response = leader && (await askForSupport(cluster, leader.nodeId))
   return response === undefined || hasExtension(response, ExtensionTag.KEPT_RETRIES)
