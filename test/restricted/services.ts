@@ -20,6 +20,9 @@ export interface SimulatedSite extends Site {
 
 const STORAGE = { config: 'connect-configs', offset: 'connect-offsets', status: 'connect-status' }
 
+const uncheckedTopics = (topics: readonly string[]) =>
+  Object.fromEntries(topics.map((name) => [`DESCRIBE_CONFIGS TOPIC ${name}`, 'its cleanup policy is not checked']))
+
 const connect: Program<SimulatedSite> = {
   name: 'connect',
   grants: [
@@ -29,7 +32,7 @@ const connect: Program<SimulatedSite> = {
   ],
   topics: { lines: ONE, letters: ONE },
   ownTopics: Object.fromEntries(Object.values(STORAGE).map((name) => [name, COMPACTED])),
-  unreported: { 'CREATE TOPIC lines': 'the topic exists' },
+  unreported: { 'CREATE TOPIC lines': 'the topic exists', ...uncheckedTopics(Object.values(STORAGE)) },
   prepare: ({ root }) => send(root, 'letters', 'hello'),
   async run(site) {
     const { world, brokers } = site.login
@@ -160,10 +163,11 @@ async function mirror(site: SimulatedSite, restricted: 'west' | 'east', username
   await second.stop()
 }
 
+const mirrorStorage = (alias: string) =>
+  ['odradek-configs', 'offsets', 'odradek-status'].map((kind) => `mm2-${kind}.${alias}.internal`)
+
 const mirrorTopics = (alias: string) => ({
-  ...Object.fromEntries(
-    ['odradek-configs', 'offsets', 'odradek-status'].map((kind) => [`mm2-${kind}.${alias}.internal`, COMPACTED])
-  ),
+  ...Object.fromEntries(mirrorStorage(alias).map((name) => [name, COMPACTED])),
   heartbeats: COMPACTED
 })
 
@@ -172,6 +176,7 @@ const mirrorSource: Program<SimulatedSite> = {
   grants: [{ role: 'mirror-source', names: { topic: ['orders'], group: ['billing'], target: ['east'] } }],
   ownTopics: { ...mirrorTopics('east'), 'mm2-offset-syncs.east.internal': COMPACTED },
   hiding: ['READ TOPIC orders', 'DESCRIBE GROUP billing'],
+  unreported: uncheckedTopics(mirrorStorage('east')),
   run: (site) => mirror(site, 'west', 'mirrorSource')
 }
 
@@ -179,6 +184,7 @@ const mirrorTarget: Program<SimulatedSite> = {
   name: 'mirrorTarget',
   grants: [{ role: 'mirror-target', names: { source: ['west'], group: ['billing'] } }],
   ownTopics: { ...mirrorTopics('west'), 'west.checkpoints.internal': COMPACTED },
+  unreported: uncheckedTopics(mirrorStorage('west')),
   // The reconciler would undo the copied settings of a declared topic.
   prepare: ({ cluster }) => cluster.createTopics({ 'west.orders': 1, 'west.heartbeats': 1 }),
   run: (site) => mirror(site, 'east', 'mirrorTarget')

@@ -24,12 +24,12 @@ function outlineTable(rows: string, width: number): string {
   return options.join('')
 }
 
-function outline(text: string, isHelp: boolean): string {
+function outline(output: string, isHelp: boolean): string {
+  const text = output.replace(new RegExp(`\\s+\\[${OWN_OPTION}\\]`), '')
   if (text.startsWith('usage: ') && text.includes('\noptional arguments:\n')) {
     const usage = text.slice(0, text.indexOf('\n\n') + 1)
     const entries = [...text.slice(usage.length).matchAll(ENTRY)].filter(([, title]) => title !== OWN_OPTION)
-    const kafkaUsage = usage.replace(new RegExp(`\\s+\\[${OWN_OPTION}\\]`), '')
-    return kafkaUsage + entries.map(([, title, description]) => entry(title, description)).join('')
+    return usage + entries.map(([, title, description]) => entry(title, description)).join('')
   }
 
   const table = TABLE.exec(text)
