@@ -93,5 +93,12 @@ export const copyMutants: readonly Mutant[] = [
       file: 'packages/storage/test/cleaner/removals.test.ts',
       title: 'a move that resumes after a tombstone was removed'
     }
+  },
+  {
+    name: 'a restarted follower forgets that its log was once compacted',
+    breaks: 'a repair accepts the gaps that compaction has made',
+    file: 'packages/storage/src/damage/log-damage.ts',
+    edits: [[' || hasRecord', '']],
+    killedBy: { file: 'test/cluster/copies/gaps-and-damage.sim.ts', title: 'a lost segment among gaps' }
   }
 ]

@@ -357,7 +357,8 @@ export class LogDamage {
   /** The log is or was compacted, here or on another replica. */
   get isCompacted(): boolean {
     const { config, state } = this.#log
-    return config.isCompact || Math.max(state.cleanedOffset, this.#cleanedOffset) > 0
+    const hasRecord = state.removals.id !== 0 || state.successors.endOffset > 0
+    return config.isCompact || hasRecord || Math.max(state.cleanedOffset, this.#cleanedOffset) > 0
   }
 
   get hasNotes(): boolean {
