@@ -1,10 +1,11 @@
 // A consumer group becomes a classic group again when its last member with the new protocol leaves (KIP-848). The other
 // members keep their partitions.
+import { assert } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { prepareRebalance } from '../classic/rebalance.ts'
 import type { GroupState } from '../group/group-state.ts'
 import { groupMetadataRecord } from '../group/records.ts'
-import { DONE, type GroupStep } from '../group/result.ts'
+import type { GroupStep } from '../group/result.ts'
 import { cancelTimers } from './cancel-timers.ts'
 import { assignmentBytes } from './classic-protocol.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
@@ -54,14 +55,6 @@ export function downgrade(
   const owners = members.filter(({ epoch }) => epoch > 0)
   state.downgrading.set(groupId, new Map(owners.map(({ memberId, epoch }) => [memberId, epoch])))
 
-  const rebalance = (): GroupStep => {
-    // Restoring the classic group starts the sessions of its members.
-    const classic = state.classicGroup(groupId)
-    state.downgrading.delete(groupId)
-    return needsRebalance && classic?.state === 'Stable'
-      ? prepareRebalance(state, classic, 'the last member of the consumer protocol left')
-      : DONE
-  }
   return {
     records: [...group.tombstones(), groupMetadataRecord(groupId, value)],
     response: undefined,
@@ -71,7 +64,12 @@ export function downgrade(
         return
       }
       for (const { memberId } of members) cancelTimers(state, groupId, memberId, { keepSession: true })
-      state.environment.timers.schedule(`downgrade ${groupId}`, 0, rebalance)
+      // Restoring the classic group starts the sessions of its members.
+      const classic = state.classicGroup(groupId)
+      state.downgrading.delete(groupId)
+      if (!needsRebalance || classic?.state !== 'Stable') return
+      const { records } = prepareRebalance(state, classic, 'the last member of the consumer protocol left')
+      assert(records.length === 0, 'a group with members starts its rebalance without a write')
     }
   }
 }

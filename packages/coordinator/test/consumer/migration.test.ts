@@ -238,3 +238,19 @@ test('a static member that causes a downgrade before it has an epoch is fenced, 
   assert.equal(generationId, 0)
   await group.heartbeat(memberId, generationId, 'one').expect({ errorCode: ErrorCode.ILLEGAL_GENERATION })
 })
+
+test('a downgraded group is already rebalancing when the leaving member gets its response', async () => {
+  const bench = await GroupBench.start()
+  bench.setTopics({ orders: 4 })
+  const staying = new ClassicConsumer(bench, ['orders'])
+  const last = new ConsumerClient(bench, 'c', { subscribedTopicNames: ['orders'] })
+  await settle(bench, staying, last)
+
+  const leaving = bench.group().leave({ memberId: last.memberId })
+  let seen = {}
+  leaving.whenCome(() => {
+    seen = typeOf(bench)
+  })
+  await leaving.expect({ errorCode: ErrorCode.NONE })
+  assertFields(seen, { groupType: 'classic', groupState: 'PreparingRebalance' })
+})
