@@ -23,6 +23,36 @@ export const tieredMutants: MutantsBySimulation = {
       }
     },
     {
+      name: 'tiered: a missing copy counts as expired',
+      breaks: 'S1',
+      file: 'packages/broker/src/remote/tiered-partition.ts',
+      edits: [['Infinity, segments.deletedEndOffset,', 'Infinity,']],
+      killedBy: {
+        file: 'packages/broker/test/remote/tiered-partition.sim.ts',
+        title: 'a new leader skips the expired copies'
+      }
+    },
+    {
+      name: 'tiered: a new leader forgets which copies have expired',
+      breaks: 'S1',
+      file: 'packages/broker/src/remote/metadata/remote-segments.ts',
+      edits: [['this.deletedEndOffset, before.endOffset + 1', 'this.deletedEndOffset, 0']],
+      killedBy: {
+        file: 'packages/broker/test/remote/tiered-partition.sim.ts',
+        title: 'a new leader skips the expired copies'
+      }
+    },
+    {
+      name: 'tiered: copies before lost epochs and metadata count as expired',
+      breaks: 'S1',
+      file: 'packages/broker/src/remote/tiered-partition.ts',
+      edits: [['Math.max(log.logStartOffset, segments.deletedEndOffset)', 'offset']],
+      killedBy: {
+        file: 'packages/broker/test/remote/tiered-partition.sim.ts',
+        title: 'earlier copies stay when the leader epochs'
+      }
+    },
+    {
       name: 'tiered: local retention moves the start offset',
       breaks: 'S1',
       file: 'packages/storage/src/log/retention.ts',

@@ -87,7 +87,6 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/broker/test/handlers/every-version.slow.test.ts',
   'packages/broker/test/hostile/bad-input.slow.test.ts',
   'packages/broker/test/produce/produce-ahead.slow.test.ts',
-  'packages/broker/test/remote/tiered-partition.sim.ts',
   'packages/broker/test/request/sliced-requests.slow.test.ts',
   'packages/broker/test/share/workers.slow.test.ts',
   'packages/cli/test/server-heap.slow.test.ts',

@@ -100,6 +100,21 @@ replicaTest('a start offset that is older than the leader epochs follows them', 
   assert.deepEqual(offsets(replica), [2, 4, 5])
 })
 
+replicaTest(
+  'a new leader skips the expired copies, and reports the missing copy after them',
+  'ab|cd|ef|g',
+  async (replica) => {
+    for (const index of [0, 2]) await replica.copier.copy(replica.log.state.segments[index])
+    await replica.dropLocal()
+    await replica.setState(0, 'DELETE_SEGMENT_STARTED')
+    const tiered = replica.start('leader')
+    await replica.sleep()
+    await tiered.scrub()
+    assert.deepEqual(offsets(replica), [2, 6, 7])
+    assert.deepEqual(tiered.status.lost, [span(2, 4)])
+  }
+)
+
 for (const [deleted, expected] of [
   [[0], 2],
   [[1], 0],
