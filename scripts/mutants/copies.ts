@@ -98,7 +98,14 @@ export const copyMutants: readonly Mutant[] = [
     name: 'a restarted follower forgets that its log was once compacted',
     breaks: 'a repair accepts the gaps that compaction has made',
     file: 'packages/storage/src/damage/log-damage.ts',
-    edits: [[' || hasRecord', '']],
+    edits: [[' || this.#notedCleanedOffset < this.#cleanedOffset', '']],
     killedBy: { file: 'test/cluster/copies/gaps-and-damage.sim.ts', title: 'a lost segment among gaps' }
+  },
+  {
+    name: 'an estimated record of compaction excuses a hole',
+    breaks: 'a repair accepts only the gaps that compaction has made',
+    file: 'packages/storage/src/damage/log-damage.ts',
+    edits: [['return config.isCompact ||', 'return config.isCompact || state.successors.endOffset > 0 ||']],
+    killedBy: { file: 'packages/storage/test/damage/log-damage.test.ts', title: 'set to compact but never cleaned' }
   }
 ]

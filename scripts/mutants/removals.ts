@@ -187,7 +187,7 @@ export const removalMutants: readonly Mutant[] = [
     name: 'a move forgets the removals of its log',
     breaks: 'O4',
     file: 'packages/storage/src/manager/log-move.ts',
-    edits: [['if (this.log.damage.isCompacted || this.log.state.removals.id !== 0)', 'if (false)']],
+    edits: [['if (this.log.damage.mayBeCompacted)', 'if (false)']],
     killedBy: {
       file: 'packages/storage/test/cleaner/removals.test.ts',
       title: 'only a removed tombstone changes the record'

@@ -81,6 +81,7 @@ export class LogDamage {
   #gaps: readonly OffsetSpan[] = []
   #hasUnverifiedGaps = false
   #cleanedOffset = 0
+  #notedCleanedOffset = 0
   #copiedGapCount = 0
   /** The directory that holds the segment notes. Moving the log does not move the notes. */
   #notedPath: string | undefined
@@ -357,8 +358,18 @@ export class LogDamage {
   /** The log is or was compacted, here or on another replica. */
   get isCompacted(): boolean {
     const { config, state } = this.#log
-    const hasRecord = state.removals.id !== 0 || state.successors.endOffset > 0
-    return config.isCompact || hasRecord || Math.max(state.cleanedOffset, this.#cleanedOffset) > 0
+    return config.isCompact || Math.max(state.cleanedOffset, this.#cleanedOffset) > 0
+  }
+
+  /** Also counts a record of compaction. That is not evidence of gaps, because startup may estimate it from the policy. */
+  get mayBeCompacted(): boolean {
+    const { removals, successors } = this.#log.state
+    return this.isCompacted || removals.id !== 0 || successors.endOffset > 0
+  }
+
+  /** A follower may have stored its notes before it counted the gaps that show compaction. */
+  get needsNotes(): boolean {
+    return this.isCompacted && (!this.hasNotes || this.#notedCleanedOffset < this.#cleanedOffset)
   }
 
   get hasNotes(): boolean {
@@ -395,6 +406,7 @@ export class LogDamage {
     this.#hasUnverifiedGaps = hasUnverifiedGaps
     this.#gaps = gaps
     this.#cleanedOffset = cleanedOffset
+    this.#notedCleanedOffset = cleanedOffset
     this.#notedPath = this.#log.path
   }
 
@@ -417,8 +429,9 @@ export class LogDamage {
     this.#cleanedOffset = Math.max(this.#cleanedOffset, state.cleanedOffset, cleanedOffset)
     this.#hasUnverifiedGaps = hasUnverifiedGaps
 
+    const notedCleanedOffset = this.#cleanedOffset
     const notes = formatSegmentNotes({
-      cleanedOffset: this.#cleanedOffset,
+      cleanedOffset: notedCleanedOffset,
       gaps: this.#gaps,
       hasUnverifiedGaps,
       damaged: state.segments.filter(({ damage }) => damage.length > 0).map(({ baseOffset }) => baseOffset),
@@ -426,6 +439,7 @@ export class LogDamage {
       successors
     })
     await node.world.disk.writeFileAtomic(`${path}/${SEGMENT_NOTES}`, notes, { sync })
+    this.#notedCleanedOffset = notedCleanedOffset
     this.#notedPath = path
   }
 }

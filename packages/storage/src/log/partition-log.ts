@@ -336,7 +336,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     this.#inBackground(async () => {
       if (snapshot) await saveProducerSnapshot(this, baseOffset, snapshot)
       await flushLog(this, offset)
-      if (this.damage.isCompacted && !this.damage.hasNotes) await this.damage.saveNotes({ sync: false })
+      if (this.damage.needsNotes) await this.damage.saveNotes({ sync: false })
     })
   }
 

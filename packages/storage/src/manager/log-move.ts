@@ -140,7 +140,7 @@ export class LogMove {
   /** Stores what the copy inherits with these records. Returns false if it had to start again instead. */
   async #prepareFor(buffers: readonly Buffer[]): Promise<boolean> {
     const { log, future } = this
-    if (!log.damage.isCompacted) return true
+    if (!log.damage.mayBeCompacted) return true
 
     const copy = describeCopy(future.state)
     const facts = { ...describeSource(log.state), gapEndOffset: findGapEnd(Buffer.concat(buffers), copy.endOffset) }
@@ -232,8 +232,7 @@ export class LogMove {
     this.#catchUp()
     await future.writer.whenWritten(future.logEndOffset)
     await future.flush()
-    if (this.log.damage.isCompacted || this.log.state.removals.id !== 0)
-      await future.saveCompaction(() => this.log.state)
+    if (this.log.damage.mayBeCompacted) await future.saveCompaction(() => this.log.state)
     await future.whenIdle()
   }
 
@@ -262,7 +261,7 @@ export class LogMove {
     }
     // The copy of a compacted log may begin after a gap.
     const unwanted = [
-      { startOffset: 0, endOffset: log.damage.isCompacted ? copy.startOffset : 0 },
+      { startOffset: 0, endOffset: log.damage.mayBeCompacted ? copy.startOffset : 0 },
       { startOffset: 0, endOffset: log.localLogStartOffset }
     ]
     assertDeletable({ startOffset: 0, endOffset: log.state.writtenOffset }, { unwanted, copies: [copy], nowMs })
