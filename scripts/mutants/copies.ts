@@ -107,5 +107,26 @@ export const copyMutants: readonly Mutant[] = [
     file: 'packages/storage/src/damage/log-damage.ts',
     edits: [['return config.isCompact ||', 'return config.isCompact || state.successors.endOffset > 0 ||']],
     killedBy: { file: 'packages/storage/test/damage/log-damage.test.ts', title: 'set to compact but never cleaned' }
+  },
+  {
+    name: 'a repair does not record the successors of its source',
+    breaks: 'O4',
+    file: 'packages/storage/src/damage/repair/rewrite.ts',
+    edits: [['log.state.successors, log.highWatermark,', 'log.state.successors, 0,']],
+    killedBy: { file: 'packages/storage/test/damage/log-damage.test.ts', title: 'after a repair from a cleaned copy' }
+  },
+  {
+    name: 'a source that has cleaned less lowers the successors of its copy',
+    breaks: 'O4',
+    file: 'packages/storage/src/log/continuation.ts',
+    edits: [['theirs.endOffset > kept.endOffset', 'theirs.endOffset !== kept.endOffset']],
+    killedBy: { file: 'packages/storage/test/log/continuation.test.ts', title: 'a copy still needs its successors' }
+  },
+  {
+    name: 'an elected unfinished copy does not store its losses',
+    breaks: 'O4',
+    file: 'packages/broker/src/replica/compaction-guard.ts',
+    edits: [['log.saveCompaction(() => ({ successors: next })).catch(() => undefined)', '']],
+    killedBy: { file: 'packages/broker/test/replica/recopy.test.ts', title: 'stores the epoch of its losses' }
   }
 ]

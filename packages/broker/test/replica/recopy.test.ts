@@ -220,6 +220,14 @@ test('an unfinished copy that is elected makes followers with more keys copy it 
   assert.equal(waiting[0].body.topics[0].partitions[0].fetchOffset, 0)
 })
 
+test('an elected unfinished copy stores the epoch of its losses for the next startup', async () => {
+  const { node, world, log } = await openUnfinished()
+  node.place({ leader: 1, isr: [1], leaderEpoch: 4 })
+  await world.settle()
+  const [notes] = String(await world.disk.readFile(`${log.path}/odradek-segments`)).split('\n')
+  assert.deepEqual(JSON.parse(notes).successors, { endOffset: 5, epoch: 3, lossEpoch: 4 })
+})
+
 test('a follower that is ahead of an elected unfinished copy learns of its losses before it truncates', async () => {
   const elected = await openUnfinished()
   elected.node.place({ leader: 1, isr: [1], leaderEpoch: 4 })

@@ -1,6 +1,7 @@
 // Which logs may have gaps, and what a repair records about them.
 import assert from 'node:assert/strict'
-import { type Replica, replicaTest } from './replica.ts'
+import { describeCopy, judgeCopy } from '../../src/log/continuation.ts'
+import { COMPACT, type Replica, replicaTest } from './replica.ts'
 
 /** Without notes, startup estimates a record of compaction from the topic's policy alone. */
 async function compactBriefly(replica: Replica): Promise<void> {
@@ -23,4 +24,17 @@ replicaTest(
     await replica.repair(['abc_efg', 'abcdefg'])
     assert.equal(await replica.read(), 'abcdefg')
   }
+)
+
+replicaTest(
+  'a compacted log relies on all its committed records after a repair from a cleaned copy',
+  'ab|cd|a|e',
+  async (replica) => {
+    await replica.restart('clean', () => replica.remove(2))
+    await replica.repair(['_bcdae'])
+    await replica.restart('power-loss')
+    assert.equal(await replica.read(), '_bcdae')
+    assert.equal(judgeCopy(describeCopy(replica.log.state, 4), { divergingOffset: 4 }), 'lostSuccessors')
+  },
+  COMPACT
 )

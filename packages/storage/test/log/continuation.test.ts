@@ -67,3 +67,10 @@ test('a new copy continues from a source that has lost keys, after it has taken 
   const record = inheritRecord({ ...COPY, isEmpty: true }, source, partial<World>({}))
   assert.equal(judgeCopy({ ...COPY, ...record }, source), 'continue')
 })
+
+test('a copy still needs its successors after it takes gaps from a source that has cleaned less', () => {
+  const copy = { ...COPY, successors: { endOffset: 30, epoch: 4, lossEpoch: -1 } }
+  const source = { successors: { ...copy.successors, endOffset: 20 }, gapEndOffset: 15 }
+  const record = inheritRecord(copy, source, partial<World>({}))
+  assert.equal(judgeCopy({ ...copy, ...record }, { epochEnd: { epoch: 4, endOffset: 25 } }), 'lostSuccessors')
+})
