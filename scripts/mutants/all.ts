@@ -4,6 +4,7 @@ import { applicationMutants } from './applications.ts'
 import { applyMutants } from './apply.ts'
 import { backupMutants } from './backups.ts'
 import { clientMutants, droppedStreamMutants } from './client.ts'
+import { compactionRecordMutants } from './compaction-records.ts'
 import { connectCompactionMutants } from './connect-compaction.ts'
 import { connectLookupMutants } from './connect-lookups.ts'
 import { coordinatorMutants } from './coordinators.ts'
@@ -91,6 +92,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...removalMutants,
   ...readerMutants,
   ...copyMutants,
+  ...compactionRecordMutants,
   ...replayMutants,
   ...routeMutants,
   ...pauseMutants,

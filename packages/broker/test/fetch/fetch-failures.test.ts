@@ -6,6 +6,7 @@ import { metadataRecord } from '@odradek/metadata'
 import { AclOperation, ApiKey, ErrorCode, type FetchResponse, iterateBatches, ReplicaId } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial } from '@odradek/testkit/partial'
 import { MemoryBudget } from '@odradek/transport'
 import type { Need } from '../../src/access/authorizer.ts'
 import type { FetchPartition } from '../../src/fetch/cursor.ts'
@@ -13,6 +14,7 @@ import { FetchSessionCache } from '../../src/fetch/fetch-session.ts'
 import { fetchHandler } from '../../src/handlers/01-fetch.ts'
 import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
 import { throttleMs } from '../../src/quotas/throttle.ts'
+import { readSuccessors } from '../../src/replica/compaction-report.ts'
 import { Parking } from '../../src/request/parking.ts'
 import { damageBatch, repairWith } from '../support/damage.ts'
 import { appendTo, written } from '../support/partitions.ts'
@@ -604,4 +606,13 @@ test('a read that fails repeatedly is logged once, and one of damaged records is
   assert.equal(world.errors.length, 1)
   assert.equal(replicas.traffic.failedFetchRequests, 1)
   assert.equal(replicas.topic('events')?.traffic.failedFetchRequests, 1)
+})
+
+test('a leader reports its lost keys to a follower that has diverged or has nothing to fetch', async () => {
+  const { log, fetch } = await openFetching()
+  log.state.setSuccessors({ endOffset: 2, epoch: 3, lossEpoch: 3 })
+  for (const fetchOffset of [4, 3]) {
+    const { all } = await fetch(FOLLOWER, { fetchOffset, lastFetchedEpoch: 3 })
+    assert.equal(readSuccessors(partial({ unknownTaggedFields: all[0].unknownTaggedFields }))?.lossEpoch, 3)
+  }
 })

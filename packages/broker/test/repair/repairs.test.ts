@@ -314,3 +314,14 @@ test('a replica that has not responded is not asked again in the same attempt', 
 
   assert.deepEqual(peers.askedBrokers, [2, 3, 3])
 })
+
+test('a repair from a replica that has missed tombstones reports that deleted keys may exist again', async (t) => {
+  const cleaned: Peer = (offset) =>
+    Buffer.concat([0, 2, 3].filter((kept) => kept >= offset).map((kept) => batchAt(kept)))
+  const { world, repairs, log } = await openReplica({ 2: cleaned, 3: cleaned })
+  log.updateConfig({ ...log.config, isCompact: true })
+  log.state.setRemovals({ endOffset: 4, id: 7 })
+  const logged = t.mock.method(world.logger, 'log').mock
+  await repairs.runNow()
+  assert.match(logged.calls.map((call) => call.arguments).join('\n'), /ERROR.*has missed tombstones/)
+})

@@ -206,3 +206,32 @@ test('without a report, gaps do not count in a topic that is not compacted, or i
     )
   }
 })
+
+test('a copy continues after a further removal among cleaned offsets, unless it has an open transaction', async () => {
+  for (const isTransactional of [false, true]) {
+    const random = createPrng(1)
+    const [leader, follower] = [new Replica(random), new Replica(random)]
+    leader.append([
+      { offset: 0, key: 0, isTransactional },
+      { offset: 8, key: 0 }
+    ])
+    Object.assign(leader.state, { removals: { endOffset: 8, id: 5 }, cleanedOffset: 9 })
+    await follower.fetch(leader, 1)
+    leader.state.removals = { endOffset: 8, id: 6 }
+    assert.equal(await follower.fetch(leader, 1), !isTransactional)
+  }
+})
+
+test('removals still count in a topic that is no longer compacted', async () => {
+  const random = createPrng(1)
+  const [leader, uncleaned, outdated, mixed] = [0, 1, 2, 3].map(() => new Replica(random, false))
+  leader.append([0, 8].map((offset) => ({ offset, key: offset })))
+  leader.state.removals = { endOffset: 8, id: 5 }
+  uncleaned.append([0, 1].map((offset) => ({ offset, key: offset })))
+
+  await outdated.fetch(uncleaned, 2)
+  assert.equal(await outdated.fetch(leader, 1), false)
+
+  for (const source of [leader, uncleaned]) assert.equal(await mixed.fetch(source, 1), true)
+  assert.equal(await mixed.fetch(leader, 1), false)
+})

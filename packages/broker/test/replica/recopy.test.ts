@@ -5,7 +5,7 @@ import { ErrorCode } from '@odradek/protocol'
 import { NO_SUCCESSORS } from '@odradek/storage'
 import { partial } from '@odradek/testkit/partial'
 import { reportCompaction, reportLosses } from '../../src/replica/compaction-report.ts'
-import { type Fetched, openFollower } from '../support/follower.ts'
+import { type Fetched, type Follower, openFollower } from '../support/follower.ts'
 import { batchAt, type Placement } from '../support/virtual-node.ts'
 
 const OUT_OF_SYNC = { leader: 2, isr: [2, 3] }
@@ -33,6 +33,16 @@ function compacted(
   const unknownTaggedFields = reportCompaction(partial({ state, config: { isCompact: true } }))
   const records = Buffer.concat(offsets.map((offset) => batchAt(offset)))
   return { records, highWatermark: 10, unknownTaggedFields, ...fields }
+}
+
+/** Release 0.9 reports only its removals. */
+function withoutSuccessors(fetched: Fetched): Fetched {
+  return { ...fetched, unknownTaggedFields: fetched.unknownTaggedFields?.slice(0, 1) }
+}
+
+async function readStoredSuccessors({ world, log }: Pick<Follower, 'world' | 'log'>): Promise<typeof NO_SUCCESSORS> {
+  const [notes] = String(await world.disk.readFile(`${log.path}/odradek-segments`)).split('\n')
+  return JSON.parse(notes).successors
 }
 
 /** The follower has offsets 0 to 2, and has just learned that it must copy the partition again. */
@@ -191,8 +201,7 @@ async function openUnfinished(
 }
 
 test('a log that has copied gaps fetches from a new leader only if that one has their successors', async () => {
-  const ofRelease09 = compacted([4], { endOffset: 0 })
-  ofRelease09.unknownTaggedFields = ofRelease09.unknownTaggedFields?.slice(0, 1)
+  const ofRelease09 = withoutSuccessors(compacted([4], { endOffset: 0 }))
   for (const fetched of [undefined, ofRelease09]) {
     for (const [endOffset, position] of [
       [10, 5],
@@ -224,8 +233,7 @@ test('an elected unfinished copy stores the epoch of its losses for the next sta
   const { node, world, log } = await openUnfinished()
   node.place({ leader: 1, isr: [1], leaderEpoch: 4 })
   await world.settle()
-  const [notes] = String(await world.disk.readFile(`${log.path}/odradek-segments`)).split('\n')
-  assert.deepEqual(JSON.parse(notes).successors, { endOffset: 5, epoch: 3, lossEpoch: 4 })
+  assert.deepEqual(await readStoredSuccessors({ world, log }), { endOffset: 5, epoch: 3, lossEpoch: 4 })
 })
 
 test('a follower that is ahead of an elected unfinished copy learns of its losses before it truncates', async () => {
@@ -277,4 +285,71 @@ test('a leader removes no tombstone while a copy of its sealed segments advances
   assert.equal(log.removalHoldMs(), Infinity)
   await world.advance(1000)
   assert.equal(log.removalHoldMs(), 86_400_000)
+})
+
+test('a follower stores the successors of each gap, except an estimate that rises within a second', async () => {
+  const rows = [
+    { isReported: true, laterMs: 0, leaderEpoch: 3, stored: 10 },
+    { isReported: false, laterMs: 0, leaderEpoch: 3, stored: 8 },
+    { isReported: false, laterMs: 1000, leaderEpoch: 3, stored: 10 },
+    { isReported: false, laterMs: 0, leaderEpoch: 4, stored: 10 }
+  ]
+  for (const { isReported, laterMs, leaderEpoch, stored } of rows) {
+    const gapBefore = (offset: number): Fetched => {
+      const successors = { endOffset: offset + 4, epoch: 3, lossEpoch: -1 }
+      const fetched = compacted([offset], { endOffset: 0, successors, highWatermark: successors.endOffset })
+      return isReported ? fetched : withoutSuccessors(fetched)
+    }
+    const follower = await openUnfinished(gapBefore(4))
+    await follower.world.advance(laterMs)
+    follower.node.place({ ...OUT_OF_SYNC, leaderEpoch })
+    await follower.respond()
+    await follower.respond(gapBefore(6))
+    assert.deepEqual([follower.range(), (await readStoredSuccessors(follower)).endOffset], [[0, 7], stored])
+  }
+})
+
+test('successors still count in a topic that is no longer compacted', async () => {
+  const { log: source } = await openUnfinished()
+  source.updateConfig({ ...source.config, isCompact: false })
+  const fetched = { records: batchAt(4), highWatermark: 5, unknownTaggedFields: reportCompaction(source) }
+  for (const response of [fetched, withoutSuccessors(fetched)]) {
+    const { respond, log } = await openFollower(OUT_OF_SYNC)
+    await respond(response)
+    assert.equal(log.state.successors.endOffset, 5)
+  }
+})
+
+test('a cleaned log that is out of range is copied again instead of truncated', async () => {
+  const { leader, respond, range, waiting } = await openUnfinished()
+  leader.latest = 2
+  await respond({ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })
+  assert.deepEqual([range(), waiting[0].body.topics[0].partitions[0].fetchOffset], [[0, 5], 0])
+})
+
+test('a second copy is discarded if a new leader lacks its successors', async () => {
+  const { node, leader, respond, position, copies } = await openRecopy()
+  await respond(compacted([1, 7], { successors: { endOffset: 10, epoch: 3, lossEpoch: -1 } }))
+  leader.epochEnd = { leaderEpoch: 3, endOffset: 9 }
+  node.place({ ...OUT_OF_SYNC, leaderEpoch: 4 })
+  await respond()
+  await respond(compacted([7]))
+  assert.deepEqual([position(), await copies()], [3, []])
+})
+
+test('an old log takes an unreported gap only if it has caught up, and was not truncated since', async () => {
+  const caughtUp = { records: batchAt(3), highWatermark: 4 }
+  const rows: [Fetched[], position: number][] = [
+    [[caughtUp], 8],
+    [[{ ...caughtUp, highWatermark: 10 }], 0],
+    [[caughtUp, { divergingEpoch: { epoch: 3, endOffset: 3 } }], 0]
+  ]
+  for (const [responses, position] of rows) {
+    const { world, respond, waiting } = await openFollower(OUT_OF_SYNC, COMPACTED)
+    await world.advance(86_400_000)
+    await respond({ highWatermark: 4 })
+    for (const response of responses) await respond(response)
+    await respond({ records: batchAt(7), highWatermark: 10 })
+    assert.equal(waiting[0].body.topics[0].partitions[0].fetchOffset, position)
+  }
 })

@@ -6,6 +6,7 @@ import { cleanableRange } from '../../src/cleaner/cleanable.ts'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
 import { Slicer } from '../../src/cleaner/slicer.ts'
 import { formatSegmentNotes, parseSegmentNotes } from '../../src/damage/segment-notes.ts'
+import { PartitionLog } from '../../src/log/partition-log.ts'
 import { SecondCopy } from '../../src/manager/second-copy.ts'
 import { append, appendMarker, batchOf, clockedWorld, createLog, logConfig, openManager, settle } from '../support.ts'
 
@@ -15,7 +16,7 @@ const config = logConfig({ isCompact: true, isDelete: false, minCleanableDirtyRa
 
 async function openCompacted() {
   const { world, clock } = clockedWorld()
-  const open = () => openManager(world, { config, logDirs: ['/a', '/b'] })
+  const open = (isCompact = true) => openManager(world, { config: { ...config, isCompact }, logDirs: ['/a', '/b'] })
   const manager = await open()
   const log = await createLog(manager, config)
   const put = (key: string, value: string | null, options = {}) => append(log, batchOf([{ key, value }], options))
@@ -31,7 +32,7 @@ async function openCompacted() {
   }
   const restart = async (from = manager) => {
     await from.shutdown({ clean: true })
-    const again = await open()
+    const again = await open(log.config.isCompact)
     return { manager: again, removals: again.get(TP)?.state.removals }
   }
   return { world, clock, manager, log, put, seal, cleanAfter, restart }
@@ -120,7 +121,7 @@ test('the cleaner checkpoint of a log is reset on disk before a second copy repl
   assert.match(seen[0], /topic 0 1\n/)
 })
 
-test('a move that resumes after a tombstone was removed starts again', async () => {
+test('a move that resumes after a tombstone was removed starts again, whatever the cleanup policy is now', async () => {
   const { world, manager, log, put, seal, cleanAfter, restart } = await openCompacted()
   put('a', 'deleted later')
   await seal()
@@ -135,6 +136,7 @@ test('a move that resumes after a tombstone was removed starts again', async () 
   await world.disk.mkdir(future)
   for (const [index, name] of names.entries()) await world.disk.writeFileAtomic(`${future}/${name}`, files[index])
 
+  log.updateConfig({ ...config, isCompact: false })
   const again = (await restart(manager)).manager
   await again.whenMoved(TP)
   const moved = again.get(TP) ?? assert.fail()
@@ -151,4 +153,118 @@ test('a pass does not start from a clean offset that a replacement of the record
   log.state.cleaned(0)
   const slicer = new Slicer(world, { maxBytesPerSecond: () => Infinity, isStopped: () => false })
   assert.equal(await cleanLog(range, { slicer, keyMapBytes: 1 << 20, onKeysRead() {} }), undefined)
+})
+
+/** Loads a log of four records that has checkpoints but no notes, as Apache Kafka leaves it. */
+async function loadWithoutNotes({
+  isCompact = true,
+  cleanerOffset = 0,
+  highWatermark = 3,
+  directoryId = 'XNkZ0VXkR3WP0739P1Z0EQ'
+}) {
+  const { world } = clockedWorld()
+  const manager = await openManager(world, { config })
+  const log = await createLog(manager, config)
+  for (const key of 'abcd') append(log, batchOf([{ key, value: 'v' }]))
+  await settle(log)
+  await manager.shutdown({ clean: true })
+  for (const [name, offset] of Object.entries({ cleaner: cleanerOffset, replication: highWatermark })) {
+    await world.disk.writeFileAtomic(`/data/${name}-offset-checkpoint`, Buffer.from(`0\n1\ntopic 0 ${offset}\n`))
+  }
+  const meta = String(await world.disk.readFile('/data/meta.properties'))
+  await world.disk.writeFileAtomic(
+    '/data/meta.properties',
+    Buffer.from(meta.replace(/(?<=directory.id=).*/, directoryId))
+  )
+
+  const again = await openManager(world, { config: { ...config, isCompact } })
+  return again.get(TP)?.state ?? assert.fail()
+}
+
+test('an estimated record covers all committed and all cleaned offsets of a log that is or was compacted', async () => {
+  for (const row of [{}, { isCompact: false, cleanerOffset: 2 }, { cleanerOffset: 3, highWatermark: 1 }]) {
+    const { removals, successors } = await loadWithoutNotes(row)
+    assert.deepEqual([removals.endOffset, successors.endOffset], [3, 3], JSON.stringify(row))
+  }
+})
+
+test('a later pass keeps the stored removals', async () => {
+  const { log, cleanAfter, restart } = await openCompacted()
+  const removals = { endOffset: 50, id: 7 }
+  await log.saveCompaction(() => ({ removals }))
+  await cleanAfter(0)
+  assert.deepEqual((await restart()).removals, removals)
+})
+
+test('a move keeps an inherited record, even if the topic is no longer compacted', async () => {
+  for (const record of [
+    { removals: { endOffset: 1, id: 7 } },
+    { successors: { endOffset: 1, epoch: 0, lossEpoch: 0 } }
+  ]) {
+    const { manager, log, seal, restart } = await openCompacted()
+    log.updateConfig({ ...config, isCompact: false })
+    await seal()
+    await log.saveCompaction(() => record)
+    await manager.move(TP, log.directory.path === '/a' ? '/b' : '/a')
+    await manager.whenMoved(TP)
+    const { removals, successors } = (await restart()).manager.get(TP)?.state ?? assert.fail()
+    assert.partialDeepStrictEqual({ removals, successors }, record)
+  }
+})
+
+test('a move starts again if its copy relies on successors that the log has lost', async () => {
+  const { world, log, put, cleanAfter, restart } = await openCompacted()
+  const former = await openCompacted()
+  for (const write of [put, former.put]) {
+    for (const key of 'abc') write(key, `first ${key}`)
+  }
+  await cleanAfter(0)
+  await former.seal()
+  former.put('b', 'lost in an unclean election')
+  await former.cleanAfter(0)
+
+  const target = log.directory.path === '/a' ? '/b' : '/a'
+  const future = `${target}/topic-0.${'1'.repeat(32)}-future`
+  await world.disk.mkdir(future)
+  await former.log.flush()
+  for (const name of [
+    '00000000000000000000.log',
+    'partition.metadata',
+    'leader-epoch-checkpoint',
+    'odradek-segments'
+  ]) {
+    await world.disk.writeFileAtomic(
+      `${future}/${name}`,
+      await former.world.disk.readFile(`${former.log.path}/${name}`)
+    )
+  }
+
+  const { manager } = await restart()
+  await manager.whenMoved(TP)
+  const moved = manager.get(TP) ?? assert.fail()
+  const { buffers } = await moved.read(0, { maxBytes: 1 << 20, minOneBatch: true })
+  assert.deepEqual([moved.directory.path, Buffer.concat(buffers).includes('first b')], [target, true])
+})
+
+test('the id of estimated removals differs between directories, and after further cleaning', async () => {
+  const ids = new Set<number>()
+  for (const row of [{}, { directoryId: 'YNkZ0VXkR3WP0739P1Z0EQ' }, { cleanerOffset: 2 }])
+    ids.add((await loadWithoutNotes(row)).removals.id)
+  assert.equal(ids.size, 3)
+})
+
+test('the copy of a move has the successors of a gap before it takes that gap', async (t) => {
+  const { manager, log, put, cleanAfter } = await openCompacted()
+  for (const key of 'abb') put(key, 'v')
+  await cleanAfter(0)
+
+  const seen: number[] = []
+  const original = PartitionLog.prototype.append
+  t.mock.method(PartitionLog.prototype, 'append', function (this: PartitionLog, ...args: Parameters<typeof original>) {
+    seen.push(this.state.successors.endOffset)
+    return original.apply(this, args)
+  })
+  await manager.move(TP, log.directory.path === '/a' ? '/b' : '/a')
+  await manager.whenMoved(TP)
+  assert.equal(seen[0], 4)
 })

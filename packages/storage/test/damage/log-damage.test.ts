@@ -38,3 +38,19 @@ replicaTest(
   },
   COMPACT
 )
+
+replicaTest(
+  'a repaired log no longer relies on the source that it was copied from',
+  'ab|cd|a|e',
+  async (replica) => {
+    const removals = { endOffset: 9, id: 7, cleanedOffset: 9 }
+    const judge = () => judgeCopy(describeCopy(replica.log.state), { removals, gapEndOffset: 9 })
+    await replica.restart('clean', () => replica.remove(2))
+    replica.log.state.setRemovals({ endOffset: 9, id: 1, source: { id: 7, sinceOffset: 0, cleanedOffset: 9 } })
+    assert.equal(judge(), 'continue')
+
+    await replica.repair(['_bcdae'])
+    assert.equal(judge(), 'missedRemovals')
+  },
+  COMPACT
+)

@@ -8,9 +8,11 @@ import {
   type CopyVerdict,
   inheritRecord,
   judgeCopy,
-  type SourceFacts
+  type RemovalReport,
+  type SourceFacts,
+  UNKNOWN_ID
 } from '../../src/log/continuation.ts'
-import { NO_REMOVALS, NO_SUCCESSORS } from '../../src/log/removals.ts'
+import { addSuccessors, NO_REMOVALS, NO_SUCCESSORS } from '../../src/log/removals.ts'
 
 const COPY: CopyState = {
   isEmpty: false,
@@ -73,4 +75,51 @@ test('a copy still needs its successors after it takes gaps from a source that h
   const source = { successors: { ...copy.successors, endOffset: 20 }, gapEndOffset: 15 }
   const record = inheritRecord(copy, source, partial<World>({}))
   assert.equal(judgeCopy({ ...copy, ...record }, { epochEnd: { epoch: 4, endOffset: 25 } }), 'lostSuccessors')
+})
+
+test('a copy relies on a source only as far as all its records agree with that source', () => {
+  const world = partial<World>({ random: { bytes: Buffer.alloc } })
+  const first = { endOffset: 50, id: 7, cleanedOffset: 90 }
+  const second = { ...first, id: 8 }
+  const reset = { ...first, cleanedOffset: 0 }
+  const uncleaned = { endOffset: 0, id: 0, cleanedOffset: 0 }
+  const unknown = { ...reset, id: UNKNOWN_ID }
+  // The copy takes ten offsets from each source, and then finds a gap in the next source's records.
+  const rows: [sources: RemovalReport[], next: RemovalReport, CopyVerdict, change?: Partial<CopyState>][] = [
+    [[first], second, 'continue'],
+    [[reset], reset, 'continue'],
+    [[first, uncleaned], first, 'missedRemovals'],
+    [[reset, uncleaned], reset, 'missedRemovals'],
+    [[unknown], unknown, 'missedRemovals'],
+    [[first, unknown], first, 'missedRemovals'],
+    [[reset, second], second, 'missedRemovals'],
+    [[first, reset], second, 'missedRemovals'],
+    [[first, second], second, 'continue', { hasOpenTransactions: true }],
+    [[first, second], second, 'missedRemovals', { hasOpenTransactions: true, endOffset: 9 }]
+  ]
+  for (const [index, [sources, next, expected, change]] of rows.entries()) {
+    let copy = { ...COPY, isEmpty: true, endOffset: 0 }
+    for (const removals of sources) {
+      copy = { ...COPY, ...inheritRecord(copy, { removals }, world), endOffset: copy.endOffset + 10 }
+    }
+    assert.equal(judgeCopy({ ...copy, ...change }, { removals: next, gapEndOffset: 60 }), expected, `row ${index}`)
+  }
+})
+
+test('a copy inherits successors that differ only in their end or their epoch', () => {
+  const own = { endOffset: 30, epoch: 4, lossEpoch: -1 }
+  for (const [isEmpty, successors] of [
+    [false, { ...own, endOffset: 40 }],
+    [true, { ...own, epoch: 5 }]
+  ] as const) {
+    const copy = { ...COPY, isEmpty, successors: own }
+    const record = inheritRecord(copy, { successors, gapEndOffset: 15 }, partial<World>({}))
+    assert.equal(judgeCopy({ ...COPY, ...record }, { epochEnd: own }), 'lostSuccessors')
+  }
+})
+
+test('successors never shrink, and have the epoch of their last record', () => {
+  const epochs = { epochForOffset: (offset: number) => (offset < 30 ? 4 : 5) }
+  const successors = addSuccessors(NO_SUCCESSORS, 30, epochs)
+  assert.deepEqual(addSuccessors(successors, 20, epochs), { endOffset: 30, epoch: 4, lossEpoch: -1 })
 })
