@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts'
 export const upstreamMutants: readonly Mutant[] = [
   {
     name: 'upstream: a symbolic link leaves the allowed paths',
-    breaks: 'a config provider reads only files within allowed.paths',
+    breaks: 'a config provider that checks link targets reads only files within allowed.paths',
     file: 'packages/config/src/config-providers.ts',
     edits: [['isInside(target, roots.map(resolveLinks))', 'true']],
     killedBy: {

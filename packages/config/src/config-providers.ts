@@ -9,6 +9,7 @@ import { isAbsolute, normalize, posix, sep } from 'node:path'
 import { closest, OdradekError } from '@odradek/base'
 import { Pattern } from '@odradek/java'
 import { configInvalid, invalidValue } from './config-error.ts'
+import { PrefixedSettings } from './prefixed-settings.ts'
 import { parseProperties } from './properties.ts'
 
 /** The data that providers may read; @odradek/world/node implements it for the machine. */
@@ -36,15 +37,21 @@ type Found = { readonly value: string } | { readonly reason: string }
 type Provider = (path: string, key: string) => Found
 
 interface ProviderKind {
-  readonly parameter: string
-  configure(parameter: string | undefined, name: string, sources: ProviderSources): Provider
+  readonly parameters: readonly string[]
+  /** `prefix` precedes the names of the provider's parameters in `texts`. */
+  configure(texts: Texts, prefix: string, sources: ProviderSources): Provider
 }
+
+const ALLOWLIST = 'allowlist.pattern'
+const ALLOWED_PATHS = 'allowed.paths'
+const CHECK_LINK_TARGETS = 'odradek.check.link.targets'
+const FILE_PARAMETERS = [ALLOWED_PATHS, CHECK_LINK_TARGETS]
 
 const PACKAGE = 'org.apache.kafka.common.config.provider.'
 const kinds: ReadonlyMap<string, ProviderKind> = new Map([
-  [`${PACKAGE}EnvVarConfigProvider`, { parameter: 'allowlist.pattern', configure: environmentProvider }],
-  [`${PACKAGE}FileConfigProvider`, { parameter: 'allowed.paths', configure: fileProvider }],
-  [`${PACKAGE}DirectoryConfigProvider`, { parameter: 'allowed.paths', configure: directoryProvider }]
+  [`${PACKAGE}EnvVarConfigProvider`, { parameters: [ALLOWLIST], configure: environmentProvider }],
+  [`${PACKAGE}FileConfigProvider`, { parameters: FILE_PARAMETERS, configure: fileProvider }],
+  [`${PACKAGE}DirectoryConfigProvider`, { parameters: FILE_PARAMETERS, configure: directoryProvider }]
 ])
 
 const SETTING = 'config.providers'
@@ -112,8 +119,7 @@ function configuredProvider(name: string, texts: Texts, sources: ProviderSources
       `Could not load config provider class or one of its dependencies. Known here: ${known}`
     )
   }
-  const parameter = `${SETTING}.${name}.param.${kind.parameter}`
-  return kind.configure(texts.get(parameter), parameter, sources)
+  return kind.configure(texts, `${SETTING}.${name}.param.`, sources)
 }
 
 function noProvider(name: string, names: readonly string[]): string {
@@ -125,7 +131,8 @@ function noProvider(name: string, names: readonly string[]): string {
 function unknownParameters(texts: Texts, names: readonly string[]): string[] {
   const known = names.flatMap((name) => {
     const kind = kinds.get(texts.get(`${SETTING}.${name}.class`)?.trim() ?? '')
-    return [`${SETTING}.${name}.class`, ...(kind === undefined ? [] : [`${SETTING}.${name}.param.${kind.parameter}`])]
+    const parameters = (kind?.parameters ?? []).map((parameter) => `${SETTING}.${name}.param.${parameter}`)
+    return [`${SETTING}.${name}.class`, ...parameters]
   })
   const unknown = [...texts.keys()].filter(
     (name) => name !== SETTING && isProviderSetting(name) && !known.includes(name)
@@ -136,7 +143,9 @@ function unknownParameters(texts: Texts, names: readonly string[]): string[] {
   })
 }
 
-function environmentProvider(pattern: string | undefined, parameter: string, { env }: ProviderSources): Provider {
+function environmentProvider(texts: Texts, prefix: string, { env }: ProviderSources): Provider {
+  const parameter = prefix + ALLOWLIST
+  const pattern = texts.get(parameter)
   const isAllowed = pattern === undefined ? undefined : wholeMatch(pattern, parameter)
   return (path, key) => {
     if (path !== '') throw configInvalid(`Path is not supported for EnvVarConfigProvider, invalid value '${path}'`)
@@ -154,8 +163,8 @@ function wholeMatch(pattern: string, parameter: string): RegExp {
   }
 }
 
-function fileProvider(allowedPaths: string | undefined, parameter: string, sources: ProviderSources): Provider {
-  const { allow, read } = pathsAllowed(allowedPaths, parameter, sources)
+function fileProvider(texts: Texts, prefix: string, sources: ProviderSources): Provider {
+  const { allow, read } = pathsAllowed(texts, prefix, sources)
   const files = new Map<string, Texts>()
   return (path, key) => {
     if (path === '') return { reason: 'it has no path between provider and key' }
@@ -171,8 +180,8 @@ function fileProvider(allowedPaths: string | undefined, parameter: string, sourc
   }
 }
 
-function directoryProvider(allowedPaths: string | undefined, parameter: string, sources: ProviderSources): Provider {
-  const { allow, read } = pathsAllowed(allowedPaths, parameter, sources)
+function directoryProvider(texts: Texts, prefix: string, sources: ProviderSources): Provider {
+  const { allow, read } = pathsAllowed(texts, prefix, sources)
   return (path, key) => {
     if (path === '') return { reason: 'it has no path between provider and key' }
     const allowed = allow(path)
@@ -188,11 +197,15 @@ function directoryProvider(allowedPaths: string | undefined, parameter: string, 
 interface AllowedPaths {
   /** Returns the path to read, or the reason for rejecting it. It does not access the disk. */
   allow(path: string): string | { reason: string }
-  /** Throws if a symbolic link leads out of the allowed paths (KAFKA-20700). */
+  /** If link targets are checked, throws for a symbolic link that leads out of the allowed paths (KAFKA-20700). */
   read(file: string): string
 }
 
-function pathsAllowed(list: string | undefined, parameter: string, sources: ProviderSources): AllowedPaths {
+function pathsAllowed(texts: Texts, prefix: string, sources: ProviderSources): AllowedPaths {
+  const parameter = prefix + ALLOWED_PATHS
+  const list = texts.get(parameter)
+  // Off by default, because operators link to secrets elsewhere on purpose.
+  const checksLinkTargets = new PrefixedSettings(texts, prefix).flag(CHECK_LINK_TARGETS) ?? false
   if (list === undefined || list === '') return { allow: (path) => path, read: (file) => sources.readText(file) }
   const roots = list.split(',').map(normalized)
   for (const root of roots) {
@@ -208,6 +221,8 @@ function pathsAllowed(list: string | undefined, parameter: string, sources: Prov
       return isInside(asked, roots) ? asked : { reason: `${parameter} does not allow the path ${path}` }
     },
     read(file) {
+      if (!checksLinkTargets) return sources.readText(file)
+
       // An allowed path may itself be a link, as each file of a mounted Kubernetes Secret is.
       const target = resolveLinks(file)
       if (isInside(target, roots.map(resolveLinks))) return sources.readText(target)

@@ -138,6 +138,7 @@ test("an invalid provider is refused with Kafka's message", () => {
     [{ ...file, x: to('file:/nope/x:y') }, 'Could not read properties from file /nope/x: there is no such file'],
     [{ ...file, 'config.providers.file.param.allowed.paths': 'rel' }, /^Path rel is not absolute: /],
     [{ ...directory, 'config.providers.dir.param.allowed.paths': '/run,/nope' }, /^Path \/nope does not exist: /],
+    [{ ...file, 'config.providers.file.param.odradek.check.link.targets': 'yes' }, /either true or false$/],
     [{ ...env, x: to('env:a:b') }, "Path is not supported for EnvVarConfigProvider, invalid value 'a'"],
     [
       { ...env, 'config.providers.env.param.allowlist.pattern': '(' },
@@ -152,7 +153,13 @@ test("an invalid provider is refused with Kafka's message", () => {
 
 test('an unknown provider parameter is reported with a suggestion, because it may have been meant as a restriction', () => {
   const { warnings } = resolveConfigProviders(
-    new Map(Object.entries({ ...file, 'config.providers.file.param.allowed.path': '/run' })),
+    new Map(
+      Object.entries({
+        ...file,
+        'config.providers.file.param.allowed.path': '/run',
+        'config.providers.file.param.odradek.check.link.targets': 'true'
+      })
+    ),
     machine({})
   )
   assert.deepEqual(warnings, [
