@@ -45,6 +45,13 @@ export const readerMutants: readonly Mutant[] = [
     killedBy: { file: guardTest, title: 'a reader loses no record if the retention cannot be read' }
   },
   {
+    name: 'readers: tombstones last forever without DescribeConfigs',
+    breaks,
+    file: 'packages/client/src/consumer/resume/evidence.ts',
+    edits: [['{ tombstoneRetentionMs: DELETE_RETENTION_MS }', '{ tombstoneRetentionMs: Infinity }']],
+    killedBy: { file: guardTest, title: 'without DescribeConfigs, a reader assumes' }
+  },
+  {
     name: 'readers: a long pause of a load goes unnoticed',
     breaks,
     file: guard,

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
+import { readTopicCleanup } from '../../../src/consumer/resume/evidence.ts'
 import { GuardedReader } from '../../../src/consumer/resume/guarded-reader.ts'
 import { INSPECT } from '../../../src/consumer/resume/inspection.ts'
 import { KafkaError } from '../../../src/errors.ts'
@@ -30,7 +31,10 @@ async function writeGap(cluster: SimulatedCluster): Promise<void> {
   await cluster.sleep(1000)
 }
 
-async function openReader(cluster: SimulatedCluster, readTombstoneRetentionMs = () => DAY_MS) {
+async function openReader(
+  cluster: SimulatedCluster,
+  readTombstoneRetentionMs = (): Promise<number> | number => DAY_MS
+) {
   const node = cluster.sim.node('reader')
   const consumer = cluster.connect(node.world).consumer({ autoOffsetReset: 'earliest' })
   const reader = new GuardedReader(consumer, { readTombstoneRetentionMs })
@@ -93,6 +97,19 @@ test('a reader loses no record if the retention cannot be read', () =>
     })
     await missGap(0)
     assert.deepEqual([await read(), calls], ['abc', 2])
+  }))
+
+test('without DescribeConfigs, a reader assumes that tombstones are kept for a day', () =>
+  withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    using _denial = cluster.inject('DescribeConfigs', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+    const admin = cluster.connect(cluster.machine('restricted').world).admin()
+    const readRetentionMs = async () => (await readTopicCleanup(admin, 't')).tombstoneRetentionMs
+    const { reader, read, missGap } = await openReader(cluster, readRetentionMs)
+    await missGap(DAY_MS / 2)
+    assert.deepEqual([await read(), reader.stale], ['abc', []])
+
+    await missGap(DAY_MS)
+    assert.deepEqual([await read(), reader.stale], ['', [{ ...partition, reason: 'too-old' }]])
   }))
 
 test('a topic that keeps no tombstones can be loaded', () =>
