@@ -40,6 +40,7 @@ export class BackgroundHeartbeat<R> {
   #address = ''
   #renewAtMs = 0
   #retryAtMs = 0
+  #hasWarned = false
   #isPreparing = false
   #firstPreparation: Promise<unknown> | undefined
 
@@ -148,7 +149,7 @@ export class BackgroundHeartbeat<R> {
     this.#address = address
     this.#isPreparing = true
     const preparing = this.#prepare(thread, coordinator, signal)
-      .catch((error) => signal.aborted || this.#onFailure(error, RETRY_MS))
+      .catch((error) => signal.aborted || this.#onConnectFailure(error, coordinator))
       .then(() => {
         if (!signal.aborted) this.#isPreparing = false
       })
@@ -190,8 +191,17 @@ export class BackgroundHeartbeat<R> {
     this.#renewAtMs = this.#now() + Math.min(RENEWAL_MS, connection.authenticatedForMs / 4)
   }
 
+  /** If the event loop has lost that coordinator too, as in a rolling restart, the thread is not at fault. */
+  #onConnectFailure(error: unknown, { host, port }: Coordinator): void {
+    const { cluster, groupId } = this.#options
+    const connection = cluster.peekCoordinator('group', groupId)
+    if (connection?.host === host && connection.port === port) this.#onFailure(error, RETRY_MS)
+    else this.#retryAtMs = this.#now() + RETRY_MS
+  }
+
   #onFailure(error: unknown, retryMs: number): void {
-    const level = this.#retryAtMs === 0 ? 'WARN' : 'DEBUG'
+    const level = this.#hasWarned ? 'DEBUG' : 'WARN'
+    this.#hasWarned = true
     this.#retryAtMs = this.#now() + retryMs
     const message =
       'No thread sends heartbeats, so this consumer loses its partitions if synchronous code blocks for longer than the session timeout'

@@ -86,6 +86,27 @@ for (const failure of ['cannot start', 'ends', 'gets no route']) {
   })
 }
 
+scenario(
+  'a thread that cannot connect causes a warning only while the event loop is connected',
+  async (application) => {
+    const thread = idleThread({ setRoute: () => Promise.reject(new Error('refused')) })
+    const cluster = application.network({
+      world: { ...application.wire.world, heartbeatThread: { open: () => thread } }
+    })
+    const backgroundHeartbeat = createHeartbeat(cluster)
+
+    const warningCounts: number[] = []
+    for (const hasStopped of [true, false]) {
+      await cluster.call(COORDINATOR, HeartbeatRequest, HeartbeatResponse, {})
+      backgroundHeartbeat.update(HeartbeatRequest, {}, 100)
+      if (hasStopped) cluster.peekCoordinator('group', 'g')?.close()
+      await application.cluster.sleep(60_000)
+      warningCounts.push(application.machine.warnings.filter((line) => line.includes('No thread')).length)
+    }
+    assert.deepEqual(warningCounts, [0, 1])
+  }
+)
+
 const SASL = { security: { sasl: partial({}) } }
 
 /** Logins are valid for 40 s. */
