@@ -40,7 +40,9 @@ export interface ConnectionOptions {
   /** The initial backoff between rounds, ms. It doubles up to 1 000. Default 100. */
   readonly retryBackoffMs?: number
   /** Private certificate authorities and a client certificate, as PEM. */
-  readonly tls?: Pick<TlsOptions, 'ca' | 'cert' | 'key' | 'servername' | 'rejectUnauthorized'>
+  readonly tls?: Pick<TlsOptions, 'cert' | 'key' | 'servername' | 'rejectUnauthorized'> & {
+    readonly ca?: string | Buffer | TlsOptions['ca']
+  }
   /** The URL of a proxy. Default: that of `KAFKA_OPTS`, or of `HTTPS_PROXY` with `NODE_USE_ENV_PROXY=1`. */
   readonly proxy?: string
   /**
@@ -89,7 +91,11 @@ export class RegistryConnection {
     this.#timeoutMs = atLeast('timeoutMs', 1, options.timeoutMs ?? 30_000)
     this.#retries = atLeast('retries', 0, options.retries ?? 3)
     this.#retryBackoffMs = atLeast('retryBackoffMs', 0, options.retryBackoffMs ?? 100)
-    const { fetch, tls } = options
+    const { fetch } = options
+    const tls = options.tls && {
+      ...options.tls,
+      ca: options.tls.ca === undefined ? undefined : [options.tls.ca].flat()
+    }
     const proxy = options.proxy === undefined ? undefined : parseUrl(options.proxy, 'proxy').href
     if (fetch !== undefined && (tls !== undefined || proxy !== undefined))
       throw configInvalid('tls and proxy have no effect on a custom fetch: remove either these options or fetch')

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
-import type { World } from '@odradek/world'
+import type { HttpRequest, World } from '@odradek/world'
+import { SchemaRegistry } from '../src/index.ts'
 import { scripted } from './scripted-registry.ts'
 
 const url = ['http://a:b@127.0.0.1:1', 'http://127.0.0.1:2']
@@ -82,6 +83,20 @@ test('options that would be ignored or overflow are refused', () => {
     { url: 'http://a:%@127.0.0.1:1' }
   ])
     assert.throws(() => scripted(() => 500, options), { code: 'CONFIG_INVALID' })
+})
+
+test('a single certificate authority needs no array', async () => {
+  for (const ca of ['PEM', Buffer.from('PEM'), ['PEM']]) {
+    const trusted: unknown[] = []
+    const request = async ({ tls }: HttpRequest) => {
+      trusted.push(tls?.ca?.map?.(String))
+      throw new Error('refused')
+    }
+    const world = partial<World>({ network: { request } })
+    const registry = new SchemaRegistry({ url: 'https://127.0.0.1:1', retries: 0, tls: { ca }, world })
+    await assert.rejects(registry.subjects(), { code: 'REGISTRY_UNREACHABLE' })
+    assert.deepEqual(trusted, [['PEM']])
+  }
 })
 
 test('each attempt asks for its token again, even after a failure to get one', async () => {

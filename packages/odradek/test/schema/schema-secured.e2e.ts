@@ -89,7 +89,7 @@ test('commands encode and decode, and the broker refuses what does not fit', { t
 
 test('the registry and the console have the users and the ACLs of the broker', { timeout: 180_000 }, async () => {
   const admin = kafka.admin()
-  const tls = { ca: [readFileSync(join(cwd, 'data-secure/ca.pem'))] }
+  const tls = { ca: readFileSync(join(cwd, 'data-secure/ca.pem')) }
   const as = (password: string) => new SchemaRegistry({ url, tls, auth: { username: 'ann', password } })
   await admin.alterUserScramCredentials([{ user: 'ann', mechanism: 'SCRAM-SHA-512', upsert: { password: 'right' } }])
   const ann = as('right')
