@@ -121,7 +121,10 @@ export const removalMutants: readonly Mutant[] = [
     breaks: 'O4',
     file: 'packages/storage/src/log/log-state.ts',
     edits: [['this.#truncatedOffset = 0\n    this.logStartOffset = Math.max(', 'this.logStartOffset = Math.max(']],
-    killedBy: { file: 'test/cluster/copies/long-copies.sim.ts', title: 'a move to another directory starts again' }
+    killedBy: {
+      file: 'packages/storage/test/cleaner/removals.test.ts',
+      title: 'a move starts again if a second copy has replaced'
+    }
   },
   {
     name: 'an in-sync follower without room erases its log',

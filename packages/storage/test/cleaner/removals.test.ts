@@ -7,6 +7,7 @@ import { Cleaner } from '../../src/cleaner/cleaner.ts'
 import { Slicer } from '../../src/cleaner/slicer.ts'
 import { formatSegmentNotes, parseSegmentNotes } from '../../src/damage/segment-notes.ts'
 import { PartitionLog } from '../../src/log/partition-log.ts'
+import { MoveThrottle } from '../../src/manager/move-throttle.ts'
 import { SecondCopy } from '../../src/manager/second-copy.ts'
 import { append, appendMarker, batchOf, clockedWorld, createLog, logConfig, openManager, settle } from '../support.ts'
 
@@ -267,4 +268,31 @@ test('the copy of a move has the successors of a gap before it takes that gap', 
   await manager.move(TP, log.directory.path === '/a' ? '/b' : '/a')
   await manager.whenMoved(TP)
   assert.equal(seen[0], 4)
+})
+
+test('a move starts again if a second copy has replaced the records that it has copied', async (t) => {
+  const { log: closed, put, restart } = await openCompacted()
+  put('a', 'replaced')
+  await settle(closed)
+  const { manager } = await restart()
+  const log = manager.get(TP) ?? assert.fail()
+
+  // The throttle holds the move after its first step, which copies the record.
+  const [held, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const hold = () => {
+    held.resolve()
+    return released.promise
+  }
+  t.mock.method(MoveThrottle.prototype, 'admit').mock.mockImplementationOnce(hold, 1)
+  const target = log.directory.path === '/a' ? '/b' : '/a'
+  await manager.move(TP, target)
+  await held.promise
+
+  const copy = await SecondCopy.open(log, 0)
+  append(copy.log, batchOf([{ key: 'a', value: "the leader's" }]))
+  await copy.complete((swap) => swap())
+  released.resolve()
+  await manager.whenMoved(TP)
+  const { buffers } = await log.read(0, { maxBytes: 1 << 20, minOneBatch: true })
+  assert.deepEqual([log.directory.path, Buffer.concat(buffers).includes("the leader's")], [target, true])
 })
