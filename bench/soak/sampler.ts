@@ -3,6 +3,7 @@ import { readdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
+import { defaultStorageLimits } from '../../packages/storage/src/directory/storage-node.ts'
 
 export interface ProcessSample {
   readonly heapBytes: number
@@ -10,6 +11,9 @@ export interface ProcessSample {
   readonly openFiles: number
   readonly timers: number
 }
+
+// The soak's small records would take hours to fill a tail cache of the default size, which would look like a leak.
+defaultStorageLimits.tailCacheBytes = 4 * 1024 * 1024
 
 const Timeout = setTimeout(() => {}).constructor
 
