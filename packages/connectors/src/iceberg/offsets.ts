@@ -1,5 +1,5 @@
 // The next offsets of a connector, in a property of each table. They change in the same commit as the rows, and unlike
-// the summary of a snapshot they outlast everybody's expiry and compaction.
+// the summary of a snapshot they survive when this sink or another program expires snapshots or compacts the table.
 //
 //   odradek.offsets.BRANCH.CONNECTOR = {"version":1,"commits":7,"topics":[{"name":"t","id":"…","offsets":{"0":42}}]}
 
