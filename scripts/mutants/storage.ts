@@ -6,7 +6,7 @@ export const storageMutants: MutantsBySimulation = {
       name: 'startup trusts the indexes of a segment that ends at the recovery point',
       breaks: 'O4',
       file: 'packages/storage/src/manager/log-loader.ts',
-      edits: [['    await this.#dropUnfinishedIndexes(present)\n', '']],
+      edits: [['wasCleanlyShutDown || next < 1)', 'wasCleanlyShutDown || next < Infinity)']],
       killedBy: {
         file: 'packages/storage/test/damage/reads.test.ts',
         title: 'a crash right after a roll keeps the indexes of a segment that was synced before'

@@ -35,7 +35,14 @@ import { loadProducers, recallUncommitted } from '../producers/producer-rebuild.
 import { ProducerState } from '../producers/producer-state.ts'
 import { LogFile } from '../segment/file-pool.ts'
 import { Segment } from '../segment/segment.ts'
-import { loadIndexes, rebuildIndexes, removeFiles, resumeSegment, unlinkIfThere } from '../segment/segment-files.ts'
+import {
+  buildIndexes,
+  loadIndexes,
+  rebuildIndexes,
+  removeFiles,
+  resumeSegment,
+  unlinkIfThere
+} from '../segment/segment-files.ts'
 import { metadataIsDamaged, type RequiredRecords, recoverSegments } from '../segment/segment-recovery.ts'
 import { loadAbortedTxns, restoreTxnIndexes } from '../segment/txn-index-files.ts'
 import { finishInterruptedWork } from './interrupted-work.ts'
@@ -126,8 +133,9 @@ class Loader {
     this.logStartOffset = this.#confirmedStart()
     await this.#findSegments(names)
     const present = new Set(names)
-    await this.#dropUnfinishedIndexes(present)
+    const unfinished = await this.#dropUnfinishedIndexes(present)
     await restoreTxnIndexes(this, this.#trustedWithoutIndexes(present))
+    if (unfinished !== undefined) await this.#finishIndexes(unfinished)
     const savedSkips = new Set(this.skipped)
 
     // Find the end of the log.
@@ -353,15 +361,22 @@ class Loader {
    * The recovery point can reach the end of the active segment before its indexes are saved. If the log then rolls and
    * crashes, recovery skips that segment, and its index files may lack aborted transactions and the last timestamps.
    */
-  async #dropUnfinishedIndexes(names: Set<string>): Promise<void> {
+  async #dropUnfinishedIndexes(names: Set<string>): Promise<Segment | undefined> {
     const next = this.segments.findIndex(({ baseOffset }) => baseOffset === this.recoveryPoint)
-    if (this.options.wasCleanlyShutDown || next < 1) return
+    if (this.options.wasCleanlyShutDown || next < 1) return undefined
 
     const segment = this.segments[next - 1]
     const suffixes = [INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX]
     await removeFiles(this, segment, suffixes)
     for (const suffix of suffixes) names.delete(offsetName(segment.baseOffset) + suffix)
     segment.abortedTxns = []
+    return segment
+  }
+
+  /** Startup replaces every index that it drops, because a later read or scrub reports missing files as damage. */
+  async #finishIndexes(segment: Segment): Promise<void> {
+    await buildIndexes(this, segment)
+    await this.node.world.disk.syncDir(this.path)
   }
 
   /** The segments that have lost all their indexes, and that recovery will not read. */

@@ -91,14 +91,21 @@ export async function truncateIndexFile(home: SegmentHome, path: string, index: 
   }
 }
 
-/** Builds both indexes from the batches and saves those of a sealed segment. */
+/** Reports index files that should have been valid, replaces them, and loads the result. */
 export async function rebuildIndexes(home: SegmentHome, segment: Segment): Promise<void> {
-  const { node, path, indexIntervalBytes } = home
-  node.world.logger.log(
+  home.node.world.logger.log(
     'WARN',
     'kafka.log.UnifiedLog',
     `rebuilding the index files of ${segment.file.path}: they are missing or damaged`
   )
+  await buildIndexes(home, segment)
+  await reload(home, segment.offsets, segment.path(home.path, INDEX_SUFFIX))
+  await reload(home, segment.times, segment.path(home.path, TIME_INDEX_SUFFIX))
+}
+
+/** Builds both indexes from the batches and saves those of a sealed segment. */
+export async function buildIndexes(home: SegmentHome, segment: Segment): Promise<void> {
+  const { node, path, indexIntervalBytes } = home
   await removeFiles(home, segment, [INDEX_SUFFIX, TIME_INDEX_SUFFIX])
   const rebuilt = new Segment(segment.baseOffset, segment.file, segment.createdMs)
   let nextOffset = segment.baseOffset
@@ -116,8 +123,6 @@ export async function rebuildIndexes(home: SegmentHome, segment: Segment): Promi
     // Unsaved entries stay in memory, where reads find them.
     if (!isDiskFull(error)) throw error
   })
-  await reload(home, segment.offsets, segment.path(path, INDEX_SUFFIX))
-  await reload(home, segment.times, segment.path(path, TIME_INDEX_SUFFIX))
 }
 
 /**

@@ -164,6 +164,22 @@ replicaTest(
   }
 )
 
+for (const crash of ['kill', 'power-loss'] as const)
+  replicaTest(`a ${crash} leaves no damage in a segment that ends at the recovery point`, 'ax~', async (replica) => {
+    await replica.restart('recover')
+    await replica.restart(crash, () => replica.disk.writeFileAtomic(pathAt(3), Buffer.alloc(0)))
+    // The next startup trusts the files that this one has left.
+    await replica.write('b')
+    await replica.restart('clean')
+    await replica.inspect()
+    assert.deepEqual(replica.segments[0].damage, [])
+    assert.deepEqual([await replica.read(), await replica.aborted()], ['ax~b', '1-2'])
+
+    await replica.restart('recover', () => replica.remove(0, ['.timeindex']))
+    await replica.inspect()
+    assert.equal(replica.segments[0].damage.length, 1)
+  })
+
 for (const [what, position] of Object.entries({ version: 0, 'first offset': 16 }))
   replicaTest(`a transaction index with a damaged ${what} is built again`, 'x~|a', async (replica) => {
     const { storage } = replica.node
