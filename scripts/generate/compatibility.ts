@@ -42,14 +42,12 @@ function apiTable(): string {
       const served = [broker.has(api.key) ? 'broker' : '', controller.has(api.key) ? 'controller' : ''].filter(
         (name) => name !== ''
       )
-      const versions = handler === undefined ? '' : `${api.min}-${handler.maxVersion}`
-      return `| ${api.key} | ${api.name} | ${api.min}-${api.advertisedMax} | ${versions} | ${served.join(', ') || 'not implemented'} |`
+      const inKafka = `${api.min}-${api.advertisedMax}`
+      const ours = handler === undefined ? 'none' : `${api.min}-${handler.maxVersion}`
+      const versions = ours === inKafka ? ours : `${ours} (Kafka: ${inKafka})`
+      return `| ${api.key} | ${api.name} | ${versions} | ${served.join(', ') || 'not implemented'} |`
     })
-  return [
-    '| key | API | versions in Kafka 4.4 | versions in Odradek | handled by |',
-    '|---|---|---|---|---|',
-    ...rows
-  ].join('\n')
+  return ['| key | API | versions | handled by |', '|---|---|---|---|', ...rows].join('\n')
 }
 
 /** A setting that names Java classes is refused or restricted, and so is not without effect. */
@@ -123,7 +121,7 @@ The full test suite runs the systems marked *test*. The others were run once, an
 
 ## APIs
 
-ApiVersions advertises the APIs and versions in this table, with the same two exceptions as in Apache Kafka. Produce is advertised from version 0, and the telemetry APIs (71 and 72)
+The versions are those of Apache Kafka 4.4, unless a row gives both. ApiVersions advertises them, with the same two exceptions as in Apache Kafka. Produce is advertised from version 0, and the telemetry APIs (71 and 72)
 are not advertised while the broker has no receiver for client metrics. A request for any other API or version closes the connection.
 
 ${apiTable()}
@@ -156,6 +154,7 @@ const authorizerDefinitions = toDefinitions(
     'allow.everyone.if.no.acl.found': 'With an authorizer: whether every client may use a resource that has no ACL.'
   }
 )
+const NO_EFFECT = '**No effect.**'
 const development = developmentProperties({ port: 9092, dataDir: './data' })
 
 /** The notes of a setting of the broker, a topic or a group. A class other than Kafka's own is refused, not ignored. */
@@ -171,13 +170,32 @@ function serverNotes(
     classes !== undefined && (isRefused ? '**Rejected** if set.' : `**Only** ${classes.join(', ')}.`),
     limitedSettings.has(name) && `**Only** \`${limitedSettings.get(name)?.[0][0] || '(empty)'}\`.`,
     // This class makes a listener refuse tokens without a signature.
-    !isRefused && !effects.has(name) && name !== 'sasl.server.callback.handler.class' && '**No effect.**'
+    !isRefused && !effects.has(name) && name !== 'sasl.server.callback.handler.class' && NO_EFFECT
   ]
 }
 
+/** A row would only describe what the setting does in Apache Kafka: it has no restriction, and no advice for Odradek. */
+function isOnlyAccepted(one: ConfigDefinition, effects: ReadonlySet<string>): boolean {
+  const notes = serverNotes(one, effects)
+  return notes.includes(NO_EFFECT) && !/Only|odradek/i.test([one.doc, ...notes].join())
+}
+
+/** The settings of a broker, a topic or a group. Those that change nothing are only named. */
+function serverSection(definitions: Iterable<ConfigDefinition>, effects: ReadonlySet<string>): string {
+  const { idle = [], described = [] } = Object.groupBy(definitions, (one) =>
+    isOnlyAccepted(one, effects) ? 'idle' : 'described'
+  )
+  const table = settingsTable(described, effects)
+  if (idle.length === 0) return table
+  return `${table}\n\n**No effect:**\n${wrappedList(idle.map(({ name }) => name).sort())}`
+}
+
+/** The client's reference lists these. */
+const isUnusedByClient = ({ name }: ConfigDefinition): boolean => /^(Without effect|Refused):/.test(clientDocs[name])
+
 /** Only the settings of servers have `effects`. */
 function settingsTable(definitions: Iterable<ConfigDefinition>, effects?: ReadonlySet<string>): string {
-  const listed = [...definitions].filter(({ internal }) => !internal || effects !== undefined)
+  const listed = [...definitions].filter((one) => effects !== undefined || !(one.internal || isUnusedByClient(one)))
   const rows = listed
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map((one) => {
@@ -227,13 +245,13 @@ function shareConsumerSection(): string {
 const sections = [
   [
     'Broker',
-    settingsTable(
+    serverSection(
       [...brokerConfigDefinitions.values(), ...authorizerDefinitions.values()],
       brokerEffectsWithSynonyms().union(authorizerDefinitions)
     )
   ],
-  ['Topic', settingsTable(topicConfigDefinitions.values(), new Set(topicEffects))],
-  ['Group', settingsTable(groupConfigDefinitions.values(), new Set(groupEffects))],
+  ['Topic', serverSection(topicConfigDefinitions.values(), new Set(topicEffects))],
+  ['Group', serverSection(groupConfigDefinitions.values(), new Set(groupEffects))],
   ['Quota', settingsTable(quotaConfigDefinitions.values())],
   ['Client metrics', settingsTable(clientMetricsConfigDefinitions.values())],
   ['Every client', settingsTable([...adminConfigDefinitions.values()].filter(isCommon))],
