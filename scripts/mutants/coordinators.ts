@@ -33,6 +33,26 @@ export const coordinatorMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'coordinators: a late commit on a closed connection ends the next transaction',
+    breaks: 'T3',
+    file: 'packages/coordinator/src/transaction/late-requests.ts',
+    edits: [["if (!mayBeLate(arrival)) return 'execute'", "if (nowMs >= 0) return 'execute'"]],
+    killedBy: {
+      file: 'test/cluster/failures/late-requests.sim.ts',
+      title: 'requests that arrive late on closed connections do not change the outcome of a transaction'
+    }
+  },
+  {
+    name: 'coordinators: a late commit is executed although its connection closes',
+    breaks: 'T3',
+    file: 'packages/coordinator/src/transaction/late-requests.ts',
+    edits: [['!connection.hasPeerClosed || this.#reject()', 'true']],
+    killedBy: {
+      file: 'packages/coordinator/test/transaction/late-requests.test.ts',
+      title: 'a commit on an idle connection of a pool is executed, unless the connection closes'
+    }
+  },
+  {
     name: 'coordinators: an old generation commits offsets',
     breaks: 'G2',
     file: 'packages/coordinator/src/classic/classic-view.ts',

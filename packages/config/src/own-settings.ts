@@ -269,6 +269,10 @@ const ofBrokers = {
     ),
     dynamic: 'per-broker' as const
   },
+  'odradek.transaction.fence.enable': flag(
+    true,
+    "Rejects a delayed commit or abort from a connection that its producer has given up, so that it cannot end the producer's next transaction."
+  ),
   'odradek.unclean.recovery.timeout.ms': int(
     { default: 30000, min: 0 },
     'How long the controller waits for out-of-sync replicas, after all other replicas have shut down uncleanly, before it elects the most complete log without them.'

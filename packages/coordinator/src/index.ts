@@ -41,6 +41,7 @@ export type { DescribedStreamsGroup } from './streams/describe.ts'
 export type { StreamsHeartbeat } from './streams/heartbeat.ts'
 export type { NewTopic } from './streams/topology.ts'
 export type { TransactionCoordinatorConfig } from './transaction/config.ts'
+export type { ProducerConnection } from './transaction/late-requests.ts'
 export {
   TransactionCoordinator,
   type TransactionCoordinatorOptions,

@@ -44,6 +44,7 @@ export function* transactionFamilies(
   const { coordinator, verification, markers } = transactions
   const prefix = 'kafka_server_transaction_coordinator_metrics'
   yield* coordinatorFamilies(prefix, coordinator.runtimeMetrics)
+  yield counter('odradek_late_transaction_requests_total', coordinator.lateRequests)
   yield counter('kafka_server_addpartitionstotxnmanager_verificationfailurerate_count_total', verification.failures)
   yield gauge(
     'kafka_coordinator_transaction_transactionmarkerchannelmanager_unknowndestinationqueuesize',

@@ -1,6 +1,7 @@
 // One request while it is handled. `RequestFacts` says who sent what, and never changes; the methods of
 // `RequestContext` are what a handler can do to the connection besides returning a response. Both are one object,
 // because this is the hot path.
+import type { ProducerConnection } from '@odradek/coordinator'
 import { ApiKey } from '@odradek/protocol'
 import { anonymous, type Identity } from '@odradek/security'
 import type { ReleaseFrame, ServerConnection } from '@odradek/transport'
@@ -48,10 +49,8 @@ interface RequestHeader {
 }
 
 interface Connection
-  extends Pick<
-    ServerConnection,
-    'id' | 'listenerName' | 'identity' | 'software' | 'muteFor' | 'requests' | 'isClosed'
-  > {
+  extends ProducerConnection,
+    Pick<ServerConnection, 'listenerName' | 'identity' | 'software' | 'muteFor' | 'requests' | 'isClosed'> {
   readonly socket: Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort' | 'sendsFiles'>
 }
 
@@ -126,6 +125,11 @@ export class RequestContext implements RequestFacts {
   }
 
   get connectionKey(): object {
+    return this.#connection
+  }
+
+  /** What the transaction coordinator needs to recognize a late request. */
+  get producerConnection(): ProducerConnection {
     return this.#connection
   }
 

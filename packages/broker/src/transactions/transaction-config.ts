@@ -17,6 +17,7 @@ export function transactionConfigFrom(config: BrokerConfig): TransactionCoordina
     },
     expirationIntervalMs: config.get('transaction.remove.expired.transaction.cleanup.interval.ms'),
     isTwoPhaseCommitEnabled: config.get('transaction.two.phase.commit.enable'),
+    fencesLateRequests: config.get('odradek.transaction.fence.enable'),
     stateBytesMax: heapLimit('transactions'),
     runtime: {
       appendLingerMs: LINGER_OF_THE_TURN,

@@ -31,6 +31,9 @@ export function createRequestContext(request: TestRequest): RequestContext {
       socket,
       requests: 1,
       isClosed: false,
+      hasPeerClosed: false,
+      openedMs: 0,
+      quietSinceMs: 0,
       muteFor: () => undefined
     },
     { frameBytes: 0, now: Date.now(), hasQuotas: false, isResumed, release: () => undefined, parking }

@@ -11,6 +11,8 @@ export interface TransactionCoordinatorConfig {
   readonly expirationIntervalMs: number
   /** transaction.two.phase.commit.enable */
   readonly isTwoPhaseCommitEnabled: boolean
+  /** odradek.transaction.fence.enable */
+  readonly fencesLateRequests?: boolean
   readonly runtime: RuntimeConfig
   /** The memory for transactional ids. Default: no limit. */
   readonly stateBytesMax?: () => number

@@ -25,6 +25,7 @@ import { CoordinatorRuntime } from '../runtime/runtime.ts'
 import type { CoordinatorWorld } from '../runtime/shard.ts'
 import { NodeMemory } from '../runtime/state-memory.ts'
 import { describeTransaction, listingFilter, matchIds, unknownStates } from './describe.ts'
+import { LateRequestFence, type ProducerConnection } from './late-requests.ts'
 import { type TransactionRecord, transactionRecordSerde } from './records.ts'
 import {
   addPartitions,
@@ -63,9 +64,12 @@ export interface TransactionRequestContext {
   readonly apiVersion: number
   /** True when the connection has closed. */
   readonly isAbandoned?: boolean
+  readonly producerConnection?: ProducerConnection
   /** The owner of the transactional id that the request creates. */
   readonly identity?: { readonly owner: string }
 }
+
+type WriteContext = Pick<TransactionRequestContext, 'isAbandoned' | 'producerConnection'>
 
 export interface TransactionWrite extends ProducerIdentity {
   readonly transactionalId: string
@@ -96,11 +100,13 @@ export class TransactionCoordinator {
   readonly #options: TransactionCoordinatorOptions
   readonly #runtime: CoordinatorRuntime<TransactionShard, TransactionRecord>
   readonly #memory: NodeMemory
+  readonly #fence: LateRequestFence
   #warnedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options
     const { world, config, log } = options
+    this.#fence = new LateRequestFence(world)
     const shards = () => this.#runtime.shards().map(({ memory }) => memory)
     this.#memory = new NodeMemory({
       world,
@@ -121,6 +127,11 @@ export class TransactionCoordinator {
 
   get runtimeMetrics(): Readonly<RuntimeMetrics> {
     return this.#runtime.metrics
+  }
+
+  /** The number of requests that were rejected because they arrived late. */
+  get lateRequests(): number {
+    return this.#fence.rejections
   }
 
   /** The partition of `__transaction_state` whose leader coordinates the transactional id. */
@@ -211,11 +222,11 @@ export class TransactionCoordinator {
   }
 
   /** Adds partitions to the producer's transaction, which begins with the first one. Returns an error code. */
-  addPartitions(context: Pick<TransactionRequestContext, 'isAbandoned'>, write: TransactionWrite): Promise<number> {
+  addPartitions(context: WriteContext, write: TransactionWrite): Promise<number> {
     const { transactionalId } = write
     if (transactionalId === '') return Promise.resolve(ErrorCode.INVALID_REQUEST)
     const refuse = (errorCode: number) => errorCode
-    return this.#write<number>(context, transactionalId, refuse, (shard) => {
+    return this.#writeUnlessLate<number>(context, write, refuse, (shard) => {
       const current = shard.transactions.get(transactionalId)
       const next = addPartitions(current, { ...write, now: shard.environment.now() })
       if (typeof next === 'number') return unchanged(failed(next, refuse))
@@ -261,7 +272,8 @@ export class TransactionCoordinator {
     if (transactionalId === '') return Promise.resolve(refuse(ErrorCode.INVALID_REQUEST))
     const clientVersion = context.apiVersion >= END_WITH_BUMP_VERSION ? EPOCH_BUMP_VERSION : 0
 
-    return this.#write<Input<EndTxnResponse>>(context, transactionalId, refuse, (shard, newProducerId) => {
+    const producer = { transactionalId, producerId, producerEpoch, clientVersion }
+    return this.#writeUnlessLate<Input<EndTxnResponse>>(context, producer, refuse, (shard, newProducerId) => {
       const current = shard.transactions.get(transactionalId)
       const now = shard.environment.now()
       const { producerIdMin } = shard
@@ -276,6 +288,13 @@ export class TransactionCoordinator {
       })
 
       if (next === NEEDS_PRODUCER_ID) return unchanged(next)
+
+      const connection = this.#fencedConnection(context, clientVersion)
+      if (connection !== undefined && (typeof next !== 'number' || next === ErrorCode.NONE)) {
+        const { id: connectionId, openedMs: connectionOpenedMs } = connection
+        const atMs = shard.environment.monotonicMs()
+        shard.lastEnds.set(transactionalId, { producerId, producerEpoch, atMs, connectionId, connectionOpenedMs })
+      }
       if (typeof next !== 'number') return shard.advance(transactionalId, next, ended(next))
 
       // NONE means that the request is a retry, and that its transaction has already ended with the requested outcome.
@@ -327,6 +346,37 @@ export class TransactionCoordinator {
     const transactionStates = pattern === '' ? listed : await matchIds(listed, pattern, pause)
     if (transactionStates === undefined) return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
     return { errorCode: ErrorCode.NONE, unknownStateFilters: unknownStates(request.stateFilters), transactionStates }
+  }
+
+  /** The request's connection, unless the fence is disabled or the producer's epochs make it unnecessary. */
+  #fencedConnection(context: WriteContext, clientVersion: number): ProducerConnection | undefined {
+    const isFenced = this.#options.config.fencesLateRequests === true && clientVersion < EPOCH_BUMP_VERSION
+    return isFenced ? context.producerConnection : undefined
+  }
+
+  /** A late request gets an error that clients retry on the same connection, where the retry is not late. */
+  #writeUnlessLate<Response>(
+    context: WriteContext,
+    producer: Omit<TransactionWrite, 'partitions'>,
+    refuse: (errorCode: number) => Response,
+    operation: Operation<Response>
+  ): Promise<Response> {
+    const { transactionalId } = producer
+    const connection = this.#fencedConnection(context, producer.clientVersion)
+    if (connection === undefined) return this.#write(context, transactionalId, refuse, operation)
+
+    const admitted = this.#runtime.read<boolean | Promise<boolean>>(
+      this.partitionFor(transactionalId),
+      ({ lastEnds, loadedMs }) =>
+        this.#fence.admit(connection, producer, { lastEnd: lastEnds.get(transactionalId), loadedMs }),
+      // The write reports that this node is not the coordinator.
+      () => true
+    )
+    const proceed = (isAdmitted: boolean) =>
+      isAdmitted
+        ? this.#write(context, transactionalId, refuse, operation)
+        : Promise.resolve(refuse(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS))
+    return typeof admitted === 'boolean' ? proceed(admitted) : admitted.then(proceed)
   }
 
   /**

@@ -9,6 +9,7 @@ import type { CoordinatorResult, CoordinatorShard, ShardEnvironment } from '../r
 import { ShardMemory } from '../runtime/state-memory.ts'
 import type { TransactionCoordinatorConfig } from './config.ts'
 import { chooseEarlyExpirations, type IdleId } from './early-expiration.ts'
+import type { LastEnd } from './late-requests.ts'
 import { type TransactionRecord, transactionRecord } from './records.ts'
 import {
   complete,
@@ -62,6 +63,10 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
   readonly transactions: TimelineMap<string, TransactionMetadata>
   readonly memory: ShardMemory
   readonly environment: ShardEnvironment<TransactionRecord>
+  /** For the fence against late requests. It describes connections to this node, so it is not in the log. */
+  readonly lastEnds = new Map<string, LastEnd>()
+  /** The monotonic time at which this node became the coordinator. */
+  loadedMs = 0
   readonly #config: TransactionCoordinatorConfig
   readonly #markers: MarkerWriter
   readonly #nextProducerId: () => number | Promise<number>
@@ -107,6 +112,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     if (metadata === null) {
       this.transactions.delete(transactionalId)
       this.memory.remove(transactionalId)
+      this.lastEnds.delete(transactionalId)
       return
     }
 
@@ -131,6 +137,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
 
   onLoaded(): void {
     this.#isLoaded = true
+    this.loadedMs = this.environment.monotonicMs()
     for (const [transactionalId, metadata] of this.transactions.entries()) {
       if (isDecided(metadata)) this.#finishLater(transactionalId, 0)
     }

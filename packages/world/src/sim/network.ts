@@ -170,6 +170,16 @@ export class SimNetwork {
     for (const socket of this.#between(left, right)) socket.outgoing.isDead = true
   }
 
+  /**
+   * Delays what `from` sends on its open connections to `to`, even if it closes them, while new connections work. TCP
+   * does this after an outage, because its retransmissions back off.
+   */
+  holdConnections(from: string, to: string, ms: number): void {
+    for (const socket of this.host(from).sockets) {
+      if (socket.peer.host.name === to) socket.outgoing.heldUntilMs = this.simulation.nowMs + ms
+    }
+  }
+
   refuseConnections(name: string, isRefusing = true): void {
     this.host(name).isRefusing = isRefusing
   }

@@ -34,6 +34,8 @@ export class Pipe {
   #endSent = false
   /** True when the pipe accepts bytes and delivers none. */
   isDead = false
+  /** Nothing arrives before this time. */
+  heldUntilMs = 0
   readonly #onDue = (): void => this.#arrive()
 
   constructor(network: SimNetwork, from: SimSocket, to: SimSocket, portLink: Link) {
@@ -149,8 +151,9 @@ export class Pipe {
       this.#stall()
       return
     }
-    if (simulation.nowMs < this.#link.clogUntilMs && this.#segments.length > 0) {
-      this.#segments[0].dueMs = this.#link.clogUntilMs + this.#network.drawDelayMs()
+    const heldUntilMs = Math.max(this.heldUntilMs, this.#link.clogUntilMs)
+    if (simulation.nowMs < heldUntilMs && this.#segments.length > 0) {
+      this.#segments[0].dueMs = heldUntilMs + this.#network.drawDelayMs()
       this.schedule()
       return
     }
