@@ -24,6 +24,10 @@ export class ClassicView implements Group {
     return this.#group.protocolType ?? ''
   }
 
+  get hasMembers(): boolean {
+    return this.#group.members.size > 0
+  }
+
   get isRemovable(): boolean {
     return this.#group.isIdle
   }

@@ -34,6 +34,10 @@ export class ConsumerView implements Group {
     return this.#group.stateAt(this.#offset)
   }
 
+  get hasMembers(): boolean {
+    return !this.#group.isEmpty()
+  }
+
   get isRemovable(): boolean {
     return this.#group.isEmpty()
   }

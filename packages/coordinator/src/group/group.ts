@@ -45,6 +45,8 @@ export interface Group {
   isSubscribedTo(topic: string): boolean
   /** The time from which the offset's retention counts; undefined while the group's offsets do not expire. */
   retentionStart(committed: CommittedOffset): number | undefined
+  /** A client that has only asked for a member id is not a member yet, although it prevents the removal. */
+  readonly hasMembers: boolean
   /** True without members, so that the group can be deleted with its last offset. */
   readonly isRemovable: boolean
   /** Returns the records that delete the group. Also cancels its timers and drops its in-memory state. */

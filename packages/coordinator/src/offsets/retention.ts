@@ -3,7 +3,7 @@
 // The retention period starts at the commit, or when a classic group becomes empty. An offset is in use while a member
 // subscribes to its topic. It is then renewed: written again, unchanged but for its time, so that its period counts from
 // the last use even if its partition is quiet. Some offsets last as long as their topic: the progress of a replay,
-// without which every dead letter would be repeated, and those of a Streams application whose state exists.
+// without which every dead letter would be repeated, and those of a stopped Streams application whose state exists.
 import { isReplayProgressGroup, streamsDescriptionTopic } from '@odradek/base'
 import type { Group } from '../group/group.ts'
 import type { GroupState } from '../group/group-state.ts'
@@ -56,7 +56,8 @@ export class OffsetRetention {
   /** The deletion of a topic misses its offsets if their coordinator is loading at the time. */
   #lastsWithTopic(committed: CommittedOffset): boolean {
     const state = this.#state
-    this.#isPermanent ??= isReplayProgressGroup(this.#groupId) || hasStreamsState(state, this.#groupId)
+    this.#isPermanent ??=
+      isReplayProgressGroup(this.#groupId) || (!this.#group.hasMembers && hasStreamsState(state, this.#groupId))
     return this.#isPermanent && state.image().topicIds.has(committed.topic) && presentTopicFilter(state)(committed)
   }
 }

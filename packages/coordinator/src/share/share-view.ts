@@ -22,6 +22,10 @@ export class ShareView implements Group {
     this.#offset = offset
   }
 
+  get hasMembers(): boolean {
+    return !this.#group.isEmpty()
+  }
+
   get state(): string {
     return this.#group.stateAt(this.#offset)
   }

@@ -31,6 +31,10 @@ export class StreamsView implements Group {
     return this.#group.stateAt(this.#offset)
   }
 
+  get hasMembers(): boolean {
+    return !this.#group.isEmpty()
+  }
+
   get isRemovable(): boolean {
     return this.#group.isEmpty()
   }
