@@ -257,8 +257,7 @@ export class ConsumerRunner {
    */
   #recordStartOffsets(positions: readonly (TopicPartition & { readonly offset: number })[]): void {
     for (const { topic, partition, offset } of positions) {
-      const work = this.#works.get(partitionKey(topic, partition))
-      if (work !== undefined) work.start ??= offset
+      this.#works.get(partitionKey(topic, partition))?.onPosition(offset)
     }
   }
 

@@ -64,6 +64,13 @@ export class PartitionWork {
     this.end = end
   }
 
+  /** The position of an idle partition moves back if its topic was recreated. The old offsets would skip messages. */
+  onPosition(offset: number): void {
+    const isIdle = this.batch === undefined && this.busy === undefined
+    if (isIdle && offset < (this.next ?? this.start ?? 0)) this.next = this.start = this.committed = undefined
+    this.start ??= offset
+  }
+
   resolve(offset: string, version: number): void {
     const resolved = parseOffset(offset)
     if (version !== this.version) return

@@ -242,3 +242,13 @@ test('a handler pauses and resumes only its own partition', async (t) => {
   await deliver({ 1: [0] }).then(resumes[0])
   assert.deepEqual([...paused], [1])
 })
+
+test('a rebalance commits no starting offset of a deleted topic into its successor', async (t) => {
+  const { native, deliver, notify, commits } = await running(t, {}, false)
+  for (const offset of [100, 0]) {
+    native.consumedOffsets = () => [{ topic: 'a', partition: 0, offset }]
+    await deliver({})
+  }
+  await notify('onRevoked')
+  assert.deepEqual(commits, ['0@0'])
+})
