@@ -66,7 +66,7 @@ export const droppedStreamMutants: readonly Mutant[] = [
     name: 'a poll skips the records of a dropped stream',
     breaks: 'G2',
     file: 'packages/client/src/consumer/consumer.ts',
-    edits: [['this.#slot.holder?.releaseUndelivered()', '']],
+    edits: [['if (kept === undefined) this.#slot.holder?.releaseUndelivered()', '']],
     killedBy: {
       file: 'packages/client/test/consumer/second-reader.test.ts',
       title: 'a poll returns the records that a dropped stream has buffered'

@@ -19,9 +19,9 @@ export const misuseMutants: readonly Mutant[] = [
   {
     name: 'misuse: a poll finishes the buffered records of a loop',
     breaks: 'only delivered records are committed',
-    file: 'packages/client/src/consumer/reader-slot.ts',
-    edits: [['this.holder.hasUndelivered()', 'false']],
-    killedBy: { file: 'packages/client/test/consumer/second-reader.test.ts', title: 'a poll is refused if' }
+    file: 'packages/client/src/consumer/assignment.ts',
+    edits: [['if (kept?.has(state)) continue', '']],
+    killedBy: { file: 'packages/client/test/consumer/second-reader.test.ts', title: 'commits only finished records' }
   },
   {
     name: 'misuse: an iterator of headers is empty when it is read again',

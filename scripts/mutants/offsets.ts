@@ -58,8 +58,29 @@ export const offsetMutants: readonly Mutant[] = [
     name: "offsets: a consumer renews another's commit",
     breaks: 'G2',
     file: 'packages/client/src/consumer/group/commits.ts',
-    edits: [['isMember || stored.offset === own', 'true']],
+    edits: [['isMember || stored.offset === assignment.committedOffset(state)', 'true']],
     killedBy: { file: CONSUMER, title: 'renews only its own commits' }
+  },
+  {
+    name: 'offsets: a renewal commits into a recreated topic',
+    breaks: 'G2',
+    file: 'packages/client/src/consumer/group/offsets.ts',
+    edits: [['topics.get(topic)?.topicId)', 'this.#options.cluster.topicId(topic))']],
+    killedBy: { file: CONSUMER, title: 'a renewal does not commit an offset into the successor' }
+  },
+  {
+    name: 'offsets: a commit in a deleted topic counts for its successor',
+    breaks: 'G2',
+    file: 'packages/client/src/consumer/assignment.ts',
+    edits: [['isOfEarlierTopic ? undefined', 'false ? undefined']],
+    killedBy: { file: CONSUMER, title: 'auto-commit stores the position in a recreated topic' }
+  },
+  {
+    name: 'offsets: those of Streams expire while it joins',
+    breaks: 'G2',
+    file: 'packages/coordinator/src/offsets/retention.ts',
+    edits: [['!this.#group.hasMembers', 'this.#group.isRemovable']],
+    killedBy: { file: STREAMS, title: 'a client that only asks for a member id' }
   },
   {
     name: 'offsets: transactions do not renew them',

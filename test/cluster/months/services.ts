@@ -13,6 +13,7 @@ const PARTITIONS_MAX = 4
 /** The last renewal of an offset can be six hours older than its last use. */
 const SAFE_ABSENCE_MS = 7 * DAY_MS - 7 * HOUR_MS
 const WARNING = /skips \d+ offsets? of refunds-(\d+) \((\d+) to (\d+)\)/
+const WARNING_WITHOUT_RANGE = /may skip records of refunds-(\d+):.* starts at offset (\d+)/
 const CLASSIC = { heartbeatIntervalMs: 1000, sessionTimeoutMs: 6000 }
 const COMMON = { autoOffsetReset: 'latest', metadataMaxAgeMs: 2000 } as const
 
@@ -69,6 +70,8 @@ export async function startService(scenario: Scenario): Promise<Workload> {
     const log: World['logger']['log'] = (level, from, message, error) => {
       const [partition, first, last] = WARNING.exec(message)?.slice(1).map(Number) ?? []
       if (level === 'WARN' && partition !== undefined) warned.push({ partition, from: first, to: last })
+      const [uncertain, start] = WARNING_WITHOUT_RANGE.exec(message)?.slice(1).map(Number) ?? []
+      if (level === 'WARN' && uncertain !== undefined) warned.push({ partition: uncertain, from: 0, to: start - 1 })
       node.world.logger.log(level, from, message, error)
     }
     const world = { ...node.world, logger: { log, isEnabled: () => true } }

@@ -8,7 +8,7 @@ import type { SkippedOffsets, TopicPartitionOffset } from './types.ts'
 
 export class Assignment {
   readonly #states = new Map<string, PartitionState>()
-  readonly #committed = new Map<string, number>()
+  readonly #committed = new Map<string, { readonly offset: number; readonly topicId: string | undefined }>()
   /** The partitions that are not in the phase `fetching`. */
   readonly #unready = new Set<PartitionState>()
   /** The only partitions that can have unfinished records. */
@@ -97,10 +97,13 @@ export class Assignment {
     this.add(partitions)
   }
 
-  /** Marks all delivered records as finished. */
-  finishDelivered(): void {
-    for (const state of this.#delivered) state.unfinished.clear()
-    this.#delivered.clear()
+  /** Marks all delivered records as finished, except in the partitions `kept`. */
+  finishDelivered(kept?: ReadonlySet<PartitionState>): void {
+    for (const state of this.#delivered) {
+      if (kept?.has(state)) continue
+      state.unfinished.clear()
+      this.#delivered.delete(state)
+    }
   }
 
   onSkipped(state: PartitionState): void {
@@ -141,7 +144,7 @@ export class Assignment {
     const offsets: TopicPartitionOffset[] = []
     for (const state of only === undefined ? this.#states.values() : this.pick(only)) {
       const offset = state.finishedOffset
-      if (offset !== undefined && (isAgain || this.#committed.get(state.key) !== offset))
+      if (offset !== undefined && (isAgain || this.committedOffset(state) !== offset))
         offsets.push(toPartitionOffset(state, offset))
     }
     return offsets
@@ -162,13 +165,17 @@ export class Assignment {
     }
   }
 
-  /** The last offset that this consumer has committed since it got the partition. */
-  committedOffset({ key }: PartitionState): number | undefined {
-    return this.#committed.get(key)
+  /** The last offset that this consumer has committed since it got the partition, unless its topic was recreated. */
+  committedOffset({ key, topicId }: PartitionState): number | undefined {
+    const committed = this.#committed.get(key)
+    const isOfEarlierTopic = topicId !== undefined && (committed?.topicId ?? topicId) !== topicId
+    return isOfEarlierTopic ? undefined : committed?.offset
   }
 
-  recordCommitted(offsets: readonly TopicPartitionOffset[]): void {
-    for (const { topic, partition, offset } of offsets) this.#committed.set(partitionKey(topic, partition), offset)
+  /** `topicIds` has the id that each offset's topic had when the commit began. */
+  recordCommitted(offsets: readonly TopicPartitionOffset[], topicIds: readonly (string | undefined)[] = []): void {
+    for (const [at, { topic, partition, offset }] of offsets.entries())
+      this.#committed.set(partitionKey(topic, partition), { offset, topicId: topicIds[at] })
   }
 }
 

@@ -146,7 +146,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (groupId !== undefined) {
       this.#membership = createMembership({ ...init, groupId, assignors: this.#assignors, host: this.#createHost() })
       this.#offsets = this.#createOffsetStore(groupId, this.#membership)
-      this.#resetWarnings = new ResetWarnings(cluster, groupId)
+      this.#resetWarnings = new ResetWarnings(cluster, groupId, this.#assignment, () => this.#subscriber.topics)
     }
 
     this.#commits = this.#createCommits()
@@ -266,15 +266,18 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    */
   async poll(options: PollOptions | number = {}): Promise<ConsumerRecords<K, V>> {
     const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
-    this.#slot.requireFreeForPoll()
+    this.#slot.requireFree()
+    const kept = this.#slot.holder?.admitPoll(this.paused().length > 0)
     this.#beginPoll()
     try {
       // Each poll marks the records of the previous poll as finished.
-      this.#assignment.finishDelivered()
-      this.#slot.holder?.releaseUndelivered()
+      this.#assignment.finishDelivered(kept)
+      if (kept === undefined) this.#slot.holder?.releaseUndelivered()
 
       const records: ConsumerRecord<K, V>[] = []
-      const taken = await this.#take(records, { timeoutMs, signal, max: this.#settings['max.poll.records'] })
+      const max = this.#settings['max.poll.records']
+      const partitionLimit = kept && ((state: PartitionState) => (kept.has(state) ? 0 : max))
+      const taken = await this.#take(records, { timeoutMs, signal, max, partitionLimit })
 
       // Commits stop at the first record of each range until the iteration has passed it. A partition may have several
       // ranges, and the program may leave its loop between them.
@@ -434,9 +437,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   paused(): TopicPartition[] {
-    return [...this.#assignment.states()]
-      .filter(({ isPaused }) => isPaused)
-      .map(({ topic, partition }) => ({ topic, partition }))
+    return this.#assignment.list().filter((each) => this.#assignment.require(each).isPaused)
   }
 
   /**
@@ -508,11 +509,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    */
   async commitSync(offsets?: readonly Named<TopicPartitionOffset>[], options: CallOptions = {}): Promise<void> {
     const given = this.#commits.prepare(offsets)
-    await this.#wakeable(options, (own) => this.#commits.store.commit(given, own)).catch((error) => {
+    await this.#wakeable(options, (own) => this.#commits.commit(given, own)).catch((error) => {
       // `wakeup()` ends the wait, but the request may have been sent.
       throw error?.code === 'WAKEUP' ? writeError(error, 'unknown', options.signal) : error
     })
-    this.#assignment.recordCommitted(given)
   }
 
   /**
@@ -653,6 +653,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       assignment: this.#assignment,
       store: this.#offsets,
       usesPoll: () => this.#handover.drain === undefined,
+      onConsumed: () => this.#slot.holder?.finishPolledRecord(),
       isMember: () => this.#subscriber.isAutomatic
     })
   }
@@ -843,8 +844,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       onRemoved: () => this.#fetcher.sweep(),
       onAssigned: () => {
         this.#metrics.assigned()
-        const maySkip = /^(latest|by_duration)/i.test(this.#settings['auto.offset.reset'])
-        if (maySkip && this.#assignment.addedCount === 0) this.#resetWarnings?.onWaiting()
+        this.#resetWarnings?.onAssigned(this.#settings['auto.offset.reset'])
         this.#subscriber.refreshMissing()
         this.#updateFetches()
       },

@@ -1,15 +1,19 @@
 // A consumer has one reader at a time: a poll, a run, or a stream. A second reader is refused before it changes the
 // subscription or anything else, so the first one continues. A stream refuses others only while it polls: between two
-// records, it looks the same as an iterator that its program has dropped.
+// records, it looks the same as an iterator that its program has dropped. The body of a loop may pause
+// partitions and poll, to stay in its group during long work.
 import { illegalState, type KafkaError } from '../errors.ts'
+import type { PartitionState } from './fetch/partition-state.ts'
 
 export interface Reader {
   /** False if the reader is not expected to read again. */
   isActive(): boolean
-  /** True if it has fetched records that it has yet to deliver. */
-  hasUndelivered(): boolean
   /** Rewinds the partitions of those records, so that the next reader does not skip them. */
   releaseUndelivered(): void
+  /** Returns the partitions that a poll must leave to this reader, or undefined if it takes over. Throws to refuse it. */
+  admitPoll(hasPaused: boolean): ReadonlySet<PartitionState> | undefined
+  /** Finishes the record during which the program has polled, if any. */
+  finishPolledRecord(): void
 }
 
 export function busyError(): KafkaError {
@@ -46,12 +50,6 @@ export class ReaderSlot {
   /** A closed consumer reports that it is closed instead. */
   requireFree(): void {
     if (this.isBusy && !this.#consumer.isClosed()) throw busyError()
-  }
-
-  /** A poll would take and commit the records that a loop has buffered, so the loop would never see them. */
-  requireFreeForPoll(): void {
-    this.requireFree()
-    if (this.holder?.isActive() && this.holder.hasUndelivered()) throw busyError()
   }
 
   /** Holds the slot until `run` settles, which includes its preparation and its shutdown. */

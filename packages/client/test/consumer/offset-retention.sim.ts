@@ -53,7 +53,16 @@ const commitsSince = ({ wire }: Application, count: number) =>
     .map((each) => `${each.partitionIndex}: ${each.committedOffset}${each.committedMetadata}`)
 
 const skips = ({ machine }: Application) =>
-  machine.warnings.flatMap((warning) => /skips (\d+) offsets? of (\S+)/.exec(warning)?.slice(1).join(' in ') ?? [])
+  machine.warnings.flatMap((warning) => {
+    const [, count = 'any', key] = /(?:skips (\d+) offsets?|may skip records) of (\w+-\d+)/.exec(warning) ?? []
+    assert.equal(warning.includes('odradek group reset'), count !== 'any', warning)
+    return key === undefined ? [] : `${count} in ${key}`
+  })
+
+async function recreate({ cluster }: Application): Promise<void> {
+  await cluster.admin.deleteTopics(['a'])
+  await cluster.admin.createTopics([{ name: 'a', numPartitions: 2 }])
+}
 
 // ---- renewal by the broker
 
@@ -147,7 +156,7 @@ scenario('a renewal does not overwrite a commit that overtakes it', async (app) 
   assert.deepEqual(commitsSince(app, 1), ['1: 7', '0: 0'])
 })
 
-scenario('a consumer with assign() renews only its own commits, and restores those that have expired', async (app) => {
+scenario('a consumer with assign() renews only its own commits', async (app) => {
   const consumer = create(app)
   consumer.assign([BUSY, QUIET])
   await read(app, consumer)
@@ -155,11 +164,68 @@ scenario('a consumer with assign() renews only its own commits, and restores tho
   await pass(app, HOUR_MS)
   await read(app, consumer)
   assert.deepEqual(commitsSince(app, 1), ['1: 0'])
+})
 
-  await pass(app, 8 * DAY_MS)
-  assert.equal(await app.committed(QUIET), undefined)
+for (const [what, remove] of Object.entries({
+  group: ({ cluster }: Application) => cluster.admin.deleteConsumerGroups(['g']),
+  offset: ({ cluster }: Application) => cluster.admin.deleteConsumerGroupOffsets('g', [QUIET]),
+  topic: ({ cluster }: Application) => cluster.admin.deleteTopics(['a'])
+}))
+  scenario(`a renewal does not undo the deletion of the ${what}`, async (app) => {
+    const consumer = create(app)
+    consumer.assign([BUSY, QUIET])
+    await read(app, consumer)
+    await remove(app)
+    await pass(app, HOUR_MS)
+    await read(app, consumer)
+    await consumer.close()
+    assert.equal(await app.committed(QUIET), undefined)
+  })
+
+scenario('a renewal does not commit an offset into the successor of its topic', async (app) => {
+  await app.fill(QUIET, 3)
+  const consumer = create(app)
+  consumer.assign([QUIET])
   await read(app, consumer)
-  assert.equal(await app.committed(QUIET), 0)
+  await pass(app, HOUR_MS)
+  app.cluster.intercept = async (request, handle) => {
+    const response = await handle()
+    if (request.apiKey === OffsetFetchResponse.apiKey) await app.cluster.sleep(1500)
+    return response
+  }
+  await consumer.poll(0)
+  await app.cluster.sleep(100)
+  consumer.seek(QUIET, 3)
+  consumer.pause([QUIET])
+  await recreate(app)
+  await consumer.listTopics()
+  await app.cluster.sleep(2000)
+  assert.equal(await app.committed(QUIET), undefined)
+})
+
+scenario('auto-commit stores the position in a recreated topic, even if it equals the old offset', async (app) => {
+  await app.fill(QUIET, 3)
+  const consumer = create(app, { autoOffsetReset: 'earliest', autoCommitIntervalMs: 60_000 })
+  consumer.assign([QUIET])
+  await read(app, consumer)
+  await consumer.commitSync()
+  await recreate(app)
+  await app.fill(QUIET, 3, 'new')
+  await app.cluster.sleep(3000)
+  assert.deepEqual(await read(app, consumer), ['new0', 'new1', 'new2'])
+  await consumer.close()
+  assert.equal(await app.committed(QUIET), 3)
+})
+
+scenario('a transaction does not renew an offset that was deleted while its body ran', async (app) => {
+  await setOffsets(app, 0)
+  await app.fill(BUSY, 1)
+  const consumer = create(app, MANUAL)
+  consumer.assign([BUSY, QUIET])
+  await consumer.ready()
+  await app.kafka.transaction(consumer, () => app.cluster.admin.deleteConsumerGroupOffsets('g', [QUIET]))
+  await app.cluster.sleep(500)
+  assert.deepEqual([await app.committed(BUSY), await app.committed(QUIET)], [1, undefined])
 })
 
 scenario('the transactions of an idle consumer renew its offsets', async (app) => {
@@ -222,18 +288,35 @@ scenario('a group that has not committed yet warns about an added partition too'
   assert.deepEqual(skips(app), ['3 in a-2'])
 })
 
-scenario('the warning about a partition without an offset has a command that recovers its records', async (app) => {
+scenario('the warning about a partition without an offset advises no replay of its history', async (app) => {
   await app.fill(QUIET, 5)
-  await app.cluster.admin.deleteRecords([{ ...QUIET, beforeOffset: 2 }])
-  await app.cluster.admin.alterConsumerGroupOffsets("Ann's", [{ ...BUSY, offset: 0 }])
-  await join(app, { groupId: "Ann's" })
-  assert.deepEqual(skips(app), ['3 in a-1'])
-  assert.match(app.machine.warnings[0], /: odradek group reset 'Ann'\\''s' -t a:1 --to 2\. /)
+  await setOffsets(app, 0, [BUSY])
+  await join(app)
+  assert.deepEqual(skips(app), ['any in a-1'])
+})
+
+scenario('the command in a warning recovers exactly the skipped records', async (app) => {
+  const added = { topic: 'a', partition: 2 }
+  const options = { groupId: "Ann's", metadataMaxAgeMs: 1000 }
+  await app.fill(QUIET, 5, 'history')
+  const consumer = await join(app, options)
+  await app.cluster.admin.createPartitions({ a: 3 })
+  await app.fill(added, 5)
+  await app.cluster.admin.deleteRecords([{ ...added, beforeOffset: 2 }])
+  assert.deepEqual(await read(app, consumer, 5000), [])
+  await consumer.close()
+  assert.deepEqual(skips(app), ['3 in a-2'])
+  assert.match(app.machine.warnings[0], /: odradek group reset 'Ann'\\''s' -t a:2 --to 2\. /)
+
+  await app.cluster.admin.alterConsumerGroupOffsets("Ann's", [{ ...added, offset: 2 }])
+  const next = create(app, options)
+  next.subscribe('a')
+  assert.deepEqual(await read(app, next), ['v2', 'v3', 'v4'])
 })
 
 for (const [committed, options, expected] of [
   [1, {}, ['3 in a-1']],
-  [99, {}, ['3 in a-1']],
+  [99, {}, ['any in a-1']],
   [1, { autoOffsetReset: 'by_duration:PT0S' }, ['3 in a-1']],
   [1, { autoOffsetReset: 'earliest' }, []]
 ] as const)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Consumer, type ConsumerRecord, retryTopics, type ShareConsumer } from '../../src/index.ts'
-import { withApplication } from '../support/application.ts'
+import { type Application, withApplication } from '../support/application.ts'
 import { withReader } from '../support/one-partition.ts'
 import { joinShareGroup, SHARE_SETTINGS, startAtEarliest } from '../support/sharing.ts'
 
@@ -169,3 +169,108 @@ for (const kind of ['run', 'loop']) {
       assert.deepEqual(offsets, [1, 2, 3, 4])
     }))
 }
+
+// ---- a loop body that pauses and polls, to stay in its group during long work
+
+const [FIRST, SECOND] = [0, 1].map((partition) => ({ topic: 'a', partition }))
+const GROUP = { groupId: 'g', autoOffsetReset: 'earliest', autoCommitIntervalMs: 200 } as const
+
+function withBacklog(scenario: (application: Application) => Promise<void>): Promise<void> {
+  const settings = {
+    'group.consumer.min.heartbeat.interval.ms': '200',
+    'group.consumer.heartbeat.interval.ms': '200'
+  }
+  return withApplication({ topics: { a: 2 }, settings }, async (application) => {
+    await application.fill(FIRST, 3, 'x')
+    await application.fill(SECOND, 3, 'y')
+    await scenario(application)
+  })
+}
+
+async function pollNothing(consumer: Consumer, count = 4): Promise<void> {
+  for (let at = 0; at < count; at++) assert.equal((await consumer.poll(500)).count, 0)
+}
+
+for (const maxPollRecords of [1, 500])
+  test(`a loop that pauses and polls commits only finished records, with ${maxPollRecords} a poll`, () =>
+    withReader({ ...MEMBER, consumer: { ...GROUP, maxPollRecords, maxPollIntervalMs: 1500 } }, async (reader) => {
+      const { consumer, committed } = reader
+      const offsets: number[] = []
+      for await (const { offset } of consumer.stream('a')) {
+        consumer.pause(consumer.assignment())
+        await pollNothing(consumer)
+        assert.equal(await committed(), offset)
+        consumer.resume(consumer.assignment())
+        if (offsets.push(offset) === 5) break
+      }
+      assert.deepEqual([offsets, reader.machine.warnings], [[0, 1, 2, 3, 4], []])
+    }))
+
+test('after a poll in a loop body, a commit without offsets includes its record, but no buffered one', () =>
+  withReader({}, async ({ consumer, committed }) => {
+    for await (const { offset } of consumer.stream()) {
+      consumer.pause([FIRST])
+      await pollNothing(consumer, 1)
+      consumer.resume([FIRST])
+      await consumer.commitSync()
+      assert.equal(await committed(), offset + 1)
+      if (offset === 4) break
+    }
+  }))
+
+test('a poll in a loop body does not overtake the buffered records of an unpaused or resumed partition', () =>
+  withBacklog(async (application) => {
+    const consumer = application.kafka.consumer(GROUP)
+    const values: string[] = []
+    const stream = consumer.stream('a')
+    await consumer.ready()
+    await application.cluster.sleep(500)
+    for await (const record of stream) {
+      if (values.push(String(record.value)) === 8) break
+      if (values.length > 1) continue
+      for (const partition of [FIRST, SECOND]) await application.fill(partition, 1, 'z')
+      consumer.pause([record])
+      await pollNothing(consumer)
+      consumer.resume([record])
+      await pollNothing(consumer)
+    }
+    assert.deepEqual(values, ['x0', 'x1', 'x2', 'y0', 'y1', 'y2', 'z0', 'z0'])
+  }))
+
+test('a seek between the polls of a loop body drops the buffered records', () =>
+  withReader({}, async ({ consumer }) => {
+    const offsets: number[] = []
+    for await (const { offset } of consumer.stream()) {
+      consumer.pause([FIRST])
+      await pollNothing(consumer, 1)
+      if (offset === 0) consumer.seek(FIRST, 3)
+      await pollNothing(consumer, 1)
+      consumer.resume([FIRST])
+      if (offsets.push(offset) === 3) break
+    }
+    assert.deepEqual(offsets, [0, 3, 4])
+  }))
+
+for (const groupProtocol of ['consumer', 'classic'] as const)
+  test(`a ${groupProtocol} rebalance during the polls of a loop body loses no record, and is quiet`, () =>
+    withBacklog(async ({ cluster, kafka, machine }) => {
+      const options = { ...GROUP, groupProtocol, ...(groupProtocol === 'classic' && { heartbeatIntervalMs: 200 }) }
+      const [slow, other] = [kafka.consumer(options), kafka.consumer(options)]
+      const values = new Set<string>()
+      let running: Promise<void> | undefined
+      let isWorking = false
+      const listener = { onAssigned: () => void (isWorking && slow.pause(slow.assignment())) }
+      const looping = Array.fromAsync(slow.stream('a', { listener }), async ({ value }) => {
+        isWorking = true
+        slow.pause(slow.assignment())
+        running ??= other.run('a', (record) => void values.add(String(record.value)))
+        await pollNothing(slow, 6)
+        assert.deepEqual([slow.assignment().length, other.assignment().length], [1, 1])
+        isWorking = false
+        slow.resume(slow.assignment())
+        values.add(String(value))
+      })
+      await Promise.race([looping, cluster.until(() => values.size === 6 && !isWorking)])
+      await Promise.all([slow.close(), other.close(), looping, running])
+      assert.deepEqual(machine.warnings, [])
+    }))

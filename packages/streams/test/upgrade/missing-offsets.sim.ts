@@ -1,6 +1,7 @@
 // An application's committed offsets last as long as its state. Where they do not, it warns or refuses to start.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { JoinGroupRequest } from '@odradek/protocol'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { KafkaStreams, StreamsBuilder, type StreamsOptions } from '../../src/index.ts'
 import { text } from '../simulated.ts'
@@ -55,6 +56,11 @@ class Shop {
     return this.cluster.sleep(1100)
   }
 
+  async committed(key: string): Promise<number | undefined> {
+    const [{ offsets }] = (await this.cluster.admin.listConsumerGroupOffsets(['shop'])).values()
+    return offsets.get(key)?.offset
+  }
+
   async hasGroup(): Promise<boolean> {
     return (await this.cluster.admin.listGroups()).length > 0
   }
@@ -88,6 +94,43 @@ scenario('a streams group keeps its offsets while a changelog exists, even witho
   await shop.pass(0)
   assert.equal(await shop.hasGroup(), false)
 })
+
+for (const groupProtocol of ['classic', 'streams'] as const) {
+  scenario(`a running ${groupProtocol} group loses only the offsets of a topic that it does not read`, async (shop) => {
+    const { admin } = shop.cluster
+    await admin.createTopics([{ name: 'legacy', numPartitions: 1 }])
+    await shop.sell()
+    await shop.run({ groupProtocol })
+    await admin.alterConsumerGroupOffsets('shop', [{ topic: 'legacy', partition: 0, offset: 0 }])
+    await shop.pass(30)
+    assert.deepEqual([await shop.committed('legacy-0'), await shop.committed('sales-0')], [0, 1])
+
+    const streams = await shop.start({ groupProtocol })
+    await shop.cluster.sleep(3000)
+    await shop.pass(8)
+    assert.deepEqual([await shop.committed('legacy-0'), await shop.committed('sales-0')], [undefined, 1])
+    await streams.close()
+  })
+}
+
+scenario(
+  'a client that only asks for a member id does not make the offsets of a stopped application expire',
+  async (shop) => {
+    await shop.sell()
+    await shop.run({})
+    await shop.pass(30)
+    // The second JoinGroup has the member id.
+    let joinCount = 0
+    shop.cluster.intercept = async (request, handle) => {
+      if (request.apiKey === JoinGroupRequest.apiKey && ++joinCount === 2) await shop.cluster.sleep(2000)
+      return handle()
+    }
+    const streams = await shop.start({})
+    await shop.cluster.sleep(5000)
+    await streams.close()
+    assert.deepEqual([joinCount >= 2, shop.seen], [true, ['sale']])
+  }
+)
 
 for (const options of [EXACT, {}])
   scenario(`requireCommittedOffsets refuses before any record is read: ${JSON.stringify(options)}`, async (shop) => {
@@ -163,5 +206,5 @@ scenario('a source that starts at the end misses no record of a partition that w
 
   await shop.cluster.admin.deleteConsumerGroupOffsets('shop', [{ topic: 'sales', partition: 1 }])
   await shop.run({}, 'latest')
-  assert.match(shop.machine.warnings.join(), /^The group shop skips 2 offsets of sales-1 /)
+  assert.match(shop.machine.warnings.join(), /^The group shop may skip records of sales-1: /)
 })

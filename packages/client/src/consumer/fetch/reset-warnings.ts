@@ -1,10 +1,12 @@
 // Warns when auto.offset.reset makes a group skip records of a topic that it has read before. A new group is quiet.
+// It prints a range and a command only if the range is known, because the group may never have wanted older records.
 // The lookups run beside the reset, and never delay it.
 import { counted, shellWord, type Uuid } from '@odradek/base'
 import { listConsumerGroupOffsets } from '../../admin/group-offsets.ts'
 import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
+import type { Assignment } from '../assignment.ts'
 import { listLogOffsets } from './log-offsets.ts'
 import type { PartitionState, ResetStrategy } from './partition-state.ts'
 
@@ -30,29 +32,44 @@ interface Reset extends TopicPartition {
   readonly previous: number | undefined
 }
 
-/** The first offset that a reset to `offset` may have skipped. Nothing was skipped unless it is below `offset`. */
-function findFirstSkipped(offsets: { previous: number | undefined; logStart: number; offset: number }): number {
-  const { previous, logStart, offset } = offsets
-  // A position beyond the end belongs to a log that has been replaced or truncated.
-  return previous === undefined || previous > offset ? logStart : Math.max(previous, logStart)
-}
-
 export class ResetWarnings {
   readonly #cluster: Cluster
   readonly #groupId: string
+  readonly #assignment: Assignment
+  readonly #subscribed: () => Iterable<string>
   readonly #reports = new Set<Promise<void>>()
   #history: { readonly atMs: number; readonly lookup: Promise<History> } | undefined
   /** The positions in the partitions that were lost last. A group can expire while its member's machine sleeps. */
   #lost = new Map<string, { readonly offset: number | undefined; readonly topicId: Uuid | undefined }>()
+  /** The topics when this consumer began to read them. The records of a later partition are all newer than the group. */
+  #firstSeen = new Map<string, { readonly topicId: Uuid | undefined; readonly partitionCount: number }>()
 
-  constructor(cluster: Cluster, groupId: string) {
+  constructor(cluster: Cluster, groupId: string, assignment: Assignment, subscribed: () => Iterable<string>) {
     this.#cluster = cluster
     this.#groupId = groupId
+    this.#assignment = assignment
+    this.#subscribed = subscribed
+    cluster.onMetadata(() => this.#noteTopics())
   }
 
-  /** Call it when a member has joined without partitions, so that it learns whether its group is new. */
-  onWaiting(): void {
-    if (this.#history === undefined) void this.#readHistory()
+  /** A member that has joined without partitions learns now whether its group is new. */
+  onAssigned(autoOffsetReset: string): void {
+    this.#noteTopics()
+    const maySkip = /^(latest|by_duration)/i.test(autoOffsetReset)
+    if (maySkip && this.#assignment.addedCount === 0 && this.#history === undefined) void this.#readHistory()
+  }
+
+  #noteTopics(): void {
+    const names = new Set([...this.#subscribed(), ...this.#assignment.list().map(({ topic }) => topic)])
+    const before = this.#firstSeen
+    this.#firstSeen = new Map()
+    for (const name of names) {
+      const { topicId, partitions = [] } = this.#cluster.current.topics.get(name) ?? {}
+      let first = before.get(name)
+      if (partitions.length > 0 && (first === undefined || first.topicId !== topicId))
+        first = { topicId, partitionCount: first === undefined ? partitions.length : 0 }
+      if (first !== undefined) this.#firstSeen.set(name, first)
+    }
   }
 
   onCommitted(): void {
@@ -104,16 +121,26 @@ export class ResetWarnings {
 
     const { topic, partition, strategy, previous } = reset
     const key = partitionKey(topic, partition)
+    // A position beyond the end belongs to a log that has been replaced or truncated.
+    const from = previous !== undefined && previous <= offset ? previous : this.#isAdded(reset) ? 0 : undefined
     const starts = await listLogOffsets(cluster, [reset], 'earliest', LOOKUP).catch(() => undefined)
-    const first = findFirstSkipped({ previous, logStart: starts?.get(key) ?? 0, offset })
+    const first = Math.max(from ?? 0, starts?.get(key) ?? 0)
     if (first >= offset || (starts === undefined && cluster.isClosed)) return
 
     const group = this.#groupId
+    if (from === undefined) {
+      const message = `The group ${group} may skip records of ${key}: it has no valid committed offset there, and starts at offset ${offset}, because auto.offset.reset is ${strategy}. It misses any records that arrived while no member was reading this partition`
+      return warnAsConsumer(cluster, message)
+    }
     const command = `odradek group reset ${shellWord(group)} -t ${topic}:${partition} --to ${first}`
     warnAsConsumer(
       cluster,
       `The group ${group} skips ${counted(offset - first, 'offset')} of ${key} (${first} to ${offset - 1}), because it has no valid committed offset there, and auto.offset.reset is ${strategy}. To read them, stop the group's consumers and run: ${command}. To prevent this, set auto.offset.reset to earliest`
     )
+  }
+
+  #isAdded({ topic, partition }: TopicPartition): boolean {
+    return partition >= (this.#firstSeen.get(topic)?.partitionCount ?? Infinity)
   }
 }
 

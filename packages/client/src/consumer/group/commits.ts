@@ -21,6 +21,8 @@ export interface CommitsOptions {
   readonly store: OffsetStore | undefined
   /** True when records are read with poll, and not with stream or run. */
   readonly usesPoll: () => boolean
+  /** Called before the application's offsets are read: after a poll in a loop body, they include that body's record. */
+  readonly onConsumed: () => void
   /** True when the group assigns the partitions. */
   readonly isMember: () => boolean
 }
@@ -57,6 +59,7 @@ export class Commits {
   }
 
   consumed(): TopicPartitionOffset[] {
+    this.#options.onConsumed()
     return this.#options.assignment.consumed(this.#options.usesPoll())
   }
 
@@ -71,17 +74,21 @@ export class Commits {
     return offsets
   }
 
+  /** Throws synchronously without a group. */
+  commit(offsets: readonly TopicPartitionOffset[], options: CommitOptions): Promise<void> {
+    const { assignment } = this.#options
+    const topicIds = offsets.map((each) => assignment.findTopicId(each))
+    return this.store.commit(offsets, options).then(() => assignment.recordCommitted(offsets, topicIds))
+  }
+
   inBackground(offsets: readonly TopicPartitionOffset[], callback: CommitCallback | undefined): void {
     const report = (error: Error | undefined): void => {
       if (callback !== undefined) callback(error, offsets)
       else if (error !== undefined) this.#warn('Offsets were not committed', error)
     }
     // An error in the callback becomes an unhandled rejection and affects nothing else.
-    void this.store.commit(offsets, { tries: 1 }).then(
-      () => {
-        this.#options.assignment.recordCommitted(offsets)
-        report(undefined)
-      },
+    void this.commit(offsets, { tries: 1 }).then(
+      () => report(undefined),
       (error) => report(error instanceof Error ? error : new Error(String(error)))
     )
   }
@@ -103,12 +110,9 @@ export class Commits {
     this.#renewal.restart()
     const isMember = this.#options.isMember()
     const renewing = this.store.renew(states, (state, stored) => {
-      if (state.isGone || state.isLeaving) return undefined
-      const own = assignment.committedOffset(state)
-      // The offset has expired, for example while the machine slept.
-      if (stored === undefined) return own === undefined ? undefined : { offset: own }
+      if (state.isGone || state.isLeaving) return false
       // Without a membership, a tool or another consumer may commit for this partition too.
-      return isMember || stored.offset === own ? stored : undefined
+      return isMember || stored.offset === assignment.committedOffset(state)
     })
     renewing.catch(() => {})
   }
@@ -143,8 +147,7 @@ export class Commits {
     const { assignment, store } = this.#options
     const offsets = this.isAutomatic ? assignment.finished(only, this.store.isInDoubt) : []
     if (offsets.length === 0) return await store?.settled()
-    await this.store.commit(offsets, options)
-    assignment.recordCommitted(offsets)
+    await this.commit(offsets, options)
   }
 
   #startInterval(): void {

@@ -110,10 +110,18 @@ export class OffsetStore {
   }
 
   commit(offsets: readonly TopicPartitionOffset[], options: CommitOptions = {}): Promise<void> {
+    return this.#enqueue(offsets, options, this.#options.findTopicId)
+  }
+
+  #enqueue(
+    offsets: readonly TopicPartitionOffset[],
+    options: CommitOptions,
+    findTopicId: OffsetStoreOptions['findTopicId']
+  ): Promise<void> {
     if (offsets.length === 0) return this.#last.then(() => {})
     for (const { topic, partition } of offsets) this.#renewing.delete(partitionKey(topic, partition))
     const asked = this.#options.identity()
-    const owned = offsets.map((each) => ({ ...each, topicId: this.#options.findTopicId(each) }))
+    const owned = offsets.map((each) => ({ ...each, topicId: findTopicId(each) }))
     const commit = this.#last
       .then(() => this.#commit(owned, asked, options))
       .then(() => this.#options.onCommitted(offsets))
@@ -123,24 +131,26 @@ export class OffsetStore {
 
   /**
    * Commits the stored offsets of these partitions again, with their metadata, except those that this consumer commits
-   * in the meantime. `choose` gets each stored offset, and returns the one to commit, if any.
+   * in the meantime. A missing offset stays missing, because an administrator may have deleted it or its topic.
    */
   async renew<P extends TopicPartition>(
     partitions: readonly P[],
-    choose: (partition: P, stored: OffsetAndMetadata | undefined) => OffsetAndMetadata | undefined
+    isWanted: (partition: P, stored: OffsetAndMetadata) => boolean
   ): Promise<void> {
     const renewing = new Set(partitions.map(({ topic, partition }) => partitionKey(topic, partition)))
     this.#renewing = renewing
     await this.#last
+    // The ids are read before the offsets, so that an offset is never paired with the id of its topic's successor.
+    const { topics } = this.#options.cluster.current
     const stored = await this.fetch(partitions, { isBackground: true })
 
     const offsets = partitions.flatMap((each) => {
       const { topic, partition } = each
       const key = partitionKey(topic, partition)
-      const chosen = this.#renewing === renewing && renewing.has(key) ? choose(each, stored.get(key)) : undefined
-      return chosen === undefined ? [] : { ...chosen, topic, partition }
+      const found = this.#renewing === renewing && renewing.has(key) ? stored.get(key) : undefined
+      return found !== undefined && isWanted(each, found) ? { ...found, topic, partition } : []
     })
-    await this.commit(offsets, { tries: 1, isAutomatic: true })
+    await this.#enqueue(offsets, { tries: 1, isAutomatic: true }, ({ topic }) => topics.get(topic)?.topicId)
   }
 
   async fetch(

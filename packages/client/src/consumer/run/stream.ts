@@ -71,10 +71,15 @@ export class RecordStream<K = Buffer, V = Buffer>
   /** A loop or pipeline ends its stream. A program that calls `next` itself may drop the stream, and read otherwise. */
   #isLoop = false
   #hasRead = false
+  /** True once the loop body has paused partitions and polled, until the loop continues. */
+  #isBodyPolling = false
   readonly #reader: Reader = {
     isActive: () => this.#isLoop && !this.#isOver,
-    hasUndelivered: () => this.#undelivered.some(isCurrent),
-    releaseUndelivered: () => this.#releaseUndelivered()
+    releaseUndelivered: () => this.#releaseUndelivered(),
+    admitPoll: (hasPaused) => this.#admitPoll(hasPaused),
+    finishPolledRecord: () => {
+      if (this.#isBodyPolling) this.#finishRecord(this.#current)
+    }
   }
 
   constructor(engine: ConsumerEngine<K, V>, options: StreamOptions, ownsSubscription: boolean) {
@@ -161,6 +166,18 @@ export class RecordStream<K = Buffer, V = Buffer>
 
   get #undelivered(): Pulled<K, V>[] {
     return [...this.#parked, ...this.#pulled.slice(this.#at)]
+  }
+
+  #admitPoll(hasPaused: boolean): ReadonlySet<PartitionState> | undefined {
+    if (!this.#reader.isActive()) return undefined
+    const kept = new Set(this.#undelivered.filter(isCurrent).map(({ state }) => state))
+    // A rebalance may revoke the paused partitions between two polls of one body.
+    this.#isBodyPolling ||= hasPaused
+    // Without a pause, the program expects the poll to return the next records, which the loop has buffered.
+    if (!this.#isBodyPolling && kept.size > 0) throw busyError()
+
+    if (this.#current?.state.isPaused) kept.add(this.#current.state)
+    return kept.size > 0 ? kept : undefined
   }
 
   /** A delivered record that is unfinished is read again, as after the end of a stream. */
@@ -296,16 +313,20 @@ export class RecordStream<K = Buffer, V = Buffer>
   }
 
   #finishCurrent(): void {
-    const current = this.#current
+    this.#finishRecord(this.#current)
     this.#current = undefined
-    if (current === undefined || this.#isManual) return
-    const { state, version, record } = current
+    this.#isBodyPolling = false
+  }
+
+  #finishRecord(pulled: Pulled<K, V> | undefined): void {
+    if (pulled === undefined || this.#isManual) return
+    const { state, version, record } = pulled
     if (!state.isGone && state.version === version) state.unfinished.finish(record.offset)
   }
 
   /**
    * Drops undelivered records, so that other members read them. During a rebalance, the reader is inside `next`, so its
-   * last record is finished. During `close`, the reader may still be handling a record, which is finished when the
+   * last record is finished, or inside a poll of the loop body, which cannot end before the rebalance. During `close`, the reader may still be handling a record, which is finished when the
    * reader returns.
    */
   async #drain(states: readonly PartitionState[], limitMs: number): Promise<void> {
@@ -314,6 +335,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#at = 0
     this.#parked = this.#parked.filter(({ state }) => !gone.has(state))
     if (this.#current === undefined || !gone.has(this.#current.state)) return
+    if (this.#isBodyPolling && this.#engine.slot.isBusy && !this.#engine.isClosing()) return
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#onReaderReturned = resolve
     const waitMs = Math.round(this.#engine.closing.loopMs(limitMs))

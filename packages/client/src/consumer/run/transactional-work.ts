@@ -31,7 +31,7 @@ export interface ConsumeTransactionOptions extends PollOptions {
 const BACKOFF = { initialMs: 100, maxMs: 1000 }
 /** The default of transaction.timeout.ms, which the producer of these transactions always has. */
 const TRANSACTION_TIMEOUT_MS = 60_000
-/** Records that have been polled wait at most this long for the offsets that are renewed with them. */
+/** A transaction waits at most this long for the offsets that are renewed with it. */
 const RENEWAL_TIMEOUT_MS = 2000
 const expiredCodes: ReadonlySet<string> = new Set(['INVALID_PRODUCER_EPOCH', 'PRODUCER_FENCED', 'INVALID_TXN_STATE'])
 
@@ -119,7 +119,7 @@ export class TransactionalWork<K, V> {
         throw error
       }
       const records = await this.#consumer.poll({ signal, timeoutMs })
-      const renewed = this.#renewal.isDue ? await this.#findRenewed(records, signal) : []
+      let renewed = records.isEmpty && this.#renewal.isDue ? await this.#findRenewed(records, signal) : []
       if ((records.isEmpty && renewed.length === 0) || this.#isStopped) return 0
       this.#producer ??= this.#makeProducer(options.transactionalId)
       let isCommitting = false
@@ -128,6 +128,8 @@ export class TransactionalWork<K, V> {
         await this.#producer.transaction(
           async ({ sendOffsets, ...sending }) => {
             if (!records.isEmpty) await body({ records, ...sending })
+            // A topic or an offset may have been deleted while the body ran.
+            if (!records.isEmpty && this.#renewal.isDue) renewed = await this.#findRenewed(records, signal)
 
             // The offsets are sent first, so that a fenced member fails with the coordinator's error, which is retried.
             const offsets = this.#offsetsToCommit(records)
