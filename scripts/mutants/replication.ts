@@ -19,6 +19,13 @@ export const replicationMutants: MutantsBySimulation = {
   ],
   'test/cluster/replication.sim.ts': [
     {
+      name: 'producers expire by the timestamps of their records',
+      breaks: 'P1',
+      file: 'packages/storage/src/producers/producer-state.ts',
+      edits: [['now - entry.writtenMs >= idleMs', 'now - entry.lastTimestamp >= idleMs']],
+      killedBy: { file: 'test/cluster/replication.sim.ts', title: 'three replicas lose nothing through any faults' }
+    },
+    {
       name: 'the high watermark does not wait for followers',
       breaks: 'D1',
       file: 'packages/broker/src/replica/partition.ts',

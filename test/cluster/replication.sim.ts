@@ -103,6 +103,8 @@ async function replicate(
       'replica.fetch.max.bytes': String(menu.fetchBytesMax),
       'broker.session.timeout.ms': String(Math.max(menu.lagMaxMs, 1_500)),
       'broker.heartbeat.interval.ms': '400',
+      // Checks fall between a lost response and its retry.
+      'producer.id.expiration.check.interval.ms': '500',
       ...(menu.disasters === undefined ? {} : DISASTER_SETTINGS),
       ...(isSynced ? { 'odradek.durability': 'sync' } : {})
     }

@@ -51,7 +51,10 @@ function pause(world: World, ms: number): Promise<void> {
   return new Promise((resolve) => world.timers.schedule(ms, resolve))
 }
 
-/** Idempotent, with acks=all and one request in flight. */
+/** Two days exceed producer.id.expiration.ms, but not the retention. */
+const BACKFILL_AGE_MS = 2 * 86_400_000
+
+/** Idempotent, with acks=all and one request in flight. The seed chooses current, old or missing timestamps. */
 export class Producer {
   readonly acked: string[] = []
   isDone = false
@@ -60,6 +63,7 @@ export class Producer {
   readonly #world: World
   readonly #random: Prng
   readonly #leaders: Leaders
+  readonly #timestamps: 'current' | 'old' | 'missing'
 
   constructor(cluster: SimCluster, partition = 0) {
     this.#cluster = cluster
@@ -67,6 +71,7 @@ export class Producer {
     this.#world = cluster.sim.node(`producer${partition}`).world
     this.#random = cluster.sim.prng.fork(`values/${partition}`)
     this.#leaders = new Leaders(cluster, this.#world)
+    this.#timestamps = cluster.sim.prng.fork(`timestamps/${partition}`).pick(['current', 'old', 'missing'] as const)
   }
 
   static isFrom(this: void, value: string): boolean {
@@ -84,9 +89,11 @@ export class Producer {
   }
 
   async #send(sequence: number, value: string): Promise<boolean> {
+    const now = this.#world.clock.now()
+    const timestamp = { current: now, old: now - BACKFILL_AGE_MS, missing: -1 }[this.#timestamps]
     const records = encodeBatch({
       baseOffset: 0,
-      records: [{ value, timestamp: this.#world.clock.now() }],
+      records: [{ value, timestamp }],
       producerId: this.#partition + 1,
       producerEpoch: 0,
       baseSequence: sequence

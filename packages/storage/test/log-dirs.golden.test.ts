@@ -151,9 +151,12 @@ async function compare(
   )
 }
 
+/** Omits producers that Apache Kafka has expired by their timestamps. Odradek goes by the files, which are new here. */
 function producersOf(log: PartitionLog): unknown[] {
+  const expiredMs = GOLDEN_NOW - log.node.producerIdExpirationMs
   return log
     .activeProducers()
+    .filter(({ lastTimestamp, currentTxnFirstOffset }) => lastTimestamp > expiredMs || currentTxnFirstOffset >= 0)
     .toSorted((a, b) => a.producerId - b.producerId)
     .map((entry) => ({
       producerId: entry.producerId,

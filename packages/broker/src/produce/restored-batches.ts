@@ -46,7 +46,11 @@ export function appendRestored(
     offset = nextOffset
   }
 
-  const result = partition.append(records.subarray(all[first].position), { origin: 'replication', ...options })
+  const result = partition.append(records.subarray(all[first].position), {
+    origin: 'replication',
+    isBacklog: true,
+    ...options
+  })
   return result.errorCode === ErrorCode.NONE
     ? undefined
     : { errorCode: result.errorCode, message: result.message ?? undefined }

@@ -551,7 +551,8 @@ export class Partition implements RestingSource {
     const records = sent === null ? NO_RECORDS : upToEpoch(sent, leaderEpoch)
     if (records.length > 0) {
       const fromOffset = log.logEndOffset
-      const { errorCode, message } = log.append(records, { origin: 'replication', now, leaderEpoch, loan })
+      const isBacklog = fromOffset < highWatermark
+      const { errorCode, message } = log.append(records, { origin: 'replication', now, leaderEpoch, loan, isBacklog })
       takeEpochs(log, fetched, fromOffset)
       // A full disk still needs the leader's offsets: retention deletes only what is known to be committed.
       if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR) this.#takeLeaderOffsets(fetched)
@@ -641,9 +642,20 @@ export class Partition implements RestingSource {
     const segment = state.activeSegment
     const sizeBefore = segment.size
     // A spread would cost several times as much.
-    const { origin, now, transactionVersion, verification, owner, loan, validated, rewrite } = options
+    const { origin, now, transactionVersion, verification, owner, loan, validated, rewrite, isBacklog } = options
     const { leaderEpoch } = this.#state
-    const stamped = { origin, now, transactionVersion, verification, owner, loan, validated, rewrite, leaderEpoch }
+    const stamped = {
+      origin,
+      now,
+      transactionVersion,
+      verification,
+      owner,
+      loan,
+      validated,
+      rewrite,
+      isBacklog,
+      leaderEpoch
+    }
     const result = this.log.append(records, stamped satisfies Record<keyof AppendOptions, unknown>)
     if (result.errorCode !== ErrorCode.NONE || result.duplicate) return result
 

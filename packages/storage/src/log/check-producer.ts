@@ -25,6 +25,14 @@ export function checkProducer(
 
   const isClient = options.origin === 'client'
   const rejection = producers.checkData(batch, isClient, options.verification)
+  if (rejection?.errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) {
+    // A copy of a compacted log can learn an outdated sequence from a surviving batch.
+    const compactedOffset = log.state.successors.endOffset
+    const expiredMs = options.now - log.node.producerIdExpirationMs
+    const isNext = batch.baseSequence <= (options.verification?.lowestSequence ?? batch.baseSequence)
+    if (isNext && producers.mayFollowRemoved(batch, { compactedOffset, expiredMs }))
+      return producers.checkData(batch, false)
+  }
   if (rejection !== undefined) return rejection
 
   // A new producer of a client needs room in the node's memory.

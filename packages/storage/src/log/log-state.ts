@@ -128,7 +128,7 @@ export class LogState {
       segment.addBatch(batch.lastOffset, batch.maxTimestamp, batch.sizeInBytes, indexIntervalBytes)
       if (batch.partitionLeaderEpoch > epochs.latestEpoch) epochs.assign(batch.partitionLeaderEpoch, batch.baseOffset)
       if (batch.producerId < 0) continue
-      const completed = producers.apply(batch)
+      const completed = producers.apply(batch, now)
       if (completed?.isAborted) segment.abortedTxns!.push(completed)
     }
     segment.lastModifiedMs = now

@@ -120,7 +120,7 @@ async function adoptHistory(log: OpenLog, { epochs, producerSnapshot }: LogHisto
   state.epochs.truncateFromEnd(logEndOffset)
   state.epochs.truncateFromStart(logStartOffset)
   await saveProducerSnapshot(log, logEndOffset, producerSnapshot, { sync: true })
-  state.producers.markLoaded()
+  state.producers.markLoaded(state.segments)
   await log.directory.keepLogStarts()
 }
 

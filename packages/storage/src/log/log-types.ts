@@ -35,6 +35,8 @@ export interface AppendOptions {
   leaderEpoch: number
   /** Wall clock, ms. */
   now: number
+  /** The records were committed before they were copied here, so `now` is not the time of their write. */
+  isBacklog?: boolean
   /** The version of the end-of-transaction marker (KIP-890); 0 when it is not given. */
   transactionVersion?: number
   verification?: VerificationState

@@ -231,10 +231,14 @@ export class PartitionLog implements OpenLog, DirectoryLog {
 
     // Nothing fails from here on.
     if (isReplication) this.damage.countCopiedGaps(batches)
+    if (options.isBacklog) this.state.producers.undatedEndOffset = lastOffset + 1
     if (mustRoll) {
       const isTooFar = isOffsetTooFar(this.state.activeSegment, lastOffset)
       this.roll(now, isTooFar ? batches[0].baseOffset : this.logEndOffset)
     }
+
+    const { activeSegment } = this.state
+    if (activeSegment.size === 0) activeSegment.firstWriteMs = options.isBacklog ? undefined : now
 
     const result: AppendResult = {
       errorCode: ErrorCode.NONE,

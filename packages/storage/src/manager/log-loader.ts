@@ -265,8 +265,8 @@ class Loader {
       isFolderSynced: isClean && this.#topicId !== undefined && this.segments.some(({ size }) => size > 0)
     })
 
-    this.producers.expire(now, this.node.producerIdExpirationMs)
-    this.producers.markLoaded()
+    this.producers.markLoaded(this.segments)
+    this.node.producerMemory?.onLoaded(this.producers, now - this.node.producerIdExpirationMs)
     log.updateHighWatermark(log.highWatermark)
     return log
   }

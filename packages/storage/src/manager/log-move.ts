@@ -158,6 +158,7 @@ export class LogMove {
     const { future } = this
     const { errorCode, message } = future.append(buffer, {
       origin: 'replication',
+      isBacklog: true,
       leaderEpoch: -1,
       now: future.node.world.clock.now()
     })

@@ -1,7 +1,8 @@
 // Bounds the number of producer ids in a node's logs. Near the limit, every replica expires idle producers before
 // producer.id.expiration.ms. Producers that wrote in the last ten minutes are kept, so that any future leader detects
 // their retries as duplicates. If that is not enough, a leader rejects new producers, starting with owners that have
-// added many. Replicated and stored batches are never rejected.
+// added many. Replicated and stored batches are never rejected. The age of a loaded or late-copied batch is unknown, so
+// at the limit a replica keeps only the latest of those producers whose timestamps are old.
 import { Lru } from '@odradek/base'
 import { ErrorCode, type RecordBatch } from '@odradek/protocol'
 import type { World } from '@odradek/world'
@@ -13,10 +14,17 @@ const IDLE_MS = 10 * 60_000
 const PARTITION_PRODUCERS_MAX = 50_000
 /** Above this fraction of a limit, idle producers expire early and each owner has a quota. */
 const SCARCE_SHARE = 0.8
+/** The fraction of a limit that remains for producers of unknown age, once they have reached it. */
+const TRIMMED_SHARE = 0.5
+/** A log that is loaded after others have used up the limit still keeps this many. */
+const LOADED_PRODUCERS_MIN = 16
 const OWNER_SHARE = 0.1
 /** The batches of previous leaders can triple a producer's memory, so they are kept only below this fraction. */
 const INHERITING_SHARE = 1 / 3
 const REVIEW_MS = 1_000
+/** A search for idle producers visits all of them, so it is repeated sooner only if they have become many more. */
+const SEARCH_MS = IDLE_MS / 10
+const SEARCH_GROWTH = 1.1
 const REFUSALS_MAX = 10_000
 const REFUSAL_MS = 30_000
 const WARNING_INTERVAL_MS = 60_000
@@ -37,6 +45,7 @@ export class ProducerMemory {
   readonly #options: ProducerMemoryOptions
   #count = 0
   #reviewedAtMs = Number.NEGATIVE_INFINITY
+  readonly #searches = new WeakMap<ProducerState, { atMs: number; size: number }>()
   #warnedAtMs = Number.NEGATIVE_INFINITY
   /** The producers that each owner has added in this period of IDLE_MS, and in the one before. */
   #added = { sinceMs: 0, now: new Map<string, number>(), before: new Map<string, number>() }
@@ -53,6 +62,14 @@ export class ProducerMemory {
   onAdded(count: number, now: number): void {
     this.#count += count
     this.#review(now)
+  }
+
+  /** Called for each log that is opened. Recovery brings back even the expired producers of the segments that it reads. */
+  onLoaded(producers: ProducerState, expiredMs: number): void {
+    const nodeRoom = this.#options.producersMax() * TRIMMED_SHARE - this.#count
+    const room = Math.floor(Math.min(nodeRoom, PARTITION_PRODUCERS_MAX * TRIMMED_SHARE))
+    producers.trim({ sizeMax: Math.max(room, LOADED_PRODUCERS_MIN), idleSinceMs: expiredMs })
+    this.#count += producers.size
   }
 
   /** Returns the reason to reject a client batch from an unknown producer, if any. Clients retry the batch. */
@@ -96,18 +113,29 @@ export class ProducerMemory {
     const states = Array.from(this.#options.logs(), ({ state }) => state.producers).filter(({ size }) => size > 0)
     this.#count = states.reduce((count, { size }) => count + size, 0)
     for (const producers of states) {
-      producers.markTime(now, IDLE_MS)
       producers.keepsInherited = this.#count < this.#options.producersMax() * INHERITING_SHARE
     }
     const scarceCount = this.#options.producersMax() * SCARCE_SHARE
     const isCrowded = ({ size }: ProducerState) =>
       this.#count >= scarceCount || size >= PARTITION_PRODUCERS_MAX * SCARCE_SHARE
+    const keptShare = shareToKeep(this.#count, this.#options.producersMax())
     for (const producers of states.filter(isCrowded).sort((a, b) => b.size - a.size)) {
       if (!isCrowded(producers)) break
-      const expired = producers.expireIdle(now, IDLE_MS)
-      this.#count -= expired
-      if (expired > 0) this.#warn('Producer ids are many, so they expire after ten idle minutes', now)
+      this.#shrink(producers, { keptShare, now })
     }
+  }
+
+  /** Expires idle producers. If a limit is still reached, drops producers of unknown age too. */
+  #shrink(producers: ProducerState, { keptShare, now }: { keptShare: number; now: number }): void {
+    const { size } = producers
+    const last = this.#searches.get(producers)
+    if (last !== undefined && Math.abs(now - last.atMs) < SEARCH_MS && size < last.size * SEARCH_GROWTH) return
+
+    const expired = producers.expire(now, IDLE_MS)
+    const sizeMax = Math.ceil(size * Math.min(keptShare, shareToKeep(producers.size, PARTITION_PRODUCERS_MAX)))
+    this.#count -= expired + producers.trim({ sizeMax, idleSinceMs: now - IDLE_MS })
+    this.#searches.set(producers, { atMs: now, size: producers.size })
+    if (expired > 0) this.#warn('Producer ids are many, so they expire after ten idle minutes', now)
   }
 
   #warn(problem: string, now: number): void {
@@ -116,4 +144,8 @@ export class ProducerMemory {
     const advice = 'let applications keep their producers, or give the node a larger heap (--max-old-space-size)'
     this.#options.world.logger.log('WARN', 'kafka.log.ProducerStateManager', `${problem}: ${advice}`)
   }
+}
+
+function shareToKeep(count: number, limit: number): number {
+  return count < limit ? 1 : (limit * TRIMMED_SHARE) / count
 }

@@ -30,11 +30,11 @@ export async function loadProducers(home: SegmentHome, log: ProducerSource, offs
     const entries = await readSnapshot(home, log, at)
     if (entries === undefined) continue
     producers.load(entries, at)
-    producers.expire(home.node.world.clock.now(), home.node.producerIdExpirationMs)
     break
   }
   await replayProducers(home, { producers, segments: log.segments }, producers.mapEndOffset, offset)
   producers.mapEndOffset = offset
+  producers.markLoaded(log.segments)
   log.producers.replace(producers)
 }
 

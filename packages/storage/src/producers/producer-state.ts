@@ -1,6 +1,7 @@
 // The producers of a log: the last five batches of each (idempotence), open transactions (last stable offset), and the
 // fields that a snapshot keeps. The state is rebuilt by replaying batches over the newest snapshot, so every change
 // must follow from the batches alone. `check` decides and changes nothing; `apply` changes the state and never refuses.
+// The exception is the time of a producer's last write, which no batch records: see `markLoaded`.
 // In Apache Kafka: ProducerStateManager.
 
 import type { RecordBatch } from '@odradek/protocol'
@@ -49,8 +50,13 @@ export interface ForgottenBatch
   readonly endOffset: number
 }
 
+interface Producer extends ProducerStateEntry {
+  /** The producer has not written after this time. `lastTimestamp` does not show that, because clients choose it. */
+  writtenMs: number
+}
+
 export class ProducerState {
-  #producers = new Map<number, ProducerStateEntry>()
+  #producers = new Map<number, Producer>()
   /**
    * Where a producer's last batches under previous leaders are stored. Java's client limits its requests per connection:
    * while five wait for the old leader, it sends any number to the new one, and only then retries those five.
@@ -64,15 +70,8 @@ export class ProducerState {
    * Completed transactions whose marker is not below the high watermark yet: they still limit the last stable offset.
    */
   #unreplicated: { firstOffset: number; lastOffset: number }[] = []
-  /**
-   * Periodic samples of the log end offset, oldest first. Record timestamps do not show when a producer wrote, because
-   * clients choose them.
-   */
-  #ends: { atMs: number; offset: number }[] = []
-  /** The batches below this offset were loaded, and only their timestamps are known. */
-  #loadedEndOffset = 0
-  /** False until the next sample, because another `expireIdle` would find little to expire. */
-  #hasAged = true
+  /** The batches below this offset were loaded or copied late, so they may be much older than their `writtenMs`. */
+  undatedEndOffset = 0
   /** All batches below this offset are in the state. */
   mapEndOffset = 0
   /** The offset of the newest snapshot file, or of the log's start. */
@@ -132,6 +131,21 @@ export class ProducerState {
     return { producerId, producerEpoch, baseSequence, lastSequence, lastOffsetMax, endOffset }
   }
 
+  /**
+   * True if compaction below `compactedOffset` may have removed all batches between the producer's last known batch and
+   * this one. That happens only after the producer has expired on some replica, so not to batches after `expiredMs`.
+   */
+  mayFollowRemoved(batch: SequencedBatch, log: { compactedOffset: number; expiredMs: number }): boolean {
+    const entry = this.#producers.get(batch.producerId)
+    if (entry === undefined || entry.lastTimestamp > log.expiredMs || this.hasPassed(batch)) return false
+
+    const last = entry.batches.at(-1)
+    const isSameEpoch = last !== undefined && batch.producerEpoch === entry.producerEpoch
+    const skipped = isSameEpoch ? decrementSequence(batch.baseSequence, last.lastSequence) - 1 : batch.baseSequence
+    // Each skipped sequence number had an offset of its own.
+    return skipped < Math.min(log.compactedOffset, this.undatedEndOffset) - (last?.lastOffset ?? -1)
+  }
+
   /** The reason to refuse a client's batch; undefined when it may be appended. */
   checkData(
     batch: RecordBatch,
@@ -179,8 +193,9 @@ export class ProducerState {
   }
 
   /** Applies a batch that has a producer id and its final offsets. Returns the transaction that it ends. */
-  apply(batch: RecordBatch): CompletedTxn | undefined {
+  apply(batch: RecordBatch, writtenMs = batch.maxTimestamp): CompletedTxn | undefined {
     const entry = this.#producerEntry(batch.producerId)
+    entry.writtenMs = writtenMs
     if (batch.isControl) return this.#applyMarker(batch, entry)
     const { producerEpoch, lastOffset, baseOffset, maxTimestamp } = batch
     if (producerEpoch !== entry.producerEpoch) {
@@ -219,7 +234,7 @@ export class ProducerState {
     this.#inherited.set(entry, [...earlier, ...copies].slice(-INHERITED_BATCHES_MAX))
   }
 
-  #producerEntry(producerId: number): ProducerStateEntry {
+  #producerEntry(producerId: number): Producer {
     let entry = this.#producers.get(producerId)
     if (entry === undefined) {
       entry = {
@@ -228,7 +243,8 @@ export class ProducerState {
         coordinatorEpoch: -1,
         lastTimestamp: -1,
         currentTxnFirstOffset: -1,
-        batches: []
+        batches: [],
+        writtenMs: -1
       }
       this.#producers.set(producerId, entry)
     }
@@ -269,27 +285,55 @@ export class ProducerState {
       this.#unreplicated = this.#unreplicated.filter((txn) => txn.lastOffset >= highWatermark)
   }
 
-  /** Removes producers whose last batch is older than `expirationMs`, except those with an open transaction. */
-  expire(now: number, expirationMs: number): void {
+  /** Removes producers that have not written for `idleMs`, except those with an open transaction. Returns their number. */
+  expire(now: number, idleMs: number): number {
+    const { size } = this
     for (const entry of this.#producers.values()) {
-      if (entry.currentTxnFirstOffset < 0 && now - entry.lastTimestamp >= expirationMs)
-        this.#producers.delete(entry.producerId)
+      // The clock was set back, or a loaded timestamp is in the future.
+      if (entry.writtenMs > now) entry.writtenMs = now
+      if (entry.currentTxnFirstOffset < 0 && now - entry.writtenMs >= idleMs) this.#producers.delete(entry.producerId)
     }
+    return size - this.size
+  }
+
+  /**
+   * Removes producers that may be long idle, until `sizeMax` remain: those whose last batch was loaded or copied late,
+   * and has a timestamp up to `idleSinceMs`. The earliest in the log go first. Returns their number.
+   */
+  trim({ sizeMax, idleSinceMs }: { sizeMax: number; idleSinceMs: number }): number {
+    const { size } = this
+    if (size <= sizeMax) return 0
+
+    const candidates: { producerId: number; lastOffset: number }[] = []
+    for (const { producerId, batches, lastTimestamp, currentTxnFirstOffset } of this.#producers.values()) {
+      const lastOffset = batches.at(-1)?.lastOffset ?? -1
+      const mayBeIdle = lastOffset < this.undatedEndOffset && lastTimestamp <= idleSinceMs
+      if (mayBeIdle && currentTxnFirstOffset < 0) candidates.push({ producerId, lastOffset })
+    }
+
+    candidates.sort((a, b) => a.lastOffset - b.lastOffset)
+    for (const { producerId } of candidates.slice(0, size - sizeMax)) this.#producers.delete(producerId)
+    return size - this.size
   }
 
   /** Takes over a state that was loaded from the files, and that nobody uses afterwards. */
   replace(loaded: ProducerState): void {
+    for (const entry of loaded.#producers.values()) {
+      const known = this.#producers.get(entry.producerId)
+      const hasSameWrite = known !== undefined && known.batches.at(-1)?.lastOffset === entry.batches.at(-1)?.lastOffset
+      if (hasSameWrite && known.lastTimestamp === entry.lastTimestamp) entry.writtenMs = known.writtenMs
+    }
+
     this.#producers = loaded.#producers
     this.#inherited &&= loaded.#inherited
     this.#leader = loaded.#leader
     this.#ongoing = loaded.#ongoing
     this.#unreplicated = loaded.#unreplicated
-    this.#ends = []
+    this.undatedEndOffset = loaded.mapEndOffset
     this.mapEndOffset = loaded.mapEndOffset
     this.snapshotOffset = loaded.snapshotOffset
     this.loadedSnapshotOffset = loaded.loadedSnapshotOffset
     this.misreadSegments = loaded.misreadSegments
-    this.markLoaded()
   }
 
   /** Without the batches of previous leaders, their retries need a longer search of the log. */
@@ -297,36 +341,18 @@ export class ProducerState {
     this.#inherited = isKept ? (this.#inherited ?? new WeakMap()) : undefined
   }
 
-  markLoaded(): void {
-    this.#loadedEndOffset = this.mapEndOffset
-  }
-
-  /** Samples the log end offset for `expireIdle`, at most ten times per `idleMs`. */
-  markTime(now: number, idleMs: number): void {
-    const ends = this.#ends
-    if (ends.length > 0 && Math.abs(now - ends[ends.length - 1].atMs) < idleMs / 10) return
-    ends.push({ atMs: now, offset: this.mapEndOffset })
-    while (ends.length > 1 && (now - ends[1].atMs >= idleMs || ends[0].atMs > now)) ends.shift()
-    this.#hasAged = true
-  }
-
   /**
-   * Removes producers that have not written for `idleMs`, except those with an open transaction. Returns their number.
+   * Sets the write times of a state that was read from files. A batch was written no later than the last change of its
+   * segment, so the producer expires late rather than early. `segments` is in ascending order.
    */
-  expireIdle(now: number, idleMs: number): number {
-    if (!this.#hasAged) return 0
-    this.#hasAged = false
-    const { size } = this
-    const idleEndOffset = this.#ends.findLast(({ atMs }) => now - atMs >= idleMs)?.offset ?? 0
-    for (const { producerId, batches, lastTimestamp, currentTxnFirstOffset } of this.#producers.values()) {
+  markLoaded(segments: readonly { readonly baseOffset: number; readonly lastModifiedMs: number }[]): void {
+    this.undatedEndOffset = this.mapEndOffset
+    for (const entry of this.#producers.values()) {
       // Without batches, the last write was a marker, whose timestamp comes from a broker.
-      const lastOffset = batches.at(-1)?.lastOffset
-      const isOld = now - lastTimestamp >= idleMs
-      const isIdle =
-        lastOffset === undefined ? isOld : lastOffset < idleEndOffset || (isOld && lastOffset < this.#loadedEndOffset)
-      if (isIdle && currentTxnFirstOffset < 0) this.#producers.delete(producerId)
+      const last = entry.batches.at(-1)
+      const segment = last && (segments.findLast(({ baseOffset }) => baseOffset <= last.lastOffset) ?? segments[0])
+      entry.writtenMs = Math.max(entry.lastTimestamp, segment?.lastModifiedMs ?? -1)
     }
-    return size - this.size
   }
 
   /** The bytes of a snapshot file for `mapEndOffset`. */
@@ -339,7 +365,7 @@ export class ProducerState {
     this.clear(offset)
     this.loadedSnapshotOffset = offset
     for (const entry of entries) {
-      this.#producers.set(entry.producerId, entry)
+      Object.assign(this.#producerEntry(entry.producerId), entry).writtenMs = entry.lastTimestamp
       if (entry.currentTxnFirstOffset >= 0)
         this.#ongoing.push({ producerId: entry.producerId, firstOffset: entry.currentTxnFirstOffset })
     }
@@ -351,8 +377,7 @@ export class ProducerState {
     this.#leader = { epoch: NO_EPOCH, startOffset: 0 }
     this.#ongoing = []
     this.#unreplicated = []
-    this.#ends = []
-    this.#loadedEndOffset = 0
+    this.undatedEndOffset = 0
     this.loadedSnapshotOffset = 0
     this.mapEndOffset = offset
     this.snapshotOffset = offset

@@ -65,6 +65,10 @@ export class Segment {
   isTimeFromIndex = false
   /** The largest timestamp of the first batch: rolling by time counts from it. -1 when none or unknown. */
   firstTimestamp = -1
+  /** The time at which the first batch was written to the partition; undefined if it was loaded or copied late. */
+  firstWriteMs: number | undefined
+  /** The earliest delete horizon of its tombstones; Infinity without one. Undefined until the cleaner has read it. */
+  tombstoneHorizonMs: number | undefined
   createdMs: number
   lastModifiedMs: number
   isSealed = false

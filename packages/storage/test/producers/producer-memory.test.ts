@@ -63,7 +63,7 @@ test('short-lived producers go on for ever, and leader and follower know all of 
     leader.clock.now += MINUTE_MS / 4
     for (const { log, send } of [leader, follower]) {
       assert.ok(log.state.producers.size <= 81)
-      assert.equal(send(log, Math.max(0, id - 40)).duplicate, true)
+      assert.equal(send(log, Math.max(0, id - 38)).duplicate, true)
       assert.ok(log.state.producers.entry(1_000), 'an open transaction stays')
     }
   }
@@ -105,11 +105,11 @@ test('a refusal holds up only its own partition, producer and epoch, and only fo
 })
 
 test('a crowded partition expires idle producers, and refuses new ones, on a node with room', () => {
-  const producers = { size: 50_001, markTime() {}, expireIdle: () => producers.size-- && 1 }
+  const producers = { size: 50_001, trim: () => 0, expire: () => producers.size-- && 1 }
   const log = partial<PartitionLog>({ name: 'topic-0', state: { producers } })
   const memory = new ProducerMemory({ world: clockedWorld().world, logs: () => [log], producersMax: () => 1e9 })
   assert.deepEqual(
-    [0, 1000].map((now) => memory.admit(log, partial({}), { now })?.errorCode),
+    [0, MINUTE_MS].map((now) => memory.admit(log, partial({}), { now })?.errorCode),
     [REFUSED, undefined]
   )
 })
@@ -126,4 +126,32 @@ test('the batches of previous leaders are dropped when a third of the limit is r
     const location = log.state.producers.locateForgotten(new RecordBatch(batch(0), 0))
     assert.equal(location?.endOffset, count <= 33 ? 1 : 6)
   }
+})
+
+function replicate(log: PartitionLog, producerId: number, now: number): void {
+  const records = batchOf(['x'], { producerId, producerEpoch: 0, baseSequence: 0, timestamp: -1 })
+  records.writeBigInt64BE(BigInt(log.logEndOffset))
+  assert.equal(log.append(records, { origin: 'replication', isBacklog: true, leaderEpoch: 0, now }).errorCode, NONE)
+}
+
+test('a replica that copies or recovers old records keeps the latest producers, and has room as leader', async (t) => {
+  const { world, clock, manager, log, other, send } = await startNode(t)
+  replicate(other, 5000, clock.now)
+  for (let id = 0; id < 1000; id++) {
+    clock.now += 100
+    replicate(log, id, clock.now)
+    assert.ok(log.state.producers.size <= 120)
+    assert.ok(log.state.producers.entry(Math.max(0, id - 30)))
+  }
+  assert.equal(send(other, 5000).duplicate, true)
+  clock.now += MINUTE_MS
+  assert.equal(send(other, 5001).errorCode, NONE)
+
+  await settle(log)
+  await manager.shutdown({ clean: false })
+  const again = await openManager(world, { producersMax: () => 100 })
+  t.after(() => again.shutdown({ clean: false }))
+  const loaded = again.get(log.topicPartition) ?? assert.fail()
+  assert.ok(loaded.state.producers.size <= 80)
+  assert.equal(send(loaded, 999).duplicate, true)
 })

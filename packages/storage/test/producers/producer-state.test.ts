@@ -190,24 +190,32 @@ test('a transaction is unstable until its marker is committed, and a snapshot re
   assert.equal(other.loadedSnapshotOffset, 7)
 })
 
-test('a producer is idle by its last batch, and never by the offsets of a log that was truncated since', () => {
-  for (const reset of [
-    (state: ProducerState) => state.clear(0),
-    (state: ProducerState) => state.replace(new ProducerState())
-  ]) {
-    const state = new ProducerState()
-    const write = (offset: number, atMs: number) => {
-      state.apply(batch(offset, offset))
-      state.mapEndOffset = offset + 1
-      state.markTime(NOW + atMs, 100)
-      return state.expireIdle(NOW + atMs, 100)
-    }
-    write(0, 0)
-    state.markLoaded()
-    assert.equal(write(1, 100), 0)
-    reset(state)
-    assert.equal(write(0, 200), 0)
+test('a reloaded producer keeps its write time, unless its last batch is another one', () => {
+  const [state, loaded] = [new ProducerState(), new ProducerState()]
+  for (const each of [state, loaded]) {
+    for (const producerId of [1, 2]) each.apply(batch(producerId, 0, { producerId, timestamp: -1 }), NOW)
   }
+  loaded.apply(batch(3, 1, { producerId: 2, timestamp: -1 }))
+  loaded.markLoaded([{ baseOffset: 0, lastModifiedMs: NOW + 1 }])
+  state.replace(loaded)
+  assert.equal(state.expire(NOW + 1000, 1000), 1)
+  assert.ok(state.entry(2))
+})
+
+test('a loaded producer has written when its segment last changed, or at its timestamp if that is later', () => {
+  const state = new ProducerState()
+  const timestamps = [-1, NOW + 20, -1, NOW + 10 ** 9]
+  for (const [producerId, timestamp] of timestamps.entries())
+    state.apply(batch(producerId, 0, { producerId, timestamp }))
+  state.markLoaded([
+    { baseOffset: 1, lastModifiedMs: NOW },
+    { baseOffset: 2, lastModifiedMs: NOW + 10 }
+  ])
+  const remaining = [999, 1000, 1010, 1020, 1999].map((afterMs) => {
+    state.expire(NOW + afterMs, 1000)
+    return [...state.entries].map(({ producerId }) => producerId).join('')
+  })
+  assert.deepEqual(remaining, ['0123', '123', '13', '3', ''])
 })
 
 test('with transaction version 2 a producer that has only a marker here must begin at sequence 0', () => {
