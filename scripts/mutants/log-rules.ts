@@ -222,5 +222,35 @@ export const logRuleMutants: readonly Mutant[] = [
       file: 'packages/broker/test/lifecycle/lifecycle.test.ts',
       title: 'marks the log of a topic that the cluster does not know as stray'
     }
+  },
+  {
+    name: 'log: a restart forgets a producer with old timestamps',
+    breaks: 'P1',
+    file: 'packages/storage/src/producers/producer-state.ts',
+    edits: [['segment?.lastModifiedMs ?? -1', '-1']],
+    killedBy: {
+      file: 'packages/storage/test/producers/expiration.sim.ts',
+      title: 'old and missing timestamps do not change when a producer expires'
+    }
+  },
+  {
+    name: 'log: a compacted log accepts any gap in a sequence',
+    breaks: 'P1',
+    file: 'packages/storage/src/producers/producer-state.ts',
+    edits: [['return skipped < Math.min(', 'return true || skipped < Math.min(']],
+    killedBy: {
+      file: 'packages/storage/test/producers/expiration.sim.ts',
+      title: 'a copy of a compacted log accepts a sequence that follows removed batches'
+    }
+  },
+  {
+    name: 'log: a quiet partition keeps an erased value',
+    breaks: 'O5',
+    file: 'packages/storage/src/cleaner/cleaner.ts',
+    edits: [['await closeOverdueSegment(log, now)', '']],
+    killedBy: {
+      file: 'packages/storage/test/cleaner/deadlines.sim.ts',
+      title: 'an erased value and then its key leave the files in time'
+    }
   }
 ]

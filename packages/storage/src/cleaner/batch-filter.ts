@@ -24,6 +24,8 @@ export interface FilterContext {
   removalHoldMs: number
   /** Called with the offset after each tombstone or marker that is removed. */
   onRemoval?(endOffset: number): void
+  /** Called with the delete horizon of each batch that keeps a tombstone. */
+  onTombstone?(horizonMs: number): void
   /** A batch that ends here keeps its header even without records. */
   endOffset: number
   decompressedBytesMax: number
@@ -78,8 +80,9 @@ function keepRecords(batch: RecordBatch, context: FilterContext, isMarkerOfNothi
 
   // A tombstone, or a marker whose records are gone, gets a delete horizon, after which a later pass may remove it.
   const needsHorizon = (hasTombstone || isMarkerOfNothing) && batch.deleteHorizonMs === undefined
-  if (kept.length === count && !needsHorizon) return batch.bytes()
   const deleteHorizonMs = needsHorizon ? context.now + context.deleteRetentionMs : batch.deleteHorizonMs
+  if (hasTombstone && !isControl) context.onTombstone?.(deleteHorizonMs ?? Infinity)
+  if (kept.length === count && !needsHorizon) return batch.bytes()
   return rebuildBatch(batch, reader.buffer, kept, { deleteHorizonMs })
 }
 

@@ -154,6 +154,9 @@ async function latestOffsets(
       if (isDirty) keys.latestOffset = Math.max(keys.latestOffset, batch.lastOffset)
     }
   }
+
+  // The range may end with a gap, which would otherwise stay dirty forever.
+  keys.latestOffset = firstUncleanableOffset - 1
   return keys
 }
 
@@ -259,6 +262,10 @@ async function cleanGroup(
   context.onRemoval = (endOffset) => {
     output.removedEndOffset = endOffset
   }
+  let tombstoneHorizonMs = Infinity
+  context.onTombstone = (horizonMs) => {
+    tombstoneHorizonMs = Math.min(tombstoneHorizonMs, horizonMs)
+  }
   try {
     for (const segment of group) {
       const endOffset = log.state.segmentEnd(log.state.segments.indexOf(segment))
@@ -274,6 +281,7 @@ async function cleanGroup(
       }
     }
 
+    output.segment.tombstoneHorizonMs = tombstoneHorizonMs
     output.segment.abortedTxns = context.transactions.kept.splice(0)
     const isWritten = await output.tryWrite()
     if (isWritten) await output.finish(group[group.length - 1].lastModifiedMs)

@@ -1,11 +1,12 @@
 // Selects the log and the range to clean next, by the share of dirty bytes and the age of the oldest dirty record.
 
-import { mayHaveDelayedRecords } from '../log/log-config.ts'
+import { hasCompactionDeadline, mayHaveDelayedRecords } from '../log/log-config.ts'
 import { ensureMaxTimestamp } from '../log/log-lookup.ts'
 import type { LogStateView } from '../log/log-state.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import type { Segment } from '../segment/segment.ts'
 import { readFirstTimestamp } from '../segment/segment-files.ts'
+import { findFirstWriteMs, hasExpiredTombstone } from './deadlines.ts'
 import { findListedOffset } from './waiting-list.ts'
 
 export interface CleanableRange {
@@ -16,6 +17,8 @@ export interface CleanableRange {
   dirtyRatio: number
   /** The time by which the oldest dirty record has passed max.compaction.lag.ms, or 0. */
   overdueMs: number
+  /** Only in a topic with max.compaction.lag.ms. The range may then have no dirty records. */
+  hasExpiredTombstone: boolean
 }
 
 /** Undefined when the log has nothing that could be cleaned now. */
@@ -38,25 +41,32 @@ async function rangeBelow(
   const uncleanable = Math.min(endOffset, await firstUncleanable(log, firstDirtyOffset, now))
 
   const { segments } = state
-  const cleanBytes = totalSize(segments.filter((_, i) => state.segmentEnd(i) <= firstDirtyOffset))
+  const clean = segments.filter((_, i) => i < segments.length - 1 && state.segmentEnd(i) <= firstDirtyOffset)
   const dirty = segments.filter(
     (segment, i) => state.segmentEnd(i) > firstDirtyOffset && segment.baseOffset < uncleanable
   )
   const dirtyBytes = totalSize(dirty)
-  if (dirtyBytes === 0) return undefined
+  const mayRemove = hasCompactionDeadline(log.config) && firstDirtyOffset <= uncleanable
+  const hasExpired = mayRemove && (await hasExpiredTombstone(log, clean, now))
+  if (dirtyBytes === 0 && !hasExpired) return undefined
 
-  const dirtyRatio = dirtyBytes / (cleanBytes + dirtyBytes)
+  const dirtyRatio = dirtyBytes / (totalSize(clean) + dirtyBytes)
   return {
     log,
     firstDirtyOffset,
     firstUncleanableOffset: uncleanable,
     dirtyRatio,
-    overdueMs: await overdueMs(log, dirty, now)
+    overdueMs: await overdueMs(log, dirty, now),
+    hasExpiredTombstone: hasExpired
   }
 }
 
-export function isDue({ log, dirtyRatio, overdueMs }: CleanableRange): boolean {
-  return dirtyRatio > log.config.minCleanableDirtyRatio || overdueMs > 0
+export function isDue(range: CleanableRange): boolean {
+  return range.dirtyRatio > range.log.config.minCleanableDirtyRatio || isOverdue(range)
+}
+
+export function isOverdue(range: CleanableRange): boolean {
+  return range.overdueMs > 0 || range.hasExpiredTombstone
 }
 
 /** The bytes that wait for the cleaner, without those of the active segment. */
@@ -82,7 +92,9 @@ async function firstUncleanable(log: PartitionLog, firstDirtyOffset: number, now
       if (state.segmentEnd(i) <= firstDirtyOffset) continue
       const segment = segments[i]
       await ensureMaxTimestamp(log, segment)
-      if (segment.largestTimestamp > now - minCompactionLagMs) {
+      // A timestamp in the future must not postpone the deadline.
+      const writtenMs = hasCompactionDeadline(log.config) ? segment.lastModifiedMs : Infinity
+      if (Math.min(segment.largestTimestamp, writtenMs) > now - minCompactionLagMs) {
         offset = Math.min(offset, segment.baseOffset)
         break
       }
@@ -98,8 +110,10 @@ async function overdueMs(log: PartitionLog, dirty: readonly Segment[], now: numb
   const oldestAllowed = now - log.config.maxCompactionLagMs
   if (oldestAllowed <= 0) return 0
   for (const segment of dirty) {
-    const first = await readFirstTimestamp(log, segment)
-    if (first > 0 && first < oldestAllowed) return oldestAllowed - first
+    if (segment.writtenSize === 0) continue
+    const timestamp = await readFirstTimestamp(log, segment)
+    const oldestMs = Math.min(timestamp > 0 ? timestamp : Infinity, await findFirstWriteMs(log, segment, now))
+    if (oldestMs < oldestAllowed) return oldestAllowed - oldestMs
   }
   return 0
 }

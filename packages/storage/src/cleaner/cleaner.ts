@@ -3,12 +3,14 @@
 import { isFileInUse } from '@odradek/world'
 import { writeCleanerOffsets } from '../directory/directory-files.ts'
 import { isDiskFull } from '../directory/disk-full.ts'
+import { hasCompactionDeadline } from '../log/log-config.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { deleteOldSegments } from '../log/retention.ts'
 import type { ManagedLogs } from '../manager/managed-logs.ts'
 import { cleanLog } from './clean-log.ts'
 import type { CleanableRange } from './cleanable.ts'
-import { cleanableRange, countDirtyBytes, isDue } from './cleanable.ts'
+import { cleanableRange, countDirtyBytes, isDue, isOverdue } from './cleanable.ts'
+import { closeOverdueSegment } from './deadlines.ts'
 import { NoRoom } from './segment-output.ts'
 import { Slicer, Stopped } from './slicer.ts'
 
@@ -67,7 +69,14 @@ export class Cleaner {
   async runOnce(): Promise<void> {
     if (!this.#manager.settings.cleaner.isEnabled) return
 
+    // A busy cleaner may never leave this loop, and the dirtiest log is not the most urgent one.
+    const { clock } = this.#manager.node.world
+    let deadlinesMetMs = Number.NEGATIVE_INFINITY
     while (!this.#isStopped) {
+      if (clock.monotonicMs() - deadlinesMetMs > this.#manager.settings.cleaner.backoffMs) {
+        await this.#cleanOverdue()
+        deadlinesMetMs = clock.monotonicMs()
+      }
       const hasCleaned = await this.#cleanDirtiest()
       if (!hasCleaned) break
     }
@@ -107,6 +116,22 @@ export class Cleaner {
       logger.log('WARN', LOGGER, `${log.name} cannot be compacted, because ${cause}. ${remedy}`)
 
     this.#postponed.set(log, { untilMs: clock.monotonicMs() + POSTPONE_MS, roomBytes: Math.max(roomBytes, 0) })
+  }
+
+  async #cleanOverdue(): Promise<void> {
+    for (const log of this.#compactedLogs().filter(({ config }) => hasCompactionDeadline(config))) {
+      if (this.#isStopped) return
+      const isBusy = log.status !== 'open' || this.#manager.isMoving(log)
+      if (isBusy || this.#isUncleanable(log) || this.#waitsForRoom(log)) continue
+
+      const now = log.node.world.clock.now()
+      let range: CleanableRange | undefined
+      await this.#guarded(log, async () => {
+        await closeOverdueSegment(log, now)
+        range = await cleanableRange(log, now)
+      })
+      if (range !== undefined && isOverdue(range)) await this.#clean(range)
+    }
   }
 
   async #cleanDirtiest(): Promise<boolean> {

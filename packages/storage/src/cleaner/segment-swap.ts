@@ -8,6 +8,7 @@
 import { sleep } from '@odradek/world'
 import { isDiskFull } from '../directory/disk-full.ts'
 import { CLEANED_SUFFIX, LOG_SUFFIX, SEGMENT_SUFFIXES, SWAP_SUFFIX } from '../directory/layout.ts'
+import { hasCompactionDeadline } from '../log/log-config.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { addRemovals } from '../log/removals.ts'
 import { deleteSegment } from '../log/retention.ts'
@@ -73,8 +74,10 @@ export async function swapSegments(
 async function completeSwap(log: PartitionLog, cleaned: Segment, old: readonly Segment[]): Promise<void> {
   // Old files that wait for file.delete.delay.ms would use the space that the next segments need.
   const needsSpace = log.directory.backgroundRoomBytes < log.sizeInBytes || log.directory.state !== 'online'
+  // They would also keep erased values beyond max.compaction.lag.ms.
+  const delayMs = hasCompactionDeadline(log.config) ? 0 : log.config.fileDeleteDelayMs
   for (const segment of old) {
-    await deleteSegment(log, segment, { keepSnapshot: segment.baseOffset === cleaned.baseOffset, needsSpace })
+    await deleteSegment(log, segment, { keepSnapshot: segment.baseOffset === cleaned.baseOffset, needsSpace, delayMs })
     if (needsSpace) log.directory.refund(segment.size)
   }
   await takeFinalNames(log, cleaned, old)

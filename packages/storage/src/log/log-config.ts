@@ -103,6 +103,11 @@ export function mayHaveDelayedRecords({ deliversAtTime, finishesDeliveries }: Lo
   return deliversAtTime || finishesDeliveries === true
 }
 
+/** True if the topic limits how long a replaced value stays, with max.compaction.lag.ms. */
+export function hasCompactionDeadline({ isCompact, maxCompactionLagMs }: LogConfig): boolean {
+  return isCompact && maxCompactionLagMs < Number.MAX_SAFE_INTEGER
+}
+
 /** The settings that the validation of records needs. */
 export function toRecordsConfig(config: LogConfig): RecordsConfig {
   const { compressionType } = config

@@ -212,7 +212,7 @@ async function deleteInTask(log: PartitionLog, countIn: (state: LogStateView) =>
  * Without records only the name of a file holds the log's end offset, so that file must exist before the last records
  * are deleted.
  */
-async function keepEnd(log: PartitionLog, next: Segment): Promise<void> {
+export async function keepEnd(log: PartitionLog, next: Segment): Promise<void> {
   if (next.file.isCreated) return
   await next.file.create()
   await log.node.world.disk.syncDir(log.path)
@@ -238,7 +238,7 @@ async function keepHistory(log: PartitionLog, offset: number): Promise<void> {
 export async function deleteSegment(
   log: PartitionLog,
   segment: Segment,
-  options: { keepSnapshot?: boolean; needsSpace?: boolean } = {}
+  options: { keepSnapshot?: boolean; needsSpace?: boolean; delayMs?: number } = {}
 ): Promise<void> {
   const { node } = log
   const { disk } = node.world
@@ -246,7 +246,7 @@ export async function deleteSegment(
   node.indexes.remove(segment.times)
 
   const renamed: string[] = []
-  let delayMs = log.config.fileDeleteDelayMs
+  let delayMs = options.delayMs ?? log.config.fileDeleteDelayMs
   await segment.loading?.catch(() => undefined)
 
   // Rename the files now and remove them later, because reads may still use them. A full disk may refuse a new name.

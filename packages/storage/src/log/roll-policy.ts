@@ -28,6 +28,14 @@ function ageMaxMs({ isCompact, maxCompactionLagMs, segmentMs }: LogConfig, jitte
   return Math.min(segmentMs - jitterMs, isCompact ? maxCompactionLagMs : Number.POSITIVE_INFINITY)
 }
 
+/**
+ * How long after its first write the cleaner closes a segment. Its last record must have passed min.compaction.lag.ms
+ * when the first is due. The lower bound keeps nearly equal settings from closing a segment in every round.
+ */
+export function openMsMax({ minCompactionLagMs, maxCompactionLagMs }: LogConfig): number {
+  return Math.max(maxCompactionLagMs - minCompactionLagMs, maxCompactionLagMs / 2)
+}
+
 /** Indexes count offsets from the segment's base, in 32 bits. */
 export function isOffsetTooFar(segment: Segment, lastOffset: number): boolean {
   return lastOffset - segment.baseOffset > INT32_MAX
