@@ -266,6 +266,7 @@ class Loader {
     })
 
     this.producers.markLoaded(this.segments)
+    this.producers.expire(now, this.node.producerIdExpirationMs)
     this.node.producerMemory?.onLoaded(this.producers, now - this.node.producerIdExpirationMs)
     log.updateHighWatermark(log.highWatermark)
     return log

@@ -41,7 +41,7 @@ test('settings of the log manager apply within a minute, however long the previo
     await sim.advance(3_600_000)
     assert.equal(log.state.cleanedOffset, 0)
     manager.updateSettings({ cleaner: { ...cleaner, backoffMs: 1000 }, producerIdExpirationMs: 5 })
-    assert.equal(manager.node.producerIdExpirationMs, 5, 'the expiration used by sequence checks')
+    assert.equal(manager.node.producerIdExpirationMs, 5, 'the expiration used when a snapshot is loaded')
     await sim.run({ until: () => log.state.cleanedOffset === 1, maxVirtualMs: 61_000 })
     await sim.complete(manager.shutdown({ clean: true }))
   })

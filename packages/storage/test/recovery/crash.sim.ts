@@ -197,6 +197,8 @@ async function checkContent(log: PartitionLog, model: Model): Promise<void> {
       .sort((a, b) => a.producerId - b.producerId)
       .map(({ batches, ...entry }) => ({
         ...entry,
+        // No batch records this time.
+        writtenMs: undefined,
         lastSequence: batches.at(-1)?.lastSequence,
         lastOffset: batches.at(-1)?.lastOffset
       }))
