@@ -128,7 +128,7 @@ func kafkaGo(broker, name string) producer {
 	id, epoch, sequence := session.ProducerID, session.ProducerEpoch, int32(0)
 	return producer{
 		query: func() {
-			_, _ = client.Fetch(ctx, &kafka.FetchRequest{Topic: name, MinBytes: 1 << 20, MaxBytes: 1 << 20, MaxWait: 10 * time.Millisecond})
+			_, _ = client.Fetch(ctx, &kafka.FetchRequest{Topic: name, Offset: kafka.LastOffset, MinBytes: 1 << 20, MaxBytes: 1 << 20, MaxWait: 10 * time.Millisecond})
 		},
 		transact: func(value string, commit bool) error {
 			added, err := repeat(func() (*kafka.AddPartitionsToTxnResponse, error) {
