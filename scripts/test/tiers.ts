@@ -9,6 +9,7 @@ const QUICK_END_TO_END = ['test/house/readme.e2e.ts', 'packages/odradek/test/nod
 export const GATE_END_TO_END: readonly string[] = [
   'test/release/stored-formats.e2e.ts',
   'test/release/previous-tests.e2e.ts',
+  'test/release/twins.e2e.ts',
   'test/iceberg/command.e2e.ts',
   'test/backup/commands.e2e.ts',
   'test/interop/mixed-quorum/fail-over.e2e.ts',

@@ -6,7 +6,7 @@ export interface TestName {
 }
 
 /** The only results that may change. Behaviour that was merely worse stays, and the better one gets an option. */
-type WrongResult =
+export type WrongResult =
   | { readonly kind: 'lost-data' | 'granted-access' | 'false-outcome' }
   | { readonly kind: 'contradicted-manual'; readonly manual: { readonly page: string; readonly quote: string } }
 

@@ -31,7 +31,7 @@ export function checkProof(commit: string, correction: Correction): string[] {
   return isQuoted ? problems : [...problems, `${page} of ${commit} does not contain the quote`]
 }
 
-function linkDependencies(folder: string): void {
+export function linkDependencies(folder: string): void {
   // The package `odradek` refers to itself through these files, which re-export the sources.
   cpSync(join(ROOT, 'lib'), join(folder, 'lib'), { recursive: true, verbatimSymlinks: true })
   mkdirSync(join(folder, 'node_modules'))

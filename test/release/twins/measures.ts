@@ -1,0 +1,64 @@
+// Decides which amounts of an outcome are worse with the new release.
+import type { Outcome } from './scenario.ts'
+
+interface Measure {
+  /** The first word of the names in an outcome. */
+  readonly word: string
+  /** Whether the difference is more than two schedules of one release would cause. */
+  exceeds(high: number, low: number): boolean
+  /** A lower amount is a change too. */
+  readonly mustBeEqual?: boolean
+}
+
+const margin = (factor: number, constant: number) => (high: number, low: number) => high > low * factor + constant
+const isNewOrFrequent = (high: number, low: number) => (low === 0 ? high > 0 : high > low * 3 + 5)
+
+/** The most serious comes first. */
+const MEASURES: readonly Measure[] = [
+  { word: 'missing', exceeds: margin(1, 0) },
+  { word: 'wrong', exceeds: margin(1, 0) },
+  { word: 'repeated', exceeds: margin(1.2, 2) },
+  { word: 'error', exceeds: isNewOrFrequent },
+  { word: 'result', exceeds: margin(1, 0), mustBeEqual: true },
+  { word: 'offsets', exceeds: margin(1, 0), mustBeEqual: true },
+  { word: 'lag', exceeds: margin(1, 0) },
+  { word: 'restored', exceeds: margin(1.2, 2) },
+  { word: 'ms', exceeds: margin(1.5, 3000) },
+  { word: 'bytes', exceeds: margin(1.5, 50_000) },
+  { word: 'requests', exceeds: margin(1.5, 200) },
+  { word: 'warning', exceeds: isNewOrFrequent }
+]
+
+/** The outcomes of the same scenario under several schedules. */
+export interface Plays {
+  readonly old: readonly Outcome[]
+  readonly new: readonly Outcome[]
+}
+
+export interface Finding {
+  readonly name: string
+  readonly old: readonly number[]
+  readonly new: readonly number[]
+}
+
+function findMeasure(name: string): Measure {
+  const measure = MEASURES.find(({ word }) => word === name.split(/\W/)[0])
+  if (measure === undefined) throw new Error(`No measure has the first word of "${name}"`)
+  return measure
+}
+
+/** Returns the amounts in which every new play is worse than every old one, the most serious first. */
+export function findWorse(plays: Plays): Finding[] {
+  const names = Object.keys({ ...plays.old[0], ...plays.new[0] })
+  const rank = (name: string) => MEASURES.indexOf(findMeasure(name))
+
+  return names
+    .sort((left, right) => rank(left) - rank(right))
+    .flatMap((name) => {
+      const { exceeds, mustBeEqual } = findMeasure(name)
+      const [old, current] = [plays.old, plays.new].map((outcomes) => outcomes.map((outcome) => outcome[name] ?? 0))
+      const isHigher = exceeds(Math.min(...current), Math.max(...old))
+      const isLower = exceeds(Math.min(...old), Math.max(...current))
+      return isHigher || (mustBeEqual && isLower) ? { name, old, new: current } : []
+    })
+}

@@ -1,0 +1,69 @@
+// Measures what a user or an operator would notice.
+import { parseId } from './ledger.ts'
+import type { Stage } from './stage.ts'
+
+const CALL = { timeoutMs: 5000 }
+
+async function listCommitted({ admin, groupId }: Stage) {
+  const [{ offsets }] = (await admin.listConsumerGroupOffsets([groupId], CALL)).values()
+  return (key: string) => offsets.get(key)?.offset ?? -1
+}
+
+/** Counts the records that a restart would skip at this moment, even if the running program still delivers them. */
+export async function inspectCommits(stage: Stage): Promise<void> {
+  const findOffset = await listCommitted(stage)
+  const skipped = stage.ledger
+    .listUnhandled()
+    .filter(([, { topic, position }]) => position && position.offset < findOffset(`${topic}-${position.partition}`))
+  stage.recorder.raise('missing records below a committed offset', skipped.length)
+}
+
+export async function inspectOffsets(stage: Stage): Promise<void> {
+  const { scenario, admin, traffic, recorder } = stage
+  const findOffset = await listCommitted(stage)
+  for (const topic of Object.keys(scenario.topics)) {
+    const list = (spec: 'earliest' | 'latest') =>
+      admin.listOffsets(traffic.listPartitions(topic).map((each) => ({ ...each, spec })))
+    for (const [key, { offset }] of await list('latest')) {
+      if (findOffset(key) < 0) recorder.add(`offsets absent in ${topic}`)
+      else recorder.add(`lag in ${topic}`, Math.abs(offset - findOffset(key)))
+    }
+    for (const { offset } of (await list('earliest')).values()) recorder.add(`result: log start of ${topic}`, offset)
+  }
+}
+
+export function inspectDeliveries({ ledger, recorder }: Stage): void {
+  // A program that starts at the end of a topic never gets its history.
+  for (const [id, { topic }] of ledger.listUnhandled())
+    recorder.add(`missing ${id.includes('/backlog/') ? 'history' : 'records'} of ${topic}`)
+  for (const count of ledger.handledCounts.values()) recorder.add('repeated records', count - 1)
+  for (const id of ledger.withdrawn)
+    if (ledger.handledCounts.has(id)) recorder.add('wrong deliveries of withdrawn records')
+}
+
+/** A record in `out` is a copy of an input, unless its key is `result NAME KEY`. */
+export async function inspectOutputs({ kafka, ledger, recorder, scenario }: Stage): Promise<void> {
+  const reader = kafka.consumer({ autoOffsetReset: 'earliest', isolationLevel: 'read_committed' })
+  reader.assign(['out', 'dead'].map((topic) => ({ topic, partition: 0 })))
+  const [copies, deadLetters, results] = [new Set<string>(), new Set<string>(), new Map<string, number>()]
+
+  for (let isDone = false; !isDone; ) {
+    const records = (await reader.poll({ timeoutMs: 1000 })).toArray()
+    isDone = records.length === 0
+    for (const { topic, key, value } of records) {
+      if (value === null) continue
+      if (topic === 'dead') deadLetters.add(parseId(value))
+      else if (String(key).startsWith('result ')) results.set(String(key), Number(String(value)))
+      else if (copies.has(parseId(value))) recorder.add('repeated outputs')
+      else copies.add(parseId(value))
+    }
+  }
+
+  recorder.add('result: dead letters', deadLetters.size)
+  for (const [key, value] of results) recorder.add(`result: ${key.split(' ')[1]}`, value)
+  if (copies.size === 0) return
+  for (const [id, { topic }] of ledger.sent) {
+    const isCopied = scenario.program.kind !== 'streams' || topic === 'a'
+    if (isCopied && ledger.handledCounts.has(id) && !copies.has(id)) recorder.add('missing outputs')
+  }
+}

@@ -1,0 +1,36 @@
+// What was sent and what was handled. Each record's value is an id that depends only on the scenario:
+// TOPIC/OCCASION/NUMBER.
+
+export interface SentRecord {
+  readonly topic: string
+  readonly sentAtMs: number
+  /** Absent for jobs and for the input of a source, and after the topic was deleted. */
+  position?: { readonly partition: number; readonly offset: number }
+}
+
+export class Ledger {
+  /** The records whose send was confirmed. */
+  readonly sent = new Map<string, SentRecord>()
+  /** The records whose send was reported as not done, and cancelled jobs. */
+  readonly withdrawn = new Set<string>()
+  readonly handledCounts = new Map<string, number>()
+  readonly attemptCounts = new Map<string, number>()
+  /** The expected contents of the table `ref`. */
+  readonly table = new Map<string, string>()
+  /** The file that a source connector reads. */
+  readonly sourceLines: string[] = []
+  /** The next offset of each partition, for programs that store offsets outside Kafka. */
+  readonly storedOffsets = new Map<string, number>()
+
+  listUnhandled(): [id: string, record: SentRecord][] {
+    return [...this.sent].filter(([id]) => !this.handledCounts.has(id))
+  }
+}
+
+export const parseId = (value: unknown): string => String(value).trim()
+
+export function increment(counts: Map<string, number>, id: string): number {
+  const count = (counts.get(id) ?? 0) + 1
+  counts.set(id, count)
+  return count
+}

@@ -1,0 +1,21 @@
+// Loads the product from a checkout. The files that play a scenario import only its types, so that they can run any
+// release, and two releases in one process.
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+
+export type Release = ReturnType<typeof loadRelease>
+
+/** A package is loaded when it is first used. */
+export function loadRelease(folder: string) {
+  const require = createRequire(join(folder, 'package.json'))
+  return {
+    broker: (): typeof import('@odradek/broker') => require('@odradek/broker'),
+    client: (): typeof import('@odradek/client') => require('@odradek/client'),
+    config: (): typeof import('@odradek/config') => require('@odradek/config'),
+    connect: (): typeof import('@odradek/connect') => require('@odradek/connect'),
+    kafkajs: (): typeof import('@odradek/kafkajs') => require('@odradek/kafkajs'),
+    metadata: (): typeof import('@odradek/metadata') => require('@odradek/metadata'),
+    simulator: (): typeof import('@odradek/world/sim') => require('@odradek/world/sim'),
+    streams: (): typeof import('@odradek/streams') => require('@odradek/streams')
+  }
+}
