@@ -31,9 +31,11 @@ export function chooseEarlyExpirations(idle: Iterable<IdleId>): IdleId[] {
   }
 
   // Last commits are the majority, so they have caused the shortage. They must not displace a producer that is merely
-  // idle: the most outdated commits expire first, and then the oldest ids.
+  // idle: the most outdated commits expire first, and then the oldest ids. A reused id may only look like part of a
+  // series, so it is kept unless reused ids are the majority too.
+  const areMostReused = 2 * candidates.filter(wasReused).length > candidates.length
   return candidates
-    .filter((id) => laterCommits.has(id) || !wasReused(id))
+    .filter((id) => !wasReused(id) || (areMostReused && laterCommits.has(id)))
     .sort((a, b) => (laterCommits.get(b) ?? 0) - (laterCommits.get(a) ?? 0))
     .slice(0, count)
 }

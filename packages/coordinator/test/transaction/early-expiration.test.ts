@@ -56,6 +56,19 @@ test('many series expire a full share at once, and do not displace a producer th
   }
 })
 
+test('one-off ids that look like a series expire before reused ids that look like one', () => {
+  const oneOffs = Array.from({ length: 340 }, (_, index) => idle(`job-${index}-${1_700_000_000 + index}`, 100 + index))
+  for (const name of [(index: number) => `billing-1-${index}`, (index: number) => `billing-${index}-7`]) {
+    const reused = Array.from({ length: 12 }, (_, index) => idle(name(index), index, 9))
+    assert.deepEqual(chooseEarlyExpirations([...reused, ...oneOffs]), oneOffs.slice(0, 11))
+  }
+})
+
+test('many series of reused ids do not displace a producer that has just become idle', () => {
+  const ids = Array.from({ length: 960 }, (_, index) => idle(`job-${index % 320}-${index}`, index, 3))
+  assert.deepEqual(chooseEarlyExpirations([idle('billing', 1_000_000, 0), ...ids]), ids.slice(0, 31))
+})
+
 test('a broker warns once an hour, however many of its partitions expire ids', async (t) => {
   const bench = new TransactionBench({ stateBytesMax: () => 60_000 }, 1, { partitions: 3 })
   await bench.elect()
