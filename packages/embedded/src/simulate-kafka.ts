@@ -41,6 +41,11 @@ export interface SimulateKafkaOptions {
   readonly faults?: readonly SimulatedFault[]
   /** The virtual time in ms after which a run fails. Skipped time does not count. Default: one hour. */
   readonly maxVirtualMs?: number
+  /**
+   * Replaces the global `Date`, so that `new Date()` shows the virtual time. Set it to false for a library that compares
+   * a date's `constructor` with a `Date` that it saved before the scenario. `Date.now()` stays virtual. Default true.
+   */
+  readonly replaceDate?: boolean
 }
 
 type ClientOptions = Omit<KafkaOptions, 'brokers' | 'world'>
@@ -104,7 +109,8 @@ const optionNames: readonly (keyof SimulateKafkaOptions)[] = [
   'config',
   'seeds',
   'faults',
-  'maxVirtualMs'
+  'maxVirtualMs',
+  'replaceDate'
 ]
 const FAULTS: readonly SimulatedFault[] = ['kill', 'pause', 'partition', 'slow', 'reset']
 const PORT = 9092
@@ -136,7 +142,7 @@ export async function simulateKafka(
     const sim = createSimulation({ seed, logLevel: 'ERROR', allowsDateNow: true })
     try {
       const cluster = new Cluster(sim, seed, options)
-      using _date = useVirtualDate(cluster.now)
+      using _date = useVirtualDate(cluster.now, options)
       await cluster.start(topics)
       const done = scenario(cluster)
       if (faults.length > 0) cluster.injectRandomFaults(faults)
@@ -152,7 +158,7 @@ export async function simulateKafka(
 /** A scenario that never runs, or runs without its faults, would pass without having tested anything. */
 function checkOptions(options: SimulateKafkaOptions): void {
   checkNames('simulateKafka', options, optionNames)
-  const { brokers = 3, seeds = 1, faults = [], maxVirtualMs = HOUR_MS } = options
+  const { brokers = 3, seeds = 1, faults = [], maxVirtualMs = HOUR_MS, replaceDate = true } = options
   const refuse = (name: keyof SimulateKafkaOptions, wanted: string): never => {
     throw new OdradekError(
       'CONFIG_INVALID',
@@ -166,6 +172,7 @@ function checkOptions(options: SimulateKafkaOptions): void {
   if (!Array.isArray(faults) || !faults.every((fault) => FAULTS.includes(fault)))
     refuse('faults', `a list with some of ${FAULTS.join(', ')}`)
   if (!isCount(maxVirtualMs)) refuse('maxVirtualMs', 'a positive integer')
+  if (typeof replaceDate !== 'boolean') refuse('replaceDate', 'true or false')
 }
 
 class Cluster implements SimulatedKafka {

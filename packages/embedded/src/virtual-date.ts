@@ -1,8 +1,13 @@
 // Makes the global `Date` show a scenario's virtual time. The replacement is a proxy with the real prototype, so dates
 // are real dates, and `instanceof` and subclasses work across the start and the end of the scenario.
 
-/** Disposing restores the real `Date`. A `Date` that the test has already faked is left alone. */
-export function useVirtualDate(now: () => number): Disposable {
+/**
+ * Disposing restores the real `Date`. A `Date` that the test has already faked is left alone.
+ *
+ * A date's `constructor` can equal either the proxy or a `Date` that a library has saved earlier, but not both. Without
+ * `replaceDate` there is no proxy, and only `Date.now()` is virtual.
+ */
+export function useVirtualDate(now: () => number, { replaceDate = true }: { replaceDate?: boolean }): Disposable {
   const real = globalThis.Date
   // Foreign text: this is how JavaScript prints a built-in function.
   if (!Function.prototype.toString.call(real).startsWith('function Date() { [native code]')) {
@@ -18,8 +23,10 @@ export function useVirtualDate(now: () => number): Disposable {
       Reflect.construct(real, isActive && args.length === 0 ? [now()] : args, newTarget)
   })
   real.now = () => (isActive ? now() : realNow())
-  real.prototype.constructor = virtual
-  globalThis.Date = virtual
+  if (replaceDate) {
+    real.prototype.constructor = virtual
+    globalThis.Date = virtual
+  }
 
   return {
     [Symbol.dispose]() {

@@ -46,6 +46,21 @@ test('Date is real again after a failure, even through a reference that the scen
   assert.ok(Math.abs(keptNow() - before.startMs) < 600_000)
 })
 
+test('without replaceDate, a library that has saved Date recognizes dates, and Date.now() is virtual', async () => {
+  const before = { Date, now: Date.now }
+  await simulateKafka({ brokers: 1, replaceDate: false }, async ({ skip, now }) => {
+    await skip(86_400_000)
+    assert.equal(new Date(5).constructor, before.Date)
+    assert.equal(Date, before.Date)
+    assert.equal(Date.now(), now())
+  })
+  assert.equal(Date.now, before.now)
+  await assert.rejects(
+    simulateKafka({ replaceDate: 'no' as never }, async () => {}),
+    { code: 'CONFIG_INVALID' }
+  )
+})
+
 test('a Date that the test has faked keeps its time', async (t) => {
   t.mock.timers.enable({ apis: ['Date'], now: 1234 })
   await simulateKafka({ brokers: 1 }, async ({ sleep }) => {
