@@ -307,10 +307,12 @@ for (const [title, fields, errorCode] of [
 test('from metadata.version 4.4 on, a static member returns to a full group, which refuses other instances', async () => {
   const bench = await GroupBench.start({ config: { consumer: { ...defaultConfig.consumer, membersMax: 1 } } })
   bench.setTopics({ orders: 4 })
-  bench.upgradeToKafka44()
   const first = joining(bench, 'a', { instanceId: 'one' })
   await settle(first)
   await first.beat({ memberEpoch: -2 })
+  assert.equal((await joining(bench, 'c', { instanceId: 'one' }).beat()).errorCode, ErrorCode.GROUP_MAX_SIZE_REACHED)
+
+  bench.upgradeToKafka44()
   assert.equal((await joining(bench, 'b', { instanceId: 'two' }).beat()).errorCode, ErrorCode.GROUP_MAX_SIZE_REACHED)
   const second = joining(bench, 'c', { instanceId: 'one' })
   assert.equal((await second.beat()).errorCode, ErrorCode.NONE)
