@@ -1,6 +1,7 @@
 // Under `exactOptionalPropertyTypes`, `clientId?: string` rejects `clientId: process.env.ID`. Odradek treats an undefined
 // option as absent, so the build adds `| undefined` to the optional properties of its inputs. Results keep their exact
-// types, because programs assign them to types of their own. test/interop/node/tarball.ts checks the public methods.
+// types, because programs assign them to types of their own: a result that reuses an input type wraps it in `Exact`.
+// test/interop/node/tarball.ts checks the inputs, and test/release/programs/optional-properties.ts the results.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 
@@ -8,7 +9,7 @@ import { join, sep } from 'node:path'
  * The names of the types that programs pass in. Types that are written out in a parameter are inputs too. Grants, ACL
  * filters and credentials stay exact, because a missing field there allows or deletes more.
  */
-const INPUT = /(Options|Settings|Configs|Listener|Creation|Security|Fault)$|^New[A-Z]/
+const INPUT = /(Options|Settings|Configs|Listener|Creation|Security)$|^New[A-Z]/
 const OTHER_INPUTS = [
   'ApplicationMetric',
   'DefaultSerdes',
@@ -17,6 +18,7 @@ const OTHER_INPUTS = [
   'GroupOffsetsSpec',
   'OffsetQuery',
   'ProducerRecord',
+  'RequestFault',
   'StoreQueryRequest'
 ]
 const SIGNATURES = ['TSDeclareFunction', 'TSEmptyBodyFunctionExpression', 'TSMethodSignature', 'TSFunctionType']

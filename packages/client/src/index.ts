@@ -232,7 +232,8 @@ export type {
 export type { ShareConsumer, ShareSubscribeTo } from './share/share-consumer.ts'
 export { type Raw, type Topic, type TopicCreation, type TopicOptions, topic } from './topic.ts'
 export {
-  type CallOptions,
+  type CallOptions as LooseCallOptions,
+  type ForwardableCall as CallOptions,
   type Named,
   type NamedTopic,
   partitionKey,

@@ -42,6 +42,15 @@ export interface CallOptions {
   readonly timeoutMs?: number
 }
 
+/**
+ * Exported as `CallOptions`, which programs pass on to `fetch`, so `signal` cannot be undefined. Methods take the type
+ * above, which is exported as `LooseCallOptions`.
+ */
+export interface ForwardableCall extends Exact<Pick<CallOptions, 'signal'>>, Omit<CallOptions, 'signal'> {}
+
+/** An input type as a program receives it: an optional property is absent instead of undefined. */
+export type Exact<T> = { [Key in keyof T]: Exclude<T[Key], undefined> }
+
 /** Appends to the list of a key in place, because lists of partitions can be long. */
 export function addTo<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
   const list = lists.get(key)

@@ -271,6 +271,9 @@ export interface SinkContext {
   log(message: string, level?: 'INFO' | 'WARN'): void
 }
 
+/** A sink receives this. Written out in the parameter, the build would take it for an input. */
+type SinkFlush = { readonly isFinal?: boolean }
+
 /** The destination of a task's records. */
 export interface Sink {
   /**
@@ -288,7 +291,7 @@ export interface Sink {
    * RetriableError, the records are delivered again. `isFinal` means that the task is about to stop or to lose
    * partitions.
    */
-  flush?(options?: { readonly isFinal?: boolean }): void | Promise<void>
+  flush?(options?: SinkFlush): void | Promise<void>
   /**
    * For sinks that buffer records across flushes: returns the first offset that must be redelivered after a restart, or
    * undefined if nothing is buffered.

@@ -10,6 +10,9 @@ export interface Position {
 }
 
 export interface TracedRecord extends Position {
+  /** Keys and values have their types if the topic is a `topic()`, or if the handler declares its parameter. */
+  readonly key?: unknown
+  readonly value?: unknown
   readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[]
 }
 

@@ -1,7 +1,7 @@
 // The public types of the producer.
 import type { Serializer } from '../serdes/serde.ts'
 import type { Topic } from '../topic.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions, Exact } from '../types.ts'
 
 /**
  * A typed topic, or a topic name. With a name, the producer's serializers apply, or else strings and bytes are sent
@@ -93,14 +93,18 @@ export interface PartitionerContext {
 
 export type Partitioner = (context: PartitionerContext) => number
 
-export interface OutgoingRecord extends ProducerRecord<unknown, unknown> {
+export interface OutgoingRecord extends Exact<ProducerRecord<unknown, unknown>> {
   readonly topic: string
 }
 
 /** Hooks that observe or change the records of a producer. Errors that they throw are logged and ignored. */
 export interface ProducerInterceptor {
   /** Called before the record is serialized. Returns the record to send instead. */
-  onSend?(record: OutgoingRecord): OutgoingRecord
+  onSend?<R extends OutgoingRecord = OutgoingRecord>(record: OutgoingRecord): R
+  // An implementation is checked against this signature, so it may return undefined fields. A call uses the first one.
+  onSend?<_R extends OutgoingRecord = OutgoingRecord>(
+    record: OutgoingRecord
+  ): ProducerRecord<unknown, unknown> & { readonly topic: string }
   /**
    * Called when a record is acknowledged or has failed. After an error, `offset` and `timestamp` are -1, as is
    * `partition` if none was chosen. `record` is the record that this interceptor's `onSend` returned.

@@ -1,0 +1,78 @@
+// What programs do with optional properties. compiled-programs.e2e.ts compiles this file with
+// `exactOptionalPropertyTypes`. It is never run.
+import { traced, traceSends } from '@odradek/opentelemetry'
+import type {
+  ActiveFault,
+  CallOptions,
+  CloseOptions,
+  Headers,
+  Kafka,
+  OutgoingRecord,
+  ProducerInterceptor,
+  ProducerOptions,
+  ProducerRecord,
+  SendOptions,
+  TopicCreation
+} from 'odradek'
+import type { Sink } from 'odradek/connect'
+import type { KafkaStreams } from 'odradek/streams'
+
+declare function audit(record: { partition?: number; timestamp?: number; headers?: Headers }): void
+declare function stamp<R extends { topic: string; headers?: object }>(record: R): R
+declare function finish(options?: { isFinal?: boolean }): void
+
+export function receive(fault: ActiveFault, call: CallOptions): void {
+  void fetch('http://127.0.0.1', call)
+  fault satisfies { unnamedService?: string }
+}
+
+export const sink: Sink = { write() {}, flush: (options) => finish(options) }
+
+export const interceptors: ProducerInterceptor[] = [
+  traceSends(),
+  { onSend: stamp, onAcknowledgement: (_metadata, _error, record) => audit(record) },
+  {
+    onSend(record: OutgoingRecord): OutgoingRecord {
+      audit(record)
+      return record
+    }
+  },
+  { onSend: (record) => ({ ...record, partition: undefined, headers: record.headers }) },
+  // @ts-expect-error a partition is a number
+  { onSend: (record) => ({ ...record, partition: 'first' }) }
+]
+
+export const chain = (first: OutgoingRecord): OutgoingRecord =>
+  interceptors.reduce((record, each) => each.onSend?.(record) ?? record, first)
+
+export async function pass(kafka: Kafka, streams: KafkaStreams, signal: AbortSignal | undefined): Promise<void> {
+  const options: ProducerOptions = { clientId: undefined, interceptorClasses: interceptors }
+  const record: ProducerRecord<string, string> = { key: undefined, value: 'tea', headers: undefined }
+  const send: SendOptions = { signal }
+  const close: CloseOptions = { signal, timeoutMs: undefined }
+  const call: CallOptions = { timeoutMs: undefined }
+  const config: TopicCreation = { numPartitions: undefined, configs: { 'retention.ms': undefined } }
+
+  await kafka.producer(options).send('orders', record, send)
+  await kafka.producer().flush({ signal })
+  await kafka.admin().createTopics([{ name: 'orders', ...config }], call)
+  await kafka.consumer().close(close)
+  await streams.clientInstanceIds({ signal })
+}
+
+/** The declaration of this function has to name the inferred types. */
+export const infer = (kafka: Kafka, streams: KafkaStreams, interceptor: ProducerInterceptor) => ({
+  flush: kafka.producer().flush,
+  clientInstanceIds: streams.clientInstanceIds,
+  onSend: interceptor.onSend,
+  flushSink: sink.flush,
+  call: (options: CallOptions) => ({ options })
+})
+
+export async function trace(kafka: Kafka): Promise<void> {
+  await kafka.consumer().run(
+    'orders',
+    traced((record, { attempt }) => [record.value, attempt satisfies number])
+  )
+  await kafka.queue<{ to: string }>('mail').work(traced((job) => job.value.to satisfies string))
+}
