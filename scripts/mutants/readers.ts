@@ -7,6 +7,7 @@ const guardTest = 'packages/client/test/consumer/resume/guarded-reader.sim.ts'
 const connectTest = 'packages/connect/test/distributed/topic-log.sim.ts'
 const awaitedTest = 'test/cluster/readers/awaited-offsets.sim.ts'
 const streamsTest = 'test/cluster/readers/streams.sim.ts'
+const slowTest = 'test/cluster/readers/slow-readers.sim.ts'
 
 export const readerMutants: readonly Mutant[] = [
   {
@@ -106,6 +107,34 @@ export const readerMutants: readonly Mutant[] = [
     file: 'packages/streams/src/thread/task-executor.ts',
     edits: [['if (this.#parts.global.isRebuilding) return false', '']],
     killedBy: { file: streamsTest, title: 'no record is joined with a global table while it is rebuilt' }
+  },
+  {
+    name: 'readers: a worker swaps in an incomplete state',
+    breaks,
+    file: 'packages/connect/src/distributed/topic-log.ts',
+    edits: [['if (!this.#hasReached(this.#rebuild)) return', '']],
+    killedBy: { file: connectTest, title: 'a worker keeps its state until a rebuild that takes several polls' }
+  },
+  {
+    name: 'readers: a deferred rebuild never starts',
+    breaks,
+    file: guard,
+    edits: [['followed.freshness.isSuspect = true', '']],
+    killedBy: { file: slowTest, title: 'a global table that stays behind the cleaner' }
+  },
+  {
+    name: 'readers: a task starts with the suspect store of a standby',
+    breaks,
+    file: 'packages/streams/src/restore/restorer.ts',
+    edits: [['if (details.isSuspect)', 'if (false)']],
+    killedBy: { file: slowTest, title: 'a standby that has deferred its rebuild' }
+  },
+  {
+    name: "readers: a checkpoint keeps the producer's outdated epoch",
+    breaks: 'A clean election causes no rebuild',
+    file: 'packages/streams/src/thread/thread-tasks.ts',
+    edits: [['.isEpochConfirmed = isSource', '.isEpochConfirmed = true']],
+    killedBy: { file: streamsTest, title: 'a store on disk is reused after reassignments and crashes' }
   },
   {
     name: 'readers: a reader waits for a truncated end offset',

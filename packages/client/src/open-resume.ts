@@ -3,3 +3,4 @@ export { decideResume, STALE_EXPLANATIONS, type StaleReason } from './consumer/r
 export { listEpochEnds, readTopicCleanup } from './consumer/resume/evidence.ts'
 export { type Freshness, GuardedReader } from './consumer/resume/guarded-reader.ts'
 export { FIND_LEADER_EPOCH } from './consumer/resume/inspection.ts'
+export { RebuildHistory } from './consumer/resume/rebuild-history.ts'

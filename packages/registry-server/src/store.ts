@@ -13,7 +13,7 @@ import {
   type Producer,
   type TopicDescription
 } from '@odradek/client'
-import { GuardedReader } from '@odradek/client/resume'
+import { GuardedReader, RebuildHistory } from '@odradek/client/resume'
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { canonicalKey, type Key, type RegistryRecord } from './records.ts'
@@ -50,6 +50,7 @@ const OWN_HEADER = 'odradek'
 
 export class Store {
   readonly #options: StoreOptions
+  readonly #history: RebuildHistory
   readonly #partition: { readonly topic: string; readonly partition: number }
   readonly #admin: Admin
   /** Other serializations of a key. A deletion needs a tombstone for each, or compaction would resurrect the value. */
@@ -75,6 +76,7 @@ export class Store {
     this.#partition = { topic: options.topic ?? SCHEMAS_TOPIC, partition: 0 }
     this.#admin = options.kafka.admin()
     this.#state = new State(options)
+    this.#history = new RebuildHistory(options.world, { scope: 'topic', canDefer: false })
   }
 
   /** May be behind the topic. */
@@ -376,7 +378,7 @@ export class Store {
   /** The topic is small, so any gap causes a reload, even if the retention of tombstones has changed since. */
   #readFromBeginning(): Reading {
     const consumer = this.#openConsumer('read_committed')
-    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => 0 })
+    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => 0, history: this.#history })
     reader.seekToBeginning(this.#partition)
     return { consumer, reader }
   }

@@ -224,6 +224,45 @@ test("a store on disk is reused after a reassignment that keeps its changelog's 
   })
 })
 
+for (const processingGuarantee of ['at_least_once', 'exactly_once_v2'] as const) {
+  test(`a store on disk is reused after reassignments and crashes (${processingGuarantee})`, (t) => {
+    const storage = new DurableStorage()
+    t.mock.method(StateFolder.prototype, 'openTask', async () => storage)
+
+    return withTopic(async (topic) => {
+      const { cluster } = topic
+      const ops = [{ op: 'SET', name: 'delete.retention.ms', value: '86400000' }] as const
+      await cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: CHANGELOG, ops }])
+      const options = {
+        stateDir: '/state',
+        processingGuarantee,
+        consumer: { sessionTimeoutMs: 6000, heartbeatIntervalMs: 500 }
+      }
+      // The first two replace a follower, the others also the leader.
+      const steps = [
+        [[2, 1], 18],
+        [[2, 3], 3],
+        [[1, 3], 18],
+        [[3, 2], 30]
+      ] as const
+      let app = await start(topic, 'a', table, options)
+      for (const [targetReplicas, sendCount] of steps) {
+        await cluster.until(() => app.streams.state === 'RUNNING')
+        await send(topic, range(5), 'v')
+        await cluster.admin.alterPartitionReassignments([{ topic: CHANGELOG, partition: 0, targetReplicas }])
+        for (const key of range(sendCount)) await send(topic, [key], 'w')
+        await app.streams.close({ timeoutMs: 0 }).catch(() => {})
+        await cluster.sleep(7000)
+
+        app = await start(topic, 'a', table, options)
+        await send(topic, ['last'], 'v')
+        assert.deepEqual(app.rebuilds, [], String(targetReplicas))
+        assert.equal(storage.details('s').leaderEpochs.length, 1)
+      }
+    })
+  })
+}
+
 test('a checkpoint without leader epochs, as 0.9 wrote it, opens without a rebuild', (t) => {
   const storage = new DurableStorage()
   t.mock.method(StateFolder.prototype, 'openTask', async () => storage)

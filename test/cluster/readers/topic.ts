@@ -13,6 +13,7 @@ const SETTINGS = {
   'log.cleaner.delete.retention.ms': String(RETENTION_MS),
   'log.roll.ms': String(SEGMENT_MS),
   'log.initial.task.delay.ms': '0',
+  'log.retention.check.interval.ms': '500',
   'auto.leader.rebalance.enable': 'false'
 }
 

@@ -3,7 +3,7 @@
 // compacted ahead of it, the topic is read into a new state that then replaces it. In Apache Kafka: KafkaBasedLog.
 
 import { type Admin, type Consumer, type Kafka, KafkaError, type Producer } from '@odradek/client'
-import { GuardedReader, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/resume'
+import { GuardedReader, RebuildHistory, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/resume'
 import type { World } from '@odradek/world'
 import { ConfigError } from '../settings.ts'
 import { sleep } from '../worker/waiting.ts'
@@ -60,6 +60,7 @@ export class TopicLog {
   /** Aborted to interrupt a poll. */
   #polling = new AbortController()
   #reader: GuardedReader
+  readonly #history: RebuildHistory
   /** The state that is being read, and the offsets at which it is complete. */
   #rebuild: (Rebuild & Pick<Waiter, 'ends'>) | undefined
   #nextLookupMs = 0
@@ -81,6 +82,7 @@ export class TopicLog {
       'auto.offset.reset': 'earliest',
       'isolation.level': isReadCommitted ? 'read_committed' : 'read_uncommitted'
     })
+    this.#history = new RebuildHistory(options.world, { scope: 'topic', canDefer: true })
     this.#reader = this.#createReader()
   }
 
@@ -165,6 +167,7 @@ export class TopicLog {
   #createReader(): GuardedReader {
     const { signal } = this.#stopped
     return new GuardedReader(this.#consumer, {
+      history: this.#history,
       readTombstoneRetentionMs: async (topic) =>
         (await readTopicCleanup(this.#admin, topic, { signal })).tombstoneRetentionMs
     })

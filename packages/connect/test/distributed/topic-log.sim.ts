@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { statusRecords } from '../../src/distributed/status-state.ts'
 import { StatusStore } from '../../src/distributed/status-store.ts'
+import { TopicLog } from '../../src/distributed/topic-log.ts'
 import { LogBacking } from '../../src/offsets/log-backing.ts'
 import { ALL_RUNNING, SOURCE, Workers } from './workers.ts'
 
@@ -87,6 +88,40 @@ test('a worker reads a partition that is added to its status topic', () =>
     const record = statusRecords.topic('orders', { connector: 'c', task: 0 }, 1)
     await cluster.kafka.producer().send('t', { ...record, partition: 1 })
     await cluster.until(() => store.state.hasTopic('c', 'orders'), 35_000)
+  }))
+
+test('a worker keeps its state until a rebuild that takes several polls is complete', () =>
+  withCluster({ topics: { t: 1 } }, async (cluster) => {
+    const { world } = cluster.machine('worker')
+    const kafka = cluster.connect(world)
+    let keys: string[] = []
+    const swappedSizes: number[] = []
+    const log = new TopicLog({
+      ...{ world, kafka, topic: 't', clientId: 'w', isReadCommitted: true },
+      onRecord: ({ key }) => keys.push(key),
+      beginRebuild() {
+        const next: string[] = []
+        const finish = (): void => {
+          keys = next
+          swappedSizes.push(next.length)
+        }
+        return { onRecord: ({ key }) => next.push(key), finish }
+      }
+    })
+    await cluster.kafka.producer().send('t', { key: 'old', value: 'v' })
+    await log.start()
+
+    cluster.sim.node('worker').suspend()
+    await cluster.admin.deleteTopics(['t'])
+    await cluster.createTopics({ t: 1 })
+    // A poll returns at most 500 records.
+    const records = Array.from({ length: 1600 }, (_, at) => ({ key: `k${at}`, value: 'v' }))
+    await cluster.connect(cluster.machine('writer').world).producer().sendBatch('t', records)
+    cluster.sim.node('worker').resume()
+
+    await cluster.until(() => keys.length === records.length)
+    assert.deepEqual(swappedSizes, [records.length])
+    await log.stop()
   }))
 
 test('a worker forgets the entries of a topic that was recreated with fewer partitions', () =>

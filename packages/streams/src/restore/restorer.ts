@@ -9,7 +9,7 @@ import {
   partitionKey,
   type TopicPartition
 } from '@odradek/client'
-import { type GuardedReader, listEpochEnds } from '@odradek/client/resume'
+import { type GuardedReader, listEpochEnds, RebuildHistory } from '@odradek/client/resume'
 import { ErrorCode } from '@odradek/protocol'
 import { untilAborted, type World } from '@odradek/world'
 import { requireSynchronous } from '../errors.ts'
@@ -20,7 +20,7 @@ import { toLatin1 } from '../state/bytes.ts'
 import { StoreBase } from '../state/store-base.ts'
 import { isLossAccepted } from '../state/unlogged-data.ts'
 import { readPositions, type TaskChangelog } from './task-changelog.ts'
-import { guardReader, readTopicIds, verifyState } from './verify-state.ts'
+import { guardReader, readTopicIds, type StoreReader, verifyState } from './verify-state.ts'
 
 export interface ChangelogHost {
   readonly world: World
@@ -70,7 +70,7 @@ export async function listEndOffsets(
 /** Empties the stores that have to be rebuilt, and seeks the consumer to the position of each store. */
 export async function seekToStores(
   host: ChangelogHost,
-  consumer: Consumer,
+  { consumer, history }: StoreReader,
   changelogs: readonly TaskChangelog[],
   signal: AbortSignal
 ): Promise<ChangelogReading> {
@@ -93,7 +93,7 @@ export async function seekToStores(
   signal.throwIfAborted()
 
   consumer.assign(changelogs)
-  const reader = guardReader(host.admin, consumer, signal)
+  const reader = guardReader(host.admin, { consumer, history }, signal)
   for (const changelog of changelogs) {
     const { topic, partition, store, details, isTransactional, position: offset } = changelog
     const startOffset = begins.get(partitionKey(topic, partition)) ?? 0
@@ -110,6 +110,7 @@ export async function seekToStores(
       isLossAccepted: isLossAccepted(store.name, host.options.acceptStateLoss),
       topicId: { stored: details.topicId, current: topicIds.get(topic) },
       partitions: [{ offset, startOffset, endOffset: Math.min(endOffset, changelog.upTo), epochEndOffset }],
+      deferRebuild: () => history.onLate(history.key(changelog), 'overrun') === 'defer',
       clear: () => changelog.clear()
     }
     await verifyState(host, local, signal)
@@ -133,14 +134,31 @@ export async function renewCheckpoints(
   if (changelogs.length === 0) return
   const wanted = changelogs.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const }))
   const ends = await admin.listOffsets(wanted, options)
-  for (const { topic, partition, details, isTransactional, position, task } of changelogs) {
-    const { offset: endOffset, leaderEpoch } = ends.get(partitionKey(topic, partition)) ?? {}
+  for (const { topic, partition, details, isTransactional, position } of changelogs) {
+    const endOffset = ends.get(partitionKey(topic, partition))?.offset
     if (endOffset === undefined || !details.isFollowed) continue
-    // A producer does not learn of a new epoch under the same leader.
-    if (task.state === 'running' && leaderEpoch !== undefined && position > 0 && position <= endOffset)
-      details.onLeaderEpoch(leaderEpoch)
     details.onEndOffsets([endOffset - (isTransactional ? 1 : 0)], nowMs)
     details.onPosition([position])
+  }
+}
+
+/**
+ * Asks the leaders for the epochs of the positions that running tasks have written. The producer's epoch may be too
+ * low, because it does not learn of a new epoch under the same leader, as after a reassignment.
+ */
+export async function confirmEpochs(
+  { admin }: ChangelogHost,
+  changelogs: readonly TaskChangelog[],
+  options: CallOptions
+): Promise<void> {
+  const wanted = changelogs.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const }))
+  const { values } = await admin.listOffsets(wanted, options).outcomes()
+  for (const { topic, partition, details, position } of changelogs) {
+    const end = values.get(partitionKey(topic, partition))
+    if (end === undefined) continue
+    details.isEpochConfirmed = true
+    // A shorter log has lost records, which the earlier epoch reveals at the next startup.
+    if (end.leaderEpoch !== undefined && position <= end.offset) details.onLeaderEpoch(end.leaderEpoch)
   }
 }
 
@@ -225,9 +243,15 @@ export async function restoreStores(
   changelogs: readonly TaskChangelog[],
   signal: AbortSignal
 ): Promise<void> {
+  // A task does not start with the suspect store of a standby.
+  for (const { details } of changelogs) {
+    if (details.isSuspect) details.staleReason = 'too-old'
+  }
+
+  const history = new RebuildHistory(host.world, { scope: 'partition', canDefer: false })
   for (let tries = 1; ; tries++) {
     try {
-      return await restoreOnce(host, changelogs, signal)
+      return await restoreOnce(host, history, changelogs, signal)
     } catch (error) {
       const isTransient = (error instanceof KafkaError && error.retriable) || needsVerification(error)
       if (signal.aborted || !isTransient || tries === ATTEMPTS_MAX) throw error
@@ -237,6 +261,7 @@ export async function restoreStores(
 
 async function restoreOnce(
   host: ChangelogHost,
+  history: RebuildHistory,
   changelogs: readonly TaskChangelog[],
   signal: AbortSignal
 ): Promise<void> {
@@ -247,7 +272,7 @@ async function restoreOnce(
   const totals = new Map<TaskChangelog, number>()
 
   try {
-    const reading = await seekToStores(host, consumer, changelogs, signal)
+    const reading = await seekToStores(host, { consumer, history }, changelogs, signal)
     const { ends } = reading
     for (const changelog of changelogs) {
       changelog.upTo = Math.min(changelog.upTo, ends.get(partitionKey(changelog.topic, changelog.partition)) ?? 0)

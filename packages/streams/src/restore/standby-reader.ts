@@ -2,6 +2,7 @@
 // stores, so the loop can be stopped and restarted whenever the set of standbys changes.
 
 import { type Consumer, partitionKey, type TopicPartition } from '@odradek/client'
+import { RebuildHistory } from '@odradek/client/resume'
 import type { TaskId } from '../processor/task-id.ts'
 import { type CommittedOffsets, committedTime } from '../thread/offset-metadata.ts'
 import { isRecoverable } from '../thread/record-collector.ts'
@@ -33,6 +34,7 @@ export class StandbyReader {
   readonly #host: ChangelogHost
   readonly #events: StandbyEvents
   readonly #standbys = new Map<TaskId, Standby>()
+  readonly #history: RebuildHistory
   #consumer: Consumer | undefined
   #loop: Promise<void> | undefined
   #stopping = new AbortController()
@@ -40,6 +42,7 @@ export class StandbyReader {
   constructor(host: ChangelogHost, events: StandbyEvents) {
     this.#host = host
     this.#events = events
+    this.#history = new RebuildHistory(host.world, { scope: 'partition', canDefer: true })
   }
 
   async add(id: TaskId, standby: Standby): Promise<void> {
@@ -100,7 +103,7 @@ export class StandbyReader {
     const { clock } = this.#host.world
     const sources = changelogs.filter(({ isSource }) => isSource)
     await this.#updateOffsetLimits(sources, signal)
-    const reading = await seekToStores(this.#host, consumer, changelogs, signal)
+    const reading = await seekToStores(this.#host, { consumer, history: this.#history }, changelogs, signal)
     let [commitMs, limitsMs] = [clock.monotonicMs() + COMMIT_MS, clock.monotonicMs() + LIMITS_MS]
     for (;;) {
       for (const [{ topic, partition, store, position }, count] of await applyRecords(reading, changelogs, signal))

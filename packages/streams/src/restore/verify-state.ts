@@ -2,7 +2,7 @@
 
 import { ZERO_UUID } from '@odradek/base'
 import { type Admin, type Consumer, KafkaError } from '@odradek/client'
-import { GuardedReader, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/resume'
+import { GuardedReader, type RebuildHistory, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/resume'
 import type { World } from '@odradek/world'
 import { isProtected } from '../retention/changelog-policy.ts'
 import { type CheckpointDetails, decideReuse, type RebuildReason, type ReuseEvidence } from '../state/checkpoint.ts'
@@ -14,6 +14,11 @@ interface VerifyHost {
   readonly world: World
 }
 
+export interface StoreReader {
+  readonly consumer: Consumer
+  readonly history: RebuildHistory
+}
+
 interface LocalStore
   extends Pick<
     ReuseEvidence,
@@ -23,6 +28,8 @@ interface LocalStore
   readonly topic: string
   readonly details: CheckpointDetails
   readonly isLossAccepted?: boolean
+  /** Called if the log start has passed the store's reader. Returns true to keep the store. */
+  deferRebuild(): boolean
   clear(): void
 }
 
@@ -46,11 +53,13 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   const nowMs = host.world.clock.now()
   const ageMs = findAgeMs(details, nowMs)
   const [stored, current] = [details.segments, details.nextSegments].map((each) => each && formatLayout(each))
+  // A suspect store has passed its gap, and may be at the end of the log.
+  const hasGap = (details.isSuspect && details.staleReason === 'too-old') || undefined
   const evidence = {
     hasChangelog: true,
     layout: { stored, current },
     topicId,
-    partitions: partitions.map((each) => ({ ...each, isEpochAbsent: details.staleReason === 'truncated' })),
+    partitions: partitions.map((each) => ({ ...each, hasGap, isEpochAbsent: details.staleReason === 'truncated' })),
     isTransactional,
     isRenamed,
     localEntries,
@@ -68,6 +77,10 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   } else if (store.mayLackEntries) decision = decideReuse({ ...evidence, mayLackEntries: true })
   signal.throwIfAborted()
 
+  const isOverrun = decision === 'out-of-range' && partitions.every(({ offset, endOffset }) => offset <= endOffset)
+  const isDeferred = isOverrun && details.isFollowed && store.deferRebuild()
+  if (isDeferred) decision = 'reuse'
+
   if (decision === 'unlogged' && !store.isLossAccepted) throw loggingEnabled([name])
   if (decision !== 'reuse') {
     const message = `Rebuilding the store ${name} from ${topic}, because ${explanations[decision]}`
@@ -77,6 +90,7 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   const isEmpty = decision !== 'reuse' || partitions.every(({ offset }) => offset === 0)
   if (isEmpty || details.staleReason === 'too-old')
     details.restartAge(partitions.length, { upToDateMs: nowMs, isLoading: isEmpty })
+  if (isDeferred) details.freshness(0).isSuspect = true
   details.staleReason = undefined
   details.nextSegments = undefined
   details.topicId = topicId?.current
@@ -112,8 +126,9 @@ export async function readTopicIds(
   }
 }
 
-export function guardReader(admin: Admin, consumer: Consumer, signal: AbortSignal): GuardedReader {
+export function guardReader(admin: Admin, { consumer, history }: StoreReader, signal: AbortSignal): GuardedReader {
   return new GuardedReader(consumer, {
+    history,
     readTombstoneRetentionMs: async (topic) => (await readTopicCleanup(admin, topic, { signal })).tombstoneRetentionMs
   })
 }

@@ -18,6 +18,7 @@ export interface PartitionEvidence {
   /** Where the leader epoch of `offset` ends in the changelog. */
   readonly epochEndOffset?: number | undefined
   readonly isEpochAbsent?: boolean
+  readonly hasGap?: boolean
 }
 
 /** An unknown fact, such as one that an earlier release did not record, causes no rebuild unless `isRenamed`. */
@@ -85,6 +86,8 @@ export class CheckpointDetails {
   upToDateMs: number | undefined
   /** The leader epoch of each offset of the position; -1 or missing if it is unknown. */
   leaderEpochs: readonly number[] = []
+  /** False while the epoch of a running task's position is only the one that its producer knew. Not saved. */
+  isEpochConfirmed = true
   segments: SegmentLayout | undefined
   /** The layout that replaces `segments` when the store is rebuilt. Not saved. */
   nextSegments: SegmentLayout | undefined
@@ -110,6 +113,10 @@ export class CheckpointDetails {
     if (typeof topicId === 'string') details.topicId = topicId
     if (typeof upToDateMs === 'number') details.upToDateMs = upToDateMs
     if (Array.isArray(leaderEpochs) && leaderEpochs.every(Number.isInteger)) details.leaderEpochs = leaderEpochs
+    if (saved.isSuspect === true) {
+      details.freshness(0).isSuspect = true
+      details.staleReason = 'too-old'
+    }
     if (typeof storeTime === 'number') details.storeTime = storeTime
     if (typeof segmentMs === 'number' && segmentMs > 0) details.segments = { segmentMs, hasIndex: hasIndex === true }
     return details
@@ -121,7 +128,13 @@ export class CheckpointDetails {
     const isUnlogged = this.isUnlogged || undefined
     if ((topicId ?? upToDateMs ?? segments ?? isUnlogged) === undefined) return undefined
     const leaderEpochs = this.leaderEpochs.length > 0 ? this.leaderEpochs : undefined
-    return JSON.stringify({ position, topicId, upToDateMs, leaderEpochs, isUnlogged, storeTime, ...segments })
+    const flags = { isUnlogged, isSuspect: this.isSuspect || undefined }
+    return JSON.stringify({ position, topicId, upToDateMs, leaderEpochs, ...flags, storeTime, ...segments })
+  }
+
+  /** The store may have missed a deletion, and its rebuild is deferred. */
+  get isSuspect(): boolean {
+    return this.#freshness.some(({ isSuspect }) => isSuspect)
   }
 
   /** The same object for each reader of the store's `index`th partition, so that a new reader keeps its age. */

@@ -43,7 +43,7 @@ export interface ThreadHost extends MemberHost {
 
 /** A commit that waits for its records polls this often. */
 const COMMIT_POLL_MS = 1000
-/** The commit before tasks close waits this long for the leader epochs of their changelogs. */
+/** The commit before tasks close waits this long for the end offsets of their changelogs. */
 const LAST_RENEWAL_MS = 1000
 /** Changes to stores on disk stay in memory until the commit. The thread commits early when they exceed this size. */
 const UNWRITTEN_BYTES_MAX = 32_000_000
@@ -418,7 +418,8 @@ export class StreamThread {
     if (!canCommit(this.#state)) return
 
     const isCommitted = await this.#commitOffsets(offsets)
-    if (isCommitted) this.#tasks.committed(running, { collector: this.#collector, consumer: this.#consumer, isRoutine })
+    if (isCommitted)
+      await this.#tasks.committed(running, { collector: this.#collector, consumer: this.#consumer, isRoutine })
 
     // The interval starts after the commit, or slow commits would leave no time for processing. A rejected commit is
     // retried sooner, after processing has had as much time as the commit took.

@@ -14,7 +14,7 @@ import type { TaskId } from '../processor/task-id.ts'
 import { hasChangelog, storeChangelogTopic } from '../processor/task-stores.ts'
 import type { Processor } from '../processor/types.ts'
 import { RestoreWriter } from '../restore/restore-writer.ts'
-import { type ChangelogHost, renewCheckpoints, restoreStores } from '../restore/restorer.ts'
+import { type ChangelogHost, confirmEpochs, renewCheckpoints, restoreStores } from '../restore/restorer.ts'
 import { type StandbyEvents, StandbyReader } from '../restore/standby-reader.ts'
 import { type RestoredTask, readPositions, TaskChangelog } from '../restore/task-changelog.ts'
 import { RENEW_MS } from '../restore/verify-state.ts'
@@ -79,6 +79,8 @@ const RESTORING_MAX = 4
  * between.
  */
 const WRITE_MS = 10_000
+/** How long a write waits for the leader epochs of its changelogs. */
+const CONFIRM_MS = 1000
 /** How long the in-memory stores of a revoked task wait for the rebalance that may assign it here as a standby. */
 const RETAIN_MS = 30_000
 
@@ -393,7 +395,7 @@ export class ThreadTasks {
   }
 
   /** Writes the committed state to disk, with the changelog offsets that it corresponds to. */
-  committed(slots: readonly TaskSlot[], { collector, consumer, isRoutine }: Commit): void {
+  async committed(slots: readonly TaskSlot[], { collector, consumer, isRoutine }: Commit): Promise<void> {
     const { topology, options, world } = this.#host
     const isDue = !isRoutine || world.clock.monotonicMs() >= this.#nextWriteMs
     if (isDue) this.#nextWriteMs = world.clock.monotonicMs() + WRITE_MS
@@ -409,17 +411,40 @@ export class ThreadTasks {
         if (reached > before) {
           const consumedEpoch = consumed.get(partitionKey(topic, task.partition))?.leaderEpoch ?? -1
           storage.details(name).onLeaderEpoch(isSource ? consumedEpoch : collector.leaderEpoch(topic, task.partition))
+          storage.details(name).isEpochConfirmed = isSource
         }
         const position = Math.max(before, reached)
         positions.set(name, position)
         storage.details(name).onPosition([position])
       }
-      if (isDue || [...positions.keys()].some((name) => !hasChangelog(topology, name))) storage.commit(positions)
+    }
+
+    // A store without a changelog would lose its changes in a crash, so its task is written without waiting.
+    const urgent = slots.filter(({ positions }) => positions.keys().some((name) => !hasChangelog(topology, name)))
+    for (const { storage, positions } of urgent) storage.commit(positions)
+
+    // An in-memory store needs its epoch only when its task is closed, and may become a standby.
+    const written = isDue ? slots : urgent
+    const needsEpochs = !isRoutine || options.settings['state.dir'] !== ''
+    const unconfirmed = (needsEpochs ? written : [])
+      .flatMap((slot) => this.#restorations(slot, new Map()))
+      .filter(({ details }) => !details.isEpochConfirmed)
+    const assumed = unconfirmed.map(({ leaderEpoch }) => leaderEpoch)
+    if (unconfirmed.length > 0) {
+      const { abandoning: signal } = this.#events
+      // After a failure the producer's epoch is stored: it may cause a rebuild, but hides no truncation.
+      await confirmEpochs(this.#host, unconfirmed, { signal, timeoutMs: CONFIRM_MS }).catch(() => {})
+      if (signal.aborted) return
+    }
+
+    const corrected = new Set(unconfirmed.flatMap((each, at) => (each.leaderEpoch === assumed[at] ? [] : [each.task])))
+    for (const slot of written) {
+      const isOpen = this.#slots.get(slot.task.id) === slot
+      if (isOpen && (corrected.has(slot) || !urgent.includes(slot))) slot.storage.commit(slot.positions)
     }
     if (world.clock.monotonicMs() >= this.#nextRenewalMs) void this.renewCheckpoints()
   }
 
-  /** Also updates the leader epochs. With an outdated one, the next startup would rebuild the store. */
   async renewCheckpoints(timeoutMs?: number): Promise<void> {
     if (this.#host.options.settings['state.dir'] === '') return
     this.#nextRenewalMs = Number.POSITIVE_INFINITY

@@ -87,6 +87,14 @@ test('details keep their leader epochs, and those of a release without epochs st
   assert.deepEqual(CheckpointDetails.decode(details.encode('8'), '9').leaderEpochs, [])
 })
 
+test('a deferred rebuild is due when the store is opened again', () => {
+  const details = CheckpointDetails.decode('{"position":"7","upToDateMs":5}', '7')
+  assert.equal(CheckpointDetails.decode(details.encode('8'), '8').staleReason, undefined)
+  details.freshness(1).isSuspect = true
+  const { isSuspect, staleReason } = CheckpointDetails.decode(details.encode('8'), '8')
+  assert.deepEqual([isSuspect, staleReason], [true, 'too-old'])
+})
+
 test('only in-memory stores without uncommitted changes are handed over, isolated from their old task', () => {
   const [before, next] = [new MemoryStorage(), new MemoryStorage()]
   const [clean, dirty] = ['clean', 'dirty'].map((name) => before.open(keyValueStore(name)))

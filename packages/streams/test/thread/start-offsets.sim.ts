@@ -1,5 +1,6 @@
 // Where a task begins to read its inputs and its changelogs.
 import assert from 'node:assert/strict'
+import { RebuildHistory } from '@odradek/client/resume'
 import { partial } from '@odradek/testkit/partial'
 import { changelogReader, seekToStores } from '../../src/restore/restorer.ts'
 import { TaskChangelog } from '../../src/restore/task-changelog.ts'
@@ -71,7 +72,12 @@ scenario(
           onRecords() {}
         }
       )
-      await seekToStores(host, consumer, [changelog], signal)
+      await seekToStores(
+        host,
+        { consumer, history: new RebuildHistory(host.world, { scope: 'partition', canDefer: false }) },
+        [changelog],
+        signal
+      )
       return { isEmptied, from: await consumer.position(IN_0) }
     }
 

@@ -9,6 +9,7 @@ import { ConsumerRecords } from '../consumer-records.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import { decideResume, type ResumeEvidence, type StaleReason } from './decide-resume.ts'
 import { type ConsumerInspection, INSPECT } from './inspection.ts'
+import type { Lateness, RebuildHistory } from './rebuild-history.ts'
 
 export interface ReadPosition {
   readonly offset: number
@@ -22,6 +23,10 @@ export interface Freshness {
   upToDateMs: number
   /** The state began empty, and has not reached the end of the partition yet. */
   isLoading: boolean
+  /** Since the load, each read up to an end offset has met a gap. */
+  isCatchingUp?: boolean
+  /** The state may have missed a deletion, and its rebuild is deferred. */
+  isSuspect?: boolean
 }
 
 export interface StalePartition extends TopicPartition {
@@ -31,6 +36,8 @@ export interface StalePartition extends TopicPartition {
 export interface GuardedReaderOptions {
   /** Called only when a log may lack offsets. Infinity if the topic is not compacted. */
   readonly readTombstoneRetentionMs: (topic: string) => Promise<number> | number
+  /** Without it, each state that is too old becomes stale, however often that repeats. */
+  readonly history?: RebuildHistory
 }
 
 interface Followed {
@@ -46,6 +53,10 @@ interface Followed {
   asked: { readonly monotonicMs: number; readonly wallMs: number }
   /** That end offset, until the position has reached it. */
   target: number | undefined
+  /** There was a gap on the way to the target. */
+  hasMetGap: boolean
+  /** The wall-clock times of the last record, of the last record or confirmed end, and of the last interruption's end. */
+  readonly times: { advancedMs: number; activeMs: number; resumedMs: number }
   /** The offset that the owner waits for, and the monotonic time since which it does. */
   awaited?: { readonly offset: number; readonly sinceMs: number }
   reason: StaleReason | undefined
@@ -56,6 +67,7 @@ interface Followed {
  * read than it keeps its tombstones would be loaded forever.
  */
 const LOADING_PAUSE_MS = 60_000
+const INTERRUPTION_MS = 10_000
 const RETENTION_CACHE_MS = 60_000
 /** The high watermark of a new leader may be behind for a moment. */
 const SHORT_LOG_MS = 10_000
@@ -121,11 +133,15 @@ export class GuardedReader {
       for (const { followed, evidence } of observed) {
         // The topic's configuration is requested only if the decision depends on it.
         let decision = decideResume({ ...evidence, tombstoneRetentionMs: 0 })
-        if (decision === 'too-old')
-          decision = decideResume({ ...evidence, tombstoneRetentionMs: await this.#readRetentionMs(followed) })
+        if (decision === 'too-old') {
+          const tombstoneRetentionMs = await this.#readRetentionMs(followed)
+          decision = decideResume({ ...evidence, tombstoneRetentionMs })
+          if (decision === 'too-old' && this.#deferRebuild(followed, tombstoneRetentionMs)) decision = 'resume'
+        }
         if (decision !== 'resume') followed.reason = decision
         else if (this.#isTooShort(followed)) followed.reason = 'reset'
       }
+      this.#startDeferredRebuild()
       isAccepted = !this.#isStale
     } catch (error) {
       // As with a failed fetch, the next poll tries again.
@@ -148,6 +164,32 @@ export class GuardedReader {
     return this.#followed.values().some(({ reason }) => reason !== undefined)
   }
 
+  /** Returns true if the owner keeps a state that is too old. */
+  #deferRebuild(followed: Followed, retentionMs: number): boolean {
+    const { history } = this.#options
+    if (history === undefined) return false
+    const key = history.key(followed.state)
+    const isRebuilt = this.#followed.values().some(({ state, reason }) => reason && history.key(state) === key)
+    if (isRebuilt || history.onLate(key, findLateness(followed, this.#clock.now()), retentionMs) === 'rebuild')
+      return false
+    followed.freshness.isSuspect = true
+    return true
+  }
+
+  #startDeferredRebuild(): void {
+    const { history } = this.#options
+    const suspects = [...this.#followed.values().filter(({ freshness }) => freshness.isSuspect)]
+    if (history === undefined || suspects.length === 0 || this.#isStale) return
+
+    const groups = Map.groupBy(this.#followed.values(), ({ state }) => history.key(state))
+    for (const [key, [suspect]] of Map.groupBy(suspects, ({ state }) => history.key(state))) {
+      const group = groups.get(key) ?? []
+      const idleMs = Math.min(...group.map(({ freshness, times }) => freshness.upToDateMs - times.advancedMs))
+      const hasCaughtUp = group.every(({ freshness }) => !freshness.isLoading && !freshness.isCatchingUp)
+      if (history.startDeferred(key, { idleMs, hasCaughtUp })) suspect.reason = 'too-old'
+    }
+  }
+
   #isTooShort({ state, position, awaited }: Followed): boolean {
     if (awaited === undefined || Math.max(position.offset, state.highWatermark) >= awaited.offset) return false
     return this.#inspection.fetcher.endSeenAtMs(state) >= awaited.sinceMs + SHORT_LOG_MS
@@ -157,7 +199,9 @@ export class GuardedReader {
     const state = this.#inspection.assignment.require(partition)
     const { version, gapCount, key } = state
     const asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }
-    const progress = { position, version, gapCount, hasRead }
+    const { times = { advancedMs: asked.wallMs, activeMs: freshness.upToDateMs, resumedMs: 0 } } =
+      this.#followed.get(key) ?? {}
+    const progress = { position, version, gapCount, hasRead, hasMetGap: false, times }
     this.#followed.set(key, { state, freshness, ...progress, asked, target: undefined, reason: undefined })
   }
 
@@ -185,8 +229,11 @@ export class GuardedReader {
   }
 
   #accept({ followed, version, gapCount, position, end }: Observation, nowMs: number): void {
-    const { freshness } = followed
+    const { freshness, times } = followed
     const hasAdvanced = position.offset > followed.position.offset
+    if (nowMs - times.activeMs >= INTERRUPTION_MS) times.resumedMs = nowMs
+    if (hasAdvanced) times.advancedMs = times.activeMs = nowMs
+    followed.hasMetGap ||= gapCount !== followed.gapCount
     if (freshness.isLoading && hasAdvanced) freshness.upToDateMs = nowMs
     followed.hasRead ||= hasAdvanced
     followed.position = position
@@ -199,7 +246,10 @@ export class GuardedReader {
     freshness.upToDateMs = freshness.isLoading
       ? Math.max(freshness.upToDateMs, followed.asked.wallMs)
       : followed.asked.wallMs
+    freshness.isCatchingUp = followed.hasMetGap && (freshness.isLoading || freshness.isCatchingUp)
     freshness.isLoading = false
+    times.activeMs = nowMs
+    followed.hasMetGap = false
     followed.target = undefined
     followed.asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }
   }
@@ -227,6 +277,12 @@ export class GuardedReader {
     this.#retentions.set(topic, { retentionMs, atMs })
     return retentionMs
   }
+}
+
+function findLateness({ freshness, times }: Followed, nowMs: number): Lateness {
+  // Records that were fetched before an interruption may be returned after it, ahead of the gap.
+  if (nowMs - times.activeMs >= INTERRUPTION_MS || times.resumedMs > freshness.upToDateMs) return 'interrupted'
+  return freshness.isCatchingUp ? 'catching-up' : 'lagging'
 }
 
 interface Observation extends Pick<Followed, 'position' | 'version' | 'gapCount'> {

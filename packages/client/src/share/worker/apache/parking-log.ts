@@ -14,6 +14,7 @@ import type { ConsumerOptions } from '../../../consumer/options.ts'
 import type { ConsumerRecord } from '../../../consumer/record.ts'
 import { DELETE_RETENTION_MS } from '../../../consumer/resume/evidence.ts'
 import { GuardedReader, type ReadPosition } from '../../../consumer/resume/guarded-reader.ts'
+import { RebuildHistory } from '../../../consumer/resume/rebuild-history.ts'
 import { illegalState, toKafkaError } from '../../../errors.ts'
 import type { DeadLetter } from '../../../failures/copies.ts'
 import type { Cluster } from '../../../network/cluster.ts'
@@ -77,6 +78,7 @@ export class ParkingLog {
   /** True once ACLs have kept this client from knowing whether the topic exists. */
   isHidden = false
   readonly #options: ParkingLogOptions
+  readonly #history: RebuildHistory
   #topicId: string | undefined
   #jobsTopicId: string | undefined
   #position = BEGINNING
@@ -87,6 +89,7 @@ export class ParkingLog {
   constructor(options: ParkingLogOptions) {
     this.topic = setAsideTopic(options.jobsTopic)
     this.#options = options
+    this.#history = new RebuildHistory(options.cluster.world, { scope: 'topic', canDefer: false })
   }
 
   /** Creates the topic, and resolves to its id. Rejects if it could lose a job, or if this client could not read it. */
@@ -242,7 +245,7 @@ export class ParkingLog {
       const setting = readSetting(this.#options.cluster, this.topic, 'delete.retention.ms', { signal })
       return Number((await setting.catch(() => undefined))?.value ?? DELETE_RETENTION_MS)
     }
-    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs })
+    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs, history: this.#history })
     consumer.assign([partition])
     if (from.offset === 0) reader.seekToBeginning(partition)
     else reader.seek(partition, from, { upToDateMs: this.#upToDateMs, isLoading: false })
