@@ -145,7 +145,7 @@ export const applicationMutants: readonly Mutant[] = [
     name: 'applications: a store on disk is written after a rejected commit',
     breaks: 'the disk is never ahead of Kafka',
     file: 'packages/streams/src/thread/stream-thread.ts',
-    edits: [['if (isCommitted) this.#tasks.committed(', 'this.#tasks.committed(']],
+    edits: [['if (isCommitted)\n', 'if (true)\n']],
     killedBy: {
       file: 'packages/streams/test/failures/commits.sim.ts',
       title: 'offsets that a rebalance refuses are committed later, and the store is written only then'

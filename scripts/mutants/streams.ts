@@ -243,6 +243,16 @@ export const changelogMutants: readonly Mutant[] = [
     killedBy: { file: owners, title: 'a rewrite outlasts the expiry of its transactional id' }
   },
   {
+    name: 'a merged repartition topic drops the null keys of another branch',
+    breaks: 'Optimization changes no result',
+    file: 'packages/streams/src/dsl/optimisation.ts',
+    edits: [[' && !node.traits.isShared', '']],
+    killedBy: {
+      file: 'packages/streams/test/dsl/optimisation.test.ts',
+      title: 'optimization does not change the results'
+    }
+  },
+  {
     name: 'apply restores the retention of a windowed changelog',
     breaks,
     file: 'packages/operations/src/apply/plan/changelogs.ts',

@@ -176,12 +176,12 @@ function join<K, KOut, VOut>(
     const operator = operatorOf(aggregator)
     operators.push(operator)
     const own = graph.suffixed(name, `-cogroup-agg-${index}`, PREFIX)
-    return graph.add(places[index].node, processorNode(own, operator, traits))
+    return graph.add(places[index].node, processorNode(own, 'value', operator, traits))
   })
   const operator = new MergedAggregates(operators)
   const node = graph.add(
     nodes,
-    processorNode(graph.suffixed(name, '-cogroup-merge', 'COGROUPKSTREAM-MERGE-'), operator)
+    processorNode(graph.suffixed(name, '-cogroup-merge', 'COGROUPKSTREAM-MERGE-'), 'nothing', operator)
   )
   return new KTable({
     graph,

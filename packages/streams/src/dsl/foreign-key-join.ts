@@ -119,15 +119,11 @@ export function joinByForeignKey(
   })
   const sources = new Set([...primary.sources, names.responseSource])
   graph.topology.copartition(sources)
-  const resolved = add(
-    graph,
-    responseSource,
-    names.resolve,
-    responseJoin(join, views.primary),
-    views.primary.storeNames
-  )
+  const resolver = responseJoin(join, views.primary)
+  const resolved = add(graph, responseSource, names.resolve, resolver, views.primary.storeNames)
   const operator = new TableSource(materialized)
-  const node = graph.add(resolved, processorNode(names.result, operator, { isVersioned: materialized.isVersioned }))
+  const result = processorNode(names.result, 'value', operator, { isVersioned: materialized.isVersioned })
+  const node = graph.add(resolved, result)
   const queryable = materialized.isQueryable ? materialized.name : undefined
   return {
     graph,
@@ -151,7 +147,7 @@ function add(
   const onVersionedParent = () => {
     operator.isVersioned = true
   }
-  return graph.add(parent, processorNode(name, operator, { onVersionedParent }, stores))
+  return graph.add(parent, processorNode(name, 'value', operator, { onVersionedParent }, stores))
 }
 
 /** Adds a sink, and the source that reads its topic. */
@@ -167,13 +163,13 @@ function addTopic(
 ): GraphNode {
   const { partitioner, key, value } = serdes
   graph.topology.addInternalTopic(topic.name)
-  const sink = new GraphNode(topic.sink, (topology, names) =>
+  const sink = new GraphNode(topic.sink, 'nothing', (topology, names) =>
     topology.addSink({ name: topic.sink, topic: topic.name, key, value, partitioner, parents: names })
   )
   graph.add(parents, sink)
   return graph.add(
     sink,
-    new GraphNode(topic.source, (topology) =>
+    new GraphNode(topic.source, 'nothing', (topology) =>
       topology.addSource({ name: topic.source, topics: [topic.name], key, value })
     )
   )

@@ -21,10 +21,20 @@ export interface Repartition {
   readonly advice?: string
 }
 
+/**
+ * What a node may change in the records that it forwards. `key` includes the value, and means that the records need a
+ * repartition topic before they are aggregated or joined by key.
+ */
+export type Changes = 'nothing' | 'value' | 'key'
+
 /** The properties of a node that optimisations use. */
 export interface NodeTraits {
-  changesKey?: boolean
-  changesValue?: boolean
+  /** A merged repartition topic stays behind this node. Setting it for a released operator changes topics. */
+  stopsRepartition?: boolean
+  /** The serde of the values that a change of the key or a merge forwards. */
+  value?: SerdeSource<unknown>
+  /** A repartition topic that also feeds other nodes than those it was created for. */
+  isShared?: boolean
   /** A processor of the application, which may change the value, and in `process` the key. */
   isCustom?: boolean
   isMerge?: boolean
@@ -54,6 +64,7 @@ export interface NodeTraits {
 
 export class GraphNode {
   readonly name: string
+  readonly changes: Changes
   readonly traits: NodeTraits
   readonly parents = new Set<GraphNode>()
   readonly children = new Set<GraphNode>()
@@ -64,10 +75,12 @@ export class GraphNode {
 
   constructor(
     name: string,
+    changes: Changes,
     write: (topology: TopologyBuilder, parents: readonly string[], node: GraphNode) => void,
     traits: NodeTraits = {}
   ) {
     this.name = name
+    this.changes = changes
     this.#write = write
     this.traits = traits
   }
@@ -95,7 +108,7 @@ export class GraphNode {
 export type Optimisation = 'reuse.ktable.source.topics' | 'merge.repartition.topics' | 'single.store.self.join'
 
 export class LogicalGraph {
-  readonly root = new GraphNode('root', () => {})
+  readonly root = new GraphNode('root', 'nothing', () => {})
   readonly topology = new TopologyBuilder()
   /** The nodes in creation order. */
   readonly nodes: GraphNode[] = []

@@ -161,7 +161,7 @@ export class KGroupedStream<K, V> {
   ): KTable<KOut, VOut> {
     const { graph } = this[part]
     const { node: parent, sources } = this.meet(store.name)
-    const node = graph.add(parent, processorNode(name, operator, traits))
+    const node = graph.add(parent, processorNode(name, 'value', operator, traits))
     const { key, value } = store
     return new KTable({
       graph,

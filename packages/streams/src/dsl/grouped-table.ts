@@ -74,7 +74,10 @@ export class KGroupedTable<K, V> {
       this.#repartition = this.#repartitionNode({ sinkName, sourceName, topic })
     graph.add(parent, this.#repartition)
     const operator = new TableAggregate(materialized, what, subtract)
-    const node = graph.add(this.#repartition, processorNode(name, operator, { isVersioned: materialized.isVersioned }))
+    const node = graph.add(
+      this.#repartition,
+      processorNode(name, 'value', operator, { isVersioned: materialized.isVersioned })
+    )
     const store = materialized.isQueryable ? materialized.name : undefined
     const sources = new Set([this.#repartition.name])
     return new KTable({ graph, node, name, key: materialized.key, value: materialized.value, sources, operator, store })
@@ -91,7 +94,7 @@ export class KGroupedTable<K, V> {
   }): GraphNode {
     const key = this[part].key as SerdeSource<unknown>
     const value = changeSerdeSource(this[part].value) as SerdeSource<unknown>
-    return new GraphNode(sourceName, (topology, parents) => {
+    return new GraphNode(sourceName, 'nothing', (topology, parents) => {
       topology.addInternalTopic(topic)
       topology.addSink({ name: sinkName, topic, key, value, parents })
       topology.addSource({ name: sourceName, topics: [topic], key, value, timestampExtractor: failOnInvalidTimestamp })

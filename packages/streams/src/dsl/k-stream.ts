@@ -28,11 +28,11 @@ import {
   type TopicNameExtractor,
   userSupplier
 } from '../processor/types.ts'
-import { plainUnlessDefault } from '../serdes/serde-source.ts'
+import { plainUnlessDefault, type SerdeSource } from '../serdes/serde-source.ts'
 import { StoreBuilder } from '../state/state-store.ts'
 import { TimeOrderedBuffer } from '../state/time-ordered-buffer.ts'
 import { setStoreTraits } from '../topology/store-traits.ts'
-import { GraphNode, type NodeTraits } from './graph.ts'
+import { type Changes, GraphNode, type NodeTraits } from './graph.ts'
 import { KGroupedStream } from './grouped-stream.ts'
 import { type GlobalKTable, type InDslGraph, KTable } from './k-table.ts'
 import { isVersioned } from './optimisation.ts'
@@ -85,12 +85,12 @@ export class KStream<K, V> {
   filter<W extends V>(predicate: (key: K, value: V) => value is W, options?: NamedOptions): KStream<K, W>
   filter(predicate: StreamFunction<K, V, boolean>, options?: NamedOptions): KStream<K, V>
   filter(predicate: StreamFunction<K, V, boolean>, { name }: NamedOptions = {}): KStream<K, V> {
-    return this.#next('KSTREAM-FILTER-', name, filterStream(predicate, true))
+    return this.#next('KSTREAM-FILTER-', name, 'nothing', filterStream(predicate, true))
   }
 
   /** Drops the records for which `predicate` returns true. */
   filterNot(predicate: StreamFunction<K, V, boolean>, { name }: NamedOptions = {}): KStream<K, V> {
-    return this.#next('KSTREAM-FILTER-', name, filterStream(predicate, false))
+    return this.#next('KSTREAM-FILTER-', name, 'nothing', filterStream(predicate, false))
   }
 
   /** Transforms each record into a `[key, value]` pair. A later aggregation or join by key repartitions the stream. */
@@ -111,7 +111,14 @@ export class KStream<K, V> {
 
   /** Transforms each value. Keys are unchanged, so later aggregations and joins need no repartitioning. */
   mapValues<VOut>(mapper: StreamFunction<K, V, VOut>, { name }: NamedOptions = {}): KStream<K, VOut> {
-    return this.#next('KSTREAM-MAPVALUES-', name, mapValuesStream(mapper), { changesValue: true }, { value: undefined })
+    return this.#next(
+      'KSTREAM-MAPVALUES-',
+      name,
+      'value',
+      mapValuesStream(mapper),
+      { stopsRepartition: true },
+      { value: undefined }
+    )
   }
 
   /** Transforms each value into any number of values, which keep the record's key. */
@@ -119,8 +126,9 @@ export class KStream<K, V> {
     return this.#next(
       'KSTREAM-FLATMAPVALUES-',
       name,
+      'value',
       flatMapValuesStream(mapper),
-      { changesValue: true },
+      { stopsRepartition: true },
       { value: undefined }
     )
   }
@@ -132,12 +140,12 @@ export class KStream<K, V> {
 
   /** Calls `action` with each record and forwards it unchanged. */
   peek(action: StreamFunction<K, V, unknown>, { name }: NamedOptions = {}): KStream<K, V> {
-    return this.#next('KSTREAM-PEEK-', name, forEachRecord(action, true))
+    return this.#next('KSTREAM-PEEK-', name, 'nothing', forEachRecord(action, true))
   }
 
   /** Calls `action` with each record, and forwards nothing. */
   foreach(action: StreamFunction<K, V, unknown>, { name }: NamedOptions = {}): void {
-    this.#next('KSTREAM-FOREACH-', name, forEachRecord(action, false))
+    this.#next('KSTREAM-FOREACH-', name, 'nothing', forEachRecord(action, false))
   }
 
   /** Prints a line for each record: `[label]: key, value`. */
@@ -146,6 +154,7 @@ export class KStream<K, V> {
     this.#next(
       'KSTREAM-PRINTER-',
       name,
+      'nothing',
       forEachRecord(
         (key: K, value: V) => write(`[${label}]: ${requireSynchronous(format(key, value), 'the mapper of print')}`),
         false
@@ -159,7 +168,10 @@ export class KStream<K, V> {
   merge(other: KStream<K, V>, { name }: NamedOptions = {}): KStream<K, V> {
     const own = this[part]
     const theirs = other[part]
-    const node = processorNode(own.graph.named(name, 'KSTREAM-MERGE-'), passThrough(), { isMerge: true })
+    const node = processorNode(own.graph.named(name, 'KSTREAM-MERGE-'), 'nothing', passThrough(), {
+      isMerge: true,
+      value: (own.value ?? theirs.value) as SerdeSource<unknown>
+    })
     own.graph.add([own.node, theirs.node], node)
     return new KStream({
       ...own,
@@ -193,7 +205,7 @@ export class KStream<K, V> {
     }
     own.graph.add(
       own.node,
-      new GraphNode(name, (topology, parents) =>
+      new GraphNode(name, 'nothing', (topology, parents) =>
         topology.addSink({ ...sink, parents } as Parameters<typeof topology.addSink>[0])
       )
     )
@@ -231,7 +243,7 @@ export class KStream<K, V> {
       from = this.#throughRepartition(repartitionNode(repartition), { key, value })[part]
     }
     const operator = new TableSource(materialized)
-    const node = own.graph.add(from.node, processorNode(name, operator, { isVersioned }))
+    const node = own.graph.add(from.node, processorNode(name, 'nothing', operator, { isVersioned }))
     const store = materialized.isQueryable ? materialized.name : undefined
     return new KTable({ graph: own.graph, node, name, key, value, sources: from.sources, operator, store })
   }
@@ -320,6 +332,7 @@ export class KStream<K, V> {
     const { name, stores } = processOptions(options)
     const node = this.#add(
       name ?? this[part].graph.nextName('KSTREAM-PROCESSOR-'),
+      'value',
       userSupplier(supplier),
       { isCustom: true },
       stores
@@ -342,6 +355,7 @@ export class KStream<K, V> {
     const { name, stores } = processOptions(options)
     const node = this.#add(
       name ?? this[part].graph.nextName('KSTREAM-PROCESSVALUES-'),
+      'value',
       userSupplier(supplier),
       { isCustom: true },
       stores
@@ -351,23 +365,30 @@ export class KStream<K, V> {
 
   // ---- internals
 
-  #add(name: string, supplier: ProcessorSupplier, traits: NodeTraits = {}, stores: readonly string[] = []): GraphNode {
-    return this[part].graph.add(this[part].node, processorNode(name, supplier, traits, stores))
+  #add(
+    name: string,
+    changes: Changes,
+    supplier: ProcessorSupplier,
+    traits: NodeTraits = {},
+    stores: readonly string[] = []
+  ): GraphNode {
+    return this[part].graph.add(this[part].node, processorNode(name, changes, supplier, traits, stores))
   }
 
   #next<VOut>(
     prefix: string,
     name: string | undefined,
+    changes: Changes,
     supplier: ProcessorSupplier,
     traits: NodeTraits = {},
-    changes: Partial<StreamPart<K, VOut> & InDslGraph> = {}
+    overrides: Partial<StreamPart<K, VOut> & InDslGraph> = {}
   ): KStream<K, VOut> {
-    const node = this.#add(this[part].graph.named(name, prefix), supplier, traits)
+    const node = this.#add(this[part].graph.named(name, prefix), changes, supplier, traits)
     return new KStream({
       ...(this[part] as unknown as StreamPart<K, VOut> & InDslGraph),
       node,
       name: node.name,
-      ...changes
+      ...overrides
     })
   }
 
@@ -377,7 +398,9 @@ export class KStream<K, V> {
     supplier: ProcessorSupplier,
     { value }: Pick<StreamPart<KOut, VOut>, 'value'> = { value: undefined }
   ): KStream<KOut, VOut> {
-    const node = this.#add(this[part].graph.named(name, prefix), supplier, { changesKey: true })
+    const node = this.#add(this[part].graph.named(name, prefix), 'key', supplier, {
+      value: value as SerdeSource<unknown>
+    })
     return new KStream<KOut, VOut>({
       ...this[part],
       node,
@@ -451,7 +474,7 @@ export class KStream<K, V> {
       NamedOptions?
     ]
     const supplier = joinWithTable({ view: table[part].view, joiner, keyOf: sharedKeySerde, isLeft: outer.left })
-    return this.#next('KSTREAM-LEFTJOIN-', name, supplier, { joinsNullKeys: outer.left }, { value: undefined })
+    return this.#next('KSTREAM-LEFTJOIN-', name, 'value', supplier, { joinsNullKeys: outer.left }, { value: undefined })
   }
 
   #joinTable<VOut>(
@@ -478,7 +501,7 @@ export class KStream<K, V> {
     const view = table[part].operator.view()
     const supplier = joinWithTable({ view: view as TableView<unknown, unknown>, joiner, isLeft, buffer, graceMs })
     const traits = { joinsNullKeys: isLeft, neededHistoryMs: graceMs }
-    const node = own.graph.add(own.node, processorNode(name, supplier, traits, view.storeNames))
+    const node = own.graph.add(own.node, processorNode(name, 'value', supplier, traits, view.storeNames))
     return new KStream({ ...own, node, name, key: serdes.key, value: undefined, sources, needsRepartition: false })
   }
 }
@@ -515,7 +538,11 @@ export class BranchedKStream<K, V, Prefix extends string = string, Names extends
   constructor(source: KStream<K, V>, name: string | undefined) {
     const { graph, node } = source[part]
     this.#source = source
-    this.#splitter = processorNode(graph.named(name, 'KSTREAM-BRANCH-'), branchStream(this.#predicates, this.#children))
+    this.#splitter = processorNode(
+      graph.named(name, 'KSTREAM-BRANCH-'),
+      'nothing',
+      branchStream(this.#predicates, this.#children)
+    )
     graph.add(node, this.#splitter)
   }
 
@@ -553,7 +580,7 @@ export class BranchedKStream<K, V, Prefix extends string = string, Names extends
     const child = this.#splitter.name + (name ?? index)
     graph.nextName(child)
     this.#children.push(child)
-    const node = graph.add(this.#splitter, processorNode(child, passThrough()))
+    const node = graph.add(this.#splitter, processorNode(child, 'nothing', passThrough()))
     const branch = new KStream<K, V>({ ...rest, graph, node, name: child })
     const result = consumer === undefined ? branch : consumer(branch)
     if (result instanceof KStream) this.#branches.set(child, result)

@@ -156,7 +156,10 @@ export class KTable<K, V> {
     const { name, tombstones = 'keep' } = (typeof first === 'function' ? second : first) ?? {}
     if (tombstones !== 'keep' && tombstones !== 'drop')
       throw topologyInvalid(`The option tombstones of toStream() is 'keep' or 'drop', not ${tombstones}`)
-    const node = graph.add(parent, processorNode(graph.named(name, 'KTABLE-TOSTREAM-'), changesToValues(tombstones)))
+    const node = graph.add(
+      parent,
+      processorNode(graph.named(name, 'KTABLE-TOSTREAM-'), 'nothing', changesToValues(tombstones))
+    )
     const stream = graph.createStream<K, V>({ node, name: node.name, key, value, sources, needsRepartition: false })
     return typeof first === 'function' ? stream.selectKey(first as StreamFunction<K, V, unknown>) : stream
   }
@@ -170,7 +173,7 @@ export class KTable<K, V> {
     const regroup = new TableRegroup(mapper, options.key)
     const name = graph.named(options.name, 'KTABLE-SELECT-')
     const traits = { onVersionedParent: () => Object.assign(regroup, { isVersioned: true }) }
-    const node = graph.add(parent, processorNode(name, regroup, traits))
+    const node = graph.add(parent, processorNode(name, 'value', regroup, traits))
     operator.sendOldValues(true)
     return graph.createGroupedTable({ node, name, key: options.key, value: options.value, sources }, options.name)
   }
@@ -212,7 +215,10 @@ export class KTable<K, V> {
       maxBytes,
       failsWhenFull
     })
-    const node = own.graph.add(own.node, processorNode(name, operator, { isVersioned: false, isSuppression: true }))
+    const node = own.graph.add(
+      own.node,
+      processorNode(name, 'nothing', operator, { isVersioned: false, isSuppression: true })
+    )
     return new KTable({ ...own, node, name, operator, store: undefined })
   }
 
@@ -296,7 +302,7 @@ export class KTable<K, V> {
         operator.isVersioned = true
       }
     }
-    const node = graph.add(parent, processorNode(name, operator, traits, stores))
+    const node = graph.add(parent, processorNode(name, 'value', operator, traits, stores))
     return new KTable({ graph, node, name, ...serdes, sources, operator, store: materialized?.name })
   }
 
@@ -359,6 +365,7 @@ export class KTable<K, V> {
     const stores = { left: own.operator.view().storeNames, right: theirs.operator.view().storeNames }
     const node = new GraphNode(
       name,
+      'value',
       (topology) => {
         topology.addProcessor(leftName, left, [own.name])
         topology.addProcessor(rightName, right, [theirs.name])

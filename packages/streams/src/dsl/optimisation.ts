@@ -1,6 +1,7 @@
 // Simplifies a topology before it is built. Some optimisations always apply. The others need `topology.optimization`
 // and change topics and stores, so that setting must not be changed for an application that has already run.
 import { topologyInvalid } from '../errors.ts'
+import { movedValues } from '../serdes/moved-values.ts'
 import type { GraphNode, LogicalGraph, Optimisation, Repartition } from './graph.ts'
 import { describeRepartition, repartitionNode } from './repartition.ts'
 
@@ -86,29 +87,44 @@ function mergeRepartitions(graph: LogicalGraph): void {
 function mergedRepartition(graph: LogicalGraph, changer: GraphNode, nodes: readonly GraphNode[]): GraphNode {
   const all = nodes.map(({ traits }) => traits.repartition as Repartition)
   const key = all.find((each) => each.key !== undefined)?.key
-  const value = all.find((each) => each.value !== undefined)?.value
+  const output = all.find((each) => each.value !== undefined)?.value
+
+  const passed = findPassed(changer, nodes)
+  const changing = passed.filter(({ changes }) => changes !== 'nothing')
+  const builtIn = changing.find(({ traits }) => !traits.isCustom)
+  const value = builtIn === undefined ? output : movedValues({ output, input: changer.traits.value })
 
   // Whether a processor changes the type of its records is known only when one of them fails.
-  const isPassed = (node: GraphNode): boolean =>
-    node.traits.isCustom === true && findUpwards(node, (above) => above === changer) !== undefined
-  const passed = nodes.map((node) => findUpwards(node, isPassed)).find((node) => node !== undefined)
-  const advice =
-    passed &&
-    `Optimization has moved this topic in front of ${passed.name}. If that processor changes the type of the key or value, pass repartitionAfterProcessors: true to build()`
+  const custom = changing.find(({ traits }) => traits.isCustom)
+  const advice = custom
+    ? `Optimization has moved this topic in front of ${custom.name}. If that processor changes the type of the key or value, pass repartitionAfterProcessors: true to build()`
+    : builtIn &&
+      `Optimization has moved this topic in front of ${builtIn.name}. If that step changes the type of the value, call repartition() after it`
 
   const node = repartitionNode(describeRepartition(graph, all[0].topic, { key, value, isMergeable: true, advice }))
+  const isOnPath = (child: GraphNode): boolean => passed.includes(child) || nodes.includes(child)
+  node.traits.isShared = passed.some(({ children }) => !children.values().every(isOnPath))
   graph.nodes.push(node)
   return node
+}
+
+/** The nodes between a change of the key and its repartition topics. */
+function findPassed(changer: GraphNode, repartitions: readonly GraphNode[]): GraphNode[] {
+  const below = new Set(changer.children)
+  for (const node of below) for (const child of node.children) below.add(child)
+
+  const above = new Set(repartitions.flatMap(({ parents }) => [...parents]))
+  for (const node of above) for (const parent of node.parents) above.add(parent)
+  return [...above.intersection(below)].filter((node) => !repartitions.includes(node))
 }
 
 function repartitionsByKey({ nodes }: LogicalGraph): Map<GraphNode, Set<GraphNode>> {
   const byKey = new Map<GraphNode, Set<GraphNode>>()
   for (const node of nodes) {
-    if (node.traits.changesKey) byKey.set(node, new Set())
+    if (node.changes === 'key') byKey.set(node, new Set())
     else if (node.traits.repartition?.isMergeable) {
-      const changer = findUpwards(node, ({ traits }) => traits.changesKey === true)
-      // The topic cannot move above a node that changes the value, because the value must be written with its new type.
-      const first = findUpwards(node, ({ traits }) => traits.changesKey === true || traits.changesValue === true)
+      const changer = findUpwards(node, ({ changes }) => changes === 'key')
+      const first = findUpwards(node, ({ changes, traits }) => changes === 'key' || traits.stopsRepartition === true)
       if (changer !== undefined && changer === first) byKey.get(changer)?.add(node)
     }
   }
@@ -136,7 +152,7 @@ function optimiseSelfJoin(node: GraphNode): void {
 
 /**
  * Drops records without a key before they reach a repartition topic, because they would be dropped downstream anyway.
- * They are kept if a downstream join accepts null keys.
+ * They are kept if a downstream join accepts null keys, or if the topic is shared with other nodes.
  */
 function dropNullKeys({ root }: LogicalGraph): void {
   const needed = new Map<GraphNode, boolean>()
@@ -153,7 +169,7 @@ function dropNullKeys({ root }: LogicalGraph): void {
   }
   isNeeded(root)
   for (const [node, isKept] of needed) {
-    if (node.traits.repartition !== undefined && !isKept) node.traits.dropsNullKeys = true
+    if (node.traits.repartition !== undefined && !isKept && !node.traits.isShared) node.traits.dropsNullKeys = true
   }
 }
 

@@ -3,7 +3,7 @@ import { topologyInvalid } from '../errors.ts'
 import type { TableOperator, TableView } from '../processor/table.ts'
 import { type ProcessorSupplier, supplierStores } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
-import { GraphNode, type LogicalGraph, type NodeTraits } from './graph.ts'
+import { type Changes, GraphNode, type LogicalGraph, type NodeTraits } from './graph.ts'
 
 /** Internal: the property key under which a stream or table keeps its graph node. */
 export const part = Symbol('part')
@@ -38,12 +38,14 @@ export interface GlobalPart<K, V> {
 /** A node with one processor, and the stores that it adds or uses. */
 export function processorNode(
   name: string,
+  changes: Changes,
   supplier: ProcessorSupplier,
   traits: NodeTraits = {},
   stores: readonly string[] = []
 ): GraphNode {
   return new GraphNode(
     name,
+    changes,
     (topology, parents) => {
       topology.addProcessor(name, supplier, parents)
       for (const store of supplierStores(supplier)) topology.addStore(store, [name])

@@ -29,6 +29,7 @@ export function repartitionNode(repartition: Repartition): GraphNode {
   const { topic, sinkName, sourceName, filterName, key, value, partitioner, partitions, advice } = repartition
   return new GraphNode(
     sourceName,
+    'nothing',
     (topology, parents, { traits }) => {
       topology.addInternalTopic(topic, { partitions })
       topology.addProcessor(

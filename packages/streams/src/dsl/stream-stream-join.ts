@@ -78,10 +78,11 @@ export function joinStreams<K, V, VOther, VOut>(
   if (unmatched !== undefined) graph.topology.needingTransactions.add('a left or outer join of streams')
   const settings = { windows, joiner, outer, stores, unmatched }
   if (unmatched !== undefined) graph.topology.outerJoins.set(unmatched.name, settings)
-  graph.add(left.node, processorNode(names.leftWindow, storeForJoin(stores.left)))
-  graph.add(right.node, processorNode(names.rightWindow, storeForJoin(stores.right)))
+  graph.add(left.node, processorNode(names.leftWindow, 'nothing', storeForJoin(stores.left)))
+  graph.add(right.node, processorNode(names.rightWindow, 'nothing', storeForJoin(stores.right)))
   const node = new GraphNode(
     names.merge,
+    'value',
     (topology, _, { traits }) => {
       if (traits.isSelfJoin) return addWithStores(topology, names.merge, selfJoin(settings), [names.leftWindow])
       const joined = new StreamJoin(settings)

@@ -64,6 +64,7 @@ export class StreamsBuilder {
     const { offsetReset, timestampExtractor } = options
     const node = new GraphNode(
       name,
+      'nothing',
       (topology) =>
         topology.addSource({ name, topics: names, pattern, key, value, offsetReset, timestampExtractor } as Parameters<
           typeof topology.addSource
@@ -90,6 +91,7 @@ export class StreamsBuilder {
     const operator = new TableSource(materialized)
     const node = new GraphNode(
       name,
+      'nothing',
       (topology, _, { traits }) => {
         const source = { name: sourceName, topics: names, key, value, offsetReset, timestampExtractor }
         topology.addSource(source as Parameters<typeof topology.addSource>[0])
@@ -130,7 +132,7 @@ export class StreamsBuilder {
     const name = graph.named(given.name, 'KTABLE-SOURCE-')
     const operator = new TableSource(materialized)
     const source = { name: sourceName, topics: names, key, value, timestampExtractor: given.timestampExtractor }
-    const node = new GraphNode(name, (topology) =>
+    const node = new GraphNode(name, 'nothing', (topology) =>
       topology.addGlobalStore(materialized.store, source as Parameters<typeof topology.addSource>[0], name, operator)
     )
     graph.add(graph.root, node)
@@ -139,7 +141,7 @@ export class StreamsBuilder {
 
   /** Adds a state store, which processors can connect to by its name. */
   addStateStore(builder: StoreBuilder): this {
-    this.#graph.add(this.#graph.root, new GraphNode(builder.name, (topology) => topology.addStore(builder)))
+    this.#graph.add(this.#graph.root, new GraphNode(builder.name, 'nothing', (topology) => topology.addStore(builder)))
     return this
   }
 
@@ -154,7 +156,7 @@ export class StreamsBuilder {
     const sourceName = this.#graph.suffixed(options.name, '-source', 'KSTREAM-SOURCE-')
     const name = this.#graph.named(options.name, 'KTABLE-SOURCE-')
     const source = { name: sourceName, topics: names, key, value, timestampExtractor: options.timestampExtractor }
-    const node = new GraphNode(builder.name, (topology) =>
+    const node = new GraphNode(builder.name, 'nothing', (topology) =>
       topology.addGlobalStore(builder, source as Parameters<typeof topology.addSource>[0], name, userSupplier(supplier))
     )
     this.#graph.add(this.#graph.root, node)
@@ -166,7 +168,7 @@ export class StreamsBuilder {
     if (this.#topology === undefined) {
       const requested = options.topologyOptimization ?? options['topology.optimization'] ?? 'none'
       for (const { traits } of options.repartitionAfterProcessors ? this.#graph.nodes : []) {
-        if (traits.isCustom) traits.changesValue = true
+        if (traits.isCustom) traits.stopsRepartition = true
       }
       optimise(this.#graph, readOptimisations(requested))
       this.#graph.write()

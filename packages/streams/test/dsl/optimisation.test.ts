@@ -1,8 +1,10 @@
-// Merged repartition topics behind custom processors.
+// Merged repartition topics behind operators that change values.
 import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { json, string, topic } from 'odradek'
 import { type FixedKeyProcessorContext, type FixedKeyRecord, StreamsBuilder, TopologyTestDriver } from 'odradek/streams'
+import { buildRandomTopology, runRandomTopology } from './random-optimisation.ts'
 
 interface Sale {
   readonly customer: string
@@ -69,4 +71,16 @@ test('a repartition topic that fails in front of a processor reports the option,
   }
   assert.throws(failure(true), /in front of KSTREAM-PROCESSVALUES-\d+.*repartitionAfterProcessors: true/)
   assert.throws(failure(false), /unwritable$/)
+})
+
+const SEEDS = Array.from({ length: 300 }, (_, seed) => seed)
+
+test('optimization does not change the results of random topologies', () => {
+  for (const seed of SEEDS)
+    assert.deepEqual(runRandomTopology(seed, 'all'), runRandomTopology(seed, 'none'), `seed ${seed}`)
+})
+
+test('random optimized topologies keep the nodes and topics that they had in 0.10', () => {
+  const descriptions = SEEDS.map((seed) => buildRandomTopology(seed, 'all').topology.describe()).join('')
+  assert.equal(createHash('sha256').update(descriptions).digest('hex').slice(0, 16), '4f1287aff4359f00')
 })

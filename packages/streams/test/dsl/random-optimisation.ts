@@ -1,0 +1,120 @@
+// Random topologies whose operators change keys and the types of values. Each operator gets the serdes of its input.
+import { createPrng } from '@odradek/base'
+import { json, number, type Serde, string } from 'odradek'
+import { JoinWindows, type KStream, StreamsBuilder, TopologyTestDriver } from 'odradek/streams'
+
+interface ValueType {
+  readonly serde: Serde<unknown>
+  readonly create: (digest: number) => unknown
+}
+
+interface Typed {
+  readonly stream: KStream<string, unknown>
+  readonly type: ValueType
+}
+
+const key = string()
+const types = [
+  { serde: string(), create: (digest: number) => `v${digest}` },
+  { serde: json(), create: (digest: number) => `v${digest}` },
+  { serde: json(), create: (digest: number) => ({ digest }) },
+  { serde: number('int'), create: (digest: number) => digest },
+  { serde: number('double'), create: (digest: number) => digest + 0.5 }
+] as ValueType[]
+
+function hash(...parts: unknown[]): number {
+  return [...JSON.stringify(parts)].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 100_003, 7)
+}
+
+/** One key in five is null. */
+function pickKey(_: string, value: unknown): string {
+  return ['a', 'b', 'c', 'a', null][hash(value) % 5] as string
+}
+
+export function buildRandomTopology(seed: number, topologyOptimization: string) {
+  const random = createPrng(seed).fork('topology')
+  const builder = new StreamsBuilder()
+  const global = builder.globalTable('global', { key, value: string() })
+  const table = builder.table('table', { key, value: string() })
+  const inputType = random.pick(types)
+  const open: Typed[] = [{ stream: builder.stream('in', { key, value: inputType.serde }), type: inputType }]
+  const outputs: string[] = []
+  const output = (stream: KStream<string, unknown>, { serde }: ValueType): void => {
+    outputs.push(`out-${outputs.length}`)
+    stream.to(`out-${outputs.length - 1}`, { key, value: serde })
+  }
+
+  for (let steps = 3 + random.below(7); steps > 0; steps--) {
+    const { stream, type } = random.pick(open.slice(-2))
+    const next = random.pick(types)
+    const other = random.pick(open.filter((each) => each.type === type)).stream
+    const serdes = { key, value: type.serde }
+    const convert = (...parts: unknown[]) => next.create(hash(...parts))
+    const same = (result: Typed['stream']) => open.push({ stream: result, type })
+    const changed = (result: Typed['stream']) => open.push({ stream: result, type: next })
+    const processor = () => {
+      let context: { forward(record: never): void }
+      return {
+        init(given: typeof context) {
+          context = given
+        },
+        process: (record: { value: unknown; withValue(value: unknown): unknown }) =>
+          context.forward(record.withValue(convert(record.value)) as never)
+      }
+    }
+    const rekey = () => same(stream.selectKey(pickKey))
+    const lookUp = () => changed(stream[random.pick(['join', 'leftJoin']) as 'join'](global, () => 'a', convert))
+    // Two branches may interleave differently, so the aggregations do not depend on the order.
+    const count = () =>
+      output(stream.groupByKey(serdes).count({ caching: false }).toStream() as Typed['stream'], types[3])
+    const operators = [
+      ...[rekey, rekey, rekey, lookUp, lookUp, lookUp, count, count],
+      () => changed(stream.map((each, value) => [pickKey(each, value), convert(value)])),
+      () => changed(stream.mapValues(convert)),
+      () => changed(stream.flatMapValues((_, value) => [convert(value), convert(value, 2)])),
+      () => changed(stream.processValues(processor as never)),
+      () => changed(stream.join(table, convert, serdes)),
+      () =>
+        changed(
+          stream.join(
+            other.peek(() => {}),
+            convert,
+            new JoinWindows(0),
+            { ...serdes, otherValue: type.serde }
+          )
+        ),
+      () => same(stream.filter((_, value) => hash(value) % 7 > 0)),
+      () => same(stream.merge(other.peek(() => {}))),
+      () => same(stream.toTable({ ...serdes, caching: false }).toStream()),
+      () => same(stream.repartition(serdes)),
+      () => output(stream, type)
+    ]
+    random.pick(operators)()
+  }
+  const last = open[open.length - 1]
+  output(
+    last.stream.join(table, (value) => value, { key, value: last.type.serde }),
+    last.type
+  )
+  return { topology: builder.build({ topologyOptimization, repartitionAfterProcessors: true }), inputType, outputs }
+}
+
+/** The sorted records of each output topic. */
+export function runRandomTopology(seed: number, topologyOptimization: string): string[][] {
+  const { topology, inputType, outputs } = buildRandomTopology(seed, topologyOptimization)
+  const driver = new TopologyTestDriver(topology)
+  for (const topic of ['global', 'table']) {
+    for (const each of 'abc') driver.createInputTopic(topic, { key, value: string() }).pipeInput(each, topic, 0)
+  }
+  const input = driver.createInputTopic('in', { key, value: inputType.serde })
+  for (let at = 1; at <= 8; at++) input.pipeInput('abc'[at % 3], inputType.create(at), at * 10)
+
+  const value = { serialize: String, deserialize: (bytes: Buffer) => bytes.toString('hex') }
+  return outputs.map((topic) =>
+    driver
+      .createOutputTopic(topic, { key, value })
+      .readKeyValuesToList()
+      .map((each) => JSON.stringify(each))
+      .sort()
+  )
+}
