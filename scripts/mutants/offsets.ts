@@ -69,6 +69,13 @@ export const offsetMutants: readonly Mutant[] = [
     killedBy: { file: CONSUMER, title: 'a renewal does not commit an offset into the successor' }
   },
   {
+    name: 'offsets: Streams commits into a recreated topic',
+    breaks: 'G2',
+    file: 'packages/streams/src/processor/record-queues.ts',
+    edits: [['queue.nextOffset = position', 'this.skipTo(topicPartition, position)']],
+    killedBy: { file: STREAMS, title: 'commits no offset into the successor' }
+  },
+  {
     name: 'offsets: a commit in a deleted topic counts for its successor',
     breaks: 'G2',
     file: 'packages/client/src/consumer/assignment.ts',

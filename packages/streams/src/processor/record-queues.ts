@@ -55,6 +55,8 @@ class PartitionQueue {
   }
 
   add(record: RawRecord): void {
+    // The offsets of a recreated topic start again.
+    if (this.size === 0 && record.offset < (this.nextOffset ?? 0)) this.nextOffset = record.offset
     if (this.size === 0) this.#offer(record)
     else this.#records.push(record)
     if (this.head === undefined) this.#advance()
@@ -191,6 +193,13 @@ export class RecordQueues {
     const queue = this.#at(topic, partition)
     if (queue?.size === 0) queue.nextOffset = Math.max(offset, queue.nextOffset ?? 0)
     else if (queue !== undefined) queue.nextOffset ??= queue.head?.raw.offset
+  }
+
+  /** Like `skipTo`, but also follows a consumer back: the progress in a deleted topic would skip records of its successor. */
+  followPosition(topicPartition: TopicPartition, position: number): void {
+    const queue = this.#at(topicPartition.topic, topicPartition.partition)
+    if (queue?.size === 0) queue.nextOffset = position
+    else this.skipTo(topicPartition, position)
   }
 
   /** True when every partition has a queued record. */

@@ -515,7 +515,7 @@ export class StreamThread {
       // Transaction markers follow the last record, and would otherwise count as consumer lag.
       for (const topicPartition of needsFence || this.#commitsPositions ? partitions : task.progress()) {
         const skipsMarkers = needsFence || this.#consumer.currentLag(topicPartition) !== undefined
-        if (skipsMarkers) task.queues.skipTo(topicPartition, await this.#consumer.position(topicPartition))
+        if (skipsMarkers) task.queues.followPosition(topicPartition, await this.#consumer.position(topicPartition))
       }
 
       task.fills.updateMarkers()

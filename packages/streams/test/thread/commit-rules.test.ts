@@ -66,4 +66,7 @@ test('the offset to commit passes markers and skipped records, but no record tha
   assert.equal(offsetAt(0), '8@20', 'never before the last record')
   assert.equal(offsetAt(9), '9@20')
   assert.equal(queues.streamTime, 20)
+
+  queues.add({ ...input, offset: 0, timestamp: 30, key: null, value: null, headers: [] })
+  assert.equal(offsetAt(50), '0@20', 'the first record of a recreated topic is still queued')
 })

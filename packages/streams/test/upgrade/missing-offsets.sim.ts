@@ -111,6 +111,25 @@ for (const groupProtocol of ['classic', 'streams'] as const) {
     assert.deepEqual([await shop.committed('legacy-0'), await shop.committed('sales-0')], [undefined, 1])
     await streams.close()
   })
+
+  scenario(`a ${groupProtocol} group commits no offset into the successor of its topic`, async (shop) => {
+    const { admin } = shop.cluster
+    await shop.sell()
+    const streams = await shop.start({ groupProtocol })
+    await shop.cluster.until(() => shop.total === 1)
+    await shop.cluster.sleep(1000)
+    await admin.deleteTopics(['sales'])
+    await admin.createTopics([{ name: 'sales', numPartitions: 2 }])
+    await shop.cluster.sleep(10_000)
+    await shop.pass(1 / 24)
+    await shop.sell(1)
+    await shop.cluster.sleep(2000)
+    await streams.close()
+
+    await shop.sell()
+    await shop.run({ groupProtocol })
+    assert.equal(shop.seen.length, 3)
+  })
 }
 
 scenario(
