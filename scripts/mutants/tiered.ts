@@ -1,6 +1,98 @@
 import type { MutantsBySimulation } from './mutant.ts'
 
 export const tieredMutants: MutantsBySimulation = {
+  'test/cluster/tiered/tiered-compacted.sim.ts': [
+    {
+      name: 'tiered after compaction: a replica uploads what another has compacted away',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/verify/copy-checks.ts',
+      edits: [['if (rest.startOffset < compactedEnd)', 'if (false)']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'a replica does not upload records that the uploader has compacted away'
+      }
+    },
+    {
+      name: 'tiered after compaction: a follower keeps values whose tombstones it has missed',
+      breaks: 'O4',
+      file: 'packages/broker/src/replica/compaction-guard.ts',
+      edits: [['    const hasRecord =', '    if (config.tier !== undefined) return APPEND\n    const hasRecord =']],
+      killedBy: {
+        file: 'test/cluster/tiered/tiered-compacted.sim.ts',
+        title: 'a follower that must be copied again starts from the store'
+      }
+    },
+    {
+      name: 'tiered after compaction: an unclean leader trusts gaps whose successors it lacks',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/metadata/compacted-range.ts',
+      edits: [['> compaction.leaderEpoch ?', '> Infinity ?']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'an unclean leader keeps a value whose successor it lacks'
+      }
+    },
+    {
+      name: 'tiered after compaction: a leader continues copies whose tombstones it has removed',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/metadata/compacted-range.ts',
+      edits: [['if (offset < state.removals.endOffset) return false', '']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'does not continue the copies of another'
+      }
+    },
+    {
+      name: 'tiered after compaction: a leader continues copies within a transaction that it has removed',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/metadata/compacted-range.ts',
+      edits: [['first < 0 || first >= compactedOffset', 'true']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'does not continue the copies of another'
+      }
+    },
+    {
+      name: 'tiered after compaction: a reader fills the gaps of compaction from an older copy',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/read/remote-reader.ts',
+      edits: [['Math.max(span.startOffset, trustedGapsEnd(span.segment, this.#log.state))', 'span.startOffset']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'does not continue the copies of another'
+      }
+    },
+    {
+      name: 'tiered after compaction: a local log begins among its removed tombstones',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/copy/segment-offload.ts',
+      edits: [['? state.removals.endOffset : 0', '? 0 : 0']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'are deleted together with its own'
+      }
+    },
+    {
+      name: 'tiered after compaction: only the local log gives the outcome of a remote record',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/read/remote-reader.ts',
+      edits: [['mayLackSome ? await', 'false ? await']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'the store gives the outcome of a remote record'
+      }
+    },
+    {
+      name: 'tiered after compaction: a lost copy is replaced without the later tombstones',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/copy/segment-offload.ts',
+      edits: [['    await this.#completeCompacted(local)\n', '']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'a replica that replaces a lost copy uploads its tombstones too'
+      }
+    }
+  ],
   'test/cluster/tiered/tiered.sim.ts': [
     {
       name: 'tiered: an empty log leads at once, and reuses the offsets of remote segments',
@@ -196,7 +288,7 @@ export const tieredMutants: MutantsBySimulation = {
       name: 'tiered: markers in the local log are not looked for',
       breaks: 'R1',
       file: 'packages/broker/src/remote/read/remote-reader.ts',
-      edits: [['return [...found, ...local]', 'return found']],
+      edits: [['return [...found, ...mergeByMarker([...local, ...stored])]', 'return found']],
       killedBy: {
         file: 'packages/broker/test/remote/read/remote-reader.test.ts',
         title: 'every read names the aborted transactions that overlap it'

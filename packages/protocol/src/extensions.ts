@@ -175,6 +175,13 @@ export const ExtensionTag = {
    */
   SUCCESSORS: 20_342,
   /**
+   * A segment in `__remote_log_metadata` whose log was compacted: the end offset (int64) and leader epoch (int32) of the
+   * compacted records, and the offset below which tombstones or markers were removed (int64).
+   * Writer: the broker that uploads it. Reader: the partition's replicas.
+   * Without it: a replica takes the segment's gaps for losses, and uploads its own records.
+   */
+  SEGMENT_COMPACTION: 20_343,
+  /**
    * A group of an OffsetFetch request, empty. On each partition of the response whose offset will expire: the time that
    * is left, and the whole retention period (float64 each, ms).
    * Writer: the admin client asks, and the coordinator responds. Reader: the doctor.

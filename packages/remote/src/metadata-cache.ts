@@ -177,7 +177,7 @@ export class RemoteLogMetadataCache {
 
   /** All segments share one topicIdPartition, and a literal takes less memory than a spread. */
   #stored(segment: RemoteSegment, event: RemoteSegment | RemoteSegmentUpdate): RemoteSegment {
-    return {
+    const stored: RemoteSegment = {
       type: 'segment',
       topicIdPartition: this.topicIdPartition,
       segmentId: segment.segmentId,
@@ -192,6 +192,7 @@ export class RemoteLogMetadataCache {
       eventTimestampMs: event.eventTimestampMs,
       customMetadata: event.customMetadata
     }
+    return segment.compaction === undefined ? stored : { ...stored, compaction: segment.compaction }
   }
 
   #replayUpdate(update: RemoteSegmentUpdate): string | undefined {

@@ -3,20 +3,26 @@
 import { DecodeError, murmur2, toPositive, writeUuid } from '@odradek/base'
 import {
   decodeMetadataRecordFrame,
+  ExtensionTag,
   encodeMetadataRecordFrame,
+  extensionField,
   RemoteLogSegmentMetadataRecord,
   RemoteLogSegmentMetadataUpdateRecord,
-  RemotePartitionDeleteMetadataRecord
+  RemotePartitionDeleteMetadataRecord,
+  readExtension
 } from '@odradek/protocol'
 import {
   partitionDeleteStates,
   type RemoteLogMetadata,
   type RemoteSegment,
+  type SegmentCompaction,
   segmentStates,
   type TopicIdPartition
 } from './segment-metadata.ts'
 
 export { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
+
+const COMPACTION_BYTES = 20
 
 /** The partition of `__remote_log_metadata` with the records of a topic partition. */
 export function remoteLogMetadataPartition({ topicId, partition }: TopicIdPartition, partitionCount: number): number {
@@ -54,9 +60,23 @@ export function encodeRemoteLogMetadata(record: RemoteLogMetadata): Buffer {
       offset: startOffset
     })),
     segmentSizeInBytes: record.sizeInBytes,
-    txnIndexEmpty: record.isTxnIndexEmpty
+    txnIndexEmpty: record.isTxnIndexEmpty,
+    ...(record.compaction && { unknownTaggedFields: [encodeCompaction(record.compaction)] })
   }
   return encodeMetadataRecordFrame(RemoteLogSegmentMetadataRecord, fields, 0)
+}
+
+function encodeCompaction({ endOffset, leaderEpoch, removedOffset }: SegmentCompaction) {
+  const data = Buffer.alloc(COMPACTION_BYTES)
+  data.writeBigInt64BE(BigInt(endOffset), 0)
+  data.writeInt32BE(leaderEpoch, 8)
+  data.writeBigInt64BE(BigInt(removedOffset), 12)
+  return extensionField(ExtensionTag.SEGMENT_COMPACTION, data)
+}
+
+function decodeCompaction(data: Buffer): SegmentCompaction {
+  const [endOffset, removedOffset] = [0, 12].map((at) => Number(data.readBigInt64BE(at)))
+  return { endOffset, leaderEpoch: data.readInt32BE(8), removedOffset }
 }
 
 /**
@@ -98,6 +118,7 @@ function decodeSegment(body: Buffer): RemoteSegment {
     throw new DecodeError(
       `A remote segment cannot have offsets ${startOffset} to ${endOffset}, ${data.segmentSizeInBytes} bytes and ${segmentLeaderEpochs.length} leader epochs`
     )
+  const compaction = readExtension(data, ExtensionTag.SEGMENT_COMPACTION)
   return {
     type: 'segment',
     topicIdPartition: toTopicIdPartition(data.remoteLogSegmentId.topicIdPartition),
@@ -113,7 +134,8 @@ function decodeSegment(body: Buffer): RemoteSegment {
     sizeInBytes: data.segmentSizeInBytes,
     customMetadata: data.customMetadata && Buffer.from(data.customMetadata),
     state: stateById(segmentStates, data.remoteLogSegmentState),
-    isTxnIndexEmpty: data.txnIndexEmpty
+    isTxnIndexEmpty: data.txnIndexEmpty,
+    ...(compaction?.length === COMPACTION_BYTES && { compaction: decodeCompaction(compaction) })
   }
 }
 

@@ -34,6 +34,16 @@ interface RemoteLogEvent {
   readonly eventTimestampMs: number
 }
 
+/** What compaction had done to the log that a segment was copied from. */
+export interface SegmentCompaction {
+  /** Records were removed only below this offset, in favour of records below it. */
+  readonly endOffset: number
+  /** The leader epoch of the record before `endOffset`. */
+  readonly leaderEpoch: number
+  /** Tombstones and transaction markers were removed only below this offset. */
+  readonly removedOffset: number
+}
+
 /** One copy of a segment in the remote store. */
 export interface RemoteSegment extends RemoteLogEvent {
   readonly type: 'segment'
@@ -51,6 +61,8 @@ export interface RemoteSegment extends RemoteLogEvent {
   readonly state: RemoteSegmentState
   /** False may also mean unknown: Kafka before 4.0 does not record it. */
   readonly isTxnIndexEmpty: boolean
+  /** Apache Kafka and releases up to 0.10 do not record it. */
+  readonly compaction?: SegmentCompaction
 }
 
 export interface RemoteSegmentUpdate extends RemoteLogEvent {

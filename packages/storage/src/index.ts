@@ -73,6 +73,7 @@ export type {
 export { RecordsLoan } from './log/records-loan.ts'
 export { addSuccessors, NO_REMOVALS, NO_SUCCESSORS, type Removals, type Successors } from './log/removals.ts'
 export { deleteOldSegments } from './log/retention.ts'
+export { removeTieredFile, saveTieredFile } from './log/tiered-file.ts'
 export type { DirectoryInfo, LogManagerOptions } from './manager/log-manager.ts'
 export { LogManager } from './manager/log-manager.ts'
 export type { CleanerSettings, LogManagerSettings } from './manager/log-settings.ts'

@@ -5,7 +5,7 @@ import type { BrokerConfig } from '@odradek/config'
 import { isTiered } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import { openRemoteStorage, type RemoteStorage } from '@odradek/remote'
-import type { PartitionLog } from '@odradek/storage'
+import { type PartitionLog, removeTieredFile } from '@odradek/storage'
 import { RateLimitedLog } from '@odradek/transport'
 import type { Family } from '../metrics/prometheus-text.ts'
 import type { TieredLeader } from '../replica/replica-fetcher.ts'
@@ -114,6 +114,9 @@ export class RemoteLogManager {
     if (tiered === undefined) return
     tiered.close()
     this.#tiered.delete(partition)
+    const { log } = partition
+    // The log's directory reports a failure.
+    if (!log.config.isRemoteStorageEnabled) log.runTask(() => removeTieredFile(log)).catch(() => undefined)
     partition.wakeFetches()
     if (tiered.isResuming && partition.errorCode === ErrorCode.NONE) partition.takeLateRole()
     if (!partition.isLeader) return
@@ -144,6 +147,11 @@ export class RemoteLogManager {
         this.#tiered.get(partition)?.secureLocal(leader.logStartOffset)
       )
     )
+  }
+
+  /** Resolves once the store has returned the follower's copied records. */
+  async secureCopied(partition: TieredReplica): Promise<void> {
+    await this.#tiered.get(partition)?.secureCopied()
   }
 
   /**

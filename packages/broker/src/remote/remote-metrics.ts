@@ -26,6 +26,8 @@ export interface StoreStatus {
   readonly failure?: string | undefined
   /** Null while it is being written. */
   readonly mark?: string | null | undefined
+  /** The mark that is to replace `mark`. The store may have it already, even if its write has failed. */
+  readonly nextMark?: string
   readonly hasSegments?: boolean
   /** In a restored or cloned cluster: the objects that mark the store as another cluster's. */
   readonly foreignMarks?: string | undefined

@@ -2,7 +2,7 @@
 // local segments it may delete. The leader also copies and expires. The tasks of a role end with its leader epoch.
 import type { OffsetSpan } from '@odradek/base'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
-import { recoverLocalEpochs } from '@odradek/storage'
+import { recoverLocalEpochs, saveTieredFile } from '@odradek/storage'
 import { deleteSegments } from './copy/delete-segments.ts'
 import { isObsolete, isUnwanted, retainedStartOffset, totalBytes } from './copy/expiry.ts'
 import { SegmentCopier } from './copy/segment-copier.ts'
@@ -60,6 +60,8 @@ export class TieredPartition implements SegmentSource {
   #totalBytes = 0
   #lost: readonly OffsetSpan[] = []
   #mayHaveGap = false
+  /** The folder that is known to record the tiering. A move to another disk leaves the file behind. */
+  #recordedPath: string | undefined
 
   constructor(services: RemoteServices, chunks: SegmentChunks, storeCheck: StoreGuard, partition: TieredReplica) {
     this.id = { topic: partition.topic, topicId: partition.topicId, partition: partition.partition }
@@ -104,6 +106,12 @@ export class TieredPartition implements SegmentSource {
     const { offload } = this.#role
     await this.refresh()
     await offload.secureAll(logStartOffset)
+  }
+
+  async secureCopied(): Promise<void> {
+    const { offload } = this.#role
+    await this.refresh()
+    await offload.secureCopied()
   }
 
   /** A follower checks only the copies that it could replace. */
@@ -207,6 +215,7 @@ export class TieredPartition implements SegmentSource {
     repeat(`The deletion of local segments of ${log.name}`, async () => {
       const errors: unknown[] = []
       const keep = (error: unknown): number => errors.push(error)
+      await this.#recordTiering().catch(keep)
       // A copy that cannot be read or replaced must not keep the other segments on the disk.
       await adoption.run(services.metadata.segments(this.id), signal, kind === 'follower').catch(keep)
       if (kind === 'follower') await offload.copySkipped().catch(keep)
@@ -217,6 +226,14 @@ export class TieredPartition implements SegmentSource {
     })
     role.maintenance = role.tasks.at(-1)
     return role
+  }
+
+  async #recordTiering(): Promise<void> {
+    const { log } = this.#partition
+    if (this.#recordedPath === log.path) return
+    await log.runTask(async () => {
+      if (log.config.tier !== undefined && (await saveTieredFile(log))) this.#recordedPath = log.path
+    })
   }
 
   async #resume({ leaderEpoch, ending }: Role): Promise<void> {

@@ -69,8 +69,6 @@ export class CompactionGuard {
   admit(fetched: FetchedRecords, leaderEpoch: number, times: FetchTimes): Admission {
     const log = this.#log
     const { config, state, node } = log
-    // The remote store holds the older records of a tiered log, so all replicas share them.
-    if (config.tier !== undefined) return APPEND
     const hasRecord = state.removals.id !== 0 || state.successors !== NO_SUCCESSORS
     if (!config.isCompact && !hasRecord && !fetched.unknownTaggedFields?.length) return APPEND
 

@@ -121,6 +121,23 @@ export class Recopy {
     return admission.action === 'copyAgain' ? this.#discard : admission
   }
 
+  /**
+   * Called when the leader has moved the records that the second copy needs to tiered storage. The follower empties its
+   * log, and then starts from the store like a new replica. `secure` first reads its copied records back from there.
+   */
+  continueFromStore(
+    { need }: Readonly<Running>,
+    { logStartOffset }: LeaderOffsets,
+    secure: () => Promise<void>
+  ): CopyStep {
+    const { isInSync, log } = this.#follower
+    // The copy's position makes the leader remove the follower from the ISR.
+    if (isInSync) return { action: 'wait' }
+    const leader = { logStartOffset, highWatermark: Math.max(logStartOffset, log.logEndOffset) }
+    const reason = 'The first records are in tiered storage'
+    return { action: 'run', step: () => secure().then(() => this.#giveUpLog(need, leader, reason)) }
+  }
+
   /** Called after fetched records were appended to either log. Returns the last step once the copy is complete. */
   finish(fetched: FetchedRecords): (() => Promise<void>) | undefined {
     const running = this.#running
@@ -165,13 +182,16 @@ export class Recopy {
     return !isInSync && (cause !== 'missedRemovals' || log.logEndOffset < highWatermark)
   }
 
-  async #giveUpLog(need: CopyNeed, { logStartOffset, highWatermark }: LeaderOffsets): Promise<void> {
-    const { directory, node } = this.#follower.log
-    const { clock } = node.world
+  async #giveUpLog(
+    need: CopyNeed,
+    { logStartOffset, highWatermark }: LeaderOffsets,
+    reason = `${this.#follower.log.directory.path} has no room for both`
+  ): Promise<void> {
+    const { clock } = this.#follower.log.node.world
     const copies = [{ startOffset: logStartOffset, endOffset: highWatermark, seenMs: clock.monotonicMs() }]
     await this.cancel()
     await this.#dropLog(need, () => {
-      this.#report(need, logStartOffset, `${directory.path} has no room for both, so the old records are deleted first`)
+      this.#report(need, logStartOffset, `${reason}, so the old records are deleted first`)
       const grounds = { unwanted: findUnwanted(need, logStartOffset), copies, nowMs: clock.monotonicMs() }
       return this.#follower.truncateFullyAndStartAt(logStartOffset, grounds)
     })

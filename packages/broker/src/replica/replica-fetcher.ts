@@ -47,6 +47,7 @@ export interface TieredLeader {
 
 export interface TieredStorage {
   restore(partition: Partition, leader: TieredLeader): Promise<void>
+  secureCopied(partition: Partition): Promise<void>
 }
 
 export interface ReplicaFetcherOptions {
@@ -474,7 +475,11 @@ export class ReplicaFetcher {
     const { errorCode } = fetched
     const isOutside =
       errorCode === ErrorCode.OFFSET_OUT_OF_RANGE || errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE
-    if (isOutside || hasDiverged(fetched)) this.#runExclusively(copied, () => recopy.cancel())
+    const remote = copied.partition.log.config.tier && this.#options.remote?.()
+    if (remote && errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) {
+      const secure = () => remote.secureCopied(copied.partition)
+      this.#perform(recopy.continueFromStore(recopy.target, fetched, secure), copied, fetched, times)
+    } else if (isOutside || hasDiverged(fetched)) this.#runExclusively(copied, () => recopy.cancel())
     else if (errorCode !== ErrorCode.NONE) this.#backOff(copied, leaderFailure(errorCode))
     else this.#perform(recopy.admit(recopy.target, fetched, times), copied, fetched, times)
   }

@@ -35,6 +35,7 @@ export async function openFollower(placement: Placement & { records?: number; is
   }
   const remote = {
     restore: async (_: Partition, _leader: TieredLeader): Promise<void> => undefined,
+    async secureCopied() {},
     updatePartition() {},
     mayLead: (): boolean => true
   }

@@ -12,6 +12,7 @@ import {
   type DirectoryCheckpoints,
   isCheckpointed,
   writeCleanerOffsets,
+  writeHighWatermarks,
   writeLogStartOffsets,
   writeRecoveryPoints
 } from './directory-files.ts'
@@ -81,6 +82,7 @@ export class LogDirectory {
   readonly #queue = new SerialQueue()
   readonly #nameSyncs = new SharedRun(() => this.node.world.disk.syncDir(this.path))
   readonly #recoveryPointWrites = new SharedRun(() => writeRecoveryPoints(this))
+  readonly #highWatermarkWrites = new SharedRun(() => writeHighWatermarks(this))
   readonly #startWrites = new SharedRun(() => writeLogStartOffsets(this))
   /** Set by the manager; called when the directory goes offline. */
   onOffline: (directory: LogDirectory, error: unknown) => void = () => undefined
@@ -148,6 +150,14 @@ export class LogDirectory {
   /** A log was removed, so its checkpoints must not be applied to a later log of the same name. */
   onDeparted(name: string): void {
     this.departed.set(name, new Set(CHECKPOINTS))
+  }
+
+  /** After a crash, the end offset of a deleted log would suggest that someone else has removed its folder. */
+  async forgetDeletedLogs(): Promise<void> {
+    if (this.isOffline) return
+    await Promise.all([this.#recoveryPointWrites.run(), this.#highWatermarkWrites.run()]).catch((error: unknown) =>
+      this.failUnlessFull(error, 'writing the checkpoints')
+    )
   }
 
   get isOffline(): boolean {

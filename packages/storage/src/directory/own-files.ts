@@ -28,6 +28,7 @@ export const REPAIR_SUFFIX = `.repair${DELETED_SUFFIX}`
 export const PREFIX_COPY_SUFFIX = `.prefix${DELETED_SUFFIX}`
 export const MOVED_FILE = 'odradek-moved'
 export const RECREATED_LOG_FILE = 'odradek-recreated'
+export const TIERED_LOG_FILE = 'odradek-tiered'
 
 export const COMMITTED_OFFSET_FILE = 'committed-offset'
 export const LOST_LOG_FILE = 'odradek-lost-log'
@@ -221,6 +222,15 @@ export const OWN_FILES: readonly OwnFile[] = [
     writer: 'the broker that creates the log',
     reader: 'its first leadership, which removes it',
     loss: 'the store is not searched for segments whose metadata was lost too',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: TIERED_LOG_FILE,
+    folder: 'partition',
+    content: 'empty: the first segments of this log may have moved to tiered storage',
+    writer: 'tiered storage',
+    reader: 'startup, if tiering was switched off meanwhile',
+    loss: 'those segments are then reported as lost',
     apacheKafka: 'ignores it'
   },
   {

@@ -24,13 +24,14 @@ import {
   TXN_INDEX_SUFFIX
 } from '../directory/layout.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
-import { SEGMENT_NOTES, SKIPPED_SUFFIX } from '../directory/own-files.ts'
+import { SEGMENT_NOTES, SKIPPED_SUFFIX, TIERED_LOG_FILE } from '../directory/own-files.ts'
 import type { StorageNode } from '../directory/storage-node.ts'
 import { EpochCache } from '../log/epoch-cache.ts'
 import { type LogConfig, localRetention } from '../log/log-config.ts'
 import { NOT_SAVED, saveEpochs } from '../log/log-flush.ts'
 import { PartitionLog } from '../log/partition-log.ts'
 import { addSuccessors, NO_SUCCESSORS } from '../log/removals.ts'
+import { removeTieredFile } from '../log/tiered-file.ts'
 import { loadProducers, recallUncommitted } from '../producers/producer-rebuild.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import { LogFile } from '../segment/file-pool.ts'
@@ -144,7 +145,9 @@ class Loader {
 
     // Find its start.
     const firstFileOffset = this.segments[0].baseOffset
-    if (this.isRepairable && !this.#wasInRetention(namesAtStop)) await this.#standInForFirstSegments(epochFile)
+    const wasTiered = present.has(TIERED_LOG_FILE)
+    if (this.isRepairable && !this.#wasInRetention(namesAtStop))
+      await this.#standInForFirstSegments(epochFile, wasTiered)
     if (options.config.tier === undefined) {
       this.logStartOffset = Math.max(this.logStartOffset, this.segments[0].baseOffset)
     }
@@ -162,6 +165,7 @@ class Loader {
       log.files.epochsVersion = NOT_SAVED
       await saveEpochs(log, false)
     }
+    if (wasTiered && options.holes !== undefined && !options.config.isRemoteStorageEnabled) await removeTieredFile(log)
 
     // Without leader epochs no offset counts as safe, because a repair could reject the correct batches forever.
     const safeOffset = this.hasSavedEpochs ? Math.min(this.recoveryPoint, this.highWatermark) : 0
@@ -438,7 +442,7 @@ class Loader {
   }
 
   /** Inserts an empty placeholder for lost leading segments, which is then detected as a hole. */
-  async #standInForFirstSegments(epochFile: StartOffsetEvidence['epochFile']): Promise<void> {
+  async #standInForFirstSegments(epochFile: StartOffsetEvidence['epochFile'], wasTiered: boolean): Promise<void> {
     const [first] = this.segments
     const { wasCleanlyShutDown, holes, config, copiedStartOffset = 0 } = this.options
     const startOffset = findLostStart({
@@ -453,7 +457,7 @@ class Loader {
       recoveryPoint: this.recoveryPoint,
       wasCleanlyShutDown,
       isInherited: holes?.isInherited !== false,
-      isTiered: config.isRemoteStorageEnabled
+      isTiered: wasTiered || config.isRemoteStorageEnabled
     })
     if (startOffset === undefined) return
 

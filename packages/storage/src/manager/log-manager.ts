@@ -490,7 +490,8 @@ export class LogManager {
     if (this.#duplicated.delete(log)) return this.#renameAway(log, kind)
     this.#logsByName.delete(name)
     const renamed = this.#moves.cancel(name).then(() => this.#renameAway(log, kind))
-    const gone = renamed.then(() => undefined).finally(() => this.#leaving.delete(name))
+    const forgotten = renamed.then(() => (kind === 'delete' ? log.directory.forgetDeletedLogs() : undefined))
+    const gone = forgotten.finally(() => this.#leaving.delete(name))
     this.#leaving.set(name, gone)
     await gone
     return renamed

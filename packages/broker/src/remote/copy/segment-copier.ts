@@ -2,9 +2,10 @@
 // oldest first, once all its transactions are decided. A copy counts only after COPY_SEGMENT_FINISHED has been read
 // back from the metadata topic.
 import { assert, type OffsetSpan, randomUuid, type Uuid } from '@odradek/base'
-import type { LogSegmentData, RemoteSegment, TopicIdPartition } from '@odradek/remote'
+import type { LogSegmentData, RemoteSegment, RemoteSegmentUpdate, TopicIdPartition } from '@odradek/remote'
 import { ensureMaxTimestamp, type PartitionLog, prepareCopy, type Segment, type TierConfig } from '@odradek/storage'
-import { copiedEndOffset } from '../metadata/lineage.ts'
+import { describeCompaction, isCopyOf, latestFirst, mayFollowCopies } from '../metadata/compacted-range.ts'
+import { copiedEndOffset, spansOver } from '../metadata/lineage.ts'
 import type { RemoteServices } from '../remote-services.ts'
 import type { StoreGuard } from '../verify/store-check.ts'
 import { segmentUpdate } from './delete-segments.ts'
@@ -37,8 +38,27 @@ export class SegmentCopier {
   /** The caller has caught up with the metadata. */
   async copyAll(onCopied?: () => void): Promise<void> {
     for (let next = await this.#nextSegment(); next !== undefined; next = await this.#nextSegment()) {
+      const { logStartOffset, localLogStartOffset } = this.#log
+      const replica = { log: this.#log, partition: this.#partition }
+      if (localLogStartOffset === logStartOffset && !(await mayFollowCopies(this.#services, replica, next.baseOffset)))
+        await this.supersede(next.baseOffset)
       await this.copy(next)
       onCopied?.()
+    }
+  }
+
+  /** Makes this replica's copies the latest ones, for its segments that end at or below `endOffset`. */
+  async supersede(endOffset: number): Promise<void> {
+    const { metadata, config } = this.#services
+    const { state } = this.#log
+    const { segments } = state
+    for (const [index, local] of segments.slice(0, -1).entries()) {
+      const startOffset = Math.max(local.baseOffset, state.logStartOffset)
+      const span = { startOffset, endOffset: segments[index + 1].baseOffset }
+      if (span.endOffset > endOffset || span.endOffset <= startOffset) continue
+      const copies = spansOver(metadata.segments(this.#partition), state, span).map(({ segment }) => segment)
+      const latest = copies.sort(latestFirst).at(0)
+      if (latest === undefined || !isCopyOf(latest, local, config.nodeId)) await this.copy(local)
     }
   }
 
@@ -97,7 +117,9 @@ export class SegmentCopier {
     if (state.epochs.epochForOffset(Math.max(startOffset, state.logStartOffset)) < 0)
       throw new Error(`${local.file.path} has records without a leader epoch, as before Kafka 0.11; delete them first`)
     const endOffset = state.segmentEnd(state.segments.indexOf(local))
-    const segment = { ...this.#describe({ startOffset, endOffset, size, maxTimestamp }, indexes), segmentId }
+    const compaction = describeCompaction(state, startOffset)
+    const described = this.#describe({ startOffset, endOffset, size, maxTimestamp }, indexes)
+    const segment = { ...described, segmentId, ...(compaction && { compaction }) }
     const readLog = (position: number, target: Buffer) => this.#read(local, position, target)
     await this.#upload(segment, { indexes, readLog }, () => this.#checkSource(local))
   }
@@ -124,8 +146,7 @@ export class SegmentCopier {
       throw error
     }
 
-    if (currentState() === 'COPY_SEGMENT_STARTED')
-      await metadata.publish([segmentUpdate(services, segment, 'COPY_SEGMENT_FINISHED')], () => true)
+    if (currentState() === 'COPY_SEGMENT_STARTED') await metadata.publish([this.#describeFinish(segment)], () => true)
     if (currentState() !== 'COPY_SEGMENT_FINISHED') {
       await services.abandoned.delete(services, segment)
       throw new Error('another broker has deleted the copy')
@@ -134,6 +155,16 @@ export class SegmentCopier {
     traffic.add(this.#partition.topic, 'copyBytes', segment.sizeInBytes)
     const what = `offsets ${segment.startOffset} to ${segment.endOffset} of ${this.#log.name}`
     world.logger.log('INFO', 'kafka.log.remote.RemoteLogManager', `Copied ${what} to ${storage.location}`)
+  }
+
+  /** Readers take compacted records from the latest copy, so the brokers' clocks must not reorder such copies. */
+  #describeFinish(segment: RemoteSegment): RemoteSegmentUpdate {
+    const update = segmentUpdate(this.#services, segment, 'COPY_SEGMENT_FINISHED')
+    const segments = this.#services.metadata.segments(this.#partition)
+    if (segment.startOffset >= segments.compactedEndOffset) return update
+    const earlier = segments.segmentsOver({ startOffset: segment.startOffset, endOffset: segment.endOffset + 1 })
+    const eventTimestampMs = Math.max(update.eventTimestampMs, ...earlier.map((each) => each.eventTimestampMs + 1))
+    return { ...update, eventTimestampMs }
   }
 
   /**

@@ -5,6 +5,7 @@ import { assertDeletable, type DeletionGrounds, type OffsetSpan } from '@odradek
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { deleteOldSegments, findOffsetGaps, type PartitionLog, type Segment } from '@odradek/storage'
 import { exactBackoffMs } from '@odradek/world'
+import { compactedEndOffset, mayFollowCopies } from '../metadata/compacted-range.ts'
 import { copiedEndOffset, spanIn, spansFrom, spansOver, subtract } from '../metadata/lineage.ts'
 import type { RemoteServices } from '../remote-services.ts'
 import type { CopyChecks } from '../verify/copy-checks.ts'
@@ -40,14 +41,40 @@ export class SegmentOffload {
     const { log, signal } = this.#replica
     const { state } = log
     while (state.segments.length > 1 && state.segmentEnd(0) <= Math.min(this.wantedOffset, state.copiedEndOffset)) {
-      const [local] = state.segments
-      // Keep this segment, because the producer snapshot after it may be incorrect.
-      if (log.damage.unreplayed.includes(local)) break
-      const grounds = await this.#secure(local, this.#span(local))
+      // The local log must not begin among the offsets from which it has removed tombstones or markers.
+      const removedOffset = state.localLogStartOffset === state.logStartOffset ? state.removals.endOffset : 0
+      const group = state.segments.slice(0, Math.max(state.segmentIndexFor(removedOffset - 1), 0) + 1)
+      const endOffset = state.segmentEnd(group.length - 1)
+      if (endOffset > Math.min(this.wantedOffset, state.copiedEndOffset)) break
+      // Keep such a segment, because the producer snapshot after it may be incorrect.
+      if (group.some((local) => log.damage.unreplayed.includes(local))) break
+      if (!(await mayFollowCopies(this.#services, this.#replica, Math.max(endOffset, state.removals.endOffset)))) break
+
+      const grounds = await this.#secureGroup(group)
       signal.throwIfAborted()
       if ((await deleteOldSegments(log, grounds)) === 0) break
     }
     this.wantedOffset = 0
+  }
+
+  /** Evidence for consecutive segments that is fresh for all of them at once. */
+  async #secureGroup(group: readonly Segment[]): Promise<DeletionGrounds> {
+    const { log, checks, signal } = this.#replica
+    const spans = group.map((local) => this.#span(local))
+    if (group.length === 1) return this.#secure(group[0], spans[0])
+
+    const span = { startOffset: spans[0].startOffset, endOffset: spans[spans.length - 1].endOffset }
+    const findGaps = async (): Promise<OffsetSpan[]> => {
+      const gaps: OffsetSpan[][] = []
+      for (const local of group) gaps.push(await findOffsetGaps(log, local))
+      return gaps.flat()
+    }
+    const grounds = await checks.findEvidence(span, signal, { findGaps })
+    if (grounds !== undefined) return grounds
+
+    // Upload what the store lacks. The next round then finds the evidence.
+    for (const local of group) await this.#secure(local, this.#span(local))
+    return {}
   }
 
   /**
@@ -174,11 +201,26 @@ export class SegmentOffload {
 
     logger.log('WARN', 'copyAgain', `${lack}, so this broker copies them`)
     await copier.copy(local)
+    await this.#completeCompacted(local)
 
     // The task waits for one interval anyway, so that the copies are 1, 2, 4 and more intervals apart.
     const intervalMs = config.get('remote.log.manager.task.interval.ms')
     const backoffMs = exactBackoffMs({ initialMs: intervalMs, maxMs: Infinity }, count) - intervalMs
     this.#backoffs.set(local, { count: count + 1, untilMs: world.clock.monotonicMs() + backoffMs })
+  }
+
+  /** The records of a new copy need this replica's tombstones and markers, which the other copies may lack. */
+  async #completeCompacted(local: Segment): Promise<void> {
+    const { log, partition, copier } = this.#replica
+    const { state } = log
+    const compactedOffset = Math.max(
+      this.#services.metadata.segments(partition).compactedEndOffset,
+      compactedEndOffset(state)
+    )
+    const last = state.segments[state.segmentIndexFor(compactedOffset - 1)]
+    if (local.baseOffset >= compactedOffset || last === undefined || last === state.activeSegment) return
+    const { endOffset } = this.#span(last)
+    if (endOffset <= log.lastStableOffset) await copier.supersede(endOffset)
   }
 
   /** Empty for a segment that has left the log. */

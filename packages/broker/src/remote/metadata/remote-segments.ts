@@ -10,6 +10,13 @@ export class RemoteSegments extends RemoteLogMetadataCache {
    * the copy is deleted.
    */
   newest: RemoteSegment | undefined
+  /** The highest offset up to which a replica that has uploaded segments was compacted. */
+  compactedEndOffset = 0
+
+  override restore(segment: RemoteSegment): void {
+    this.compactedEndOffset = Math.max(this.compactedEndOffset, segment.compaction?.endOffset ?? 0)
+    super.restore(segment)
+  }
 
   override replay(record: RemoteLogMetadata): string | undefined {
     const before = record.type === 'update' ? this.segment(record.segmentId) : undefined

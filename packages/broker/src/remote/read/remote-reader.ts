@@ -17,6 +17,7 @@ import {
   type TimestampAndOffset
 } from '@odradek/storage'
 import { sleep } from '@odradek/world'
+import { compactedEndOffset, trustedGapsEnd } from '../metadata/compacted-range.ts'
 import { copiedEndOffset, type RemoteSpan, spansFrom, spansOver } from '../metadata/lineage.ts'
 import type { RemoteSegments } from '../metadata/remote-segments.ts'
 import type { RemoteServices, TieredReplica } from '../remote-services.ts'
@@ -220,11 +221,14 @@ export class RemoteReader implements RemoteRecords {
     )
   }
 
-  /** A gap in one copy may be a hole in the replica that made it, which the copy of another replica fills. */
+  /** A gap that compaction does not explain may be a hole in the copy's replica, which another copy fills. */
   #locateFirst(span: RemoteSpan, mayLoad: boolean): Located | Promise<unknown> | undefined {
     let best = this.#locate(span, mayLoad)
     if (best === undefined || best instanceof Promise || best.foundOffset === span.startOffset) return best
-    for (const other of this.#otherSpans({ ...span, endOffset: Math.min(best.foundOffset, span.endOffset) })) {
+    const startOffset = Math.max(span.startOffset, trustedGapsEnd(span.segment, this.#log.state))
+    const gap = { ...span, startOffset, endOffset: Math.min(best.foundOffset, span.endOffset) }
+    if (gap.endOffset <= startOffset) return best
+    for (const other of this.#otherSpans(gap)) {
       const located = this.#locate(other, mayLoad)
       if (located === undefined || located instanceof Promise) return located
       if (located.foundOffset < best.foundOffset) best = located
@@ -336,7 +340,9 @@ export class RemoteReader implements RemoteRecords {
       offset = Math.max(offset, log.logStartOffset)
       if (offset >= log.localLogStartOffset) {
         const local = await log.abortedTransactions(offset, to)
-        if (offset >= log.localLogStartOffset) return [...found, ...local]
+        const mayLackSome = from < Math.min(offset, compactedEndOffset(log.state))
+        const stored = mayLackSome ? await this.#abortedAcross(offset, to) : []
+        if (offset >= log.localLogStartOffset) return [...found, ...mergeByMarker([...local, ...stored])]
         continue
       }
       const { segments } = this.#source
@@ -352,20 +358,39 @@ export class RemoteReader implements RemoteRecords {
   }
 
   /**
+   * The store's aborted transactions that begin below `offset` and `to`, and end in the local log. This replica may
+   * have compacted them away, while the replica that uploaded their records had not.
+   */
+  async #abortedAcross(offset: number, to: number): Promise<AbortedTxn[]> {
+    const segments = this.#source.segments ?? (await this.#source.refresh())
+    const beginsBelow = Math.min(offset, to)
+    const found: AbortedTxn[] = []
+    for (let span = this.#source.checks.bestSpan(segments, offset); span !== undefined; ) {
+      for (const txn of await this.#abortedInSpan(span)) {
+        if (txn.firstOffset < beginsBelow && txn.lastOffset >= span.startOffset) found.push(txn)
+      }
+      if ((await this.#watch(span, this.#chunks.firstOpenOffset(span.segment))) >= beginsBelow) break
+      span = this.#source.checks.bestSpan(segments, span.endOffset)
+    }
+    return found
+  }
+
+  /**
    * Merges the lists of all copies. Batches may come from any copy, and a replica whose cleaner has removed an aborted
    * transaction no longer lists it.
    */
   async #abortedInSpan(span: RemoteSpan): Promise<AbortedTxn[]> {
-    const byMarker = new Map<number, AbortedTxn>()
+    const { segment } = span
+    // Without the marker, a consumer would also drop the later transactions of that producer.
+    const markersFrom = Math.min(segment.compaction?.removedOffset ?? 0, trustedGapsEnd(segment, this.#log.state))
+    const txns: AbortedTxn[] = []
     for (const each of [...this.#otherSpans(span), span]) {
       for (const txn of await this.#watch(each, this.#chunks.abortedTxns(each.segment))) {
-        if (txn.lastOffset < Math.min(each.endOffset, span.endOffset)) {
-          const firstOffset = Math.min(txn.firstOffset, byMarker.get(txn.lastOffset)?.firstOffset ?? Infinity)
-          byMarker.set(txn.lastOffset, { ...txn, firstOffset })
-        }
+        const hasMarker = each === span || txn.lastOffset >= markersFrom
+        if (hasMarker && txn.lastOffset < Math.min(each.endOffset, span.endOffset)) txns.push(txn)
       }
     }
-    return [...byMarker.values()].sort((a, b) => a.lastOffset - b.lastOffset)
+    return mergeByMarker(txns)
   }
 
   offsetForTimestamp(timestamp: number): Promise<TimestampAndOffset | undefined> {
@@ -460,6 +485,16 @@ export class RemoteReader implements RemoteRecords {
     // As in Apache Kafka, the offset stays when its segment has expired.
     return segments.deletedEndOffset > 0 ? Math.min(segments.deletedEndOffset, endOffset) - 1 : -1
   }
+}
+
+/** One entry for each marker, in their order, with the lowest first offset that any list gives it. */
+function mergeByMarker(txns: readonly AbortedTxn[]): AbortedTxn[] {
+  const byMarker = new Map<number, AbortedTxn>()
+  for (const txn of txns) {
+    const firstOffset = Math.min(txn.firstOffset, byMarker.get(txn.lastOffset)?.firstOffset ?? Infinity)
+    byMarker.set(txn.lastOffset, { ...txn, firstOffset })
+  }
+  return [...byMarker.values()].sort((a, b) => a.lastOffset - b.lastOffset)
 }
 
 /** Returns the first record with the largest timestamp among `before` and those of the batch from `startOffset` on. */

@@ -11,6 +11,7 @@ import {
 } from '@odradek/base'
 import { isRemoteLoss, type RemoteSegment, type TopicIdPartition } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
+import { latestFirst, trustedGapsEnd } from '../metadata/compacted-range.ts'
 import { type RemoteSpan, spanAt, spansOver, subtract } from '../metadata/lineage.ts'
 import type { RemoteSegments } from '../metadata/remote-segments.ts'
 import type { SegmentChunks } from '../read/segment-chunks.ts'
@@ -75,14 +76,17 @@ export class CopyChecks {
     this.#checked.onSuspicion()
   }
 
-  /** The span at `offset` that is most likely to be readable. */
+  /** The span at `offset` that is most likely to be readable. Among compacted records, that of the latest copy. */
   bestSpan(segments: RemoteSegments, offset: number): RemoteSpan | undefined {
     const { state } = this.#checked.log
     const span = spanAt(segments, state, offset)
-    if (span === undefined || !this.isDoubted(span.segment)) return span
+    const isCompacted = offset < segments.compactedEndOffset
+    if (span === undefined || !(isCompacted || this.isDoubted(span.segment))) return span
     const doubt = ({ segment }: RemoteSpan): number =>
       Number(this.isDoubted(segment)) + Number(this.#isLost(segment.segmentId, offset))
-    return spansOver(segments, state, single(offset)).sort((a, b) => doubt(a) - doubt(b))[0]
+    const spans = spansOver(segments, state, single(offset))
+    if (isCompacted) spans.sort((a, b) => latestFirst(a.segment, b.segment))
+    return spans.sort((a, b) => doubt(a) - doubt(b))[0]
   }
 
   /** The spans without a known fault that overlap `span`. */
@@ -152,6 +156,9 @@ export class CopyChecks {
         const runs = await this.#read(next.segment, { ...span, startOffset: rest.startOffset }, signal)
         // After the end of its span a copy has records that an unclean election has replaced.
         const own = runs?.map((run) => ({ ...run, endOffset: Math.min(run.endOffset, next.endOffset) }))
+        // The offsets that compaction has removed from an intact copy need no other one.
+        const compactedEnd = Math.min(next.endOffset, trustedGapsEnd(next.segment, this.#checked.log.state))
+        if (rest.startOffset < compactedEnd) own?.push({ startOffset: rest.startOffset, endOffset: compactedEnd })
         seen.set(next.segment, own ?? [])
       } else if (gaps === undefined && search.findGaps !== undefined) gaps = await search.findGaps()
       else return undefined

@@ -93,6 +93,7 @@ export class StoreCheck {
     return {
       failure: this.failure,
       mark: mark?.seen ?? (this.#renewal.heldUp === undefined ? null : undefined),
+      ...(mark?.unwritten !== undefined && { nextMark: mark.unwritten }),
       hasSegments: this.#hasSegments,
       ...(mark?.isOwner === false && { isContested: true }),
       ...(mark?.isOwner === true && this.#arePeersOriginal && { isOriginal: true }),
@@ -317,9 +318,19 @@ export class StoreCheck {
     }
     const marked = peers.filter(({ mark }) => typeof mark === 'string')
     const found = await Promise.all(marked.map(({ id }) => this.#mark?.read(id)))
-    const same = marked.filter(({ mark }, index) => mark === found[index])
-    const others = marked.filter((peer) => !same.includes(peer))
-    return { same, others, silent: peers.filter(({ isSilent }) => isSilent) }
+    const isFound = (peer: Peer, index: number): boolean =>
+      found[index] !== undefined && [peer.mark, peer.nextMark].includes(found[index])
+
+    // A broker may have replaced its mark between its response and the read. Only an unchanged one shows another store.
+    const later = marked.every(isFound) ? marked : await this.#askPeers()
+    const [same, others, silent]: Peer[][] = [[], [], peers.filter(({ isSilent }) => isSilent)]
+    for (const [index, peer] of marked.entries()) {
+      const again = later.find(({ id }) => id === peer.id) ?? { id: peer.id }
+      if (isFound(peer, index) || isFound(again, index)) same.push(peer)
+      else if (again.mark === peer.mark) others.push(peer)
+      else silent.push(peer)
+    }
+    return { same, others, silent }
   }
 
   /** A broker that rejects the request, or responds without the entry as Apache Kafka does, is ignored. */

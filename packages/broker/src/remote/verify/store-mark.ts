@@ -76,6 +76,10 @@ export class StoreMark {
     return this.#isOwner && this.seen === this.#claim?.mark
   }
 
+  get unwritten(): string | undefined {
+    return this.#unwritten
+  }
+
   /** Until the cluster is proven not to be a clone, these brokers are consulted, even after they are unregistered. */
   get elderIds(): number[] {
     return [...(this.#elderIds ?? [])]
