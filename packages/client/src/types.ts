@@ -42,11 +42,15 @@ export interface CallOptions {
   readonly timeoutMs?: number
 }
 
-/**
- * Exported as `CallOptions`, which programs pass on to `fetch`, so `signal` cannot be undefined. Methods take the type
- * above, which is exported as `LooseCallOptions`.
- */
-export interface ForwardableCall extends Exact<Pick<CallOptions, 'signal'>>, Omit<CallOptions, 'signal'> {}
+/** Exported as `CallOptions`. Methods take the type above, which is exported as `LooseCallOptions`. */
+export interface ForwardableCall extends Omit<CallOptions, 'signal'> {
+  /**
+   * An `AbortSignal`. Under `exactOptionalPropertyTypes`, only `any` lets programs both assign a possibly undefined
+   * signal and pass the options on to `fetch`.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: released programs do both
+  readonly signal?: any
+}
 
 /** An input type as a program receives it: an optional property is absent instead of undefined. */
 export type Exact<T> = { [Key in keyof T]: Exclude<T[Key], undefined> }

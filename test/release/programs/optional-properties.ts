@@ -50,13 +50,13 @@ export async function pass(kafka: Kafka, streams: KafkaStreams, signal: AbortSig
   const record: ProducerRecord<string, string> = { key: undefined, value: 'tea', headers: undefined }
   const send: SendOptions = { signal }
   const close: CloseOptions = { signal, timeoutMs: undefined }
-  const call: CallOptions = { timeoutMs: undefined }
+  const call: CallOptions = { signal, timeoutMs: undefined }
   const config: TopicCreation = { numPartitions: undefined, configs: { 'retention.ms': undefined } }
 
   await kafka.producer(options).send('orders', record, send)
   await kafka.producer().flush({ signal })
   await kafka.admin().createTopics([{ name: 'orders', ...config }], call)
-  await kafka.consumer().close(close)
+  await kafka.consumer().close(close satisfies CallOptions)
   await streams.clientInstanceIds({ signal })
 }
 
