@@ -19,6 +19,7 @@ const withBroker = [
   'queues',
   'apply',
   'event-sourcing',
+  'erasure',
   'schema-registry',
   'connect',
   'connectors',
