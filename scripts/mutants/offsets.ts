@@ -173,5 +173,32 @@ export const offsetMutants: readonly Mutant[] = [
     file: 'packages/client/src/consumer/group/offsets.ts',
     edits: [['memberError(given, generationId)', 'given']],
     killedBy: { file: CONSUMER, title: 'a commit to a group that has expired' }
+  },
+  {
+    name: 'offsets: a handler commits into the successor of its topic',
+    breaks: 'G2',
+    file: 'packages/client/src/consumer/assignment.ts',
+    edits: [['state?.findDeletedTopicId(committed.offset) ?? ', '']],
+    killedBy: { file: CONSUMER, title: 'stream commits no offset of a record whose topic was recreated' }
+  },
+  {
+    name: 'offsets: a queued record of a deleted topic counts as progress',
+    breaks: 'G2',
+    file: 'packages/streams/src/processor/record-queues.ts',
+    edits: [['if (!this.#isOfOtherTopic(record)) ', '']],
+    killedBy: {
+      file: 'packages/streams/test/thread/commit-rules.test.ts',
+      title: 'the offset to commit passes markers'
+    }
+  },
+  {
+    name: 'offsets: Streams purges the successor of a repartition topic',
+    breaks: 'G2',
+    file: 'packages/streams/src/runtime/kafka-streams.ts',
+    edits: [['(before, topicId)', '(before, undefined)']],
+    killedBy: {
+      file: 'packages/streams/test/failures/commits.sim.ts',
+      title: 'a purge deletes no record from the successor'
+    }
   }
 ]

@@ -131,6 +131,11 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return offsets.deleteRecords(this.#cluster, ...args)
   }
 
+  /** @internal */
+  [offsets.DELETE_RECORDS_BY_ID](partitions: readonly offsets.RecordsToDelete[], topicId: string | undefined) {
+    return offsets.deleteRecordsChecked(this.#cluster, partitions, topicId, {})
+  }
+
   // ---- groups
 
   /**

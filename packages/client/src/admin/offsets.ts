@@ -200,6 +200,9 @@ export function deleteRecords(
   return deleteRecordsChecked(cluster, partitions, undefined, options)
 }
 
+/** The method of an admin client with which Streams calls `deleteRecordsChecked`. */
+export const DELETE_RECORDS_BY_ID = Symbol('deleteRecordsById')
+
 /**
  * Deletes records only if the topic still has the id `topicId`. Apache Kafka ignores the id, so before each request
  * this checks it with the leader on the same connection. Only a request that is delayed in transit can then affect a

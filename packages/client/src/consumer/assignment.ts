@@ -134,9 +134,10 @@ export class Assignment {
     return offsets
   }
 
-  /** Returns the id of the topic that the partition's position refers to. */
-  findTopicId(partition: TopicPartition): string | undefined {
-    return this.pick([partition])[0]?.topicId
+  /** Returns the id of the topic that an offset to commit refers to. */
+  findTopicId(committed: TopicPartitionOffset): string | undefined {
+    const [state] = this.pick([committed])
+    return state?.findDeletedTopicId(committed.offset) ?? state?.topicId
   }
 
   /** Finished offsets that are not committed yet; with `isAgain` also committed ones. */
@@ -160,6 +161,7 @@ export class Assignment {
       const state = this.#states.get(partitionKey(topic, partition))
       const first = state?.unfinished.first
       if (state === undefined || first === undefined || first >= offset) continue
+      if (state.findDeletedTopicId(offset) !== undefined) continue
       state.unfinished.finishUpTo(offset - 1)
       if (isPoll && offset < state.position.offset) state.unfinished.addFirst(offset)
     }

@@ -428,8 +428,8 @@ export class TransactionManager implements SenderTransactions {
     const cluster = this.#cluster
 
     const recreatedTopic = await cluster.retry('TxnOffsetCommit', options, async (signal) => {
-      const ids = await this.#topicIds?.find([...byTopic.keys()], target, { signal, expected: readIds })
-      const [recreated] = [...readIds].find(([name, id]) => ids !== undefined && ids.get(name) !== id) ?? []
+      const ids = await this.#topicIds?.find([...byTopic.keys()], target, { signal, expected: new Map(readIds) })
+      const [recreated] = readIds.find(([name, id]) => ids !== undefined && ids.get(name) !== id) ?? []
       if (recreated !== undefined) return recreated
 
       const topics = [...byTopic].map(([name, of]) => ({

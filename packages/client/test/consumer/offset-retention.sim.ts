@@ -1,7 +1,7 @@
 // Committed offsets that are in use do not expire, and a reset that skips records is reported.
 import assert from 'node:assert/strict'
 import { OffsetCommitRequest, OffsetCommitResponse, OffsetFetchResponse } from '@odradek/protocol'
-import type { Consumer, ConsumerOptions } from '../../src/index.ts'
+import type { Consumer, ConsumerOptions, TopicPartitionOffset } from '../../src/index.ts'
 import { type Application, scenariosOn } from '../support/application.ts'
 
 const HOUR_MS = 3_600_000
@@ -215,6 +215,52 @@ scenario('auto-commit stores the position in a recreated topic, even if it equal
   assert.deepEqual(await read(app, consumer), ['new0', 'new1', 'new2'])
   await consumer.close()
   assert.equal(await app.committed(QUIET), 3)
+})
+
+type Handle = (record: TopicPartitionOffset) => Promise<void>
+const READERS: Record<string, (consumer: Consumer, handle: Handle) => Promise<unknown>> = {
+  run: (consumer, handle) => consumer.run(undefined, handle),
+  runBatch: (consumer, handle) => consumer.runBatch(undefined, (records) => handle(records[records.length - 1])),
+  stream: (consumer, handle) => Array.fromAsync(consumer.stream(), handle),
+  async poll(consumer, handle) {
+    for (;;) for (const record of await consumer.poll()) await handle(record)
+  }
+}
+
+for (const [name, readWith] of Object.entries(READERS))
+  scenario(`${name} commits no offset of a record whose topic was recreated while it was handled`, async (app) => {
+    await app.fill(QUIET, 3)
+    const consumer = create(app, { ...MANUAL, autoOffsetReset: 'earliest', metadataMaxAgeMs: 500 })
+    consumer.assign([QUIET])
+    const committed: (number | undefined)[] = []
+    const reading = readWith(consumer, async ({ offset }) => {
+      if (offset !== 2) return
+      if (committed.length === 0) {
+        await recreate(app)
+        await app.fill(QUIET, 3, 'new')
+        await consumer.partitionsFor('a')
+        await app.cluster.sleep(3000)
+      }
+      await consumer.commitSync([{ ...QUIET, offset: 3 }])
+      committed.push(await app.committed(QUIET))
+    })
+    await Promise.race([reading, app.cluster.until(() => committed.length === 2)])
+    assert.deepEqual(committed, [undefined, 3])
+    await Promise.allSettled([consumer.close(), reading])
+  })
+
+scenario('a commit that is meant for a recreated topic is stored before its first record is read', async (app) => {
+  await app.fill(QUIET, 3)
+  const consumer = create(app, { ...MANUAL, autoOffsetReset: 'earliest' })
+  consumer.assign([QUIET])
+  await read(app, consumer)
+  await recreate(app)
+  await read(app, consumer, 3000)
+  for (const offset of [0, 4, 2]) {
+    if (offset === 2) consumer.seek(QUIET, offset)
+    await consumer.commitSync([{ ...QUIET, offset }])
+    assert.equal(await app.committed(QUIET), offset)
+  }
 })
 
 scenario('a transaction does not renew an offset that was deleted while its body ran', async (app) => {

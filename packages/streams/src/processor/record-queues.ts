@@ -36,6 +36,8 @@ class PartitionQueue {
   readonly #events: QueueEvents
   readonly #records: RawRecord[] = []
   #taken = 0
+  /** The topic id of the newest record that has one. */
+  #topicId: string | undefined
   head: QueuedRecord | undefined
   /** The highest timestamp so far; -1 without one. */
   partitionTime: number
@@ -56,7 +58,10 @@ class PartitionQueue {
 
   add(record: RawRecord): void {
     // The offsets of a recreated topic start again.
-    if (this.size === 0 && record.offset < (this.nextOffset ?? 0)) this.nextOffset = record.offset
+    const isFirstOfSuccessor = this.#topicId !== undefined && this.#isOfOtherTopic(record)
+    if (isFirstOfSuccessor || (this.size === 0 && record.offset < (this.nextOffset ?? 0)))
+      this.nextOffset = record.offset
+    this.#topicId = record.topicId ?? this.#topicId
     if (this.size === 0) this.#offer(record)
     else this.#records.push(record)
     if (this.head === undefined) this.#advance()
@@ -65,7 +70,7 @@ class PartitionQueue {
   take(): QueuedRecord {
     const record = this.head as QueuedRecord
     this.partitionTime = Math.max(this.partitionTime, record.context.timestamp)
-    this.nextOffset = record.context.offset + 1
+    this.#pass(record.raw)
     this.head = undefined
     this.#advance()
     return record
@@ -86,7 +91,16 @@ class PartitionQueue {
 
   #offer(record: RawRecord): void {
     this.head = this.#read(record)
-    if (this.head === undefined) this.nextOffset = record.offset + 1
+    if (this.head === undefined) this.#pass(record)
+  }
+
+  /** The queued records of a deleted topic are still processed, but their offsets are no progress in its successor. */
+  #pass(record: RawRecord): void {
+    if (!this.#isOfOtherTopic(record)) this.nextOffset = record.offset + 1
+  }
+
+  #isOfOtherTopic({ topicId }: RawRecord): boolean {
+    return topicId !== undefined && topicId !== this.#topicId
   }
 
   #read(raw: RawRecord): QueuedRecord | undefined {

@@ -80,6 +80,7 @@ export interface Change<V> {
 
 export interface RawRecord {
   readonly topic: string
+  readonly topicId?: string | undefined
   readonly partition: number
   readonly offset: number
   readonly timestamp: number

@@ -13,6 +13,7 @@ import {
   partitionKey,
   type Serializer
 } from '@odradek/client'
+import { DELETE_RECORDS_BY_ID } from '@odradek/client/offsets'
 import { MetricsSnapshot, worldOf } from '@odradek/client/world'
 import { ErrorCode } from '@odradek/protocol'
 import { type World, warnOfNames } from '@odradek/world'
@@ -39,7 +40,7 @@ import type { ReadOnlyKeyValueStore, ValueAndTimestamp } from '../state/key-valu
 import { withHeaders, withoutHeaders } from '../state/plain-values.ts'
 import type { ReadOnlySessionStore } from '../state/session-store.ts'
 import type { ReadOnlyWindowStore } from '../state/window-store.ts'
-import type { OffsetToCommit } from '../thread/record-collector.ts'
+import type { CommittedOffset } from '../thread/record-collector.ts'
 import { StreamThread, type ThreadHost } from '../thread/stream-thread.ts'
 import { reconcileUnloggedData, rejectEnabledLogging } from '../thread/unlogged-stores.ts'
 import { requireExplicitNames } from '../topology/explicit-names.ts'
@@ -116,7 +117,7 @@ export class KafkaStreams implements AsyncDisposable {
   readonly #fills: StoreFill[] = []
   readonly #started = new WeakSet<Processor>()
   /** Committed offsets of repartition topics since the last purge. */
-  readonly #purgeable = new Map<string, OffsetToCommit>()
+  readonly #purgeable = new Map<string, CommittedOffset>()
   #changelogTopics: ReadonlyMap<string, ChangelogTopic> | undefined
   #processId: string
   #failedThreadCount = 0
@@ -622,8 +623,8 @@ export class KafkaStreams implements AsyncDisposable {
     this.#fail(error)
   }
 
-  /** Repartition topics have no retention limit, so processed records are deleted. */
-  #purge(offsets: readonly OffsetToCommit[]): void {
+  /** Repartition topics have no retention limit, so processed records are deleted, but not from a recreated topic. */
+  #purge(offsets: readonly CommittedOffset[]): void {
     const { settings } = this.#options
     const { builder } = this.#topology
     const now = this.#world.clock.monotonicMs()
@@ -635,15 +636,13 @@ export class KafkaStreams implements AsyncDisposable {
     }
     if (now < this.#nextPurgeMs || this.#purgeable.size === 0) return
     this.#nextPurgeMs = now + settings['repartition.purge.interval.ms']
-    const before = [...this.#purgeable.values()].map(({ topic, partition, offset }) => ({
-      topic,
-      partition,
-      beforeOffset: offset
-    }))
+    for (const [topicId, own] of Map.groupBy(this.#purgeable.values(), (each) => each.topicId)) {
+      const before = own.map(({ topic, partition, offset }) => ({ topic, partition, beforeOffset: offset }))
+      this.#admin[DELETE_RECORDS_BY_ID](before, topicId).catch((error) =>
+        this.#warn('Processed records of repartition topics were not deleted', error)
+      )
+    }
     this.#purgeable.clear()
-    this.#admin
-      .deleteRecords(before)
-      .catch((error) => this.#warn('Processed records of repartition topics were not deleted', error))
   }
 
   /** Logs errors from a user callback, which must not leave the application running without its thread. */

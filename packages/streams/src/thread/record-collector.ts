@@ -362,3 +362,6 @@ export class RecordCollector {
     })
   }
 }
+
+/** With the id of the topic that the offset belongs to, if that is known. */
+export type CommittedOffset = OffsetToCommit & { readonly topicId: string | undefined }

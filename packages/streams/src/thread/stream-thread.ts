@@ -5,7 +5,7 @@
 import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import { HAS_LOST_PARTITIONS, type WorkTracker, workTracker } from '@odradek/client/health'
-import { RenewalTimer } from '@odradek/client/offsets'
+import { findReadTopicIds, RenewalTimer } from '@odradek/client/offsets'
 import { ErrorCode } from '@odradek/protocol'
 import { untilAborted } from '@odradek/world'
 import type { MemberHost } from '../assignment/group-member.ts'
@@ -16,7 +16,13 @@ import { type StreamTask, sourceFor } from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
-import { isRecoverable, memberLost, type OffsetToCommit, RecordCollector } from './record-collector.ts'
+import {
+  type CommittedOffset,
+  isRecoverable,
+  memberLost,
+  type OffsetToCommit,
+  RecordCollector
+} from './record-collector.ts'
 import { findRepartitionLoss } from './repartition-losses.ts'
 import { RetryTimeout } from './retry-timeout.ts'
 import { SinkPartitions } from './sink-partitions.ts'
@@ -36,7 +42,7 @@ export interface ThreadHost extends MemberHost {
   isInTransaction(): boolean
   /** Called when tasks were assigned, revoked or restored. */
   onChange(): void
-  onCommitted(offsets: readonly OffsetToCommit[]): void
+  onCommitted(offsets: readonly CommittedOffset[]): void
   /** Called when the loop has exited with an error. */
   onFailure(thread: StreamThread, error: unknown): void
 }
@@ -417,6 +423,8 @@ export class StreamThread {
     const offsets = await this.#offsetsToCommit(running)
     if (!canCommit(this.#state)) return
 
+    const group = this.#consumer.groupMetadata()
+    const identified = offsets.map((each) => ({ ...each, topicId: findReadTopicIds(group, [each]).at(0)?.[1] }))
     const isCommitted = await this.#commitOffsets(offsets)
     if (isCommitted)
       await this.#tasks.committed(running, { collector: this.#collector, consumer: this.#consumer, isRoutine })
@@ -434,7 +442,7 @@ export class StreamThread {
       const restart = this.#restartOffsets.get(key)
       if (restart !== undefined) restart.offset = offset
     }
-    this.#host.onCommitted(offsets)
+    this.#host.onCommitted(identified)
 
     // Progress resets the `task.timeout.ms` timer. A commit without offsets counts as progress only if no work is
     // waiting.

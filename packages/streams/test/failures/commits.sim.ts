@@ -698,3 +698,25 @@ scenario(
   },
   TWO_PARTITIONS
 )
+
+scenario(
+  'a purge deletes no record from the successor of a repartition topic',
+  async (app, cluster) => {
+    const topic = 'app-r-repartition'
+    await app.start({ ...CLASSIC, repartitionPurgeIntervalMs: 1000 }, withRepartition())
+
+    let isRefilled = false
+    cluster.before('DeleteRecords', async () => {
+      cluster.inject('OffsetCommit', { error: 'REBALANCE_IN_PROGRESS' })
+      await cluster.admin.deleteTopics([topic])
+      await cluster.admin.createTopics([{ name: topic, numPartitions: 2 }])
+      await app.send('cde', topic)
+      isRefilled = true
+    })
+    await app.send('ab')
+    await cluster.until(() => isRefilled)
+    await cluster.sleep(3000)
+    assert.deepEqual(await cluster.values(topic), ['c', 'd', 'e'])
+  },
+  TWO_PARTITIONS
+)

@@ -69,4 +69,17 @@ test('the offset to commit passes markers and skipped records, but no record tha
 
   queues.add({ ...input, offset: 0, timestamp: 30, key: null, value: null, headers: [] })
   assert.equal(offsetAt(50), '0@20', 'the first record of a recreated topic is still queued')
+  queues.take()
+
+  for (const [topicId, offset] of [
+    ['old', 7],
+    ['old', 8],
+    ['new', 0]
+  ] as const)
+    queues.add({ ...input, topicId, offset, timestamp: 30, key: null, value: null, headers: [] })
+  queues.take()
+  assert.equal(offsetAt(1), '0@30', 'a queued record of a deleted topic is no progress in its successor')
+  queues.take()
+  queues.take()
+  assert.equal(offsetAt(1), '1@30')
 })

@@ -45,6 +45,8 @@ export class PartitionState {
   position: Position = { offset: -1, epoch: -1 }
   /** The topic id of the position, where it is known: a recreated topic has another id. */
   topicId: Uuid | undefined
+  /** The last position in a deleted topic of this name, until the application gets a record of its successor. */
+  deletedPosition: { readonly topicId: Uuid; readonly offset: number } | undefined
   /** The next offset to fetch; it is ahead of `position` by the buffered records. */
   fetchOffset = -1
   bufferedBytes = 0
@@ -220,6 +222,16 @@ export class PartitionState {
   get finishedOffset(): number | undefined {
     if (!this.hasPosition) return undefined
     return this.unfinished.first ?? this.deliveredOffset
+  }
+
+  /**
+   * Returns the id of the deleted topic if `offset` belongs to it. A handler that ran during the recreation commits the
+   * offset of its record, which would skip records of the successor.
+   */
+  findDeletedTopicId(offset: number): Uuid | undefined {
+    const deleted = this.deletedPosition
+    if (deleted === undefined || offset > deleted.offset) return undefined
+    return offset > (this.finishedOffset ?? 0) ? deleted.topicId : undefined
   }
 
   /** The offset after the last delivered record. */

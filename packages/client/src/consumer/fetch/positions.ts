@@ -145,6 +145,8 @@ export class Positions {
     if (state.topicId === undefined || topicId === undefined || topicId === state.topicId) return
     const message = `${state.topic} was deleted and recreated: the earlier records of ${state.key} are gone`
     warnAsConsumer(cluster, message)
+    const offset = Math.max(state.position.offset, state.deletedPosition?.offset ?? 0)
+    state.deletedPosition = { topicId: state.topicId, offset }
     state.validatedEpoch = -1
     if (resetStrategyFor(state.topic) === undefined) state.forgetPosition()
     else state.requestReset({ kind: 'earliest' })
@@ -246,6 +248,8 @@ export class Positions {
     else {
       state.retryAtMs = cluster.world.clock.monotonicMs() + cluster.backoff.initialMs
       this.#withoutOffset.add(state)
+      // The error asks for a commit, which is meant for the current topic.
+      state.deletedPosition = undefined
       const message = `${state.key} has no committed offset and auto.offset.reset is none: commit or seek to one`
       onError(
         new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: 'NO_OFFSET_FOR_PARTITION', message, retriable: false }),

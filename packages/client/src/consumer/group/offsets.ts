@@ -31,7 +31,7 @@ export interface OffsetStoreOptions {
   /** Called when the group does not recognize this member, or has fenced its epoch. */
   readonly onFenced: (error: KafkaError) => void
   /** The id of the topic that the offsets belong to; undefined when it is unknown. */
-  readonly findTopicId: (partition: TopicPartition) => Uuid | undefined
+  readonly findTopicId: (offset: TopicPartitionOffset) => Uuid | undefined
 }
 
 export interface CommitOptions extends CallOptions {

@@ -371,6 +371,7 @@ class Runner<K, V> {
 
     for (const { lane, state } of batch) {
       lane.works.shift()
+      state.deletedPosition = undefined
       this.#backlog.add(state, -1)
     }
     const lanes = new Set(batch.map(({ lane }) => lane))
@@ -481,6 +482,7 @@ class Runner<K, V> {
       const signal = isResumed
         ? AbortSignal.any([this.#signals.next(state), this.#stopResumed.signal])
         : this.#signals.next(state)
+      state.deletedPosition = undefined
       const original = this.#usesRecordsAgain ? copyRecord(record) : record
       try {
         try {

@@ -217,6 +217,7 @@ export class RecordStream<K = Buffer, V = Buffer>
 
   #deliver(pulled: Pulled<K, V>): IteratorYieldResult<ConsumerRecord<K, V>> {
     this.#current = pulled
+    pulled.state.deletedPosition = undefined
     this.#isCurrentAcknowledged = false
     this.#engine.closing.onLoopRecord('received')
     return { done: false, value: pulled.record }
@@ -326,8 +327,8 @@ export class RecordStream<K = Buffer, V = Buffer>
 
   /**
    * Drops undelivered records, so that other members read them. During a rebalance, the reader is inside `next`, so its
-   * last record is finished, or inside a poll of the loop body, which cannot end before the rebalance. During `close`, the reader may still be handling a record, which is finished when the
-   * reader returns.
+   * last record is finished, or inside a poll of the loop body, which cannot end before the rebalance. During `close`,
+   * the reader may still be handling a record, which is finished when the reader returns.
    */
   async #drain(states: readonly PartitionState[], limitMs: number): Promise<void> {
     const gone = new Set(states)
