@@ -274,3 +274,19 @@ for (const groupProtocol of ['consumer', 'classic'] as const)
       await Promise.all([slow.close(), other.close(), looping, running])
       assert.deepEqual(machine.warnings, [])
     }))
+
+test('a listener that commits during the poll of a loop body omits the record that the body is handling', () =>
+  withBacklog(async (application) => {
+    const rebalances = { groupProtocol: 'classic', partitionAssignmentStrategy: ['range'] } as const
+    const consumer = application.kafka.consumer({ ...GROUP, ...rebalances, enableAutoCommit: false })
+    const commits: Promise<void>[] = []
+    const onRevoked = () => commits[commits.push(consumer.commitSync()) - 1]
+    for await (const record of consumer.stream('a', { listener: { onRevoked } })) {
+      consumer.pause(consumer.assignment())
+      consumer.enforceRebalance()
+      while (commits.length === 0) await consumer.poll(100)
+      await commits[0]
+      assert.equal(await application.committed(record), 0)
+      break
+    }
+  }))

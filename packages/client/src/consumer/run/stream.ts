@@ -78,7 +78,8 @@ export class RecordStream<K = Buffer, V = Buffer>
     releaseUndelivered: () => this.#releaseUndelivered(),
     admitPoll: (hasPaused) => this.#admitPoll(hasPaused),
     finishPolledRecord: () => {
-      if (this.#isBodyPolling) this.#finishRecord(this.#current)
+      // A rebalance listener commits during the poll, while the body is still working.
+      if (this.#isBodyPolling && !this.#engine.slot.isBusy) this.#finishRecord(this.#current)
     }
   }
 
