@@ -179,7 +179,7 @@ export const offsetMutants: readonly Mutant[] = [
     breaks: 'G2',
     file: 'packages/client/src/consumer/assignment.ts',
     edits: [['state?.findDeletedTopicId(committed.offset) ?? ', '']],
-    killedBy: { file: CONSUMER, title: 'stream commits no offset of a record whose topic was recreated' }
+    killedBy: { file: CONSUMER, title: 'commits no offset of a record whose topic was recreated' }
   },
   {
     name: 'offsets: a queued record of a deleted topic counts as progress',

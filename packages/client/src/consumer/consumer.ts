@@ -281,10 +281,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
       // Commits stop at the first record of each range until the iteration has passed it. A partition may have several
       // ranges, and the program may leave its loop between them.
-      for (const { state, from } of taken) {
-        state.unfinished.add(records[from].offset)
-        state.deletedPosition = undefined
-      }
+      for (const { state, from } of taken) state.onPolled(records[from].offset)
       const result = new ConsumerRecords(records, taken, this.#assignment.takeSkipped())
       if (records.length > 0) this.#watchPoll(records[0], result)
       return result

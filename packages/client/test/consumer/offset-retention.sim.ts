@@ -249,6 +249,20 @@ for (const [name, readWith] of Object.entries(READERS))
     await Promise.allSettled([consumer.close(), reading])
   })
 
+scenario('a transaction fails if one of its offsets belongs to a deleted topic', async (app) => {
+  await app.fill(QUIET, 3)
+  const consumer = create(app, { ...MANUAL, autoOffsetReset: 'earliest' })
+  consumer.assign([BUSY, QUIET])
+  await read(app, consumer)
+  await recreate(app)
+  await read(app, consumer, 3000)
+  const offsets = [QUIET, BUSY].map((each) => ({ ...each, offset: each === QUIET ? 3 : 0 }))
+  const producer = app.kafka.producer({ transactionalId: 't' })
+  const committing = producer.transaction(({ sendOffsets }) => sendOffsets(offsets, consumer.groupMetadata()))
+  await assert.rejects(committing, { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
+  assert.equal(await app.committed(QUIET), undefined)
+})
+
 scenario('a commit that is meant for a recreated topic is stored before its first record is read', async (app) => {
   await app.fill(QUIET, 3)
   const consumer = create(app, { ...MANUAL, autoOffsetReset: 'earliest' })

@@ -234,6 +234,12 @@ export class PartitionState {
     return offset > (this.finishedOffset ?? 0) ? deleted.topicId : undefined
   }
 
+  /** Notes that a poll has returned a range of records that starts at `offset`. */
+  onPolled(offset: number): void {
+    this.unfinished.add(offset)
+    this.deletedPosition = undefined
+  }
+
   /** The offset after the last delivered record. */
   get deliveredOffset(): number {
     return (this.loadingFrom ?? this.position).offset
