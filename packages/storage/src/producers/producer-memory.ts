@@ -2,7 +2,7 @@
 // producer.id.expiration.ms. Producers that wrote in the last ten minutes are kept, so that any future leader detects
 // their retries as duplicates. If that is not enough, a leader rejects new producers, starting with owners that have
 // added many. Replicated and stored batches are never rejected. The age of a loaded or late-copied batch is unknown, so
-// at the limit a replica keeps only the latest of those producers whose timestamps are old.
+// near the limit a replica keeps only the latest of those producers whose timestamps are old.
 import { Lru } from '@odradek/base'
 import { ErrorCode, type RecordBatch } from '@odradek/protocol'
 import type { World } from '@odradek/world'
@@ -14,7 +14,7 @@ const IDLE_MS = 10 * 60_000
 const PARTITION_PRODUCERS_MAX = 50_000
 /** Above this fraction of a limit, idle producers expire early and each owner has a quota. */
 const SCARCE_SHARE = 0.8
-/** The fraction of a limit that remains for producers of unknown age, once they have reached it. */
+/** The fraction of a limit that remains for producers of unknown age, once ids have become scarce. */
 const TRIMMED_SHARE = 0.5
 /** A log that is loaded after others have used up the limit still keeps this many. */
 const LOADED_PRODUCERS_MIN = 16
@@ -125,7 +125,7 @@ export class ProducerMemory {
     }
   }
 
-  /** Expires idle producers. If a limit is still reached, drops producers of unknown age too. */
+  /** Expires idle producers. If ids are still scarce, drops producers of unknown age too. */
   #shrink(producers: ProducerState, { keptShare, now }: { keptShare: number; now: number }): void {
     const { size } = producers
     const last = this.#searches.get(producers)
@@ -146,6 +146,7 @@ export class ProducerMemory {
   }
 }
 
+/** Trimming begins together with the owners' quotas, so that producers of unknown age cause no rejection. */
 function shareToKeep(count: number, limit: number): number {
-  return count < limit ? 1 : (limit * TRIMMED_SHARE) / count
+  return count < limit * SCARCE_SHARE ? 1 : (limit * TRIMMED_SHARE) / count
 }

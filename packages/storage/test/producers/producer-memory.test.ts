@@ -155,3 +155,22 @@ test('a replica that copies or recovers old records keeps the latest producers, 
   assert.ok(loaded.state.producers.size <= 80)
   assert.equal(send(loaded, 999).duplicate, true)
 })
+
+test('idle producers of a loaded log make room before any new producer is rejected', async (t) => {
+  const { world, clock, manager, log, send } = await startNode(t)
+  for (let id = 0; id < 75; id++) {
+    send(log, id)
+    clock.now += MINUTE_MS
+  }
+  send(log, 0, { baseSequence: 1 })
+  await manager.shutdown({ clean: true })
+
+  const again = await openManager(world, { producersMax: () => 100 })
+  t.after(() => again.shutdown({ clean: false }))
+  const loaded = again.get(log.topicPartition) ?? assert.fail()
+  for (let id = 100; id < 130; id++) {
+    clock.now += 2000
+    assert.equal(send(loaded, id).errorCode, NONE, `producer ${id}`)
+  }
+  assert.equal(send(loaded, 0, { baseSequence: 1 }).duplicate, true)
+})
