@@ -109,7 +109,7 @@ export class BrokerInProcess implements EmbeddedBroker {
     this.#options = options
     this.#id = options.id
     this.#port = options.port
-    this.#memory = options.dataDir === undefined ? createMemoryDisk() : undefined
+    this.#memory = options.dataDir === undefined ? createMemoryDisk({}, () => options.clock.now()) : undefined
     this.faults = new RequestFaults(options.clock)
   }
 

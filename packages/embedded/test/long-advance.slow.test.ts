@@ -66,3 +66,18 @@ test("tomorrow's job reaches a running worker in its first delivery, and retenti
   const [latest] = (await admin.listOffsets([{ topic: 'reminders', partition: 0, spec: 'latest' }])).values()
   assert.equal(latest.leaderEpoch, 0, 'the broker was never fenced')
 })
+
+test('a retry is stored once if the broker restarts after its clock was advanced', async () => {
+  await using broker = await startKafka({ topics: ['orders'] })
+  await broker.clock.advance(2 * DAY_MS)
+  await using kafka = new Kafka({ brokers: broker.bootstrapServers, logger: {} })
+  const producer = kafka.producer()
+  await producer.send('orders', { value: 'first' })
+
+  const lost = broker.inject('Produce', { close: 'after', excludeServices: true })
+  const sent = producer.send('orders', { value: 'second' })
+  await eventually(() => assert.ok(lost.count > 0))
+  await broker.stop()
+  await broker.start()
+  assert.equal((await sent).offset, 1)
+})
