@@ -1,8 +1,17 @@
 // A producer without transaction version 2, whose requests the network holds until it has closed their connections,
 // repeated them and begun further transactions. Every call must succeed, and exactly the committed records are visible.
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { sweepSeeds } from '@odradek/testkit'
+import {
+  AddOffsetsToTxnRequest,
+  AddOffsetsToTxnResponse,
+  EndTxnRequest,
+  EndTxnResponse,
+  ErrorCode
+} from '@odradek/protocol'
+import { simulate, sweepSeeds } from '@odradek/testkit'
+import { SimClient } from '@odradek/testkit/client'
 import { readLog } from '@odradek/testkit/delivery'
 import { sleep } from '@odradek/world'
 import { hostOf, PORT, SimCluster } from '../sim-cluster.ts'
@@ -73,3 +82,32 @@ sweepSeeds(
     assert.ok(coordinator.lateRequests > 0, 'no request has arrived late')
   }
 )
+
+test('another process commits with the same id and epoch, and a rejected commit succeeds when it is repeated', async () => {
+  await simulate({ seed: 'recovery' }, async (sim) => {
+    const settings = { ...SETTINGS, 'min.insync.replicas': '1' }
+    const cluster = await SimCluster.start(sim, { brokers: 1, replicationFactor: 1, settings })
+    const { world } = sim.node('job')
+    const connect = () => SimClient.connect(world, hostOf(1), PORT)
+
+    async function recover(): Promise<number[]> {
+      await using kafka = new Kafka({ brokers: [`${hostOf(1)}:${PORT}`], world })
+      await kafka.producer({ transactionalId: 'sink' }).initTransactions()
+      const { coordinator } = cluster.brokers[0].server?.transactions ?? assert.fail('the broker has stopped')
+      const { producerId, producerEpoch } = coordinator.describe(['sink']).transactionStates?.[0] ?? assert.fail()
+      const producer = { transactionalId: 'sink', producerId, producerEpoch }
+      const commit = async (client: SimClient) =>
+        (await client.request(EndTxnRequest, EndTxnResponse, 3, { ...producer, committed: true })).errorCode
+
+      const writer = await connect()
+      await writer.request(AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, 3, { ...producer, groupId: 'job' })
+      await sleep(world, 10_000)
+      const recovered = await commit(await connect())
+      await sleep(world, 1_000)
+      return [recovered, await commit(writer), await commit(writer)]
+    }
+
+    const { NONE, COORDINATOR_LOAD_IN_PROGRESS } = ErrorCode
+    assert.deepEqual(await sim.complete(recover()), [NONE, COORDINATOR_LOAD_IN_PROGRESS, NONE])
+  })
+})

@@ -177,3 +177,13 @@ test('a range that ends with a gap is cleaned once', async () => {
     assert.deepEqual([node.passCount(), node.log().state.cleanedOffset], [1, 10])
   })
 })
+
+test('a segment that the cleaner has closed stays closed after a crash', async () => {
+  await simulate({ seed: 'closed' }, async (sim) => {
+    await using node = await start(sim)
+    await node.put('alice', null)
+    await sim.advance(LAG_MS + PASS_MS)
+    await node.restart(false)
+    assert.equal(node.log().state.activeSegment.baseOffset, 1)
+  })
+})

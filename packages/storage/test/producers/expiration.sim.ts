@@ -64,19 +64,23 @@ test('a copy of a compacted log accepts a sequence that follows removed batches,
     { baseSequence: 5, producerEpoch: 1, idleMs: DAY_MS, compactedOffset: 9, isAccepted: true },
     { baseSequence: 10, idleMs: DAY_MS, compactedOffset: 9, isAccepted: false },
     { baseSequence: 9, idleMs: DAY_MS - 1, compactedOffset: 9, isAccepted: false },
-    { baseSequence: 2, idleMs: DAY_MS, compactedOffset: 0, isAccepted: false }
+    { baseSequence: 2, idleMs: DAY_MS, compactedOffset: 0, isAccepted: false },
+    { baseSequence: 9, idleMs: DAY_MS, compactedOffset: 9, isBacklog: false, isAccepted: false },
+    { baseSequence: 9, idleMs: DAY_MS, compactedOffset: 9, lowestSequence: 8, isAccepted: false }
   ]
-  for (const [partition, { baseSequence, producerEpoch = 0, idleMs, compactedOffset, isAccepted }] of cases.entries()) {
+  for (const [partition, { baseSequence, idleMs, compactedOffset, isAccepted, ...optional }] of cases.entries()) {
+    const { producerEpoch = 0, isBacklog = true, lowestSequence = baseSequence } = optional
     const log = await createLog(manager, logConfig({ isCompact: true }), 'topic', partition)
     const now = NOW + idleMs
     const survivor = batchOf([{ key: 'a', value: '1' }], { producerId: 1, producerEpoch: 0, baseSequence: 0 })
     const later = batchOf([{ key: 'b', value: '1' }])
     later.writeBigInt64BE(20n)
-    log.append(Buffer.concat([survivor, later]), { origin: 'replication', isBacklog: true, leaderEpoch: 0, now })
+    log.append(Buffer.concat([survivor, later]), { origin: 'replication', isBacklog, leaderEpoch: 0, now })
     log.state.setSuccessors({ ...NO_SUCCESSORS, endOffset: compactedOffset })
 
     const next = batchOf([{ key: 'a', value: '2' }], { producerId: 1, producerEpoch, baseSequence })
-    const { errorCode } = log.append(next, { origin: 'client', leaderEpoch: 0, now })
+    const verification = { supportsEpochBump: false, lowestSequence }
+    const { errorCode } = log.append(next, { origin: 'client', leaderEpoch: 0, now, verification })
     assert.equal(errorCode, isAccepted ? ErrorCode.NONE : ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, `case ${partition}`)
     await settle(log)
   }

@@ -159,7 +159,7 @@ test('a replica that copies or recovers old records keeps the latest producers, 
 test('idle producers of a loaded log make room before any new producer is rejected', async (t) => {
   const { world, clock, manager, log, send } = await startNode(t)
   for (let id = 0; id < 75; id++) {
-    send(log, id)
+    send(log, id, { isTransactional: id === 1 })
     clock.now += MINUTE_MS
   }
   send(log, 0, { baseSequence: 1 })
@@ -173,4 +173,5 @@ test('idle producers of a loaded log make room before any new producer is reject
     assert.equal(send(loaded, id).errorCode, NONE, `producer ${id}`)
   }
   assert.equal(send(loaded, 0, { baseSequence: 1 }).duplicate, true)
+  assert.ok(loaded.state.producers.entry(1), 'an open transaction stays')
 })
