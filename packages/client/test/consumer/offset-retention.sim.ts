@@ -348,6 +348,20 @@ scenario('a group that has not committed yet warns about an added partition too'
   assert.deepEqual(skips(app), ['3 in a-2'])
 })
 
+scenario('the warning about a recreated topic has the range that the group skips', async (app) => {
+  const consumer = create(app, { ...MANUAL, metadataMaxAgeMs: 1000 })
+  consumer.assign([BUSY])
+  await read(app, consumer)
+  await recreate(app)
+  await app.fill(QUIET, 3)
+  await read(app, consumer, 3000)
+  await setOffsets(app, 0, [BUSY])
+  await pass(app, HOUR_MS)
+  consumer.assign([BUSY, QUIET])
+  await read(app, consumer)
+  assert.ok(app.machine.warnings.some((warning) => warning.includes('-t a:1 --to 0.')))
+})
+
 scenario('the warning about a partition without an offset advises no replay of its history', async (app) => {
   await app.fill(QUIET, 5)
   await setOffsets(app, 0, [BUSY])

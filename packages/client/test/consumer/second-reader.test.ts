@@ -290,3 +290,17 @@ test('a listener that commits during the poll of a loop body omits the record th
       break
     }
   }))
+
+test('a poll in one loop body does not make a later body commit its own record', () =>
+  withReader({}, async ({ consumer, committed }) => {
+    for await (const { offset } of consumer.stream()) {
+      if (offset === 1) {
+        await consumer.commitSync()
+        assert.equal(await committed(), 1)
+        break
+      }
+      consumer.pause([FIRST])
+      await pollNothing(consumer, 1)
+      consumer.resume([FIRST])
+    }
+  }))
