@@ -3,6 +3,51 @@ import type { MutantsBySimulation } from './mutant.ts'
 export const tieredMutants: MutantsBySimulation = {
   'test/cluster/tiered/tiered-compacted.sim.ts': [
     {
+      name: 'tiered after compaction: readers use an unfinished second upload',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/metadata/compacted-range.ts',
+      edits: [['rank(b) - rank(a) || ', '']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'readers ignore a second upload'
+      }
+    },
+    {
+      name: 'tiered after compaction: a superseded copy stands in for a lost one',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/metadata/compacted-range.ts',
+      edits: [['all.length < 2 ||', 'true ||']],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'an older copy does not stand in'
+      }
+    },
+    {
+      name: 'tiered after compaction: a short replica replaces a lost copy',
+      breaks: 'O4',
+      file: 'packages/broker/src/remote/copy/segment-offload.ts',
+      edits: [
+        [
+          'if (local.baseOffset >= compactedOffset) return',
+          'if (local.baseOffset >= compactedOffset || state.logEndOffset < storedOffset) return'
+        ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
+        title: 'a replica that ends before the tombstones'
+      }
+    },
+    {
+      name: 'tiered after compaction: a new replica skips compacted segments',
+      breaks: 'O4',
+      file: 'packages/broker/src/handlers/02-list-offsets.ts',
+      edits: [['request.replicaId >= 0 &&', 'false &&']],
+      killedBy: {
+        file: 'test/cluster/tiered/tiered-compacted.sim.ts',
+        title: 'a new replica does not begin among'
+      }
+    },
+    {
       name: 'tiered after compaction: a replica uploads what another has compacted away',
       breaks: 'O4',
       file: 'packages/broker/src/remote/verify/copy-checks.ts',

@@ -33,7 +33,7 @@ export class Writer {
   async change(): Promise<void> {
     const keys = [...this.table.keys()].filter((key) => key.startsWith('key'))
     const isDeletion = keys.length > 0 && this.#random.below(2) === 0
-    await this.#put(isDeletion ? [this.#random.pick(keys), null] : [`key ${++this.#count}`, 'value'])
+    await this.put(isDeletion ? [this.#random.pick(keys), null] : [`key ${++this.#count}`, 'value'])
   }
 
   async beginTransaction(): Promise<void> {
@@ -55,12 +55,12 @@ export class Writer {
   /** Each round rolls a segment, and lets the cleaners pass over the ones before. */
   async clean(rounds: number): Promise<void> {
     for (let round = 0; round < rounds; round++) {
-      await this.#put(['filler', `value ${++this.#count}`])
+      await this.put(['filler', `value ${++this.#count}`])
       await this.#steps.cluster.sim.advance(400)
     }
   }
 
-  async #put(change: Change): Promise<void> {
+  async put(change: Change): Promise<void> {
     const [key, value] = change
     await this.#append((timestamp) => encodeBatch({ timestamp, records: [{ key, value }] }), 'client')
     apply(this.table, [change])

@@ -10,15 +10,15 @@ import { apply, Writer } from '../copies/table-writer.ts'
 import { ORDERS } from '../incident.ts'
 import { SimCluster } from '../sim-cluster.ts'
 import { TIERED_SETTINGS } from './requests.ts'
-import { TieredIncident, tieredIncident } from './tiered-incident.ts'
+import { deleteRecords, TieredIncident, tieredIncident } from './tiered-incident.ts'
 
 const DAY_MS = 86_400_000
 const BROKERS = [1, 2, 3]
 
 /** Reads as a read_committed consumer does. There is only one transactional producer. */
-async function readTable(client: SimClient, endOffset: number): Promise<Map<string, string>> {
+async function readTable(client: SimClient, startOffset: number, endOffset: number): Promise<Map<string, string>> {
   const table = new Map<string, string>()
-  for (let fetchOffset = 0, emptyCount = 0; fetchOffset < endOffset; ) {
+  for (let fetchOffset = startOffset, emptyCount = 0; fetchOffset < endOffset; ) {
     const topics = [{ topic: ORDERS, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000 }] }]
     const request = { maxWaitMs: 200, minBytes: 1, isolationLevel: 1, topics }
     const [fetched] = (await client.request(FetchRequest, FetchResponse, 12, request)).responses[0].partitions
@@ -45,10 +45,10 @@ async function readTable(client: SimClient, endOffset: number): Promise<Map<stri
 }
 
 async function assertSameTables(steps: TieredIncident, writer: Writer): Promise<void> {
-  const { logEndOffset } = (await steps.leader()).log
+  const { logStartOffset, logEndOffset } = (await steps.leader()).log
   for (const id of steps.state().isr) {
     await steps.until(() => steps.replica(id)?.log.lastStableOffset === logEndOffset)
-    const table = await steps.ask(id, (client) => readTable(client, logEndOffset))
+    const table = await steps.ask(id, (client) => readTable(client, logStartOffset, logEndOffset))
     assert.deepEqual(table, writer.table, `O4: broker ${id} shows other keys than were committed`)
   }
 }
@@ -147,3 +147,83 @@ tieredIncident('a follower that must be copied again starts from the store', { b
   await steps.assertInSync([1, 2], 26)
   assert.equal(steps.log(2).logStartOffset, 0)
 })
+
+const BEGINS_LATE = {
+  brokers: 3,
+  settings: { 'follower.fetch.last.tiered.offset.enable': 'true', 'log.cleaner.backoff.ms': '200' }
+}
+
+tieredIncident(
+  'a new replica does not begin among the tombstones that its leader has removed',
+  BEGINS_LATE,
+  async (steps) => {
+    await steps.stop(1)
+    await steps.start(1, { 'log.cleaner.enable': 'false' })
+    const compacted = { 'cleanup.policy': 'compact', 'delete.retention.ms': '300', 'min.cleanable.dirty.ratio': '0' }
+    await steps.create([[1, 2]], { ...compacted, 'segment.ms': '200' })
+    const writer = new Writer(steps, steps.cluster.sim.prng.fork('keys'))
+    await writer.clean(1)
+    await writer.put(['deleted', 'value'])
+    await writer.clean(8)
+    await writer.put(['deleted', null])
+    await writer.clean(4)
+    for (const { node } of steps.cluster.servers) node.clockOffsetMs += 2 * DAY_MS
+    await writer.clean(3)
+    assert.ok(steps.log(2).state.removals.endOffset > 10)
+
+    // Broker 1 uploads the value, but not its tombstone.
+    await steps.configure('cleanup.policy', 'delete')
+    await deleteRecords(steps, ORDERS, 1)
+    await steps.configure('remote.storage.enable', 'true')
+    await steps.until(() => steps.log(1).state.copiedEndOffset > 1)
+    steps.store.conditions.isAway = true
+    await steps.configure('remote.log.copy.disable', 'true')
+    steps.store.conditions.isAway = false
+
+    for (const replicas of [[2], [2, 3], [3]]) {
+      await steps.reassign(replicas)
+      await steps.until(() => String(steps.state().isr.toSorted()) === String(replicas))
+    }
+    await assertSameTables(steps, writer)
+  }
+)
+
+const CLEANS = { brokers: 2, settings: { 'log.cleaner.backoff.ms': '200' } }
+
+tieredIncident(
+  'a lost copy that only an outdated replica has is reported, and can be given up',
+  CLEANS,
+  async (steps) => {
+    await steps.createTiered([1, 2], { 'remote.log.delete.on.disable': 'true', 'segment.ms': '200' })
+    await steps.until(() => steps.cluster.image.topic('__remote_log_metadata') !== undefined)
+    const compacted = { 'cleanup.policy': 'compact', 'delete.retention.ms': '300', 'min.cleanable.dirty.ratio': '0' }
+    for (const [name, value] of Object.entries({ 'remote.storage.enable': 'false', ...compacted }))
+      await steps.configure(name, value)
+    const writer = new Writer(steps, steps.cluster.sim.prng.fork('keys'))
+    await writer.put(['deleted', 'value'])
+    for (let index = 0; index < 20; index++) await writer.put([`key ${index}`, 'value'.repeat(20)])
+    await steps.stop(2)
+    await writer.put(['deleted', null])
+    await writer.clean(4)
+    for (const { node } of steps.cluster.servers) node.clockOffsetMs += 2 * DAY_MS
+    await writer.clean(3)
+    await steps.configure('cleanup.policy', 'delete')
+    await steps.configure('remote.storage.enable', 'true')
+    await steps.offloaded(1)
+
+    const { segment } = steps.storedAt(0)
+    steps.store.segments.delete(segment.segmentId)
+    await steps.start(2)
+    await steps.until(() => steps.logged(/may have deleted keys/).length > 0)
+    assert.ok(!steps.stored().includes(0))
+
+    await steps.configure('odradek.lost.records', `orders-0:0-${segment.endOffset}`, {
+      resourceType: 4,
+      resourceName: ''
+    })
+    await steps.cluster.sim.complete(steps.log(1).remote?.scrub() ?? assert.fail())
+    await steps.until(() => steps.state().isr.length === 2, 120_000)
+    for (let offset = 1; offset <= segment.endOffset; offset++) writer.table.delete(`key ${offset - 1}`)
+    await assertSameTables(steps, writer)
+  }
+)

@@ -16,6 +16,7 @@ import { UNREAD_READ_MS } from '../backlog/unread-records.ts'
 import { reportUnread } from '../backlog/unread-request.ts'
 import { missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
+import { compactedEndOffset } from '../remote/metadata/compacted-range.ts'
 import type { Partition } from '../replica/partition.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
@@ -174,7 +175,7 @@ async function searchOffset(
 ): Promise<PartitionResponse> {
   const { partitionIndex, timestamp } = wanted
   try {
-    const search = known ? Promise.resolve(known) : lookUp(partition, timestamp, readableEnd(partition, request))
+    const search = known ? Promise.resolve(known) : lookUp(partition, timestamp, request)
     const found = await (partition.log.remote === undefined ? search : withinRemoteTimeout(broker, request, search))
     if (found === undefined) return failed(partitionIndex, ErrorCode.REQUEST_TIMED_OUT)
     if (isUncertain && found === NOTHING && isTime(timestamp)) return failed(partitionIndex, unavailableCode(context))
@@ -252,13 +253,17 @@ function findKnown(partition: Partition, timestamp: number, end: number): Found 
   }
 }
 
-async function lookUp(partition: Partition, timestamp: number, end: number): Promise<Found> {
+async function lookUp(partition: Partition, timestamp: number, request: ListOffsetsRequest): Promise<Found> {
   const { log } = partition
+  const end = readableEnd(partition, request)
   switch (timestamp) {
     case LATEST_TIERED:
       return log.remote === undefined ? NOTHING : atOffset(partition, await log.remote.lastCopiedOffset())
     case EARLIEST_PENDING_UPLOAD:
       if (log.remote === undefined) return NOTHING
+      // A new replica would start here, and the copies before it may need tombstones that this log has removed.
+      if (request.replicaId >= 0 && compactedEndOffset(log.state) > log.localLogStartOffset)
+        return atOffset(partition, log.localLogStartOffset)
       return atOffset(partition, Math.max((await log.remote.lastCopiedOffset()) + 1, log.logStartOffset))
   }
   const records = log.remote ?? log

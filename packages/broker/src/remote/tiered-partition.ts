@@ -8,6 +8,7 @@ import { isObsolete, isUnwanted, retainedStartOffset, totalBytes } from './copy/
 import { SegmentCopier } from './copy/segment-copier.ts'
 import { SegmentOffload } from './copy/segment-offload.ts'
 import { buildStandIns } from './copy/stand-ins.ts'
+import { storedCompactedEnd } from './metadata/compacted-range.ts'
 import { copiedEndOffset, firstKnownOffset, spansFrom, subtract } from './metadata/lineage.ts'
 import type { RemoteSegments } from './metadata/remote-segments.ts'
 import { EpochAdoption } from './read/adopt-epochs.ts'
@@ -125,7 +126,10 @@ export class TieredPartition implements SegmentSource {
     await this.#review(closing)
   }
 
-  async giveUp(spans: readonly OffsetSpan[], isElsewhere: (span: OffsetSpan) => Promise<boolean>): Promise<void> {
+  async giveUp(
+    spans: readonly OffsetSpan[],
+    isElsewhere: (span: OffsetSpan, neededOffset?: number) => Promise<boolean>
+  ): Promise<void> {
     const { log, isLeader } = this.#partition
     const { copier, ending } = this.#role
     await this.refresh()
@@ -135,8 +139,9 @@ export class TieredPartition implements SegmentSource {
     }
     if (!isLeader) return
     await this.#review(ending.signal)
+    const neededOffset = storedCompactedEnd(this.#services.metadata.segments(this.id), log.state)
     for (const lost of this.#lost) {
-      if (subtract(lost, spans).length > 0 || (await isElsewhere(lost))) continue
+      if (subtract(lost, spans).length > 0 || (await isElsewhere(lost, neededOffset))) continue
       for await (const standIn of buildStandIns(this.#chunks, await this.refresh(), log, lost))
         await copier.copyStandIn(standIn)
       const message = `odradek.lost.records has given up offsets ${lost.startOffset} to ${lost.endOffset - 1} of ${log.name}`

@@ -266,10 +266,12 @@ export class Repairs {
   async #giveUpRemote(partition: Partition): Promise<void> {
     const { log } = partition
     // A replica is asked for the last offset only, because its local records are the newest ones.
-    const isElsewhere = async ({ endOffset }: OffsetSpan): Promise<boolean> => {
+    const isElsewhere = async ({ endOffset }: OffsetSpan, neededOffset = 0): Promise<boolean> => {
       const copies = this.#openCopies(partition)
+      const has = async (id: number, offset: number) => Boolean((await copies.fetch(id, offset))?.length)
       for (const id of copies.otherReplicas) {
-        if ((await copies.fetch(id, endOffset - 1))?.length) return true
+        if ((await has(id, endOffset - 1)) && (neededOffset <= endOffset || (await has(id, neededOffset - 1))))
+          return true
       }
       return false
     }

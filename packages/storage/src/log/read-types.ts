@@ -82,6 +82,9 @@ export interface RemoteRecords {
   offload(endOffset: number): void
   /** Checks that the remote segments exist. With `pace` it also reads those that local segments could replace. */
   scrub(pace?: (bytes: number) => Promise<void>): Promise<void>
-  /** Lets readers skip the lost offsets within `spans`, unless a replica has them. */
-  giveUp(spans: readonly OffsetSpan[], isElsewhere: (span: OffsetSpan) => Promise<boolean>): Promise<void>
+  /** Lets readers skip the lost offsets within `spans`, unless a replica has them and reaches `neededOffset`. */
+  giveUp(
+    spans: readonly OffsetSpan[],
+    isElsewhere: (span: OffsetSpan, neededOffset?: number) => Promise<boolean>
+  ): Promise<void>
 }

@@ -48,14 +48,14 @@ export class SegmentCopier {
   }
 
   /** Makes this replica's copies the latest ones, for its segments that end at or below `endOffset`. */
-  async supersede(endOffset: number): Promise<void> {
+  async supersede(endOffset: number, except?: Segment): Promise<void> {
     const { metadata, config } = this.#services
     const { state } = this.#log
     const { segments } = state
     for (const [index, local] of segments.slice(0, -1).entries()) {
       const startOffset = Math.max(local.baseOffset, state.logStartOffset)
       const span = { startOffset, endOffset: segments[index + 1].baseOffset }
-      if (span.endOffset > endOffset || span.endOffset <= startOffset) continue
+      if (local === except || span.endOffset > endOffset || span.endOffset <= startOffset) continue
       const copies = spansOver(metadata.segments(this.#partition), state, span).map(({ segment }) => segment)
       const latest = copies.sort(latestFirst).at(0)
       if (latest === undefined || !isCopyOf(latest, local, config.nodeId)) await this.copy(local)

@@ -5,7 +5,7 @@ import { assertDeletable, type DeletionGrounds, type OffsetSpan } from '@odradek
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { deleteOldSegments, findOffsetGaps, type PartitionLog, type Segment } from '@odradek/storage'
 import { exactBackoffMs } from '@odradek/world'
-import { compactedEndOffset, mayFollowCopies } from '../metadata/compacted-range.ts'
+import { compactedEndOffset, mayFollowCopies, storedCompactedEnd } from '../metadata/compacted-range.ts'
 import { copiedEndOffset, spanIn, spansFrom, spansOver, subtract } from '../metadata/lineage.ts'
 import type { RemoteServices } from '../remote-services.ts'
 import type { CopyChecks } from '../verify/copy-checks.ts'
@@ -199,9 +199,9 @@ export class SegmentOffload {
     const isCommitted = this.#span(local).endOffset <= Math.max(log.highWatermark, committedOffset)
     if (local === state.activeSegment || !isCommitted) throw new Error(`${lack}, whose segment is not complete yet`)
 
+    await this.#completeCompacted(local)
     logger.log('WARN', 'copyAgain', `${lack}, so this broker copies them`)
     await copier.copy(local)
-    await this.#completeCompacted(local)
 
     // The task waits for one interval anyway, so that the copies are 1, 2, 4 and more intervals apart.
     const intervalMs = config.get('remote.log.manager.task.interval.ms')
@@ -209,18 +209,31 @@ export class SegmentOffload {
     this.#backoffs.set(local, { count: count + 1, untilMs: world.clock.monotonicMs() + backoffMs })
   }
 
-  /** The records of a new copy need this replica's tombstones and markers, which the other copies may lack. */
+  /**
+   * The records of a new copy need this replica's tombstones and markers, which the other copies may lack. Those are
+   * uploaded first, because nothing is retried once the lost copy is replaced.
+   */
   async #completeCompacted(local: Segment): Promise<void> {
     const { log, partition, copier } = this.#replica
     const { state } = log
-    const compactedOffset = Math.max(
-      this.#services.metadata.segments(partition).compactedEndOffset,
-      compactedEndOffset(state)
-    )
-    const last = state.segments[state.segmentIndexFor(compactedOffset - 1)]
-    if (local.baseOffset >= compactedOffset || last === undefined || last === state.activeSegment) return
-    const { endOffset } = this.#span(last)
-    if (endOffset <= log.lastStableOffset) await copier.supersede(endOffset)
+    const segments = this.#services.metadata.segments(partition)
+    const storedOffset = storedCompactedEnd(segments, state)
+    const compactedOffset = Math.max(storedOffset, compactedEndOffset(state))
+    if (local.baseOffset >= compactedOffset) return
+    if (state.logEndOffset < storedOffset) {
+      const reason = `this replica ends before the compacted range does, at offset ${storedOffset}`
+      throw new Error(`${this.#describeLack(local)}, but ${reason}, so it may have deleted keys or aborted records`)
+    }
+
+    const findLast = (): Segment => state.segments[state.segmentIndexFor(compactedOffset - 1)]
+    await log.runTask(async () => {
+      if (log.isWritable && findLast() === state.activeSegment) log.roll(this.#services.world.clock.now())
+    })
+    const { endOffset } = this.#span(findLast())
+    const decidedOffset = Math.max(log.lastStableOffset, copiedEndOffset(segments, state))
+    if (findLast() !== state.activeSegment && endOffset <= decidedOffset) await copier.supersede(endOffset, local)
+    else if (local.baseOffset < storedOffset)
+      throw new Error(`${this.#describeLack(local)}, and the last compacted segment is not complete yet`)
   }
 
   /** Empty for a segment that has left the log. */

@@ -11,8 +11,8 @@ import {
 } from '@odradek/base'
 import { isRemoteLoss, type RemoteSegment, type TopicIdPartition } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
-import { latestFirst, trustedGapsEnd } from '../metadata/compacted-range.ts'
-import { type RemoteSpan, spanAt, spansOver, subtract } from '../metadata/lineage.ts'
+import { chooseCopies, currentSpansOver, latestFirst, trustedGapsEnd } from '../metadata/compacted-range.ts'
+import { type RemoteSpan, spanAt, subtract } from '../metadata/lineage.ts'
 import type { RemoteSegments } from '../metadata/remote-segments.ts'
 import type { SegmentChunks } from '../read/segment-chunks.ts'
 import type { RemoteServices } from '../remote-services.ts'
@@ -76,7 +76,7 @@ export class CopyChecks {
     this.#checked.onSuspicion()
   }
 
-  /** The span at `offset` that is most likely to be readable. Among compacted records, that of the latest copy. */
+  /** The span at `offset` that is most likely to be readable. Among compacted records, that of the chosen copy. */
   bestSpan(segments: RemoteSegments, offset: number): RemoteSpan | undefined {
     const { state } = this.#checked.log
     const span = spanAt(segments, state, offset)
@@ -84,14 +84,18 @@ export class CopyChecks {
     if (span === undefined || !(isCompacted || this.isDoubted(span.segment))) return span
     const doubt = ({ segment }: RemoteSpan): number =>
       Number(this.isDoubted(segment)) + Number(this.#isLost(segment.segmentId, offset))
-    const spans = spansOver(segments, state, single(offset))
-    if (isCompacted) spans.sort((a, b) => latestFirst(a.segment, b.segment))
+    const spans = currentSpansOver(segments, state, single(offset))
+    if (isCompacted && spans.length > 1) {
+      const [chosen] = chooseCopies(segments, state, offset)
+      const rank = ({ segment }: RemoteSpan): number => Number(segment !== chosen.segment)
+      spans.sort((a, b) => rank(a) - rank(b) || latestFirst(a.segment, b.segment))
+    }
     return spans.sort((a, b) => doubt(a) - doubt(b))[0]
   }
 
   /** The spans without a known fault that overlap `span`. */
   soundSpans(span: OffsetSpan): RemoteSpan[] {
-    const all = spansOver(this.#segments, this.#checked.log.state, span)
+    const all = currentSpansOver(this.#segments, this.#checked.log.state, span)
     return all.filter(({ segment }) => !this.#faults.has(segment.segmentId))
   }
 
@@ -99,7 +103,7 @@ export class CopyChecks {
   lostSpans(): OffsetSpan[] {
     const { state } = this.#checked.log
     const remote = { startOffset: state.logStartOffset, endOffset: state.localLogStartOffset }
-    const readable = spansOver(this.#segments, state, remote).flatMap((span) =>
+    const readable = currentSpansOver(this.#segments, state, remote).flatMap((span) =>
       subtract(span, this.#faults.get(span.segment.segmentId)?.lost ?? [])
     )
     return subtract(remote, readable)

@@ -1,7 +1,7 @@
 // Replicas that have compacted different parts of a log before it was tiered (O4).
 import assert from 'node:assert/strict'
 import { addSuccessors, NO_SUCCESSORS } from '@odradek/storage'
-import { ID, offsetsIn, type Replica, replicaTest } from '../replica.ts'
+import { away, before, ID, offsetsIn, type Replica, replicaTest } from '../replica.ts'
 
 /** Records that the log is compacted below `endOffset`, and lacks tombstones or markers below `removedOffset`. */
 function compact(
@@ -108,4 +108,40 @@ replicaTest('a replica that replaces a lost copy uploads its tombstones too', 'a
   replica.lose(0)
   assert.equal(await deleteLocal(replica, 4), 4)
   assert.deepEqual((await serve(replica)).offsets, [0, 1, 2, 3])
+})
+
+replicaTest('readers ignore a second upload that has not passed the first', 'a_|b|_c|d', async (replica) => {
+  await upload(compact(replica, { endOffset: 4, removedOffset: 4 }))
+  const peer = await replica.peer('av|b|tc|d')
+  await peer.copier.supersede(3)
+  assert.equal(await deleteLocal(replica, 5), 5)
+  assert.deepEqual((await serve(replica)).offsets, [0, 2, 4])
+})
+
+replicaTest('a replica that ends before the tombstones does not replace a lost copy', 'av|b|', async (replica) => {
+  await upload(compact(await replica.peer('a_|b|_c|d'), { endOffset: 4, removedOffset: 4 }))
+  await replica.metadata.catchUp(ID)
+  replica.lose(0)
+  await assert.rejects(replica.offload.secureAll(0), /may have deleted keys or aborted records/)
+  assert.equal(replica.listed, '0-1 2-2 3-4')
+})
+
+replicaTest('a lost copy is replaced only after the later tombstones are uploaded', 'av|b|tc|d', async (replica) => {
+  await upload(compact(await replica.peer('a_|b|_c|d'), { endOffset: 4, removedOffset: 4 }))
+  await replica.metadata.catchUp(ID)
+  replica.lose(0)
+  before(replica.storage, 'copySegment', away, 1)
+  await assert.rejects(deleteLocal(replica, 5), /away/)
+  assert.equal(await deleteLocal(replica, 5), 5)
+  assert.deepEqual((await serve(replica)).offsets, [0, 1, 2, 3, 4])
+})
+
+replicaTest('an older copy does not stand in for a lost one that was compacted', 'a_|b|_c|d', async (replica) => {
+  await replica.copyFromPeer('av|')
+  await upload(compact(replica, { endOffset: 4, removedOffset: 4 }))
+  replica.lose(replica.copies.findIndex(({ compaction }) => compaction !== undefined))
+  // The first round replaces the lost copy.
+  assert.equal(await deleteLocal(replica, 5), 0)
+  assert.equal(await deleteLocal(replica, 5), 5)
+  assert.deepEqual((await serve(replica)).offsets, [0, 2, 4])
 })
