@@ -77,3 +77,19 @@ tieredIncident(
     assert.deepEqual(steps.logged(/is not the store of/), [])
   }
 )
+
+tieredIncident(
+  'a loss is reported after tiering was switched off on a running broker',
+  { brokers: 2 },
+  async (steps) => {
+    await steps.createTiered([1, 2], { 'remote.log.delete.on.disable': 'true' })
+    await steps.write(25)
+    await steps.offloaded(1, 2)
+    await steps.configure('remote.storage.enable', 'false')
+    await steps.write(25)
+    await steps.stop(2)
+    await removeFiles(steps, 2, /orders-0\/0+20\./)
+    await steps.start(2)
+    await steps.until(() => steps.logged(/damaged at offsets 20 to 29/).length > 0)
+  }
+)

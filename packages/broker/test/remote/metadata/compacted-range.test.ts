@@ -145,3 +145,10 @@ replicaTest('an older copy does not stand in for a lost one that was compacted',
   assert.equal(await deleteLocal(replica, 5), 5)
   assert.deepEqual((await serve(replica)).offsets, [0, 2, 4])
 })
+
+replicaTest('a reader lists no aborted transaction whose marker it does not send', 'a_|_b|c|d', async (replica) => {
+  await upload(compact(replica, { endOffset: 5, removedOffset: 5 }))
+  await (await replica.peer('ax|Xb|c|d')).copier.supersede(4)
+  assert.equal(await deleteLocal(replica, 5), 5)
+  assert.deepEqual(await serve(replica), { offsets: [0, 3, 4], aborted: [] })
+})
