@@ -243,6 +243,16 @@ export const changelogMutants: readonly Mutant[] = [
     killedBy: { file: owners, title: 'a rewrite outlasts the expiry of its transactional id' }
   },
   {
+    name: 'a merge lets records bypass their repartition topic',
+    breaks: 'Optimization changes no result',
+    file: 'packages/streams/src/dsl/optimisation.ts',
+    edits: [['origins.length === 1 && ', '']],
+    killedBy: {
+      file: 'packages/streams/test/dsl/optimisation.sim.ts',
+      title: 'optimization does not change the results'
+    }
+  },
+  {
     name: 'a merged repartition topic drops the null keys of another branch',
     breaks: 'Optimization changes no result',
     file: 'packages/streams/src/dsl/optimisation.ts',

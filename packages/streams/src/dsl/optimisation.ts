@@ -61,8 +61,17 @@ function findUpwards(node: GraphNode, matches: (node: GraphNode) => boolean): Gr
   return undefined
 }
 
+/** A repartition topic that `merged` has replaced, and its former neighbours. */
+interface Replaced {
+  readonly node: GraphNode
+  readonly merged: GraphNode
+  readonly parent: GraphNode
+  readonly children: readonly GraphNode[]
+}
+
 /** Merges repartition topics for the same key. */
 function mergeRepartitions(graph: LogicalGraph): void {
+  const replaced: Replaced[] = []
   for (const [changer, repartitions] of repartitionsByKey(graph)) {
     if (repartitions.size === 0) continue
     const merged = mergedRepartition(graph, changer, [...repartitions])
@@ -72,16 +81,59 @@ function mergeRepartitions(graph: LogicalGraph): void {
       if (branch === undefined) continue
       merged.adopt(branch)
       changer.abandon(branch)
-      const parents = [...repartition.parents]
-      for (const child of repartition.children) {
-        for (const parent of parents) parent.adopt(child)
-      }
-      for (const parent of parents) parent.abandon(repartition)
-      for (const child of [...repartition.children]) repartition.abandon(child)
-      graph.topology.replaceCopartitioned(repartition.name, merged.name)
+      const [parent] = repartition.parents
+      const children = [...repartition.children]
+      moveChildren(children, repartition, parent)
+      parent.abandon(repartition)
+      replaced.push({ node: repartition, merged, parent, children })
     }
     changer.adopt(merged)
   }
+
+  // Topics are added last, so that they change no name. Ancestors come first, because their topics may suffice.
+  replaced.sort((a, b) => a.node.priority - b.node.priority)
+  for (const [parent, group] of Map.groupBy(replaced, (each) => each.parent)) {
+    const children = group.flatMap((each) => each.children).filter((child) => parent.children.has(child))
+    const added = children.length > 0 && !isPartitionedByKey(parent) ? [repartitionAgain(graph, group[0])] : []
+    for (const node of added) moveChildren(children, parent, node)
+    for (const { node, merged } of group) {
+      const successors = [merged, ...added].map(({ name }) => name)
+      graph.topology.replaceCopartitioned(node.name, successors)
+    }
+  }
+}
+
+function moveChildren(children: readonly GraphNode[], from: GraphNode, to: GraphNode): void {
+  for (const child of children) {
+    from.abandon(child)
+    to.adopt(child)
+  }
+}
+
+/** True if all records of the node come from one repartition topic. Two topics may differ in their partition counts. */
+function isPartitionedByKey(node: GraphNode): boolean {
+  const upstream = new Set([node])
+  const origins: GraphNode[] = []
+  for (const each of upstream) {
+    if (each.traits.repartition !== undefined || each.changes === 'key' || each.parents.size === 0) origins.push(each)
+    else for (const parent of each.parents) upstream.add(parent)
+  }
+  return origins.length === 1 && origins[0].traits.repartition !== undefined
+}
+
+/** Adds a topic in place of a replaced one, because a `merge` lets some of its records bypass the merged topic. */
+function repartitionAgain(graph: LogicalGraph, { node, merged, parent }: Replaced): GraphNode {
+  const [own, shared] = [node, merged].map(({ traits }) => traits.repartition as Repartition)
+  const serdes = { key: own.key ?? shared.key, value: own.value ?? shared.value }
+  // The merged topic may have taken the name, and several operators may have been given the same one.
+  let prefix = own.topic.replace(/-repartition$/, '')
+  do prefix += '-merge'
+  while (graph.nodes.some(({ traits }) => traits.repartition?.topic === `${prefix}-repartition`))
+
+  const topic = `${prefix}-repartition`
+  const added = graph.add(parent, repartitionNode(describeRepartition(graph, topic, { ...serdes, isMergeable: false })))
+  added.priority = node.priority
+  return added
 }
 
 function mergedRepartition(graph: LogicalGraph, changer: GraphNode, nodes: readonly GraphNode[]): GraphNode {

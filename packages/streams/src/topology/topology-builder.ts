@@ -169,10 +169,10 @@ export class TopologyBuilder {
     this.#copartitioned.push(new Set(sources))
   }
 
-  /** Replaces one source by another in the copartitioned sets. */
-  replaceCopartitioned(source: string, by: string): void {
+  /** Replaces one source by others in the copartitioned sets. */
+  replaceCopartitioned(source: string, by: readonly string[]): void {
     for (const group of this.#copartitioned) {
-      if (group.delete(source)) group.add(by)
+      if (group.delete(source)) for (const each of by) group.add(each)
     }
   }
 

@@ -73,7 +73,7 @@ test('a repartition topic that fails in front of a processor reports the option,
   assert.throws(failure(false), /unwritable$/)
 })
 
-const SEEDS = Array.from({ length: 300 }, (_, seed) => seed)
+const SEEDS = Array.from({ length: 400 }, (_, seed) => seed)
 
 test('optimization does not change the results of random topologies', () => {
   for (const seed of SEEDS)
@@ -81,6 +81,15 @@ test('optimization does not change the results of random topologies', () => {
 })
 
 test('random optimized topologies keep the nodes and topics that they had in 0.10', () => {
-  const descriptions = SEEDS.map((seed) => buildRandomTopology(seed, 'all').topology.describe()).join('')
-  assert.equal(createHash('sha256').update(descriptions).digest('hex').slice(0, 16), '4f1287aff4359f00')
+  const digest = (parts: string[]) => createHash('sha256').update(parts.join('')).digest('hex').slice(0, 16)
+  const isAdded = (text: string) => text.includes('-merge-repartition')
+  const listNames = (description: string) =>
+    [...new Set(description.match(/(?<=(Source|Processor|Sink): )\S+|(?<=(topics?|stores): \[?)[^\])]+/g))]
+      .filter((name) => !isAdded(name))
+      .sort()
+      .join()
+
+  const descriptions = SEEDS.map((seed) => String(buildRandomTopology(seed, 'all').topology.describe()))
+  assert.equal(digest(descriptions.map(listNames)), 'aea8ae5970364079')
+  assert.equal(digest(descriptions.filter((each) => !isAdded(each))), 'e70767c7868ed05d')
 })

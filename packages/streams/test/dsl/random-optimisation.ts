@@ -31,6 +31,9 @@ function pickKey(_: string, value: unknown): string {
   return ['a', 'b', 'c', 'a', null][hash(value) % 5] as string
 }
 
+/** From this seed on, a topology begins by merging a grouped stream with another one. */
+export const FIRST_MERGE_SEED = 300
+
 export function buildRandomTopology(seed: number, topologyOptimization: string) {
   const random = createPrng(seed).fork('topology')
   const builder = new StreamsBuilder()
@@ -42,6 +45,19 @@ export function buildRandomTopology(seed: number, topologyOptimization: string) 
   const output = (stream: KStream<string, unknown>, { serde }: ValueType): void => {
     outputs.push(`out-${outputs.length}`)
     stream.to(`out-${outputs.length - 1}`, { key, value: serde })
+  }
+
+  if (seed >= FIRST_MERGE_SEED) {
+    const serdes = { key, value: inputType.serde }
+    const count = (stream: Typed['stream']) =>
+      output(stream.groupByKey(serdes).count({ caching: false }).toStream() as Typed['stream'], types[3])
+    const first = open[0].stream.selectKey(pickKey)
+    const other = builder.stream('other', serdes)
+    const second = random.below(4) > 0 ? other.selectKey(pickKey) : other
+    const merged = random.below(4) > 0 ? first.merge(second) : second.merge(first)
+    const uses = random.pick([[first, merged], [merged, first], [first, second, merged], [first]])
+    for (const stream of uses) count(stream)
+    open.push({ stream: merged, type: inputType })
   }
 
   for (let steps = 3 + random.below(7); steps > 0; steps--) {
@@ -99,15 +115,25 @@ export function buildRandomTopology(seed: number, topologyOptimization: string) 
   return { topology: builder.build({ topologyOptimization, repartitionAfterProcessors: true }), inputType, outputs }
 }
 
+/** The records of each input topic, tables first. They have one timestamp, so that no order makes a record late. */
+export function listInputs(seed: number, { serde, create }: ValueType) {
+  const streams = seed >= FIRST_MERGE_SEED ? ['in', 'other'] : ['in']
+  const rows = (topic: string) => [...'abc'].map((each) => ({ key: each, value: topic as unknown, timestamp: 0 }))
+  const records = Array.from({ length: 8 }, (_, at) => ({ key: 'abc'[at % 3], value: create(at + 1), timestamp: 10 }))
+  return [
+    ...['global', 'table'].map((name) => ({ name, key, value: types[0].serde, records: rows(name) })),
+    ...streams.map((name) => ({ name, key, value: serde, records }))
+  ]
+}
+
 /** The sorted records of each output topic. */
 export function runRandomTopology(seed: number, topologyOptimization: string): string[][] {
   const { topology, inputType, outputs } = buildRandomTopology(seed, topologyOptimization)
   const driver = new TopologyTestDriver(topology)
-  for (const topic of ['global', 'table']) {
-    for (const each of 'abc') driver.createInputTopic(topic, { key, value: string() }).pipeInput(each, topic, 0)
+  for (const { name, records, ...serdes } of listInputs(seed, inputType)) {
+    const input = driver.createInputTopic(name, serdes)
+    for (const record of records) input.pipeInput(record.key, record.value, record.timestamp)
   }
-  const input = driver.createInputTopic('in', { key, value: inputType.serde })
-  for (let at = 1; at <= 8; at++) input.pipeInput('abc'[at % 3], inputType.create(at), at * 10)
 
   const value = { serialize: String, deserialize: (bytes: Buffer) => bytes.toString('hex') }
   return outputs.map((topic) =>
