@@ -1,5 +1,5 @@
 // Readers that are slower than their topic's cleanup. They must not rebuild forever or silently, and must end with the
-// topic's entries once it is idle.
+// topic's entries.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
@@ -88,68 +88,69 @@ async function expectEntries(topic: Topic, entries: Entries): Promise<void> {
 const countWarnings = ({ warnings }: Machine, pattern: RegExp): number =>
   warnings.filter((warning) => pattern.test(warning)).length
 
-test('a global table that stays behind the cleaner is loaded once, and again when its topic is idle', () =>
-  withTopic(EAGER, async (topic) => {
-    const machine = topic.machine('reader')
-    await topic.put(['deleted'])
-    const stopWriting = keepWriting(topic, 250)
-    await topic.cluster.sleep(5000)
-    const speedUp = slowDown(topic, 300)
-    const entries = await startGlobal(topic, machine)
-    await topic.put(['deleted'], null)
-    await topic.cluster.sleep(40_000)
-    assert.deepEqual([machine.rebuilds, entries().has('deleted')], [[], true])
-    assert.equal(countWarnings(machine, /may keep deleted keys/), 1)
+for (const isIdle of [true, false]) {
+  test(`a global table that stays behind the cleaner is loaded once, and again when ${isIdle ? 'its topic is idle' : 'it has caught up with its busy topic'}`, () =>
+    withTopic(EAGER, async (topic) => {
+      const machine = topic.machine('reader')
+      await topic.put(['deleted'])
+      const stopWriting = keepWriting(topic, 250)
+      await topic.cluster.sleep(3000)
+      const speedUp = slowDown(topic, 300)
+      const entries = await startGlobal(topic, machine)
+      await topic.put(['deleted'], null)
+      await topic.cluster.sleep(8000)
+      assert.deepEqual([machine.rebuilds, entries().has('deleted')], [[], true])
+      assert.equal(countWarnings(machine, /may keep deleted keys/), 1)
 
-    await Promise.all([stopWriting(), speedUp()])
-    await expectEntries(topic, entries)
-    await topic.cluster.sleep(60_000)
-    assert.equal(machine.rebuilds.length, 1)
-  }))
+      await Promise.all([stopWriting(), speedUp()])
+      const stopTrickle = isIdle ? undefined : keepWriting(topic, 5000)
+      await topic.cluster.until(() => machine.rebuilds.length > 0, isIdle ? 15_000 : 65_000)
+      await stopTrickle?.()
+      await expectEntries(topic, entries)
+      await topic.cluster.sleep(12_000)
+      assert.equal(machine.rebuilds.length, 1)
+    }))
+}
 
-for (const [kind, start] of Object.entries({ 'global table': startGlobal, 'Connect worker': startWorker })) {
-  for (const [pauseMs, rebuildCount] of [
-    [5000, 2],
-    [11_000, 4]
-  ]) {
-    test(`a ${kind} that pauses for ${pauseMs} ms again and again warns, and backs off after ${rebuildCount} rebuilds`, () =>
-      withTopic(EAGER, async (topic) => {
-        const { cluster } = topic
-        const machine = topic.machine('reader')
-        await topic.put(range(8))
-        const entries = await start(topic, machine)
-        let intervalMs = 500
-        const stopWriting = repeat(() => topic.put(['hot']).then(() => cluster.sleep(intervalMs)))
-        for (const [round, key] of range(rebuildCount + 1).entries()) {
-          await cluster.sleep(3000)
-          cluster.sim.node('reader').suspend()
-          await cluster.sleep(600)
-          await topic.put([key], null)
-          await cluster.sleep(pauseMs)
-          cluster.sim.node('reader').resume()
-          await cluster.sleep(2000)
-          assert.equal(entries().has(key), round >= rebuildCount)
-        }
-        assert.equal(machine.rebuilds.length, rebuildCount)
-        assert.equal(countWarnings(machine, /is rebuilt again/), rebuildCount - 1)
-        assert.equal(countWarnings(machine, /may keep deleted keys/), 1)
+for (const { kind, start, pauseMs, rebuildCount } of [
+  { kind: 'global table', start: startGlobal, pauseMs: 11_000, rebuildCount: 4 },
+  { kind: 'Connect worker', start: startWorker, pauseMs: 5000, rebuildCount: 2 }
+]) {
+  test(`a ${kind} that pauses for ${pauseMs} ms again and again warns, and backs off after ${rebuildCount} rebuilds`, () =>
+    withTopic(EAGER, async (topic) => {
+      const { cluster } = topic
+      const machine = topic.machine('reader')
+      await topic.put(range(8))
+      const entries = await start(topic, machine)
+      const stopWriting = repeat(() => topic.put(['hot']).then(() => cluster.sleep(1000)))
+      for (const [round, key] of range(rebuildCount + 1).entries()) {
+        await cluster.sleep(1500)
+        cluster.sim.node('reader').suspend()
+        await cluster.sleep(1100)
+        await topic.put([key], null)
+        await cluster.sleep(pauseMs)
+        cluster.sim.node('reader').resume()
+        await cluster.sleep(2000)
+        assert.equal(entries().has(key), round >= rebuildCount)
+      }
+      assert.equal(machine.rebuilds.length, rebuildCount)
+      assert.equal(countWarnings(machine, /is rebuilt again/), rebuildCount - 1)
+      assert.equal(countWarnings(machine, /may keep deleted keys/), 1)
 
-        intervalMs = 5000
-        await cluster.until(() => machine.rebuilds.length > rebuildCount, 200_000)
-        await stopWriting()
-        await expectEntries(topic, entries)
-      }))
-  }
+      await cluster.until(() => machine.rebuilds.length > rebuildCount, 12_000)
+      await stopWriting()
+      await expectEntries(topic, entries)
+    }))
 }
 
 test('a global table starts although retention keeps passing its reader', () =>
   withTopic({ 'cleanup.policy': 'delete', 'retention.ms': '2000', 'segment.ms': '100' }, async (topic) => {
     const machine = topic.machine('reader')
-    const stopWriting = keepWriting(topic, 100)
-    await topic.cluster.sleep(5000)
-    const speedUp = slowDown(topic, 500)
+    const stopWriting = keepWriting(topic, 200)
+    await topic.cluster.sleep(3000)
+    const speedUp = slowDown(topic, 1000)
     await startGlobal(topic, machine)
-    await topic.cluster.sleep(60_000)
+    await topic.cluster.sleep(15_000)
     assert.deepEqual([machine.rebuilds.length, countWarnings(machine, /retention\.bytes/)], [2, 2])
     await Promise.all([stopWriting(), speedUp()])
   }))

@@ -23,7 +23,7 @@ export interface Freshness {
   upToDateMs: number
   /** The state began empty, and has not reached the end of the partition yet. */
   isLoading: boolean
-  /** Since the load, each read up to an end offset has met a gap. */
+  /** Since the load, each read up to an end offset was too late for some records. */
   isCatchingUp?: boolean
   /** The state may have missed a deletion, and its rebuild is deferred. */
   isSuspect?: boolean
@@ -53,8 +53,8 @@ interface Followed {
   asked: { readonly monotonicMs: number; readonly wallMs: number }
   /** That end offset, until the position has reached it. */
   target: number | undefined
-  /** There was a gap on the way to the target. */
-  hasMetGap: boolean
+  /** A rebuild was deferred on the way to the target. */
+  wasLate: boolean
   /** The wall-clock times of the last record, of the last record or confirmed end, and of the last interruption's end. */
   readonly times: { advancedMs: number; activeMs: number; resumedMs: number }
   /** The offset that the owner waits for, and the monotonic time since which it does. */
@@ -136,7 +136,7 @@ export class GuardedReader {
         if (decision === 'too-old') {
           const tombstoneRetentionMs = await this.#readRetentionMs(followed)
           decision = decideResume({ ...evidence, tombstoneRetentionMs })
-          if (decision === 'too-old' && this.#deferRebuild(followed, tombstoneRetentionMs)) decision = 'resume'
+          if (decision === 'too-old' && this.#deferRebuild(followed)) decision = 'resume'
         }
         if (decision !== 'resume') followed.reason = decision
         else if (this.#isTooShort(followed)) followed.reason = 'reset'
@@ -165,14 +165,14 @@ export class GuardedReader {
   }
 
   /** Returns true if the owner keeps a state that is too old. */
-  #deferRebuild(followed: Followed, retentionMs: number): boolean {
+  #deferRebuild(followed: Followed): boolean {
     const { history } = this.#options
     if (history === undefined) return false
     const key = history.key(followed.state)
     const isRebuilt = this.#followed.values().some(({ state, reason }) => reason && history.key(state) === key)
-    if (isRebuilt || history.onLate(key, findLateness(followed, this.#clock.now()), retentionMs) === 'rebuild')
-      return false
+    if (isRebuilt || history.onLate(key, findLateness(followed, this.#clock.now())) === 'rebuild') return false
     followed.freshness.isSuspect = true
+    followed.wasLate = true
     return true
   }
 
@@ -201,7 +201,7 @@ export class GuardedReader {
     const asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }
     const { times = { advancedMs: asked.wallMs, activeMs: freshness.upToDateMs, resumedMs: 0 } } =
       this.#followed.get(key) ?? {}
-    const progress = { position, version, gapCount, hasRead, hasMetGap: false, times }
+    const progress = { position, version, gapCount, hasRead, wasLate: false, times }
     this.#followed.set(key, { state, freshness, ...progress, asked, target: undefined, reason: undefined })
   }
 
@@ -233,7 +233,6 @@ export class GuardedReader {
     const hasAdvanced = position.offset > followed.position.offset
     if (nowMs - times.activeMs >= INTERRUPTION_MS) times.resumedMs = nowMs
     if (hasAdvanced) times.advancedMs = times.activeMs = nowMs
-    followed.hasMetGap ||= gapCount !== followed.gapCount
     if (freshness.isLoading && hasAdvanced) freshness.upToDateMs = nowMs
     followed.hasRead ||= hasAdvanced
     followed.position = position
@@ -246,10 +245,10 @@ export class GuardedReader {
     freshness.upToDateMs = freshness.isLoading
       ? Math.max(freshness.upToDateMs, followed.asked.wallMs)
       : followed.asked.wallMs
-    freshness.isCatchingUp = followed.hasMetGap && (freshness.isLoading || freshness.isCatchingUp)
+    freshness.isCatchingUp = freshness.isLoading || (freshness.isCatchingUp && followed.wasLate)
     freshness.isLoading = false
     times.activeMs = nowMs
-    followed.hasMetGap = false
+    followed.wasLate = false
     followed.target = undefined
     followed.asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }
   }

@@ -11,16 +11,19 @@ export type Lateness =
   | 'interrupted'
   /** It had been ahead of the cleaner, and fell behind. */
   | 'lagging'
-  /** It has not been ahead of the cleaner since its load, so another load would end in the same way. */
+  /** It has not been ahead of the cleaner since its load, so another load may end in the same way. */
   | 'catching-up'
   /** The start of the log has passed it. */
   | 'overrun'
 
 /** The number of recent rebuilds from which the next one is deferred. */
 const REBUILDS_MAX: Readonly<Record<Lateness, number>> = { interrupted: 4, lagging: 2, overrun: 2, 'catching-up': 0 }
-/** The count restarts after this long without a late reader, or after ten times the retention if that is longer. */
-const MEMORY_MS = 86_400_000
+/** The count restarts after this long without a late reader or a rebuild. */
+const MEMORY_MS = 3_600_000
 const BACKOFF_MS = 10_000
+const BACKOFF_MAX_MS = 300_000
+/** The backoff of a rebuild that may not help. It doubles without a limit, because each attempt stalls the owner. */
+const RETRY_MS = 60_000
 
 export interface RebuildHistoryOptions {
   /** What the owner rebuilds at once. */
@@ -31,10 +34,12 @@ export interface RebuildHistoryOptions {
 
 interface Entry {
   count: number
-  lateAtMs: number
-  isDeferred: boolean
-  /** When the deferred rebuild starts even if the topic is busy. */
-  dueAtMs: number
+  /** The number of deferrals so far, and of the latest ones in a row whose rebuild might not help. */
+  deferralCount: number
+  retryCount: number
+  /** When the reader was last late, or rebuilt. */
+  atMs: number
+  deferred?: { readonly dueAtMs: number; readonly idleMs: number } | undefined
 }
 
 export class RebuildHistory {
@@ -53,34 +58,38 @@ export class RebuildHistory {
   }
 
   /** Records that a state may have missed records, and decides whether it is rebuilt at once. */
-  onLate(key: string, lateness: Lateness, retentionMs = 0): 'rebuild' | 'defer' {
+  onLate(key: string, lateness: Lateness): 'rebuild' | 'defer' {
     const nowMs = this.#world.clock.now()
-    const known = this.#entries.get(key)
-    const isRecent = known !== undefined && nowMs - known.lateAtMs < Math.max(MEMORY_MS, 10 * retentionMs)
-    const entry = isRecent ? known : { count: 0, lateAtMs: nowMs, isDeferred: false, dueAtMs: Infinity }
-    entry.lateAtMs = nowMs
+    let entry = this.#entries.get(key)
+    // A load may take longer than the memory lasts.
+    if (entry === undefined || (nowMs - entry.atMs >= MEMORY_MS && lateness !== 'catching-up'))
+      entry = { count: 0, deferralCount: 0, retryCount: 0, atMs: nowMs }
+    entry.atMs = nowMs
     this.#entries.set(key, entry)
 
     if (!this.#options.canDefer || entry.count < REBUILDS_MAX[lateness]) {
       if (entry.count > 0) this.#warn(key, 'is rebuilt again', lateness)
-      countRebuild(entry)
+      countRebuild(entry, nowMs)
       return 'rebuild'
     }
+    if (entry.deferred !== undefined) return 'defer'
 
-    const needsIdleTopic = lateness === 'catching-up' || lateness === 'overrun'
-    if (!needsIdleTopic) entry.dueAtMs = Math.min(entry.dueAtMs, nowMs + findBackoffMs(entry))
-    const when = needsIdleTopic ? 'when the topic is idle' : 'after a delay'
-    if (!entry.isDeferred) this.#warn(key, `may keep deleted keys until it is rebuilt, ${when}`, lateness)
-    entry.isDeferred = true
+    const backoffMs = Math.min(BACKOFF_MS * 2 ** entry.deferralCount++, BACKOFF_MAX_MS)
+    const mayNotHelp = lateness === 'catching-up' || lateness === 'overrun'
+    entry.deferred = { dueAtMs: nowMs + (mayNotHelp ? RETRY_MS * 2 ** entry.retryCount : backoffMs), idleMs: backoffMs }
+    entry.retryCount = mayNotHelp ? entry.retryCount + 1 : 0
+    this.#warn(key, 'may keep deleted keys until it is rebuilt, after a delay', lateness)
     return 'defer'
   }
 
   /** Returns true if a deferred rebuild is due, and counts it. `idleMs` is the time without new records. */
   startDeferred(key: string, { idleMs, hasCaughtUp }: { idleMs: number; hasCaughtUp: boolean }): boolean {
+    const nowMs = this.#world.clock.now()
     const entry = this.#entries.get(key)
-    if (entry === undefined) return false
-    const isDue = idleMs >= findBackoffMs(entry) || (hasCaughtUp && this.#world.clock.now() >= entry.dueAtMs)
-    if (isDue) countRebuild(entry)
+    if (entry?.deferred === undefined) return false
+    const { deferred } = entry
+    const isDue = idleMs >= deferred.idleMs || (hasCaughtUp && nowMs >= deferred.dueAtMs)
+    if (isDue) countRebuild(entry, nowMs)
     return isDue
   }
 
@@ -92,13 +101,8 @@ export class RebuildHistory {
   }
 }
 
-/** It has no upper limit, so a periodic writer or pause causes only a few rebuilds. */
-function findBackoffMs({ count }: Entry): number {
-  return BACKOFF_MS * 2 ** count
-}
-
-function countRebuild(entry: Entry): void {
+function countRebuild(entry: Entry, nowMs: number): void {
   entry.count++
-  entry.isDeferred = false
-  entry.dueAtMs = Infinity
+  entry.atMs = nowMs
+  entry.deferred = undefined
 }
