@@ -277,3 +277,55 @@ test('a checkpoint without leader epochs, as 0.9 wrote it, opens without a rebui
     assert.deepEqual([rebuilds, entries().size], [[], 5])
   })
 })
+
+test('reassignments rebuild neither a standby, nor its task after a failover, nor a global table', () =>
+  withTopic(async (topic) => {
+    const { cluster } = topic
+    const active = await start(topic, 'active', table, { numStandbyReplicas: 1 })
+    await send(topic, range(5), 'v')
+    const standby = await start(topic, 'standby', table, { numStandbyReplicas: 1 })
+    const global = await start(topic, 'global', globalTable, { applicationId: 'other' })
+    // The first replaces a follower, the second the leader, and the third all replicas.
+    for (const targetReplicas of [[2, 1], [1, 3], [2]]) {
+      await cluster.admin.alterPartitionReassignments([{ topic: CHANGELOG, partition: 0, targetReplicas }])
+      await cluster.until(async () => (await cluster.admin.listPartitionReassignments()).size === 0)
+      await send(topic, range(3), String(targetReplicas))
+    }
+    await active.streams.close({ leaveGroup: true })
+    await cluster.sleep(3000)
+    await send(topic, ['last'], 'v')
+
+    const expected = await topic.table()
+    assert.ok(expected.has('last'))
+    for (const { rebuilds, entries } of [standby, global]) assert.deepEqual([rebuilds, entries()], [[], expected])
+  }))
+
+test('a changelog without a leader delays no more than one commit in ten seconds', (t) => {
+  t.mock.method(StateFolder.prototype, 'openTask', async () => new DurableStorage())
+
+  return withTopic(async (topic) => {
+    const { cluster } = topic
+    const program = (builder: StreamsBuilder) => {
+      const input = builder.stream('in', text)
+      input.filter((key) => key === 'logged').toTable({ ...text, store: 's' })
+      input
+        .toTable({ ...text, store: 'unlogged', logging: false })
+        .toStream()
+        .to('out', text)
+    }
+    const { errors } = await start(topic, 'a', program, { stateDir: '/state' })
+    await send(topic, ['first'], 'v')
+    const listOffsets = t.mock.method(Object.getPrototypeOf(cluster.admin), 'listOffsets')
+    for (let round = 0; round < 5; round++) await send(topic, ['logged'], 'v')
+    assert.ok(listOffsets.mock.callCount() <= 1, `${listOffsets.mock.callCount()} requests`)
+
+    for (const id of [2, 3]) await cluster.stopBroker(id)
+    let delayedCount = 0
+    for (const key of range(10)) {
+      await send(topic, [key], 'v')
+      if (String((await cluster.read('out')).at(-1)?.rawKey) !== key) delayedCount++
+    }
+    assert.ok(delayedCount <= 1, `${delayedCount} delayed results`)
+    assert.deepEqual(errors, [])
+  })
+})

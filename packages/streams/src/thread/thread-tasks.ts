@@ -424,7 +424,7 @@ export class ThreadTasks {
     for (const { storage, positions } of urgent) storage.commit(positions)
 
     // An in-memory store needs its epoch only when its task is closed, and may become a standby.
-    const written = isDue ? slots : urgent
+    const written = isDue ? slots : []
     const needsEpochs = !isRoutine || options.settings['state.dir'] !== ''
     const unconfirmed = (needsEpochs ? written : [])
       .flatMap((slot) => this.#restorations(slot, new Map()))

@@ -147,7 +147,7 @@ for (const isLoading of [true, false]) {
     }))
 }
 
-function openParkingLog({ kafka }: SimulatedCluster) {
+function openParkingLog({ kafka }: Pick<SimulatedCluster, 'kafka'>) {
   const options = { cluster: kafka.consumer()[INSPECT].cluster, jobsTopic: 'jobs', groupId: 'g' }
   const log = new ParkingLog({ ...options, createReader: (settings) => kafka.consumer(settings) })
   const state = {
@@ -208,6 +208,22 @@ test('a queue worker forgets a parked job whose tombstone it has missed', () =>
     }
     await log.catchUp(signal)
     assert.deepEqual([...log.entries.keys()], [...'abc'])
+  }))
+
+test('a queue worker warns of reloads that repeat within an hour, but not of daily ones', () =>
+  withCluster({ settings, topics: { jobs: 1, 'jobs.set-aside': 1 } }, async (cluster) => {
+    const ops = [{ op: 'SET', name: 'delete.retention.ms', value: '1000' }] as const
+    await cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: 'jobs.set-aside', ops }])
+    const { world, warnings } = cluster.machine('worker')
+    const { log, write, signal } = openParkingLog({ kafka: cluster.connect(world) })
+    const warningCounts: number[] = []
+    for (const pauseMs of [0, DAY_MS, DAY_MS, 0]) {
+      cluster.sim.jumpWallClocks(pauseMs)
+      for (const id of 'aaab') await write(id).then(() => cluster.sleep(1000))
+      await log.catchUp(signal)
+      warningCounts.push(warnings.filter((each) => each.includes('is rebuilt again')).length)
+    }
+    assert.deepEqual(warningCounts, [0, 0, 0, 1])
   }))
 
 test('a reader notices an election that returns to an earlier history of the same length', () =>
