@@ -246,11 +246,18 @@ export const changelogMutants: readonly Mutant[] = [
     name: 'a merge lets records bypass their repartition topic',
     breaks: 'Optimization changes no result',
     file: 'packages/streams/src/dsl/optimisation.ts',
-    edits: [['origins.length === 1 && ', '']],
+    edits: [['other === undefined && origin', 'origin']],
     killedBy: {
       file: 'packages/streams/test/dsl/optimisation.sim.ts',
       title: 'optimization does not change the results'
     }
+  },
+  {
+    name: 'startup removes a merge topic that is needed',
+    breaks: 'Optimization changes no result',
+    file: 'packages/streams/src/topology/merge-topics.ts',
+    edits: [['counts.size === 1 && ', '']],
+    killedBy: { file: 'packages/streams/test/dsl/optimisation.sim.ts', title: 'a merge with' }
   },
   {
     name: 'a merged repartition topic drops the null keys of another branch',

@@ -94,7 +94,10 @@ function mergeRepartitions(graph: LogicalGraph): void {
   replaced.sort((a, b) => a.node.priority - b.node.priority)
   for (const [parent, group] of Map.groupBy(replaced, (each) => each.parent)) {
     const children = group.flatMap((each) => each.children).filter((child) => parent.children.has(child))
-    const added = children.length > 0 && !isPartitionedByKey(parent) ? [repartitionAgain(graph, group[0])] : []
+    // Two topics may differ in their partition counts.
+    const [origin, other] = findOrigins(parent)
+    const isPartitioned = other === undefined && origin.traits.repartition !== undefined
+    const added = children.length > 0 && !isPartitioned ? [repartitionAgain(graph, group[0])] : []
     for (const node of added) moveChildren(children, parent, node)
     for (const { node, merged } of group) {
       const successors = [merged, ...added].map(({ name }) => name)
@@ -110,15 +113,15 @@ function moveChildren(children: readonly GraphNode[], from: GraphNode, to: Graph
   }
 }
 
-/** True if all records of the node come from one repartition topic. Two topics may differ in their partition counts. */
-function isPartitionedByKey(node: GraphNode): boolean {
+/** The nearest repartition topic, change of the key or root on each path to the node. */
+function findOrigins(node: GraphNode): GraphNode[] {
   const upstream = new Set([node])
   const origins: GraphNode[] = []
   for (const each of upstream) {
     if (each.traits.repartition !== undefined || each.changes === 'key' || each.parents.size === 0) origins.push(each)
     else for (const parent of each.parents) upstream.add(parent)
   }
-  return origins.length === 1 && origins[0].traits.repartition !== undefined
+  return origins
 }
 
 /** Adds a topic in place of a replaced one, because a `merge` lets some of its records bypass the merged topic. */
@@ -131,7 +134,11 @@ function repartitionAgain(graph: LogicalGraph, { node, merged, parent }: Replace
   while (graph.nodes.some(({ traits }) => traits.repartition?.topic === `${prefix}-repartition`))
 
   const topic = `${prefix}-repartition`
-  const added = graph.add(parent, repartitionNode(describeRepartition(graph, topic, { ...serdes, isMergeable: false })))
+  const repartition = describeRepartition(graph, topic, { ...serdes, isMergeable: false })
+  const isKeyed = findOrigins(parent).every(({ traits }) => traits.repartition?.isMergeable)
+  graph.topology.mergeTopics.set(topic, { ...repartition, isKeyed })
+
+  const added = graph.add(parent, repartitionNode(repartition))
   added.priority = node.priority
   return added
 }

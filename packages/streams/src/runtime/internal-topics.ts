@@ -2,6 +2,7 @@
 import { assert, counted, errorText } from '@odradek/base'
 import { type Admin, type CreateTopicsOptions, KafkaError } from '@odradek/client'
 import { type InternalTopicPlan, planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
+import { qualifiedTopicName } from '../processor/task.ts'
 import {
   firstAccepted,
   formatSettings,
@@ -9,6 +10,7 @@ import {
   refusesSettings,
   type TopicConfigs
 } from '../retention/changelog-policy.ts'
+import { removeNeedlessMergeTopics } from '../topology/merge-topics.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { toProblem, topologyIncompatible } from '../upgrade/problems.ts'
 import type { ReadOptions } from './options.ts'
@@ -36,6 +38,16 @@ export class InternalTopics {
       topicConfigs,
       applicationId: settings['application.id'],
       additionalRetentionMs: settings['windowstore.changelog.additional.retention.ms']
+    })
+  }
+
+  /** Changes the topology, so it must be called before anything is derived from it. */
+  removeNeedless(counts: ReadonlyMap<string, number>): void {
+    const fullName = (topic: string): string =>
+      qualifiedTopicName(this.#topology, this.#options.settings['application.id'], topic)
+    removeNeedlessMergeTopics(this.#topology, {
+      exists: (topic) => counts.has(fullName(topic)),
+      count: (topic) => this.plan(counts).internal.get(fullName(topic))?.partitions ?? counts.get(fullName(topic))
     })
   }
 

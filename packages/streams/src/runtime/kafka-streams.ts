@@ -44,7 +44,7 @@ import type { CommittedOffset } from '../thread/record-collector.ts'
 import { StreamThread, type ThreadHost } from '../thread/stream-thread.ts'
 import { reconcileUnloggedData, rejectEnabledLogging } from '../thread/unlogged-stores.ts'
 import { requireExplicitNames } from '../topology/explicit-names.ts'
-import type { Topology } from '../topology/topology.ts'
+import { Topology } from '../topology/topology.ts'
 import { requireCommittedOffsets } from '../upgrade/missing-offsets.ts'
 import { isRefusal } from '../upgrade/problems.ts'
 import { UpgradeCheck } from '../upgrade/startup.ts'
@@ -137,6 +137,8 @@ export class KafkaStreams implements AsyncDisposable {
 
   /** Throws INVALID_CONFIG. Nothing connects before `start()`. */
   constructor(topology: Topology, options: StreamsOptions) {
+    // Startup may remove merge topics, and other instances may share the topology.
+    if (topology.builder.mergeTopics.size > 0) topology = new Topology(topology.builder.copy())
     this.#topology = topology
     this.#options = guardListeners(readOptions(options), (error) =>
       this.#world.logger.log('WARN', 'odradek.streams', 'A restore or standby listener has failed', error)
@@ -526,6 +528,7 @@ export class KafkaStreams implements AsyncDisposable {
     const { missing } = this.#internalTopics.plan(counts)
     const missingGlobals = this.#global.task.topics.filter((topic) => !counts.has(topic))
     await rejectUnlisted(this.#admin, missing, missingGlobals)
+    this.#internalTopics.removeNeedless(counts)
 
     const host = {
       options: this.#options,

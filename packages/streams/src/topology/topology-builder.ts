@@ -62,12 +62,22 @@ export interface InternalTopic {
   readonly partitions?: number
 }
 
+/** A repartition topic for records that bypass a merged repartition topic. See merge-topics.ts. */
+interface MergeTopic {
+  readonly filterName: string
+  readonly sinkName: string
+  readonly sourceName: string
+  /** All its records come from topics that are partitioned by their key. */
+  readonly isKeyed: boolean
+}
+
 export class TopologyBuilder {
   readonly nodes = new Map<string, TopologyNode>()
   readonly stores = new Map<string, StoreBuilder>()
   readonly globalStores = new Map<string, StoreBuilder>()
   /** Repartition topics, without the application id prefix. */
   readonly internalTopics = new Map<string, InternalTopic>()
+  readonly mergeTopics = new Map<string, MergeTopic>()
   /** Stores that use an existing topic as changelog. */
   readonly sourceChangelogs = new Map<string, string>()
   /** Stores whose changelog is named after an earlier name of the store. */
@@ -88,7 +98,7 @@ export class TopologyBuilder {
    */
   readonly needingTransactions = new Set<string>()
   readonly #copartitioned: Set<string>[] = []
-  readonly #union = new NodeUnion()
+  #union = new NodeUnion()
   readonly #storeUsers = new Map<string, string>()
 
   addSource(source: Omit<SourceNode, 'kind' | 'parents'>): void {
@@ -176,6 +186,33 @@ export class TopologyBuilder {
     }
   }
 
+  /** A builder from which merge topics can be removed without changing this one. */
+  copy(): TopologyBuilder {
+    const copy = Object.assign(new TopologyBuilder(), this, {
+      nodes: new Map(this.nodes),
+      internalTopics: new Map(this.internalTopics),
+      mergeTopics: new Map(this.mergeTopics)
+    })
+    copy.#copartitioned.push(...this.#copartitioned)
+    copy.#reconnect()
+    return copy
+  }
+
+  /** Connects the readers of the topic directly to its writer. */
+  removeMergeTopic(topic: string): void {
+    const { filterName, sinkName, sourceName } = this.mergeTopics.get(topic) as MergeTopic
+    const { parents: writers } = this.nodes.get(filterName) as TopologyNode
+    for (const name of [filterName, sinkName, sourceName]) this.nodes.delete(name)
+    for (const node of this.nodes.values()) {
+      if (node.kind === 'source') continue
+      const parents = node.parents.flatMap((parent) => (parent === sourceName ? writers : parent))
+      this.nodes.set(node.name, { ...node, parents })
+    }
+    this.internalTopics.delete(topic)
+    this.mergeTopics.delete(topic)
+    this.#reconnect()
+  }
+
   /** Sets of topics, without prefixes; sets with a common topic are merged. */
   copartitionedTopics(): ReadonlySet<string>[] {
     const groups: Set<string>[] = []
@@ -211,6 +248,16 @@ export class TopologyBuilder {
     this.nodes.set(node.name, node)
     this.#union.add(node.name)
     for (const parent of node.parents) this.#union.join(node.name, parent)
+  }
+
+  #reconnect(): void {
+    this.#union = new NodeUnion()
+    this.#storeUsers.clear()
+    for (const node of this.nodes.values()) {
+      this.#add(node)
+      if (node.kind !== 'processor') continue
+      for (const store of node.stores) if (!this.globalStores.has(store)) this.#connect(node.name, store)
+    }
   }
 
   #connect(processor: string, store: string): void {
