@@ -98,13 +98,13 @@ export const tieredMutants: MutantsBySimulation = {
       }
     },
     {
-      name: 'tiered after compaction: a reader fills the gaps of compaction from an older copy',
+      name: 'tiered after compaction: a reader fills the gaps of compaction from another copy',
       breaks: 'O4',
       file: 'packages/broker/src/remote/read/remote-reader.ts',
       edits: [['Math.max(span.startOffset, trustedGapsEnd(span.segment, this.#log.state))', 'span.startOffset']],
       killedBy: {
         file: 'packages/broker/test/remote/metadata/compacted-range.test.ts',
-        title: 'does not continue the copies of another'
+        title: 'readers ignore a second upload'
       }
     },
     {
