@@ -94,6 +94,35 @@ scenario(
   CLEANING
 )
 
+scenario(
+  'an instance warns of reloads that repeat within an hour, but not of daily ones',
+  async (newTopic, cluster) => {
+    const topic = newTopic()
+    const setLevel = (subject: string) =>
+      topic.append({ key: scopeKey('CONFIG', subject), value: { compatibilityLevel: 'NONE' } })
+    await setLevel('first')
+    const ops = [{ op: 'SET', name: 'segment.ms', value: '500' }] as const
+    await cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: topic.name, ops }])
+    const { world, warnings } = cluster.machine('laptop')
+    const registry = topic.open({ world, kafka: cluster.connect(world) })
+    await registry.load()
+
+    const node = cluster.sim.node('laptop')
+    const warningCounts: number[] = []
+    for (const days of [0, 1, 0]) {
+      await suspend(node, topic)
+      await pause(cluster, days)
+      for (const subject of 'aaab') await setLevel(subject).then(() => cluster.sleep(1000))
+      node.resume()
+      await expect(registry, [['GET /subjects', []]])
+      await cluster.sleep(2000)
+      warningCounts.push(warnings.filter((each) => each.includes('is rebuilt again')).length)
+    }
+    assert.deepEqual(warningCounts, [0, 0, 1])
+  },
+  CLEANING
+)
+
 scenario('markers and aborted records do not make an instance read its topic again', async (newTopic, cluster) => {
   const topic = newTopic()
   // Each read of this record logs a warning.
