@@ -19,7 +19,7 @@ export interface ComparisonOptions {
 
 export function isExcused(difference: Difference, { name }: Finding, scenario: Scenario, plays: Plays): boolean {
   if (!difference.names.test(name) || (difference.kind === 'message' && !name.startsWith('warning'))) return false
-  return difference.applies(scenario, { old: plays.old[0], new: plays.new[0] })
+  return difference.applies(scenario, { old: plays.old[0], new: plays.new[0] }, name)
 }
 
 export class Comparison implements Disposable {

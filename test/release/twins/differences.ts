@@ -1,6 +1,7 @@
 // Where an outcome is deliberately worse than that of an earlier release, or differs from it.
 import type { WrongResult } from '../previous/differences.ts'
-import type { Outcome, Scenario } from './scenario.ts'
+import { DAY, hasStep, isCompacted, MINUTE, type Outcome, type Scenario } from './scenario.ts'
+import { EAGER_CLEANING } from './settings.ts'
 
 interface Scope {
   /** The old releases that differ. */
@@ -9,7 +10,7 @@ interface Scope {
   /** The amounts that may differ. */
   readonly names: RegExp
   /** Limits the entry to the scenarios that have its cause. */
-  applies(scenario: Scenario, outcomes: { readonly old: Outcome; readonly new: Outcome }): boolean
+  applies(scenario: Scenario, outcomes: { readonly old: Outcome; readonly new: Outcome }, name: string): boolean
   /** Must show the difference with the latest of `releases`. */
   readonly example: Scenario
 }
@@ -21,4 +22,227 @@ export type Difference = Scope &
     | (WrongResult & { readonly corrects: string })
   )
 
-export const DIFFERENCES: readonly Difference[] = []
+const REBUILD = /^(rebuilds of ref|restored records|bytes received by program|result: joins)/
+/** Under a quota, a rebuild can last until the play ends. */
+const DELAY = /^(missing (records|history) of|result:|offsets absent|lag in|ms |error of inspection: STORE_UNAVAILABLE)/
+
+function startsAtEnd({ program }: Scenario): boolean {
+  if (program.kind === 'kafkajs') return !program.fromBeginning
+  const strategy = program.settings?.autoOffsetReset ?? program.settings?.['consumer.auto.offset.reset']
+  return strategy === undefined ? program.kind === 'consumer' : /^(latest|by_duration)/.test(String(strategy))
+}
+
+/** Whether the program reads the topic at the end of an amount's name when the scenario ends. */
+function isFinalInput({ program, steps }: Scenario, name: string): boolean {
+  const changeCount = steps.filter((step) => step.do === 'changeInputs').length
+  return !name.endsWith(' b') || (program.reads === 'ab') === (changeCount % 2 === 0)
+}
+
+function outlastsOffsets({ steps, brokerSettings }: Scenario): boolean {
+  const retentionMs = Number(brokerSettings?.['offsets.retention.minutes'] ?? 7 * 1440) * MINUTE
+  return steps.reduce((sum, { ms = 0 }) => sum + ms, 5 * MINUTE) >= retentionMs
+}
+
+const followsTopics = ({ program }: Scenario): boolean =>
+  program.kind === 'streams' && (program.joins === 'globalTable' || program.settings?.numStandbyReplicas !== undefined)
+
+const isCutOff = (scenario: Scenario): boolean =>
+  hasStep(scenario, 'suspend', 'disconnect', 'killBroker', 'restartBroker', 'upgradeBrokers', 'freeze')
+
+const sum = (outcome: Outcome, names: RegExp): number =>
+  Object.entries(outcome).reduce((total, [name, amount = 0]) => total + (names.test(name) ? amount : 0), 0)
+
+export const DIFFERENCES: readonly Difference[] = [
+  {
+    releases: ['0.9'],
+    kind: 'message',
+    reason: 'A consumer warns when a reset skips records that its group has not read.',
+    names: /^warning of program: The group \S+ skips N offsets? of/,
+    applies: (scenario, { new: outcome }) =>
+      startsAtEnd(scenario) &&
+      sum(
+        outcome,
+        scenario.program.reads === 'ab' || hasStep(scenario, 'changeInputs')
+          ? /^missing records of/
+          : /^missing records of a/
+      ) > 0,
+    example: {
+      program: { kind: 'consumer' },
+      topics: { a: { recordsPerStep: 2 } },
+      steps: [{ do: 'stop' }, { do: 'deleteRecords' }, { do: 'start' }]
+    }
+  },
+  {
+    releases: ['0.9', '0.10'],
+    kind: 'message',
+    reason: 'A consumer that starts at the end warns without a range if it cannot know what it skips.',
+    names: /^warning of program: The group \S+ may skip records of/,
+    applies: startsAtEnd,
+    example: {
+      program: { kind: 'consumer', commit: 'explicit' },
+      topics: { a: { partitions: 2, backlog: 10, recordsPerStep: 2, isSkewed: true } },
+      steps: [{ do: 'deploy' }]
+    }
+  },
+  {
+    releases: ['0.9'],
+    kind: 'message',
+    reason: 'A suspended loop of transactions reports that it has missed max.poll.interval.ms.',
+    names: /^warning of program: No poll for max.poll.interval.ms/,
+    applies: (scenario) => Reflect.get(scenario.program, 'style') === 'transaction' && hasStep(scenario, 'freeze'),
+    example: {
+      program: { kind: 'consumer', style: 'transaction' },
+      topics: { a: {}, b: {} },
+      steps: [{ do: 'freeze', ms: 8 * DAY }]
+    }
+  },
+  {
+    releases: ['0.9'],
+    kind: 'lost-data',
+    reason: 'A Streams source that starts at the end commits its starting offsets, so that a stop skips no records.',
+    names:
+      /^(missing records below a committed offset|offsets absent in|lag in|result: (counts|windows|joins|pairs)|ms of the longest delivery)/,
+    applies: (scenario, { old, new: outcome }) =>
+      scenario.program.kind === 'streams' &&
+      startsAtEnd(scenario) &&
+      sum(outcome, /^missing \w+ of/) <= sum(old, /^missing \w+ of/),
+    corrects: 'missing records of a',
+    example: {
+      program: { kind: 'streams', settings: { autoOffsetReset: 'latest' } },
+      topics: { a: { backlog: 10 } },
+      steps: [{ do: 'stop' }, { do: 'burst' }, { do: 'start' }]
+    }
+  },
+  {
+    releases: ['0.9'],
+    kind: 'lost-data',
+    reason: 'The offsets of topics that a program reads do not expire, so it neither skips nor repeats their records.',
+    names: /^(missing records below a committed offset|offsets absent in|lag in|result: (counts|windows|joins|pairs))/,
+    applies(scenario, { old, new: outcome }, name) {
+      if (!outlastsOffsets(scenario) || !isFinalInput(scenario, name)) return false
+      const count = (names: RegExp) => sum(outcome, names) - sum(old, names)
+      return /^(offsets|lag)/.test(name) ? count(/^offsets absent/) < 0 : count(/^(missing \w+ of|repeated)/) < 0
+    },
+    corrects: 'repeated records',
+    example: {
+      program: { kind: 'streams', counts: true },
+      topics: { a: { backlog: 10, configs: { 'retention.ms': -1 } } },
+      steps: [{ do: 'stop' }, { do: 'age', ms: 8 * DAY }, { do: 'start' }]
+    }
+  },
+  {
+    releases: ['0.9'],
+    kind: 'false-outcome',
+    reason: 'A global table or a standby that was cut off for longer than delete.retention.ms is rebuilt.',
+    names: new RegExp(`${REBUILD.source}|${DELAY.source}`),
+    applies: (scenario, { old, new: outcome }, name) =>
+      followsTopics(scenario) &&
+      sum(outcome, /^(rebuilds|restored)/) > sum(old, /^(rebuilds|restored)/) &&
+      (REBUILD.test(name) || scenario.fetchBytesPerSecond !== undefined) &&
+      isCutOff(scenario) &&
+      (hasStep(scenario, 'age', 'freeze') || JSON.stringify(scenario).includes('delete.retention.ms')),
+    corrects: 'wrong rows',
+    example: {
+      program: { kind: 'streams', joins: 'globalTable' },
+      topics: {
+        a: {},
+        ref: {
+          backlog: 60,
+          keys: 11,
+          recordsPerStep: 2,
+          hasTombstones: true,
+          configs: { 'cleanup.policy': 'compact', ...EAGER_CLEANING }
+        }
+      },
+      steps: [
+        { do: 'disconnect' },
+        { do: 'burst', topic: 'ref' },
+        { do: 'wait', ms: MINUTE },
+        { do: 'wait', ms: MINUTE },
+        { do: 'resume' }
+      ],
+      brokerSettings: { 'log.cleaner.backoff.ms': 1000 }
+    }
+  },
+  {
+    releases: ['0.9'],
+    kind: 'false-outcome',
+    reason: 'A global table is emptied and read again when its topic is recreated.',
+    names: REBUILD,
+    applies: ({ program, steps }) =>
+      program.kind === 'streams' &&
+      program.joins === 'globalTable' &&
+      steps.some((step) => step.do === 'recreateTopic' && step.topic === 'ref'),
+    corrects: 'wrong rows',
+    example: {
+      program: { kind: 'streams', joins: 'globalTable' },
+      topics: { a: {}, ref: { backlog: 10, keys: 1000 } },
+      steps: [
+        { do: 'burst', topic: 'ref' },
+        { do: 'recreateTopic', topic: 'ref' }
+      ]
+    }
+  },
+  {
+    releases: ['0.10'],
+    kind: 'false-outcome',
+    reason: 'The offsets of an input that a running Streams application has dropped expire, and so does their lag.',
+    names: /^offsets absent in b/,
+    applies: (scenario, _, name) =>
+      scenario.program.kind === 'streams' && outlastsOffsets(scenario) && !isFinalInput(scenario, name),
+    corrects: 'lag in b',
+    example: {
+      program: { kind: 'streams', reads: 'ab', counts: true },
+      topics: { a: { backlog: 10 }, b: { backlog: 10 } },
+      steps: [{ do: 'changeInputs' }, { do: 'age', ms: 8 * DAY }]
+    }
+  },
+  {
+    releases: ['0.9', '0.10'],
+    kind: 'false-outcome',
+    reason:
+      'With max.compaction.lag.ms, a quiet partition is rolled and compacted, so retention and gaps can come sooner.',
+    names:
+      /^(result: (log start|counts|windows|joins|pairs)|rebuilds of ref|restored records|missing (records|history))/,
+    applies(scenario, { old, new: outcome }, name) {
+      const hasDeadline = (topic: string) =>
+        scenario.topics[topic]?.configs?.['max.compaction.lag.ms'] !== undefined && isCompacted(scenario, topic)
+      const isHigher = (amount: string) => (outcome[amount] ?? 0) > (old[amount] ?? 0)
+      if (hasDeadline('ref') && isHigher('rebuilds of ref') && isCutOff(scenario)) return true
+
+      const inputs = ['a', 'b'].filter(hasDeadline)
+      if (name.startsWith('result')) return inputs.length > 0 || (name.endsWith(' ref') && hasDeadline('ref'))
+      return name.startsWith('missing') && inputs.some((topic) => isHigher(`result: log start of ${topic}`))
+    },
+    corrects: 'retained old values of a',
+    example: {
+      program: { kind: 'streams', counts: true },
+      topics: { a: { backlog: 200, configs: { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': MINUTE } } },
+      steps: [{ do: 'age', ms: 2 * DAY }, { do: 'stop' }, { do: 'resetOffsets' }, { do: 'start' }]
+    }
+  },
+  {
+    releases: ['0.9', '0.10'],
+    kind: 'lost-data',
+    reason: 'A poll in the body of a loop does not commit the record in progress, so a failure repeats it.',
+    names: /^(lag in|offsets absent|repeated records|missing (records|history) of|error of program: The handler|ms )/,
+    applies: ({ program }) =>
+      program.kind === 'consumer' &&
+      program.style === 'stream' &&
+      program.whileWorking === 'poll' &&
+      program.commit === undefined &&
+      program.failure !== undefined,
+    corrects: 'missing records below a committed offset',
+    example: {
+      program: {
+        kind: 'consumer',
+        style: 'stream',
+        failure: 'always',
+        whileWorking: 'poll',
+        settings: { maxPollRecords: 1 }
+      },
+      topics: { a: { recordsPerStep: 2 } },
+      steps: [{ do: 'burst' }]
+    }
+  }
+]

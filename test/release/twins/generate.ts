@@ -3,7 +3,7 @@
 import { Dice } from './dice.ts'
 import { ACTIONS, type Action, type ActionName, type Family } from './play/actions.ts'
 import { PROGRAMS, type Program, type ProgramKind } from './programs/all.ts'
-import { range, type Scenario, type Step } from './scenario.ts'
+import { DAY, range, type Scenario, type Step } from './scenario.ts'
 import { BROKER_SETTINGS, chooseTopic, PRODUCER_SETTINGS } from './settings.ts'
 
 const FAMILY_CHANCES: Readonly<Record<Family, number>> = {
@@ -11,7 +11,7 @@ const FAMILY_CHANCES: Readonly<Record<Family, number>> = {
   time: 0.6,
   deployment: 0.5,
   topic: 0.55,
-  cluster: 0.45,
+  cluster: 0.5,
   administration: 0.25,
   upgrade: 0.1
 }
@@ -46,9 +46,19 @@ export function generateScenario(seed: number, oldVersion: string): Scenario {
     },
     producerSettings: dice.some(0.12, PRODUCER_SETTINGS),
     hasOneBootstrapAddress: dice.maybe(0.4, true),
-    fetchBytesPerSecond: dice.maybe(hasBacklog ? 0.4 : 0, 1000, 1000, 3000)
+    fetchBytesPerSecond: dice.maybe(hasBacklog ? (names.includes('ref') ? 0.5 : 0.1) : 0, 1000, 1000, 3000)
   }
-  return JSON.parse(JSON.stringify(scenario))
+  return JSON.parse(JSON.stringify(avoidRetentionRace(scenario)))
+}
+
+/** What a slow reader gets before retention deletes it depends on the timing of its fetches, which may change. */
+function avoidRetentionRace(scenario: Scenario): Scenario {
+  const isSlow = scenario.fetchBytesPerSecond !== undefined || (scenario.program.blockingMs ?? 0) > 1
+  const topics = Object.entries(scenario.topics).map(([name, topic]) => {
+    const configs = { ...topic.configs, 'retention.ms': -1, 'retention.bytes': undefined }
+    return [name, isSlow && (topic.backlog ?? 0) > 1000 ? { ...topic, configs } : topic]
+  })
+  return { ...scenario, topics: Object.fromEntries(topics) }
 }
 
 function chooseProgram(dice: Dice, kind: ProgramKind): Program {
@@ -69,8 +79,10 @@ function chooseSteps(dice: Dice, kind: ProgramKind): Step[] {
 
   const rounds = range(dice.pick(1, 1, 2)).flatMap(() => arrangeRound(dice, chosen))
   // Much of what a program has stored has no effect until it restarts.
-  const restart = dice.maybe(0.4, 'crashAndRestart', 'crashAndRestart', 'deploy') ?? []
-  return rounds.concat(restart).map(toStep)
+  const restart = dice.maybe(0.5, 'crashAndRestart', 'crashAndRestart', 'crashAndRestart', 'deploy') ?? []
+  const steps = rounds.concat(restart).map(toStep)
+  // Some background work, such as scrubbing, runs only once in days.
+  return steps.concat(dice.maybe(0.15, { do: 'freeze', ms: 8 * DAY }) ?? [])
 }
 
 function arrangeRound(dice: Dice, chosen: readonly ActionName[]): ActionName[] {

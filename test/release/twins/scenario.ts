@@ -59,5 +59,11 @@ export const range = (count: number): number[] => Array.from({ length: count }, 
 export const hasStep = ({ steps }: Scenario, ...names: ActionName[]): boolean =>
   steps.some((step) => names.includes(step.do))
 
+/** Whether the topic is compacted at some time. */
+export function isCompacted({ topics, steps }: Scenario, topic: string): boolean {
+  const changes = steps.filter((step) => (step.topic ?? 'a') === topic)
+  return [topics[topic], ...changes].some((each) => String(each?.configs?.['cleanup.policy']).includes('compact'))
+}
+
 /** Such a scenario starts with the old release on both sides. */
 export const hasUpgrade = (scenario: Scenario): boolean => hasStep(scenario, 'upgradeBrokers', 'upgradeProgram')

@@ -45,7 +45,7 @@ export const ACTIONS = table({
   crash: { family: 'interruption', weight: 2, endsWith: 'start', run: ({ members }) => members.crash() },
   pause: {
     family: 'interruption',
-    weight: 5,
+    weight: 7,
     kinds: [...GROUP_READERS, 'source'],
     endsWith: 'resume',
     run: ({ members }) => members.control(({ pause }) => pause?.())
@@ -100,7 +100,7 @@ export const ACTIONS = table({
   /** Time passes while everything keeps running. */
   age: {
     family: 'time',
-    weight: 5,
+    weight: 7,
     choose: (dice) => ({ ms: dice.pick(2 * HOUR, 2 * DAY, 8 * DAY, 8 * DAY, 21 * DAY) }),
     async run({ cluster, sim }, { ms = 0 }) {
       for (const _ of range(5)) {
@@ -179,7 +179,7 @@ export const ACTIONS = table({
   },
   recreateTopic: {
     family: 'topic',
-    weight: 3,
+    weight: 5,
     kinds: TOPIC_READERS,
     choose: chooseTopic,
     async run({ scenario, admin, cluster, ledger, traffic }, { topic = 'a' }, stepNumber) {
@@ -225,8 +225,8 @@ export const ACTIONS = table({
   /** Replaces one replica of every partition. */
   reassign: {
     family: 'cluster',
-    weight: 2,
-    choose: (dice) => ({ to: dice.pick('follower', 'leader') }),
+    weight: 3,
+    choose: (dice) => ({ to: dice.pick('follower', 'follower', 'leader') }),
     async run({ admin, cluster }, { to }) {
       const names = [...(await admin.listTopics({ listInternal: true })).keys()]
       const moves = [...(await admin.describeTopics(names)).values()].flatMap(({ name, partitions }) =>

@@ -111,6 +111,7 @@ export class Cluster {
       'metadata.max.idle.interval.ms': 0,
       'replica.fetch.wait.max.ms': 5000,
       // With frequent checks, a few seconds after a jump of the clocks stand for the time in between.
+      'log.flush.offset.checkpoint.interval.ms': 5000,
       'log.retention.check.interval.ms': 5000,
       'offsets.retention.check.interval.ms': 5000,
       'producer.id.expiration.check.interval.ms': 5000,
@@ -128,6 +129,7 @@ export class Cluster {
       log: (level, _, message) => {
         if (!isWarning(level)) return
         this.#recorder.add(`warning of ${role}: ${toPattern(message)}`)
+        this.#recorder.warnings.push(message)
         this.#recorder.trace?.(`${role} logs: ${message}`)
       }
     }

@@ -1,4 +1,5 @@
 // Measures what a user or an operator would notice.
+import type { ConsumerRecord, TopicPartition } from '@odradek/client'
 import { parseId } from './ledger.ts'
 import type { Stage } from './stage.ts'
 
@@ -41,22 +42,60 @@ export function inspectDeliveries({ ledger, recorder }: Stage): void {
     if (ledger.handledCounts.has(id)) recorder.add('wrong deliveries of withdrawn records')
 }
 
-/** A record in `out` is a copy of an input, unless its key is `result NAME KEY`. */
-export async function inspectOutputs({ kafka, ledger, recorder, scenario }: Stage): Promise<void> {
+/** Counts the records from before the program's first start that the commands in its warnings would replay. */
+export function inspectAdvice({ ledger, recorder }: Stage): void {
+  const history = [...ledger.sent].filter(([id]) => id.includes('/backlog/')).map(([, record]) => record)
+  for (const [, key, offset] of recorder.warnings.join('\n').matchAll(/group reset \S+ -t (\S+) --to (\d+)/g)) {
+    const replayed = history.filter(
+      ({ topic, position }) => position && `${topic}:${position.partition}` === key && position.offset >= Number(offset)
+    )
+    recorder.raise('wrong advice to replay history', replayed.length)
+  }
+}
+
+async function readAll({ kafka }: Stage, partitions: readonly TopicPartition[]): Promise<ConsumerRecord[]> {
   const reader = kafka.consumer({ autoOffsetReset: 'earliest', isolationLevel: 'read_committed' })
-  reader.assign(['out', 'dead'].map((topic) => ({ topic, partition: 0 })))
+  reader.assign(partitions)
+  const records: ConsumerRecord[] = []
+  for (let count = -1; count < records.length; ) {
+    count = records.length
+    records.push(...(await reader.poll({ timeoutMs: 1000 })).toArray())
+  }
+  return records
+}
+
+/** Compares the confirmed records with those that a new reader gets. */
+export async function inspectInputs(stage: Stage): Promise<void> {
+  const { scenario, admin, traffic, ledger, recorder } = stage
+  const partitions = Object.keys(scenario.topics).flatMap((topic) => traffic.listPartitions(topic))
+  const stored = new Set(
+    (await readAll(stage, partitions)).map(({ topic, partition, offset }) => `${topic}-${partition}@${offset}`)
+  )
+  const starts = await admin.listOffsets(partitions.map((each) => ({ ...each, spec: 'earliest' as const })))
+
+  for (const { topic, position, isSuperseded } of ledger.sent.values()) {
+    if (position === undefined) continue
+    const key = `${topic}-${position.partition}`
+    const isStored = stored.has(`${key}@${position.offset}`)
+    const hasDeadline = scenario.topics[topic].configs?.['max.compaction.lag.ms'] !== undefined
+    if (isSuperseded && isStored && hasDeadline) recorder.add(`retained old values of ${topic}`)
+    if (!isSuperseded && !isStored && position.offset >= (starts.get(key)?.offset ?? 0))
+      recorder.add(`missing from the log of ${topic}`)
+  }
+}
+
+/** A record in `out` is a copy of an input, unless its key is `result NAME KEY`. */
+export async function inspectOutputs(stage: Stage): Promise<void> {
+  const { ledger, recorder, scenario } = stage
+  const partitions = ['out', 'dead'].map((topic) => ({ topic, partition: 0 }))
   const [copies, deadLetters, results] = [new Set<string>(), new Set<string>(), new Map<string, number>()]
 
-  for (let isDone = false; !isDone; ) {
-    const records = (await reader.poll({ timeoutMs: 1000 })).toArray()
-    isDone = records.length === 0
-    for (const { topic, key, value } of records) {
-      if (value === null) continue
-      if (topic === 'dead') deadLetters.add(parseId(value))
-      else if (String(key).startsWith('result ')) results.set(String(key), Number(String(value)))
-      else if (copies.has(parseId(value))) recorder.add('repeated outputs')
-      else copies.add(parseId(value))
-    }
+  for (const { topic, key, value } of await readAll(stage, partitions)) {
+    if (value === null) continue
+    if (topic === 'dead') deadLetters.add(parseId(value))
+    else if (String(key).startsWith('result ')) results.set(String(key), Number(String(value)))
+    else if (copies.has(parseId(value))) recorder.add('repeated outputs')
+    else copies.add(parseId(value))
   }
 
   recorder.add('result: dead letters', deadLetters.size)

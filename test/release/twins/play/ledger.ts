@@ -6,6 +6,8 @@ export interface SentRecord {
   readonly sentAtMs: number
   /** Absent for jobs and for the input of a source, and after the topic was deleted. */
   position?: { readonly partition: number; readonly offset: number }
+  /** A later record has the same key, so compaction may remove this one. */
+  isSuperseded?: boolean
 }
 
 export class Ledger {
@@ -21,9 +23,11 @@ export class Ledger {
   readonly sourceLines: string[] = []
   /** The next offset of each partition, for programs that store offsets outside Kafka. */
   readonly storedOffsets = new Map<string, number>()
+  /** The last config that Connect has accepted. A deployment sends only a changed one. */
+  connectorConfig: string | undefined
 
   listUnhandled(): [id: string, record: SentRecord][] {
-    return [...this.sent].filter(([id]) => !this.handledCounts.has(id))
+    return [...this.sent].filter(([id, { isSuperseded }]) => !isSuperseded && !this.handledCounts.has(id))
   }
 }
 

@@ -145,10 +145,7 @@ export class Members {
     if (value === null || !node.isAlive) return
 
     const attempt = failure !== undefined && id.endsWith('/2') ? increment(ledger.attemptCounts, id) : 0
-    if (attempt > 0 && failure === 'always') {
-      ledger.handledCounts.set(id, 1)
-      throw new Error('The handler always fails')
-    }
+    if (attempt > 0 && failure === 'always') throw new Error('The handler always fails')
     if (attempt === 1) {
       for (let waitedMs = 0; failure === 'hangs' && waitedMs < 20_000 && !signal?.aborted; waitedMs += 1000)
         await sleep(1000)

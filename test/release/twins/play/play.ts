@@ -3,7 +3,14 @@ import { GROUP_ID } from '../programs/member.ts'
 import { type Outcome, range, type Scenario, SECOND, type Step } from '../scenario.ts'
 import { ACTIONS } from './actions.ts'
 import { Cluster } from './cluster.ts'
-import { inspectCommits, inspectDeliveries, inspectOffsets, inspectOutputs } from './inspect.ts'
+import {
+  inspectAdvice,
+  inspectCommits,
+  inspectDeliveries,
+  inspectInputs,
+  inspectOffsets,
+  inspectOutputs
+} from './inspect.ts'
 import { Ledger } from './ledger.ts'
 import { Members } from './members.ts'
 import { Recorder, toPattern } from './recorder.ts'
@@ -98,10 +105,10 @@ async function playStep(stage: Stage, step: Step, number: number): Promise<void>
 
 async function finish(stage: Stage): Promise<void> {
   const { scenario, cluster, members, traffic, ledger, recorder } = stage
+  const { reads = 'a', failure } = members.program
+  const isPoison = (id: string) => failure === 'always' && ledger.attemptCounts.has(id)
   const isWaitingFor = (occasion: string) =>
-    ledger
-      .listUnhandled()
-      .some(([id, { topic }]) => id.includes(occasion) && (members.program.reads ?? 'a').includes(topic))
+    ledger.listUnhandled().some(([id, { topic }]) => id.includes(occasion) && reads.includes(topic) && !isPoison(id))
   const waitFor = async (occasion: string, secondsMax: number) => {
     for (let seconds = 0; seconds < secondsMax && isWaitingFor(occasion); seconds++) await cluster.sleep(SECOND)
     await cluster.sleep(3 * SECOND)
@@ -116,5 +123,7 @@ async function finish(stage: Stage): Promise<void> {
   await members.control(({ inspect }) => inspect?.()).catch(recorder.countError('inspection'))
   await members.stop()
   inspectDeliveries(stage)
-  for (const inspect of [inspectOffsets, inspectOutputs]) await inspect(stage).catch(recorder.countError('inspection'))
+  inspectAdvice(stage)
+  for (const inspect of [inspectOffsets, inspectInputs, inspectOutputs])
+    await inspect(stage).catch(recorder.countError('inspection'))
 }

@@ -13,6 +13,7 @@ export function toPattern(message: unknown): string {
 
 export class Recorder {
   readonly outcome: Record<string, number> = {}
+  readonly warnings: string[] = []
   /** Set if the play prints its steps, logs and errors. */
   trace: ((line: string) => void) | undefined
 
@@ -28,8 +29,8 @@ export class Recorder {
   /** Returns a rejection handler that counts errors by their code. */
   countError(source: string): (error: unknown) => void {
     return (error) => {
-      const { code, message, stack } = Object(error)
-      this.trace?.(`${source} throws ${stack}`)
+      const { code, message } = Object(error)
+      this.trace?.(`${source} throws ${error}`)
       this.add(`error of ${source}: ${code ?? toPattern(message)}`)
     }
   }

@@ -1,7 +1,7 @@
 // Creates the scenario's topics, and writes the input of its program.
 import type { Admin, Kafka, Producer } from '@odradek/client'
 import { toJsonValue } from '../programs/connect.ts'
-import { range, type Scenario } from '../scenario.ts'
+import { isCompacted, range, type Scenario } from '../scenario.ts'
 import type { Cluster } from './cluster.ts'
 import { type Ledger, parseId, type SentRecord } from './ledger.ts'
 import type { Recorder } from './recorder.ts'
@@ -27,6 +27,7 @@ interface Input {
 export class Traffic {
   readonly partitionCounts: Record<string, number> = {}
   readonly #context: Context
+  readonly #latestIds = new Map<string, string>()
   readonly #clients = new Map<string, { kafka: Kafka; producer: Producer; now(): number }>()
 
   constructor(context: Context) {
@@ -76,11 +77,19 @@ export class Traffic {
         else if (topic === 'ref') ledger.table.set(record.key, id)
         else if (record.value !== null)
           ledger.sent.set(id, { topic, sentAtMs: cluster.awakeMs, position: positions[index] })
+        if (positions[index] !== undefined && isCompacted(scenario, topic))
+          this.#supersede(`${topic}-${positions[index].partition}/${record.key}`, id)
       }
     } catch (error) {
       recorder.countError('producer')(error)
       if (Object(error).outcome === 'not-done') for (const { id } of inputs) ledger.withdrawn.add(id)
     }
+  }
+
+  #supersede(key: string, id: string): void {
+    const previous = this.#context.ledger.sent.get(this.#latestIds.get(key) ?? '')
+    if (previous !== undefined) previous.isSuperseded = true
+    this.#latestIds.set(key, id)
   }
 
   #createInput(topic: string, occasion: string, number: number): Input {

@@ -32,13 +32,13 @@ export function chooseSink(dice: Dice): Partial<ConnectPlan> {
     settings: {
       ...dice.maybe(0.6, { 'consumer.session.timeout.ms': '30000' }, { 'consumer.group.protocol': 'classic' }),
       ...dice.some(0.2, { 'consumer.auto.offset.reset': ['latest'] }),
-      ...dice.some(0.8, { 'offset.flush.interval.ms': ['5000'] })
+      ...dice.some(0.1, { 'offset.flush.interval.ms': ['60000'] })
     }
   }
 }
 
 export const chooseSource = (dice: Dice): Partial<ConnectPlan> => ({
-  settings: dice.some(0.4, { 'exactly.once.source.support': ['enabled'], 'offset.flush.interval.ms': ['5000'] })
+  settings: dice.some(0.4, { 'exactly.once.source.support': ['enabled'], 'offset.flush.interval.ms': ['60000'] })
 })
 
 function createPlugins(plan: ConnectPlan, { release, handle, sleep, ledger, recorder }: Member) {
@@ -87,13 +87,15 @@ function createWorkerSettings(plan: ConnectPlan, bootstrapServers: string): Reco
     'offset.storage.partitions': '1',
     'status.storage.partitions': '1',
     'scheduled.rebalance.max.delay.ms': '10000',
+    // As on the brokers, periodic work has to be frequent to notice a jump of the clocks.
+    'offset.flush.interval.ms': '5000',
     ...plan.settings
   }
 }
 
 export async function runConnect(plan: ConnectPlan, member: Member): Promise<void> {
   const { kind, reads = 'a', tasks = 1 } = plan
-  const { controls, options } = member
+  const { controls, options, ledger } = member
   const herder = new (member.release.connect().DistributedHerder)({
     world: options.world,
     kafka: member.kafka,
@@ -121,7 +123,9 @@ export async function runConnect(plan: ConnectPlan, member: Member): Promise<voi
   else if (kind === 'sink') config.topics = [...reads].join()
   try {
     await herder.start()
-    await request(herder.configure(config))
+    const text = JSON.stringify(config)
+    if (ledger.connectorConfig !== text)
+      await request(herder.configure(config).then(() => (ledger.connectorConfig = text)))
     const failure = await Promise.race([herder.ended, whenAborted(member.signal)])
     if (failure instanceof Error) throw failure
   } finally {

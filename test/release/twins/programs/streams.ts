@@ -22,11 +22,11 @@ export interface StreamsPlan extends CommonPlan {
 
 export function chooseStreams(dice: Dice): Partial<StreamsPlan> {
   return {
-    ...dice.some(0.55, { counts: [true], joins: ['table', 'globalTable', 'globalTable'], isOnDisk: [true] }),
+    ...dice.some(0.65, { counts: [true], joins: ['table', 'globalTable', 'globalTable'], isOnDisk: [true] }),
     ...dice.some(0.25, { windows: [true], suppresses: [true], repartitions: [true] }),
     ...dice.some(0.12, { joinsStreams: [true], optimizes: [true], isStatic: [true], topicConfigs: [EAGER_CLEANING] }),
     settings: {
-      ...dice.some(0.5, { commitIntervalMs: [SECOND] }),
+      ...dice.some(0.65, { commitIntervalMs: [SECOND] }),
       ...dice.some(0.2, { processingGuarantee: ['exactly_once_v2'], numStandbyReplicas: [1] }),
       ...dice.some(0.1, {
         groupProtocol: ['streams'],
@@ -95,11 +95,13 @@ export async function runStreams(plan: StreamsPlan, member: Member): Promise<voi
   const { recorder, controls, signal } = member
   const countRestored = (_partition: unknown, _store: unknown, _offset: unknown, count: number) =>
     recorder.add('restored records', count)
+  const countRebuild = (_partition: unknown, store: string, from: number, to: number) =>
+    recorder.add(`rebuilds of ${store}`, from === 0 && to > 0 ? 1 : 0)
   const app = new (member.release.streams().KafkaStreams)(buildTopology(plan, member), {
     ...member.options,
     applicationId: GROUP_ID,
     pollMs: 500,
-    stateRestoreListener: { onRestoreStart: () => recorder.add('restored stores'), onBatchRestored: countRestored },
+    stateRestoreListener: { onRestoreStart: countRebuild, onBatchRestored: countRestored },
     standbyUpdateListener: { onBatchLoaded: countRestored },
     ...(plan.topicConfigs && { topicConfigs: plan.topicConfigs as Record<string, string> }),
     ...(plan.isOnDisk && { stateDir: member.stateDir }),
