@@ -334,7 +334,7 @@ export class KStream<K, V> {
       name ?? this[part].graph.nextName('KSTREAM-PROCESSOR-'),
       'value',
       userSupplier(supplier),
-      { isCustom: true },
+      { isCustom: true, mayChangeKey: true },
       stores
     )
     return new KStream<KOut, VOut>({

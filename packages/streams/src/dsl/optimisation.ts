@@ -114,11 +114,11 @@ function moveChildren(children: readonly GraphNode[], from: GraphNode, to: Graph
 }
 
 /** The nearest repartition topic, change of the key or root on each path to the node. */
-function findOrigins(node: GraphNode): GraphNode[] {
+function findOrigins(node: GraphNode, changesKey = (each: GraphNode) => each.changes === 'key'): GraphNode[] {
   const upstream = new Set([node])
   const origins: GraphNode[] = []
   for (const each of upstream) {
-    if (each.traits.repartition !== undefined || each.changes === 'key' || each.parents.size === 0) origins.push(each)
+    if (each.traits.repartition !== undefined || changesKey(each) || each.parents.size === 0) origins.push(each)
     else for (const parent of each.parents) upstream.add(parent)
   }
   return origins
@@ -135,7 +135,10 @@ function repartitionAgain(graph: LogicalGraph, { node, merged, parent }: Replace
 
   const topic = `${prefix}-repartition`
   const repartition = describeRepartition(graph, topic, { ...serdes, isMergeable: false })
-  const isKeyed = findOrigins(parent).every(({ traits }) => traits.repartition?.isMergeable)
+  // Without `repartitionAfterProcessors`, optimization assumes that `process` keeps the key.
+  const changesKey = ({ changes, traits }: GraphNode) =>
+    changes === 'key' || (traits.mayChangeKey === true && traits.stopsRepartition === true)
+  const isKeyed = !findOrigins(parent, changesKey).some(changesKey)
   graph.topology.mergeTopics.set(topic, { ...repartition, isKeyed })
 
   const added = graph.add(parent, repartitionNode(repartition))

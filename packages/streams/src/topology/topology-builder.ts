@@ -67,7 +67,7 @@ interface MergeTopic {
   readonly filterName: string
   readonly sinkName: string
   readonly sourceName: string
-  /** All its records come from topics that are partitioned by their key. */
+  /** All its records have the key with which they were read from a topic. */
   readonly isKeyed: boolean
 }
 

@@ -1,7 +1,7 @@
 // Optimized topologies on several partitions give the results that they give on one partition without optimization.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
+import { type FixedKeyRecord, KafkaStreams, type StreamRecord, StreamsBuilder } from '@odradek/streams'
 import { simulate } from '@odradek/testkit'
 import { CALM } from '@odradek/testkit/cluster'
 import { SimulatedCluster, text } from '../simulated.ts'
@@ -70,6 +70,63 @@ for (const { counts, isOtherGrouped, isAdded } of [
         const topics = await cluster.kafka.consumer().listTopics()
         const hasTopic = topics.keys().some((name) => name.endsWith('-merge-repartition'))
         assert.deepEqual([hasTopic, String(topology.describe())], [isAdded, description])
+      }
+      await sim.complete(run())
+    })
+  })
+}
+
+type Entry = StreamRecord<string, string>
+
+const forwardEach = (change: (record: Entry) => Entry) => () => {
+  let context: { forward(record: Entry): void }
+  return {
+    init(given: typeof context) {
+      context = given
+    },
+    process: (record: FixedKeyRecord<string, string>) => context.forward(change(record as Entry))
+  }
+}
+
+for (const { other, isAdded } of [
+  { other: 'unchanged', isAdded: false },
+  { other: 'processValues', isAdded: false },
+  { other: 'process', isAdded: true }
+] as const) {
+  test(`a merge with a co-partitioned stream (${other}) ${isAdded ? 'gets a' : 'needs no'} topic of its own`, async () => {
+    await simulate(CALM, async (sim) => {
+      const cluster = await SimulatedCluster.start(sim, { a: 3, c: 3 })
+      const builder = new StreamsBuilder()
+      const a = builder
+        .stream('a', text)
+        .selectKey((_, value) => value)
+        .peek(() => {})
+      const c = builder.stream('c', text)
+      const others = {
+        unchanged: () => c,
+        processValues: () => c.processValues<string>(forwardEach((record) => record)),
+        process: () => c.process<string, string>(forwardEach((record) => record.withKey(record.value)))
+      }
+      a.merge(others[other]()).groupByKey(text).count({ store: 'both' })
+      a.groupByKey(text).count()
+      const topology = builder.build({ topologyOptimization: 'all', repartitionAfterProcessors: true })
+
+      const run = async (): Promise<void> => {
+        const records = [...'12345678'].map((key, at) => [key, 'wxyz'[at % 4]] as const)
+        await cluster.send('a', records)
+        await cluster.send('c', other === 'process' ? records : records.map(([, value]) => [value, value] as const))
+        const options = { applicationId: 'app', commitIntervalMs: 100, ...cluster.login(sim.node('app').world) }
+        const streams = new KafkaStreams(topology, options)
+        await streams.start()
+        await cluster.sleep(2000)
+        assert.deepEqual([...streams.keyValueStore('both').all()].sort().join(' '), 'w,4 x,4 y,4 z,4')
+        await streams.close()
+
+        const topics = await cluster.kafka.consumer().listTopics()
+        assert.equal(
+          topics.keys().some((name) => name.endsWith('-merge-repartition')),
+          isAdded
+        )
       }
       await sim.complete(run())
     })
