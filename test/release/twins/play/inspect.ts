@@ -10,13 +10,27 @@ async function listCommitted({ admin, groupId }: Stage) {
   return (key: string) => offsets.get(key)?.offset ?? -1
 }
 
-/** Counts the records that a restart would skip at this moment, even if the running program still delivers them. */
+async function listLogStarts({ scenario, admin, traffic }: Stage) {
+  const partitions = Object.keys(scenario.topics).flatMap((topic) => traffic.listPartitions(topic))
+  const starts = await admin.listOffsets(
+    partitions.map((each) => ({ ...each, spec: 'earliest' as const })),
+    CALL
+  )
+  return (key: string) => starts.get(key)?.offset ?? 0
+}
+
+/** Counts the stored records that a restart would skip at this moment, even if the running program still gets them. */
 export async function inspectCommits(stage: Stage): Promise<void> {
-  const findOffset = await listCommitted(stage)
-  const skipped = stage.ledger
-    .listUnhandled()
-    .filter(([, { topic, position }]) => position && position.offset < findOffset(`${topic}-${position.partition}`))
-  stage.recorder.raise('missing records below a committed offset', skipped.length)
+  const findCommitted = await listCommitted(stage)
+  const skipped = stage.ledger.listUnhandled().flatMap(([, { topic, position }]) => {
+    const key = `${topic}-${position?.partition}`
+    return position !== undefined && position.offset < findCommitted(key) ? { key, offset: position.offset } : []
+  })
+  if (skipped.length === 0) return
+
+  const findStart = await listLogStarts(stage)
+  const stored = skipped.filter(({ key, offset }) => offset >= findStart(key))
+  stage.recorder.raise('missing records below a committed offset', stored.length)
 }
 
 export async function inspectOffsets(stage: Stage): Promise<void> {
@@ -66,12 +80,12 @@ async function readAll({ kafka }: Stage, partitions: readonly TopicPartition[]):
 
 /** Compares the confirmed records with those that a new reader gets. */
 export async function inspectInputs(stage: Stage): Promise<void> {
-  const { scenario, admin, traffic, ledger, recorder } = stage
+  const { scenario, traffic, ledger, recorder } = stage
   const partitions = Object.keys(scenario.topics).flatMap((topic) => traffic.listPartitions(topic))
   const stored = new Set(
     (await readAll(stage, partitions)).map(({ topic, partition, offset }) => `${topic}-${partition}@${offset}`)
   )
-  const starts = await admin.listOffsets(partitions.map((each) => ({ ...each, spec: 'earliest' as const })))
+  const findStart = await listLogStarts(stage)
 
   for (const { topic, position, isSuperseded } of ledger.sent.values()) {
     if (position === undefined) continue
@@ -79,7 +93,7 @@ export async function inspectInputs(stage: Stage): Promise<void> {
     const isStored = stored.has(`${key}@${position.offset}`)
     const hasDeadline = scenario.topics[topic].configs?.['max.compaction.lag.ms'] !== undefined
     if (isSuperseded && isStored && hasDeadline) recorder.add(`retained old values of ${topic}`)
-    if (!isSuperseded && !isStored && position.offset >= (starts.get(key)?.offset ?? 0))
+    if (!isSuperseded && !isStored && position.offset >= findStart(key))
       recorder.add(`missing from the log of ${topic}`)
   }
 }
