@@ -25,6 +25,13 @@ export const ruleMutants: readonly Mutant[] = [
     killedBy: { file: 'test/restricted/programs.sim.ts', title: 'ifNotExists accepts a topic that exists' }
   },
   {
+    name: 'missing entries: a checkpoint of a deleted copy applies to its successor',
+    breaks: 'a translated offset skips no record',
+    file: 'packages/mirror/src/checkpoints.ts',
+    edits: [['downstreamOffset: 0, copyId', 'copyId']],
+    killedBy: { file: 'packages/mirror/test/recreated-copies.sim.ts', title: 'a group starts at the beginning' }
+  },
+  {
     name: 'missing entries: an unknown log start offset counts as 0',
     breaks: 'a translated offset skips no record',
     file: 'packages/mirror/src/checkpoints.ts',

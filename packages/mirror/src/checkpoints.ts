@@ -1,7 +1,7 @@
 // MirrorCheckpointConnector: publishes the translated offsets of the source cluster's groups, and applies them if
 // configured.
 
-import { hasReason, topicPartitionKey } from '@odradek/base'
+import { hasReason, topicPartitionKey, type Uuid } from '@odradek/base'
 import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
 import { explainError } from '@odradek/client/admin'
 import { type SourceConnector, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
@@ -28,7 +28,14 @@ import { ClusterPair, checkPair, unmatchedPatterns } from './pair.ts'
 import { Poller } from './poller.ts'
 import { isScheduled, readIntervalMs, retryStartup, Schedule } from './schedule.ts'
 import { mirrorSettings } from './settings.ts'
-import { isOtherTopic, parseTopicId, topicIdFromHeaders, topicIdHeaders, type WithTopicId } from './topic-ids.ts'
+import {
+  isOtherTopic,
+  parseTopicId,
+  topicIdHeaders,
+  topicIdsFromHeaders,
+  type WithTopicId,
+  type WithTopicIds
+} from './topic-ids.ts'
 
 const POLL_MS = 200
 /** The longest time for which a partition without a leader delays the checkpoints of other partitions. */
@@ -36,7 +43,7 @@ const END_OFFSETS_MS = 5000
 /** The source counts as unavailable when a translation has not succeeded for this long. */
 const SOURCE_LOST_MS = 5000
 
-type Checkpoint = PlainCheckpoint & WithTopicId & GroupRef
+type Checkpoint = PlainCheckpoint & WithTopicIds & GroupRef
 type SourcePosition = GroupOffset & WithTopicId & GroupRef
 
 export function mirrorCheckpoints(world: World, version: string): SourceConnector {
@@ -127,6 +134,14 @@ const supersedes = (next: Checkpoint, last: Pick<Checkpoint, 'downstreamOffset' 
   next.downstreamOffset > last.downstreamOffset ||
   (next.downstreamOffset === last.downstreamOffset && next.metadata !== last.metadata)
 
+/**
+ * Moves a checkpoint of a deleted copy to the start of its successor. Without a checkpoint, the group would follow
+ * auto.offset.reset, and perhaps skip records. A restored copy has a new id too, so its groups may repeat records.
+ */
+function rewindIfReplaced(checkpoint: Checkpoint, copyId: Uuid | undefined): Checkpoint {
+  return copyId && isOtherTopic(checkpoint.copyId, copyId) ? { ...checkpoint, downstreamOffset: 0, copyId } : checkpoint
+}
+
 export class Groups {
   /** The time since which the task has been waiting for a translation. */
   waitingSinceMs: number | undefined
@@ -138,6 +153,8 @@ export class Groups {
   readonly #source: Admin
   readonly #target: Admin
   readonly #known = new Map<string, Checkpoint>()
+  /** The known checkpoints that were rewound, and are not published yet. */
+  readonly #rewound = new Map<string, Checkpoint>()
   /** The source's metadata as of the last sync, or of the stored checkpoint before the first sync. */
   readonly #syncedMetadata = new Map<string, string>()
   readonly #unmatched = new Set<string>()
@@ -173,8 +190,8 @@ export class Groups {
     const { policy, source, syncs, targetKafka } = this.#pair
     const topic = policy.checkpointsTopic(source)
     await this.#pair.createInternalTopic(targetKafka, topic, 'checkpoints.topic.replication.factor')
-    const remember = (bytes: KeyAndValue, topicId: string | undefined): void => {
-      const checkpoint = { ...parseCheckpoint(bytes), topicId }
+    const remember = (bytes: KeyAndValue, ids: WithTopicIds): void => {
+      const checkpoint = { ...parseCheckpoint(bytes), ...ids }
       this.#known.set(checkpointKey(checkpoint), checkpoint)
       this.#syncedMetadata.set(checkpointKey(checkpoint), checkpoint.metadata)
     }
@@ -195,10 +212,10 @@ export class Groups {
    * Skips records that are not in MirrorMaker's format. Such a record stays in a compacted topic, and would otherwise
    * fail the task at every startup.
    */
-  #parse(record: ConsumerRecord, use: (bytes: KeyAndValue, topicId: string | undefined) => void): void {
+  #parse(record: ConsumerRecord, use: (bytes: KeyAndValue, ids: WithTopicIds) => void): void {
     const { topic, offset, rawKey, rawValue } = record
     try {
-      if (rawKey !== null && rawValue !== null) use({ key: rawKey, value: rawValue }, topicIdFromHeaders(record))
+      if (rawKey !== null && rawValue !== null) use({ key: rawKey, value: rawValue }, topicIdsFromHeaders(record))
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
       this.#log(`offset ${offset} of ${topic} is not a MirrorMaker record, and is skipped`, 'WARN')
@@ -206,7 +223,7 @@ export class Groups {
   }
 
   #addSync(record: ConsumerRecord): void {
-    this.#parse(record, (bytes, topicId) => this.#syncs.add({ ...parseOffsetSync(bytes), topicId }))
+    this.#parse(record, (bytes, { topicId }) => this.#syncs.add({ ...parseOffsetSync(bytes), topicId }))
   }
 
   async readSyncs(signal: AbortSignal): Promise<void> {
@@ -270,20 +287,36 @@ export class Groups {
     // Keep the last checkpoints of a group whose coordinator is temporarily unavailable in the source.
     const kept = this.#lastCheckpoints().filter(({ group }) => errors.get(group)?.retriable)
     const isComplete = ![...errors.values()].some(({ retriable }) => retriable)
-    return { checkpoints: await this.#withinTargetLogs([...checkpoints, ...kept]), isComplete }
+    return { checkpoints: await this.#withinTargetLogs(kept, checkpoints), isComplete }
   }
 
   /**
    * Drops checkpoints beyond the end of their target topic. The offset syncs of a deleted target topic remain until its
-   * next record, and would move groups past the records of the recreated topic.
+   * next record, and would move groups past the records of the recreated topic. Newly `translated` checkpoints get the
+   * id of the current target topic, and `earlier` ones are compared with it.
    */
-  async #withinTargetLogs(checkpoints: readonly Checkpoint[]): Promise<Checkpoint[]> {
-    if (checkpoints.length === 0) return []
+  async #withinTargetLogs(
+    earlier: readonly Checkpoint[],
+    translated: readonly Checkpoint[] = []
+  ): Promise<Checkpoint[]> {
+    if (earlier.length + translated.length + this.#known.size === 0) return []
     const existing = await this.#target.listTopics()
+    const findCopyId = ({ topic }: Checkpoint) => parseTopicId(existing.get(topic)?.topicId)
+    const checkpoints = [
+      ...translated.map((checkpoint) => {
+        const copyId = findCopyId(checkpoint)
+        return copyId ? { ...checkpoint, copyId } : checkpoint
+      }),
+      ...earlier.map((checkpoint) => rewindIfReplaced(checkpoint, findCopyId(checkpoint)))
+    ]
     const copies = checkpoints.filter(({ topic }) => existing.has(topic))
     const endOffset = await readOffsets(this.#target, copies, 'latest')
     for (const [name, known] of this.#known) {
-      if (known.downstreamOffset > (endOffset(known) ?? Number.POSITIVE_INFINITY)) this.#known.delete(name)
+      const rewound = rewindIfReplaced(known, findCopyId(known))
+      if (rewound !== known) {
+        this.#known.set(name, rewound)
+        this.#rewound.set(name, rewound)
+      } else if (known.downstreamOffset > (endOffset(known) ?? Number.POSITIVE_INFINITY)) this.#known.delete(name)
     }
 
     // An offset below the log start would make the consumer follow auto.offset.reset, and perhaps skip records.
@@ -337,20 +370,27 @@ export class Groups {
 
   /**
    * The checkpoints to publish. Translations get coarser as offset syncs are dropped, so a checkpoint moves backwards
-   * only if its group or topic does.
+   * only if its group or topic does. Rewound checkpoints replace the stored ones for readers that ignore topic ids.
    */
   changed(checkpoints: readonly Checkpoint[]): Checkpoint[] {
-    return checkpoints.filter((checkpoint) => {
+    const changed = checkpoints.filter((checkpoint) => {
       // The format has no group type, so every reader would create a consumer group under a share group's name.
       if (checkpoint.isShare) return false
 
       const last = this.#known.get(checkpointKey(checkpoint))
       const isComparable = last !== undefined && !isOtherTopic(last.topicId, checkpoint.topicId)
-      if (isComparable && checkpoint.upstreamOffset >= last.upstreamOffset && !supersedes(checkpoint, last))
-        return false
+      if (isComparable && checkpoint.upstreamOffset >= last.upstreamOffset && !supersedes(checkpoint, last)) {
+        // An idle group's checkpoint that was stored without the copy's id would otherwise never get it.
+        const addsId = checkpoint.downstreamOffset === last.downstreamOffset && checkpoint.copyId && !last.copyId
+        if (!addsId) return false
+      }
       this.#known.set(checkpointKey(checkpoint), checkpoint)
+      this.#rewound.delete(checkpointKey(checkpoint))
       return true
     })
+    const rewound = [...this.#rewound.values()]
+    this.#rewound.clear()
+    return [...rewound, ...changed]
   }
 
   /** Applies the offsets to groups without members in the target cluster. Groups are never moved back. */

@@ -7,7 +7,7 @@ import type { TopicPartition } from '@odradek/client'
 import { type Checkpoint, type KeyAndValue, type OffsetSync, parseCheckpoint, parseOffsetSync } from '../formats.ts'
 import type { GroupOffset } from '../group-offsets.ts'
 import { OffsetSyncs } from '../offset-syncs.ts'
-import { isOtherTopic, topicIdFromHeaders, type WithTopicId } from '../topic-ids.ts'
+import { isOtherTopic, topicIdsFromHeaders, type WithTopicIds } from '../topic-ids.ts'
 import type { Clusters, ClusterView } from './clusters.ts'
 
 interface PartitionHistory {
@@ -38,6 +38,7 @@ export class SyncHistory {
     for await (const checkpoint of readParsed(target, pair.policy.checkpointsTopic(pair.source), parseCheckpoint)) {
       const topic = originals.get(checkpoint.topic)
       if (topic === undefined || isOtherTopic(checkpoint.topicId, source.topicIds.get(topic))) continue
+      if (isOtherTopic(checkpoint.copyId, target.topicIds.get(checkpoint.topic))) continue
       history.get({ topic, partition: checkpoint.partition }).checkpoints.set(checkpoint.group, checkpoint)
     }
     return history
@@ -72,12 +73,12 @@ export async function* readParsed<T>(
   cluster: Pick<ClusterView, 'committed'> & { readonly topicIds: ReadonlyMap<string, unknown> },
   topic: string,
   parse: (bytes: KeyAndValue) => T
-): AsyncGenerator<T & WithTopicId> {
+): AsyncGenerator<T & WithTopicIds> {
   if (!cluster.topicIds.has(topic)) return
   for await (const record of cluster.committed.readTopic(topic)) {
     const { rawKey: key, rawValue: value } = record
     try {
-      if (key !== null && value !== null) yield { ...parse({ key, value }), topicId: topicIdFromHeaders(record) }
+      if (key !== null && value !== null) yield { ...parse({ key, value }), ...topicIdsFromHeaders(record) }
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
     }
