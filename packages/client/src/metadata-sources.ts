@@ -9,8 +9,11 @@ export type Renewal = (partitions: readonly TopicPartition[], rejectedGeneration
 type Offset = TopicPartition & { readonly offset: number }
 
 interface MetadataSource {
-  /** A recreated topic has the same name, but another id. */
-  readonly findTopicId: (offset: Offset) => Uuid | undefined
+  readonly assignment: {
+    /** A recreated topic has the same name, but another id. */
+    findTopicId(offset: Offset): Uuid | undefined
+    settle(offsets: readonly Offset[]): void
+  }
   readonly renew: Renewal
 }
 
@@ -20,7 +23,7 @@ export const metadataSources = new WeakMap<object, MetadataSource>()
 /** Returns each offset's topic name and id. Empty if the application has created or copied the group metadata itself. */
 export function findReadTopicIds(group: object, offsets: readonly Offset[]): [string, Uuid][] {
   return offsets.flatMap((each): [string, Uuid][] => {
-    const id = metadataSources.get(group)?.findTopicId(each)
+    const id = metadataSources.get(group)?.assignment.findTopicId(each)
     return id === undefined ? [] : [[each.topic, id]]
   })
 }

@@ -140,6 +140,25 @@ export class Assignment {
     return state?.findDeletedTopicId(committed.offset) ?? state?.topicId
   }
 
+  /** Notes offsets that the application has looked up, by partition key, and returns them. */
+  onListed<T extends number | { readonly offset: number } | undefined>(found: Map<string, T>): Map<string, T> {
+    for (const [key, value] of found) {
+      const state = this.#states.get(key)
+      const offset = typeof value === 'number' ? value : value?.offset
+      if (offset !== undefined && state?.findDeletedTopicId(offset)) state.deletedPosition?.listed.add(offset)
+    }
+    return found
+  }
+
+  /** Resets the positions on behalf of the application. Without `partitions`, it resets all. */
+  seekToEdge(partitions: readonly Named<TopicPartition>[], kind: 'earliest' | 'latest'): void {
+    for (const partition of partitions.length > 0 ? partitions : this.list()) {
+      const state = this.require(partition)
+      state.requestReset({ kind })
+      state.deletedPosition = undefined
+    }
+  }
+
   /** Finished offsets that are not committed yet; with `isAgain` also committed ones. */
   finished(only: readonly TopicPartition[] | undefined, isAgain: boolean): TopicPartitionOffset[] {
     const offsets: TopicPartitionOffset[] = []
@@ -178,6 +197,15 @@ export class Assignment {
   recordCommitted(offsets: readonly TopicPartitionOffset[], topicIds: readonly (string | undefined)[] = []): void {
     for (const [at, { topic, partition, offset }] of offsets.entries())
       this.#committed.set(partitionKey(topic, partition), { offset, topicId: topicIds[at] })
+    this.settle(offsets)
+  }
+
+  /** Notes offsets that a commit or a transaction has sent. */
+  settle(offsets: readonly TopicPartitionOffset[]): void {
+    for (const { topic, partition, offset } of offsets) {
+      const state = this.#states.get(partitionKey(topic, partition))
+      if (state !== undefined && offset <= state.position.offset) state.settledOffset = offset
+    }
   }
 }
 

@@ -392,9 +392,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     const { offset, leaderEpoch = -1, inTopicId } = typeof to === 'number' ? { offset: to } : to
     requireOffset(offset)
 
-    const state = this.#assignment.require(target)
-    state.seek(offset, leaderEpoch, leaderEpoch >= 0 ? 'validating' : 'fetching')
-    state.topicId = inTopicId
+    this.#assignment.require(target).seekManually({ offset, epoch: leaderEpoch }, inTopicId)
     this.#updateFetchesSoon()
   }
 
@@ -479,13 +477,13 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   ): Promise<Map<string, number>> {
     return this.#wakeable(options, (own) =>
       listLogOffsets(this.#cluster, withNames(partitions), 'earliest', { ...own, isolationLevel: this.#isolation })
-    )
+    ).then((found) => this.#assignment.onListed(found))
   }
 
   endOffsets(partitions: readonly Named<TopicPartition>[], options: CallOptions = {}): Promise<Map<string, number>> {
     return this.#wakeable(options, (own) =>
       listLogOffsets(this.#cluster, withNames(partitions), 'latest', { ...own, isolationLevel: this.#isolation })
-    )
+    ).then((found) => this.#assignment.onListed(found))
   }
 
   /**
@@ -498,7 +496,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   ): Promise<Map<string, OffsetAndTimestamp | undefined>> {
     return this.#wakeable(options, (own) =>
       offsetsForTimes(this.#cluster, withNames(times), { ...own, isolationLevel: this.#isolation })
-    )
+    ).then((found) => this.#assignment.onListed(found))
   }
 
   // ---- commits
@@ -538,7 +536,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
     const metadata = this.#membership.identity()
     const renew = createRenewal(metadata, this.#membership, this.#assignment)
-    metadataSources.set(metadata, { findTopicId: (partition) => this.#assignment.findTopicId(partition), renew })
+    metadataSources.set(metadata, { assignment: this.#assignment, renew })
     return metadata
   }
 
@@ -808,8 +806,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   #resetTo(partitions: readonly Named<TopicPartition>[], kind: 'earliest' | 'latest'): void {
-    const targets = partitions.length > 0 ? partitions : this.#assignment.list()
-    for (const partition of targets) this.#assignment.require(partition).requestReset({ kind })
+    this.#assignment.seekToEdge(partitions, kind)
     this.#updateFetchesSoon()
   }
 

@@ -468,7 +468,8 @@ export class TransactionManager implements SenderTransactions {
       throw new KafkaError(error.errorCode, { message: error.message, cause: error, retriable: true })
     })
 
-    if (recreatedTopic !== undefined) {
+    if (recreatedTopic === undefined) metadataSources.get(group)?.assignment.settle(offsets)
+    else {
       const message = `The topic ${recreatedTopic} was deleted and created again, so the offsets belong to the deleted topic`
       throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message })
     }

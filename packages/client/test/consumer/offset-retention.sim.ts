@@ -246,6 +246,7 @@ for (const [name, readWith] of Object.entries(READERS))
     })
     await Promise.race([reading, app.cluster.until(() => committed.length === 2)])
     assert.deepEqual(committed, [undefined, 3])
+    assert.equal(app.machine.warnings.filter((line) => line.includes('Offset 3 of a-1 is not committed')).length, 1)
     await Promise.allSettled([consumer.close(), reading])
   })
 
@@ -275,6 +276,74 @@ scenario('a commit that is meant for a recreated topic is stored before its firs
     await consumer.commitSync([{ ...QUIET, offset }])
     assert.equal(await app.committed(QUIET), offset)
   }
+})
+
+/** Each returns an offset of the successor that the old topic had too. The old position is 3. */
+const LOOKUPS: Record<string, (consumer: Consumer) => Promise<number | undefined>> = {
+  endOffsets: async (consumer) => (await consumer.endOffsets([QUIET])).get('a-1'),
+  offsetsForTimes: async (consumer) => {
+    const find = async (timestamp: number) => (await consumer.offsetsForTimes([{ ...QUIET, timestamp }])).get('a-1')!
+    return (await find((await find(0)).timestamp + 1000)).offset
+  },
+  async seek(consumer) {
+    consumer.seek(QUIET, 1)
+    return 2
+  },
+  async seekToEnd(consumer) {
+    consumer.seekToEnd([QUIET])
+    return 2
+  },
+  'a database, once the old records are committed': async () => 2
+}
+
+for (const [name, lookUp] of Object.entries(LOOKUPS))
+  for (const isTransactional of [false, true])
+    scenario(
+      `a ${isTransactional ? 'transaction' : 'commit'} stores a successor's offset from ${name}`,
+      async (app) => {
+        await app.fill(QUIET, 3)
+        const consumer = create(app, { ...MANUAL, autoOffsetReset: 'earliest', metadataMaxAgeMs: 500 })
+        consumer.assign([QUIET])
+        await read(app, consumer)
+        const producer = app.kafka.producer({ transactionalId: 't' })
+        const commit = (offset: number) =>
+          isTransactional
+            ? producer.transaction(({ sendOffsets }) => sendOffsets([{ ...QUIET, offset }], consumer.groupMetadata()))
+            : consumer.commitSync([{ ...QUIET, offset }])
+        if (name.includes('database')) await commit(3)
+        consumer.pause([QUIET])
+        await recreate(app)
+        await app.fill(QUIET, 2, 'new')
+        await app.cluster.sleep(2000)
+        if (name === 'offsetsForTimes') await app.fill(QUIET, 1, 'late')
+        await consumer.partitionsFor('a')
+        await read(app, consumer)
+
+        await commit((await lookUp(consumer))!)
+        await app.cluster.sleep(500)
+        assert.equal(await app.committed(QUIET), 2)
+      }
+    )
+
+scenario("neither a lookup nor a seek in the deleted topic admits that topic's last commit", async (app) => {
+  await app.fill(QUIET, 3)
+  const consumer = create(app, { ...MANUAL, autoOffsetReset: 'earliest', metadataMaxAgeMs: 500 })
+  consumer.assign([QUIET])
+  await read(app, consumer)
+  const inTopicId = (await app.cluster.admin.listTopics()).get('a')?.topicId
+  await consumer.commitSync()
+  consumer.pause([QUIET])
+  await recreate(app)
+  await app.fill(QUIET, 5, 'new')
+  await consumer.partitionsFor('a')
+  await read(app, consumer)
+
+  await consumer.endOffsets([QUIET])
+  consumer.seek(QUIET, { offset: 1, inTopicId })
+  await consumer.partitionsFor('a')
+  await read(app, consumer)
+  await consumer.commitSync([{ ...QUIET, offset: 3 }])
+  assert.equal(await app.committed(QUIET), undefined)
 })
 
 scenario('a transaction does not renew an offset that was deleted while its body ran', async (app) => {

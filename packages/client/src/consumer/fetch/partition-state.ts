@@ -45,8 +45,10 @@ export class PartitionState {
   position: Position = { offset: -1, epoch: -1 }
   /** The topic id of the position, where it is known: a recreated topic has another id. */
   topicId: Uuid | undefined
-  /** The last position in a deleted topic of this name, until the application gets a record of its successor. */
-  deletedPosition: { readonly topicId: Uuid; readonly offset: number } | undefined
+  /** Set when the topic is recreated, until the application seeks or gets a record of the successor. */
+  deletedPosition: DeletedPosition | undefined
+  /** The last offset that was committed or sought. Work in progress commits no lower offset. */
+  settledOffset = 0
   /** The next offset to fetch; it is ahead of `position` by the buffered records. */
   fetchOffset = -1
   bufferedBytes = 0
@@ -150,6 +152,7 @@ export class PartitionState {
   /** Changes the position and drops buffered records. */
   seek(offset: number, epoch = -1, phase: PartitionPhase = 'fetching'): void {
     this.position = { offset, epoch }
+    this.settledOffset = offset
     this.absentEpoch = undefined
     this.loadingFrom = undefined
     this.topicId = undefined
@@ -160,6 +163,13 @@ export class PartitionState {
     this.retryAtMs = 0
     this.version++
     this.unfinished.clear()
+  }
+
+  /** A seek by the application, whose later commits are meant for the topic that it seeks in. */
+  seekManually({ offset, epoch }: Position, topicId: Uuid | undefined): void {
+    this.seek(offset, epoch, epoch >= 0 ? 'validating' : 'fetching')
+    this.topicId = topicId
+    if (topicId !== this.deletedPosition?.topicId) this.deletedPosition = undefined
   }
 
   requestReset(strategy: ResetStrategy, onReset?: (offset: number) => void): void {
@@ -230,7 +240,8 @@ export class PartitionState {
    */
   findDeletedTopicId(offset: number): Uuid | undefined {
     const deleted = this.deletedPosition
-    if (deleted === undefined || offset > deleted.offset) return undefined
+    if (deleted === undefined || offset < deleted.from || offset > deleted.offset) return undefined
+    if (deleted.listed.has(offset)) return undefined
     return offset > (this.finishedOffset ?? 0) ? deleted.topicId : undefined
   }
 
@@ -244,6 +255,15 @@ export class PartitionState {
   get deliveredOffset(): number {
     return (this.loadingFrom ?? this.position).offset
   }
+}
+
+/** The offsets that work on the records of a deleted topic may still commit: `from` to `offset`, both inclusive. */
+interface DeletedPosition {
+  readonly topicId: Uuid
+  readonly from: number
+  readonly offset: number
+  /** The offsets in that range that the application has since looked up in the successor. */
+  readonly listed: Set<number>
 }
 
 /** The offsets from `from` (inclusive) to `to` (exclusive). */

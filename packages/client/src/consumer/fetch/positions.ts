@@ -146,7 +146,8 @@ export class Positions {
     const message = `${state.topic} was deleted and recreated: the earlier records of ${state.key} are gone`
     warnAsConsumer(cluster, message)
     const offset = Math.max(state.position.offset, state.deletedPosition?.offset ?? 0)
-    state.deletedPosition = { topicId: state.topicId, offset }
+    const from = Math.min(state.settledOffset, state.position.offset, state.deletedPosition?.from ?? offset)
+    state.deletedPosition = { topicId: state.topicId, from, offset, listed: new Set() }
     state.validatedEpoch = -1
     if (resetStrategyFor(state.topic) === undefined) state.forgetPosition()
     else state.requestReset({ kind: 'earliest' })

@@ -77,6 +77,13 @@ export class Commits {
   /** Throws synchronously without a group. */
   commit(offsets: readonly TopicPartitionOffset[], options: CommitOptions): Promise<void> {
     const { assignment } = this.#options
+    for (const each of offsets) {
+      const [state] = assignment.pick([each])
+      if (state?.findDeletedTopicId(each.offset) === undefined) continue
+      const message = `Offset ${each.offset} of ${state.key} is not committed, because the topic was deleted and recreated after that offset was read. If it is an offset of the new topic, seek to it first`
+      warnAsConsumer(this.#options.cluster, message)
+    }
+
     const topicIds = offsets.map((each) => assignment.findTopicId(each))
     return this.store.commit(offsets, options).then(() => assignment.recordCommitted(offsets, topicIds))
   }
