@@ -1,11 +1,10 @@
 // Sends forms in the background, so that an error appears in its form and the typed values stay.
-import { all, fetchJson, h, number, parsePage } from './dom.ts'
+import { all, h, parsePage } from './dom.ts'
+import { importFile } from './import.ts'
 
 type Show = (element: Element, old: Element) => void
 
 const TYPING_MS = 150
-/** A request has at most 2 MiB, and JSON escapes the quotes of the lines. */
-const IMPORT_LENGTH = 256 * 1024
 
 const fieldsOf = (form: HTMLFormElement, submitter?: HTMLElement | null) =>
   new URLSearchParams([...new FormData(form, submitter)].map(([name, value]) => [name, String(value)]))
@@ -88,36 +87,4 @@ function filterAsTyped(form: HTMLFormElement, show: Show): void {
     // Enter still sends the form, and shows the error.
     timer = window.setTimeout(() => load().catch(() => {}), TYPING_MS)
   })
-}
-
-/** Sends a file of any size in pieces of whole lines, one after the other. */
-async function importFile(form: HTMLFormElement): Promise<void> {
-  const data = new FormData(form)
-  const file = data.get('file') as File
-  const output = form.querySelector('output') as HTMLOutputElement
-  const [first, second] = new Uint8Array(await file.slice(0, 2).arrayBuffer())
-  const encoding =
-    first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8'
-  const decoder = new TextDecoder(encoding, { fatal: true })
-  let rest = ''
-  let firstLine = 1
-  let records = 0
-  for (let at = 0; at < file.size; at += IMPORT_LENGTH) {
-    const isLast = at + IMPORT_LENGTH >= file.size
-    const bytes = await file.slice(at, at + IMPORT_LENGTH).arrayBuffer()
-    try {
-      rest += decoder.decode(bytes, { stream: !isLast })
-    } catch {
-      throw new Error(`The file is not UTF-8 from line ${firstLine} on: save it as UTF-8.`)
-    }
-    const end = isLast ? rest.length : rest.lastIndexOf('\n') + 1
-    const lines = rest.slice(0, end)
-    rest = rest.slice(end)
-    const body = JSON.stringify({ lines, firstLine, keepsPartitions: data.has('keepsPartitions') })
-    const options = { method: 'POST', body, headers: { 'content-type': 'application/json' } }
-    records += (await fetchJson<{ records: number }>(form.getAttribute('action') as string, options)).records
-    firstLine += lines.split('\n').length - 1
-    output.textContent = `${number(records)} records imported`
-  }
-  location.reload()
 }

@@ -1,6 +1,6 @@
 // Converts an error to an HTTP status and message for the API, and to an error page for the browser.
 import { OdradekError } from '@odradek/base'
-import { firstCause, Refusal, type RefusalCode } from '@odradek/operations'
+import { firstCause, ImportError, Refusal, type RefusalCode } from '@odradek/operations'
 import { HttpError } from './http.ts'
 import { html, ROOT } from './pages/html.ts'
 import type { Page } from './pages/page-parts.ts'
@@ -11,6 +11,8 @@ export interface Failure {
   readonly message: string
   /** Replaces the message and code on a page. Not set for Kafka errors, because users search for their codes. */
   readonly pageMessage?: string
+  /** Further fields of the API's response. */
+  readonly details?: object
 }
 
 const refusalStatus: Readonly<Record<RefusalCode, number>> = {
@@ -33,6 +35,10 @@ export function describeFailure(error: unknown): Failure {
   }
   if (error instanceof HttpError) {
     return { status: error.status, code: error.code, message: error.message, pageMessage: error.message }
+  }
+  if (error instanceof ImportError) {
+    const { code, message, unsentLines, uncertainLines } = error
+    return { status: 400, code, message, details: { unsentLines, uncertainLines } }
   }
 
   const cause = firstCause(error)

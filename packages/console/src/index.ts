@@ -107,7 +107,7 @@ export class Console {
       const failure = describeFailure(thrown)
       const { status, code, message } = failure
       const response = isApi
-        ? json(status, { code, message })
+        ? json(status, { code, message, ...failure.details })
         : pageResponse(status, failurePage(failure), { ...this.#options, path, clients })
       return status === 401
         ? { ...response, headers: { ...response.headers, 'www-authenticate': 'Basic realm="Kafka", charset="UTF-8"' } }

@@ -385,7 +385,12 @@ const accessSchemas = {
 }
 
 export const schemas: Readonly<Record<string, Schema>> = {
-  Error: objectOf<{ code: string; message: string }>({ code: text, message: text }),
+  Error: objectOf<{ code: string; message: string; unsentLines?: number[]; uncertainLines?: number[] }>({
+    code: text,
+    message: text,
+    unsentLines: optional(listOf(integer)),
+    uncertainLines: optional(listOf(integer))
+  }),
   ...clusterSchemas,
   ...topicSchemas,
   ...groupSchemas,

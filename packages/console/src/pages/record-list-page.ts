@@ -121,7 +121,7 @@ function toolbar(
   const download = (format: string, label: string) => html`<a href="${rooted(exported(format))}" download>${label}</a>`
   const keepsPartitions = html`<label class="check"><input type="checkbox" name="keepsPartitions" checked>Keep the partitions of the lines</label>`
   const importForm = html`<form method="post" action="${rooted(api)}/import" data-import><p class="hint">A file of JSON lines, as an export or <code>odradek consume -o json</code> writes it.</p>
-<label>File<input type="file" name="file" required></label>${keepsPartitions}<button class="main">Import</button><output></output></form>`
+<label>File<input type="file" name="file" required></label><label>Lines<input name="lines" placeholder="all, or 8001-" size="14"></label>${keepsPartitions}<button class="main">Import</button><output></output></form>`
   const liveQuery = String(only(query, 'partition', 'search', 'committed'))
   const follow =
     isLive &&

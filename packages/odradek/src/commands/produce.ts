@@ -1,7 +1,7 @@
 // odradek produce: sends records from standard input, one for each line, or as NDJSON.
 import { counted, OdradekError } from '@odradek/base'
 import { exitCodeOf, OpenRecords, withoutMark } from '@odradek/cli/tool'
-import type { Header, Producer, SendCallback } from '@odradek/client'
+import type { Header, Producer, ProducerOptions, SendCallback } from '@odradek/client'
 import { createJsonReader, type InputRecord, printedForm } from '@odradek/operations/record-json'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
 import { withKafka } from './support/connect.ts'
@@ -59,6 +59,9 @@ export const spec: CommandSpec = {
 const PROGRESS_MS = 200
 /** Lines of this length or more are not checked for being blank. */
 const BLANK_MAX = 16
+/** A longer line may exceed the default `max.request.size`. Its own producer lets the topic's limit decide. */
+const LARGE_LINE_BYTES = 1_000_000
+const ANY_SIZE = { 'max.request.size': 100 << 20, 'buffer.memory': 100 << 20 }
 
 /** Parses one input line into a record. Line numbers start at 1. */
 type Read = (line: Buffer, lineNumber: number) => InputRecord
@@ -89,7 +92,7 @@ export async function produce(argv: readonly string[], io: CommandIo): Promise<n
   return await withKafka(args, io, async (kafka, settings) => {
     const { producerConfigDefinitions } = await import('@odradek/config')
     const known = Object.fromEntries(Object.entries(settings).filter(([name]) => producerConfigDefinitions.has(name)))
-    const producer = kafka.producer({
+    const options: ProducerOptions = {
       'linger.ms': 5,
       'max.block.ms': 15_000,
       ...known,
@@ -97,8 +100,10 @@ export async function produce(argv: readonly string[], io: CommandIo): Promise<n
         ? { 'compression.type': args.choice('compression', ['none', 'gzip', 'snappy', 'lz4', 'zstd']) }
         : {}),
       ...(args.has('acks') ? { acks: args.choice<'0' | '1' | 'all'>('acks', ['0', '1', 'all']) } : {})
-    })
-    return await sendAll(args, io, producer, read, encoder?.numbers)
+    }
+    let large: Producer | undefined
+    const openLarge = () => (large ??= kafka.producer({ ...ANY_SIZE, ...options }))
+    return await sendAll(args, io, { producer: kafka.producer(options), openLarge }, read, encoder?.numbers)
   })
 }
 
@@ -122,20 +127,14 @@ function lineReader(args: Arguments): Read {
 async function sendAll(
   args: Arguments,
   io: CommandIo,
-  producer: Producer,
+  { producer, openLarge }: { readonly producer: Producer; readonly openLarge: () => Producer },
   read: Read,
   numbers?: NumberColumns
 ): Promise<number> {
-  const send = sender(args, producer)
+  const send = sender(args)
   const isDry = args.has('dry-run')
   const isJson = (args.text('input') ?? 'lines') !== 'lines'
-  const separator = args.text('key-separator')
-  const isBlank = (line: Buffer): boolean =>
-    (isJson ||
-      (args.has('encode') && !args.has('tombstone')) ||
-      (separator !== undefined && !line.includes(separator))) &&
-    line.length < BLANK_MAX &&
-    line.toString().trim() === ''
+  const isBlank = createBlankTest(args, isJson)
   const open = new OpenRecords()
   const counts = { read: 0, sent: 0, failed: 0 }
   let failure: Error | undefined
@@ -146,7 +145,7 @@ async function sendAll(
   }
   let lineNumber = 0
   let shownAt = 0
-  const sendLine = (line: Buffer): void => {
+  const sendLine = (line: Buffer, through: Producer): void => {
     lineNumber++
     if (isBlank(line)) return
     const record = read(line, lineNumber)
@@ -154,7 +153,15 @@ async function sendAll(
     if (topic === undefined)
       throw usageError(`Line ${lineNumber} has no topic: add a topic field, or pass TOPIC on the command line`)
     counts.read++
-    if (!isDry) send(topic, record, open.add(settled))
+    if (!isDry) send(through, topic, record, open.add(settled))
+  }
+  // Only one of the two producers has records at a time, which keeps their order.
+  const sendLargeLine = async (line: Buffer): Promise<void> => {
+    await producer.flush({ signal: io.signal })
+    if (failure !== undefined) return
+    const large = openLarge()
+    sendLine(line, large)
+    await large.flush({ signal: io.signal }).catch(() => large.close())
   }
   try {
     const input = withoutMark(io.input, isJson ? undefined : warnTo(io))
@@ -164,7 +171,8 @@ async function sendAll(
     for await (const lines of form === 'objects' ? objectLines(source) : source) {
       for (const line of lines) {
         if (failure !== undefined) break
-        sendLine(line)
+        if (line.length > LARGE_LINE_BYTES && !isDry) await sendLargeLine(line)
+        else sendLine(line, producer)
         await open.pause(producer, io.signal)
       }
       if (failure !== undefined) break
@@ -191,15 +199,24 @@ async function sendAll(
   return io.signal.aborted ? exitCodeOf(io.signal) : 0
 }
 
+function createBlankTest(args: Arguments, isJson: boolean): (line: Buffer) => boolean {
+  const separator = args.text('key-separator')
+  return (line) =>
+    (isJson ||
+      (args.has('encode') && !args.has('tombstone')) ||
+      (separator !== undefined && !line.includes(separator))) &&
+    line.length < BLANK_MAX &&
+    line.toString().trim() === ''
+}
+
 /** Sends records with the options that apply to all of them. */
 function sender(
-  args: Arguments,
-  producer: Producer
-): (topic: string, record: InputRecord, settled: SendCallback) => void {
+  args: Arguments
+): (producer: Producer, topic: string, record: InputRecord, settled: SendCallback) => void {
   const commonKey = args.text('key') ?? null
   const commonPartition = args.number('partition')
   const common = args.entries('header').map(([key, value]) => ({ key, value }))
-  return (topic, record, settled) => {
+  return (producer, topic, record, settled) => {
     const { timestamp } = record
     const headers = [...((record.headers as Header[] | undefined) ?? []), ...common]
     const partition = commonPartition ?? (args.has('keep-partition') ? record.partition : undefined)

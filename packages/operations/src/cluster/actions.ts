@@ -3,6 +3,7 @@ import { errorText, murmur2, toPositive } from '@odradek/base'
 import { requireNoFailedJob } from '../queues/guards.ts'
 import type { Content, RecordView } from '../records/contents.ts'
 import type { StartPosition } from '../records/read.ts'
+import { writeRecord } from '../records/write.ts'
 import { Refusal } from '../refusal.ts'
 import { parseTime, withoutSeparators } from '../typed-values.ts'
 import type { Clients } from './clients.ts'
@@ -14,6 +15,8 @@ export interface RecordToSend {
   readonly value: string | Buffer | null
   readonly headers: readonly { readonly key: string; readonly value: string | Buffer | null }[]
   readonly partition?: number
+  /** The bytes are those of a stored record. */
+  readonly isCopy?: boolean
   /** If the topic has a subject, a string is parsed as JSON and encoded with the subject's schema. */
   readonly usesSchemas?: boolean
   /** The Protobuf message of the value. Default: the first. */
@@ -30,14 +33,13 @@ export async function sendRecord(
   topic: string,
   { usesSchemas, message, ...given }: RecordToSend
 ): Promise<SentRecord> {
-  const { admin, producer } = clients
   // A producer would wait for a missing topic or partition until its timeout.
-  const { length: count } = await readPartitions(admin, topic)
+  const { length: count } = await readPartitions(clients.admin, topic)
   const record = usesSchemas ? await encodeRecord(clients, topic, { ...given, message }) : given
   if (record.partition !== undefined && record.partition >= count)
     throw noPartition({ topic, partition: record.partition }, count)
   const chosen = record.partition ?? (await createPartitioner(clients, topic, count))(record.key)
-  const { partition, offset } = await producer.send(topic, { ...record, partition: chosen })
+  const { partition, offset } = await writeRecord(clients, topic, { ...record, partition: chosen })
   return { partition, offset }
 }
 
@@ -83,7 +85,13 @@ export async function createPartitioner(
  */
 export function copyRecord({ key, value, headers }: RecordView, partition?: number): RecordToSend {
   const copies = headers.map((one) => ({ key: one.key, value: one.value && contentBytes(one.value) }))
-  return { key: key && contentBytes(key), value: value && contentBytes(value), headers: copies, partition }
+  return {
+    key: key && contentBytes(key),
+    value: value && contentBytes(value),
+    headers: copies,
+    partition,
+    isCopy: true
+  }
 }
 
 export async function sendCopy(

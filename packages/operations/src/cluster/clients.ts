@@ -24,6 +24,8 @@ export interface Clients {
   /** Opens a queue client without creating anything in the cluster. The caller closes it. */
   openQueue(name: string): Queue
   readonly producer: Producer
+  /** Opens a producer for a record that exceeds the request size of `producer`. The caller closes it. */
+  openLargeProducer(compression?: 'gzip'): Producer
   readonly decoder?: Decoder
   /** Returns an encoder from JSON to the subject's latest schema, or undefined if the subject does not exist. */
   readonly findEncoder?: (subject: string, message?: string) => Promise<((text: string) => Buffer) | undefined>

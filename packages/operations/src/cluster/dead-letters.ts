@@ -10,6 +10,7 @@ import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'
 import { createViewer, type RecordView } from '../records/contents.ts'
 import { type DeadLetter, readDeadLetter } from '../records/dead-letter.ts'
 import { type LiveQuery, readAll, readRecord } from '../records/read.ts'
+import { writeRecord } from '../records/write.ts'
 import { Refusal } from '../refusal.ts'
 import { copyRecord, type SentRecord, sendRecord } from './actions.ts'
 import type { Clients, Partition } from './clients.ts'
@@ -160,7 +161,7 @@ export async function replayToGroup(
   { topic, groupId, isDryRun }: { readonly topic: string; readonly groupId: string; readonly isDryRun: boolean },
   signal: AbortSignal
 ): Promise<ReplayResult> {
-  const { admin, producer, world } = clients
+  const { admin, world } = clients
   await readPartitions(admin, topic)
   await requireNoQueueTopic(admin, topic)
 
@@ -169,7 +170,7 @@ export async function replayToGroup(
       admin,
       world,
       openConsumer: (settings) => clients.openConsumer(settings),
-      send: async ({ topic: to, ...copy }) => producer.send(to, copy)
+      send: ({ topic: to, ...copy }) => writeRecord(clients, to, { ...copy, isCopy: true })
     },
     topic,
     { groupId, dryRun: isDryRun, signal }

@@ -1,15 +1,12 @@
-// Export of records as JSON lines, CSV or a workbook, and import of JSON lines.
+// Export of records as JSON lines, CSV or a workbook.
 import { addAbortListener } from 'node:events'
-import { OdradekError } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
-import { createPartitioner } from '../cluster/actions.ts'
 import type { Clients } from '../cluster/clients.ts'
-import { noPartition, readPartitions } from '../cluster/partitions.ts'
-import { parseTime } from '../typed-values.ts'
+import { readPartitions } from '../cluster/partitions.ts'
 import { type Content, createViewer, type RecordView } from './contents.ts'
 import { createFinder } from './finder.ts'
 import { type LiveQuery, readAll } from './read.ts'
-import { createJsonReader, toJson } from './record-json.ts'
+import { toJson } from './record-json.ts'
 import { type Row, WORKBOOK_TYPE, writeWorkbook } from './workbook.ts'
 
 /**
@@ -80,45 +77,4 @@ function toRow({ timestamp, partition, offset, key, value, headers }: RecordView
 function csvLine([time, partition, offset, ...texts]: Row): string {
   const cells = texts.map((text) => `"${String(text).replace(FORMULA_START, "'").replaceAll('"', '""')}"`)
   return `${[time, partition, offset, ...cells].join()}\r\n`
-}
-
-export interface Import {
-  readonly topic: string
-  readonly lines: string
-  /** The number of the first line in its file. */
-  readonly firstLine: number
-  /** Otherwise the partition is chosen by the key. */
-  readonly keepsPartitions: boolean
-}
-
-/** Sends nothing if a line is invalid. Returns the number of records. */
-export async function importRecords(
-  clients: Clients,
-  { topic, lines, firstLine, keepsPartitions }: Import
-): Promise<number> {
-  const { length: count } = await readPartitions(clients.admin, topic)
-  const choosePartition = await createPartitioner(clients, topic, count)
-  const read = createJsonReader('refuse', parseTime)
-  const records = lines
-    .replace(/^\ufeff/, '')
-    .split('\n')
-    .flatMap((line, index) => {
-      if (line.trim() === '') return []
-      const { key, value, headers, timestamp, partition } = read(Buffer.from(line), firstLine + index)
-      if (keepsPartitions && partition !== undefined && partition >= count)
-        throw noPartition({ topic, partition }, count)
-      return [
-        { key, value, headers, timestamp, partition: (keepsPartitions ? partition : undefined) ?? choosePartition(key) }
-      ]
-    })
-  const outcomes = await Promise.allSettled(records.map((record) => clients.producer.send(topic, record)))
-  const failures = outcomes.filter((outcome) => outcome.status === 'rejected')
-  const isDenied = failures.length === records.length && /AUTHORIZATION_FAILED$/.test(failures[0]?.reason.code)
-  if (isDenied) throw failures[0].reason
-  if (failures.length > 0)
-    throw new OdradekError(
-      'ITEMS_FAILED',
-      `${failures.length} of ${records.length} records from line ${firstLine} on were not sent: ${failures[0].reason.message}`
-    )
-  return records.length
 }

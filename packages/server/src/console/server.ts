@@ -7,6 +7,9 @@ import { type KeySource, readClientTrust, readPem } from '../services/key-store.
 import type { ConnectionTaker } from '../services/listener.ts'
 
 const BODY_BYTES_MAX = 2 * 1024 * 1024
+/** An import cannot divide a line, and encoding a record makes it up to twice as long. */
+const IMPORT_BYTES_MAX = 24 * 1024 * 1024
+const IS_IMPORT = /^[^?]*\/api\/topics\/[^/?]+\/import(\?|$)/
 const ALL_BODIES_BYTES_MAX = 96 * 1024 * 1024
 const ADDRESS_BODIES_BYTES_MAX = 32 * 1024 * 1024
 /** Body sizes are counted in blocks. A body of at most one block is always accepted. */
@@ -80,11 +83,12 @@ export function createConsoleHandler(console: ConsoleHandler): (request: ServedR
       return true
     }
     try {
-      const body = await readText(request, reserve)
+      const bytesMax = IS_IMPORT.test(request.url) ? IMPORT_BYTES_MAX : BODY_BYTES_MAX
+      const body = await readText(request, bytesMax, reserve)
       // The cast is safe, because the server writes byte chunks just like string chunks.
       if (typeof body === 'string') return (await console.answer({ ...request, body })) as ServedResponse
       const refusal = body.isTooLong
-        ? ((await console.answer({ ...request, body: '', exceededBytes: BODY_BYTES_MAX })) as ServedResponse)
+        ? ((await console.answer({ ...request, body: '', exceededBytes: bytesMax })) as ServedResponse)
         : BUSY
       return { ...refusal, headers: { ...refusal.headers, connection: 'close' } }
     } finally {
@@ -96,6 +100,7 @@ export function createConsoleHandler(console: ConsoleHandler): (request: ServedR
 /** Discards a body that exceeds the size limit or for which `reserve` fails. */
 async function readText(
   { body }: ServedRequest,
+  bytesMax: number,
   reserve: (bytes: number) => boolean
 ): Promise<string | { readonly isTooLong: boolean }> {
   let chunks: Buffer[] | undefined = []
@@ -104,10 +109,10 @@ async function readText(
     bytes += chunk.length
     // Keep reading up to this size: otherwise a client that is still sending sees a reset instead of the error
     // response.
-    if (bytes > 8 * BODY_BYTES_MAX) break
-    if (chunks !== undefined && bytes <= BODY_BYTES_MAX && reserve(bytes)) chunks.push(chunk)
+    if (bytes > 8 * bytesMax) break
+    if (chunks !== undefined && bytes <= bytesMax && reserve(bytes)) chunks.push(chunk)
     else chunks = undefined
   }
-  const isTooLong = bytes > BODY_BYTES_MAX
+  const isTooLong = bytes > bytesMax
   return isTooLong || chunks === undefined ? { isTooLong } : Buffer.concat(chunks).toString()
 }

@@ -18,6 +18,9 @@ const READING = {
   'enable.auto.commit': false,
   'auto.offset.reset': 'earliest'
 } as const
+const SHORT_DELIVERY = { 'max.block.ms': 10_000, 'delivery.timeout.ms': 20_000, 'request.timeout.ms': 10_000 }
+/** The largest request that a broker accepts by default. */
+const ANY_SIZE = { 'max.request.size': 100 << 20, 'buffer.memory': 100 << 20 }
 
 const known = (settings: Settings, definitions: ReadonlyMap<string, unknown>): Settings =>
   Object.fromEntries(Object.entries(settings).filter(([name]) => definitions.has(name)))
@@ -32,6 +35,7 @@ export function clientsOf(
   const openConsumer = (own: ConsumerOptions = {}) =>
     kafka.consumer({ ...known(settings, consumerConfigDefinitions), ...READING, ...SHORT_WAIT, ...SMALL_FETCH, ...own })
   const metadata = openConsumer()
+  const producing = { ...known(settings, producerConfigDefinitions), ...SHORT_DELIVERY }
   return {
     admin: kafka.admin(adminSettings(settings)),
     metadata,
@@ -41,12 +45,9 @@ export function clientsOf(
     openConsumer,
     openAdmin: (address) => kafka.admin({ ...adminSettings(settings), 'bootstrap.servers': address }),
     openQueue: (name) => kafka.queue(name),
-    producer: kafka.producer({
-      ...known(settings, producerConfigDefinitions),
-      'max.block.ms': '10000',
-      'delivery.timeout.ms': '20000',
-      'request.timeout.ms': '10000'
-    }),
+    producer: kafka.producer(producing),
+    openLargeProducer: (compression) =>
+      kafka.producer({ ...ANY_SIZE, ...producing, ...(compression && { 'compression.type': compression }) }),
     world
   }
 }
