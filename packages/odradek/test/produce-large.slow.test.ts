@@ -14,7 +14,8 @@ test("produce sends a line that its topic allows, in order, and respects the top
   const run = (...args: string[]) => runCommand([...args, '-b', cluster.bootstrapServers], { input })
 
   assert.equal((await run('produce', 'scans')).code, 0)
-  assert.ok((await run('consume', 'scans', '--from-beginning', '-e')).text === input)
+  const { text } = await run('consume', 'scans', '--from-beginning', '-e', '-f', '%v\\n')
+  assert.equal(text.replace(/x{1600000}/, 'large'), 'first\nlarge\nlast\n')
   assert.match((await run('produce', 'small')).text, /1 record sent, 1 failed/)
   assert.match((await run('produce', 'scans', '-X', 'max.request.size=1100000')).text, /max.request.size=1100000/)
 })
