@@ -85,6 +85,18 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
+    releases: ['0.9', '0.10'],
+    kind: 'message',
+    reason: 'A commit warns when it omits an offset of a deleted topic.',
+    names: /^warning of program: Offset N of ID is not committed, because the topic was deleted/,
+    applies: (scenario) => hasStep(scenario, 'recreateTopic'),
+    example: {
+      program: { kind: 'consumer', style: 'poll', commit: 'explicit', settings: { metadataMaxAgeMs: 500 } },
+      topics: { a: { recordsPerStep: 4 } },
+      steps: [{ do: 'blockHandlers' }, { do: 'recreateTopic' }, { do: 'resume' }]
+    }
+  },
+  {
     releases: ['0.9'],
     kind: 'message',
     reason: 'A suspended loop of transactions reports that it has missed max.poll.interval.ms.',
