@@ -3,6 +3,7 @@
 import type { RecordView } from '@odradek/operations/contents'
 import { recordRow } from '../src/pages/record-row.ts'
 import { colourValues } from './dom.ts'
+import { reportUndecoded } from './records.ts'
 import { showTimes } from './times.ts'
 
 const ROWS_MAX = 200
@@ -50,6 +51,7 @@ export class LiveRecords {
       const named = `${silent.slice(0, 5).join(', ')}${silent.length > 5 ? ' and more' : ''}`
       this.#trouble = silent.length === 0 ? '' : `, waiting: no broker answers for partition ${named}`
     })
+    stream.addEventListener('undecoded', ({ data }) => reportUndecoded(this.#table, JSON.parse(data)))
     stream.addEventListener('gap', ({ data }) => {
       const isRecreated = JSON.parse(data).reason === 'recreated'
       this.#gap = isRecreated ? ', the topic was created again' : ', some records were gone before they could be shown'

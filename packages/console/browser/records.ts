@@ -1,5 +1,6 @@
 // The list of records: a row opens in place, and a search goes on until the page is full or the topic ends.
 import type { Content, RecordView } from '@odradek/operations/contents'
+import { addUndecoded, describeUndecoded, type Undecoded } from '@odradek/operations/undecoded'
 import { all, apiAddress, button, colourValues, fetchJson, h, number, parsePage } from './dom.ts'
 import { contentButtons, contentTree } from './json-tree.ts'
 import { showTimes } from './times.ts'
@@ -87,6 +88,21 @@ export async function showTrees(frame: HTMLElement): Promise<void> {
   }
 }
 
+/** Adds to the page's count of records that the search could not check. */
+export function reportUndecoded(table: HTMLTableElement, more: Undecoded): void {
+  const old = document.getElementById('undecoded')
+  const sum = addUndecoded(readUndecoded(document), more)
+  const note = h('p', { className: 'note warning', id: 'undecoded' }, describeUndecoded(sum))
+  Object.assign(note.dataset, sum)
+  if (old === null) table.parentElement?.before(note)
+  else old.replaceWith(note)
+}
+
+function readUndecoded(page: Document): Undecoded | undefined {
+  const data = page.getElementById('undecoded')?.dataset
+  return data && { count: Number(data.count), reason: String(data.reason) }
+}
+
 export function searchOn(table: HTMLTableElement, progress: HTMLElement): void {
   const rows = table.tBodies[0]
   const next = document.querySelector<HTMLAnchorElement>('a[rel=next]')
@@ -113,6 +129,11 @@ export function searchOn(table: HTMLTableElement, progress: HTMLElement): void {
     showTimes(page)
     colourValues(page)
     rows.append(...page.querySelectorAll('#records tbody tr'))
+    const undecoded = readUndecoded(page)
+    if (undecoded !== undefined) reportUndecoded(table, undecoded)
+    // An earlier page may have had the records that could not be checked.
+    if (readUndecoded(document) !== undefined)
+      page.getElementById('empty')?.replaceChildren('No match among the records that could be checked.')
     // Only the console knows whether partitions were left out.
     document.getElementById('empty')?.replaceWith((rows.rows.length === 0 && page.getElementById('empty')) || '')
   }

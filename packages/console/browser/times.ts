@@ -1,4 +1,5 @@
 // Times are shown and typed in the zone of the browser; the console itself knows only UTC.
+import { addTimeZones } from '@odradek/operations/search-syntax'
 import { all, h } from './dom.ts'
 
 /** Local time as the forms accept it. */
@@ -30,6 +31,13 @@ export function showTimes(root: ParentNode): void {
 
 export function acceptTimes(root: ParentNode): void {
   for (const input of all<HTMLInputElement>('input[data-position]', root)) offerChoices(input)
+  for (const input of all<HTMLInputElement>('input[data-search]', root)) {
+    // The console has read the times in the page's address as UTC.
+    input.defaultValue = addTimeZones(input.defaultValue, () => 'Z')
+    input.form?.addEventListener('submit', () => {
+      input.value = addTimeZones(input.value, (time) => (Number.isNaN(Date.parse(time)) ? '' : zoneAt(new Date(time))))
+    })
+  }
   for (const input of all<HTMLInputElement>('[data-time]', root))
     input.form?.addEventListener('submit', () => {
       const [, day, time = '00:00'] = /^@?(\d{4}-\d\d-\d\d)(?:[ T](\d\d:[\d:.]+))?$/.exec(input.value.trim()) ?? []

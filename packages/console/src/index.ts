@@ -182,9 +182,10 @@ async function* encodeEvents(events: AsyncIterable<LiveEvent>, { isSocket }: Con
   for await (const event of events) {
     const news = event.silent === undefined ? '' : `event: silent\ndata: ${JSON.stringify(event.silent)}\n\n`
     const gap = event.gap === undefined ? '' : `event: gap\ndata: ${JSON.stringify(event.gap)}\n\n`
+    const undecoded = event.undecoded ? `event: undecoded\ndata: ${JSON.stringify(event.undecoded)}\n\n` : ''
     yield isSocket
       ? JSON.stringify(event)
-      : `${news}${gap}id: ${event.id}\nevent: records\ndata: ${JSON.stringify(event.records)}\n\n`
+      : `${news}${gap}${undecoded}id: ${event.id}\nevent: records\ndata: ${JSON.stringify(event.records)}\n\n`
   }
 }
 

@@ -83,7 +83,7 @@ export function jsonDecoder(
       return schema
     } catch (cause) {
       const { code, message } = cause as OdradekError
-      const error = new Error(`the registry does not provide it: ${message}`)
+      const error = new Error(`the registry does not provide it: ${message}`, { cause })
       failures.set(code === 'REGISTRY_UNREACHABLE' ? EVERY_ID : key, { error, untilMs: monotonicMs() + FAILURE_MS })
       throw error
     }

@@ -39,6 +39,7 @@ import type {
   User
 } from '@odradek/operations'
 import type { Cancellation, ErrorGroup, ErrorGroups, JobRow, QueueRow, ScheduleRow } from '@odradek/operations/queues'
+import type { Undecoded } from '@odradek/operations/undecoded'
 
 export interface Schema {
   readonly [keyword: string]: unknown
@@ -224,8 +225,10 @@ const topicSchemas = {
     key: orNull(named('Content')),
     value: orNull(named('Content')),
     headers: listOf(objectOf<RecordView['headers'][number]>({ key: text, value: orNull(named('Content')) })),
-    omittedHeaders: optional(integer)
+    omittedHeaders: optional(integer),
+    transaction: optional(oneOf('committed', 'aborted', 'pending', 'unknown'))
   }),
+  Undecoded: objectOf<Undecoded>({ count: integer, reason: text }),
   RecordList: objectOf<FoundRecords>({
     records: listOf(named('Record')),
     scanned: integer,
@@ -233,7 +236,8 @@ const topicSchemas = {
     hasMore: flag,
     nextId: optional(text),
     endId: text,
-    offline: listOf(integer)
+    offline: listOf(integer),
+    undecoded: optional(named('Undecoded'))
   }),
   Loss: objectOf<Loss & { warning?: string }>({
     deleted: optional(integer),

@@ -13,6 +13,7 @@ import {
 } from '@odradek/operations'
 import { readDeadLetter } from '@odradek/operations/dead-letter'
 import { parseRecordQuery } from '../api/requests.ts'
+import { readFlag } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { delayedTable, readDelayed } from './delayed-records.ts'
 import { groupReplayButton, groupReplayPage } from './group-replay-page.ts'
@@ -31,7 +32,7 @@ import {
   withQuery
 } from './page-parts.ts'
 import { sendForm } from './record-pages.ts'
-import { fieldCell, recordRow } from './record-row.ts'
+import { fieldCell, recordRow, undecodedNote } from './record-row.ts'
 import { retentionText } from './settings-table.ts'
 
 const COLUMNS_MAX = 12
@@ -60,7 +61,7 @@ async function listPage(call: Call): Promise<Page> {
     const found = await readRecords(clients, parseRecordQuery(topic, query), request.signal)
     const backlog = await readDelayed(clients, topic, retentions.get(topic))
     const whenEmpty = backlog?.delayed ? 'No record here is due yet.' : 'There are no records here.'
-    const hint = found.records.length === 0 && (await missingFields(call))
+    const hint = found.records.length === 0 && found.undecoded === undefined && (await missingFields(call))
     return {
       title,
       main: html`${head}${toolbar(topic, query, found, clients.findExample !== undefined)}${list(topic, query, found, whenEmpty)}${hint}${delayedTable(backlog)}`
@@ -96,7 +97,7 @@ function readForm(query: URLSearchParams, partitions: number): Html {
     (_, partition) => html`<option${value('partition') === String(partition) && html` selected`}>${partition}</option>`
   )
   const committed = html`<input type="checkbox" name="committed" value="true"${['true', 'on'].includes(value('committed')) && html` checked`}>`
-  return html`<form class="reading"><label>Search<input type="search" name="search" value="${value('search')}" placeholder="text, or value.total > 3 and key = o-1"></label>
+  return html`<form class="reading"><label>Search<input type="search" name="search" data-search value="${value('search')}" placeholder="text, or value.total > 3 and key = o-1"></label>
 <label class="check options"><input type="checkbox"${['from', 'partition', 'committed'].some(value) && html` checked`}>More</label>
 <label>Start at<input name="from" value="${value('from')}" placeholder="newest, oldest, an offset or a time" data-time data-position></label>
 <label>Partition<select name="partition"><option value="">all</option>${choices}</select></label>
@@ -116,9 +117,16 @@ function toolbar(
   const more = html`${hasRegistry && html`<p class="hint"><a href="${rooted(address('topics', topic, 'send'))}" data-example>Start from an example of the topic's schema</a></p>`}`
   const api = `/api${address('topics', topic)}`
   const isLive = parseStartPosition(query.get('from')) === 'newest' && !query.has('after') && offline.length === 0
-  const exported = (format: string) =>
-    `${api}/export${withQuery(only(query, 'from', 'partition', 'search', 'committed'), { format })}`
-  const download = (format: string, label: string) => html`<a href="${rooted(exported(format))}" download>${label}</a>`
+  const exported = only(query, 'from', 'partition', 'search', 'committed')
+  const downloads = (more = {}) => {
+    const link = (format: string, label: string) =>
+      html`<a href="${rooted(`${api}/export${withQuery(exported, { format, ...more })}`)}" download>${label}</a>`
+    return html`${link('jsonl', 'JSON lines')}, ${link('xlsx', 'Excel')} or ${link('csv', 'CSV')}`
+  }
+  const committedDownloads =
+    !readFlag(query, 'committed') &&
+    records.some(({ transaction }) => transaction !== undefined) &&
+    html`, including aborted records.<br>Committed only: ${downloads({ committed: 'true' })}`
   const keepsPartitions = html`<label class="check"><input type="checkbox" name="keepsPartitions" checked>Keep the partitions of the lines</label>`
   const importForm = html`<form method="post" action="${rooted(api)}/import" data-import><p class="hint">A file of JSON lines, as an export or <code>odradek consume -o json</code> writes it.</p>
 <label>File<input type="file" name="file" required></label><label>Lines<input name="lines" placeholder="all, or 8001-" size="14"></label>${keepsPartitions}<button class="main">Import</button><output></output></form>`
@@ -134,13 +142,13 @@ function toolbar(
   return html`<div class="buttons">${follow}
 ${Array.from(groupIds, (groupId) => groupReplayButton({ topic, groupId }))}${replay}
 ${!INTERNAL_TOPICS.has(topic) && [action('Send a record', sendForm(address('topics', topic, 'records'), undefined, { more })), action('Import', importForm)]}
-<span class="hint export">Export as ${download('jsonl', 'JSON lines')}, ${download('xlsx', 'Excel')} or ${download('csv', 'CSV')}</span></div>`
+<span class="hint export">Export as ${downloads()}${committedDownloads}</span></div>`
 }
 
 function list(
   topic: string,
   query: URLSearchParams,
-  { records, scanned, remaining, nextId, offline }: FoundRecords,
+  { records, scanned, remaining, nextId, offline, undecoded }: FoundRecords,
   whenEmpty: string
 ): Html {
   const base = address('topics', topic, 'records')
@@ -154,7 +162,11 @@ function list(
   const hint = searchHint(search)
   const further = `${search === undefined ? 'Show' : 'Search'} ${parseStartPosition(query.get('from')) === 'newest' ? 'older' : 'newer'} records`
   const isWhole = nextId === undefined && offline.length === 0
-  const none = search === undefined ? whenEmpty : isWhole ? 'No record matches.' : 'No match so far.'
+  const noMatch =
+    undecoded !== undefined
+      ? 'No match among the records that could be checked.'
+      : 'No record matches.'
+  const none = search === undefined ? whenEmpty : isWhole ? noMatch : 'No match so far.'
   const rest = nextId === undefined ? ', up to the end' : `, and ${number(remaining)} more offsets remain`
   const progress =
     search !== undefined &&
@@ -162,7 +174,7 @@ function list(
   const head = html`<thead><tr><th class="time">Time</th><th class="number">Partition</th><th class="number">Offset</th><th class="key">Key</th>${titles}<th>Value</th></tr></thead>`
   const rows = records.map((record) => recordRow(record, { base, columns, search }))
   return html`${offline.length > 0 && html`<p class="note error">The records of ${offline.map((partition) => `${topic}-${partition}`).join(', ')} are omitted: no leader is running.</p>`}
-${problem !== undefined && html`<p class="note">Some records are not decoded. ${problem}.</p>`}${hint !== undefined && html`<p class="note">${hint}</p>`}
+${undecodedNote(undecoded)}${problem !== undefined && undecoded === undefined && html`<p class="note">Some records are not decoded. ${problem}.</p>`}${hint !== undefined && html`<p class="note">${hint}</p>`}
 ${progress}
 <div class="scroll"><table id="records" data-records="${rooted(base)}">${head}<tbody>${rows}</tbody></table></div>
 ${records.length === 0 && html`<p class="hint" id="empty">${none}</p>`}

@@ -21,7 +21,7 @@ import type { Call, Route } from '../router.ts'
 import { groupReplayButton } from './group-replay-page.ts'
 import { type Html, html, rooted } from './html.ts'
 import { action, address, counted, type Page, parseForm, type Redirect, table, timeAt } from './page-parts.ts'
-import { blankLabel, shown, showReason } from './record-row.ts'
+import { blankLabel, shown, showReason, outcomeTag } from './record-row.ts'
 
 /** The page contains only the beginning of a longer key or value. The browser script shows the rest. */
 const SHOWN_BYTES_MAX = 64 * 1024
@@ -218,7 +218,7 @@ function recordPage(topic: string, record: RecordView): Page {
   const like = letter?.record ?? record
   return {
     title: `${topic} ${partition}:${offset}`,
-    main: html`<h1>${topic} <small>Partition ${partition}, offset ${offset}, ${timeAt(timestamp, true)}</small></h1>
+    main: html`<h1>${topic} <small>Partition ${partition}, offset ${offset}, ${timeAt(timestamp, true)}</small> ${outcomeTag(record)}</h1>
 ${
   letter &&
   html`<div class="note warning">A dead letter from <a href="${rooted(address('topics', letter.topic))}">${letter.topic}</a><br>${showReason(record)}

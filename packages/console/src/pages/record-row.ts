@@ -4,6 +4,7 @@ import { parseExactly } from '@odradek/base'
 import type { Content, RecordView } from '@odradek/operations/contents'
 import { readDeadLetter } from '@odradek/operations/dead-letter'
 import { fieldsAt, parsePath } from '@odradek/operations/json-paths'
+import { describeUndecoded, type Undecoded } from '@odradek/operations/undecoded'
 import { type Html, html, type Part, rooted, timeAt } from './html.ts'
 
 export interface RowOptions {
@@ -53,6 +54,21 @@ export function showReason(record: RecordView): Html | false {
   return reason !== undefined && html`<small class="bad">${reason}</small>`
 }
 
+const OUTCOMES = {
+  aborted: html`<small class="tag error" title="Its transaction was aborted. Consumers with read_committed skip it">aborted</small> `,
+  pending: html`<small class="tag warning" title="Its transaction, or an earlier one in the partition, is still open">pending</small> `,
+  unknown: html`<small class="tag warning" title="The outcome of its transaction could not be read">may be aborted</small> `
+}
+
+/** Marks a record that consumers with `read_committed` may not receive. */
+export const outcomeTag = ({ transaction }: RecordView): Html | false =>
+  transaction !== undefined && transaction !== 'committed' && OUTCOMES[transaction]
+
+/** The script updates this note while a search continues. */
+export const undecodedNote = (undecoded: Undecoded | undefined): Html | false =>
+  undecoded !== undefined &&
+  html`<p class="note warning" id="undecoded" data-count="${undecoded.count}" data-reason="${undecoded.reason}">${describeUndecoded(undecoded)}</p>`
+
 function headerLine({ headers, omittedHeaders }: RecordView): Html | false {
   const text = (value: Content | null) =>
     value?.text?.slice(0, HEADER_LENGTH_MAX) ?? (value === null ? 'null' : `${value.size} bytes`)
@@ -83,5 +99,5 @@ export function recordRow(record: RecordView, { base, columns, search }: RowOpti
   const fields = columns.map((column) => html`<td class="field">${fieldCell(record, column)}</td>`)
   return html`<tr data-position="${partition}/${offset}"><td class="time">${open}${timeAt(timestamp, true)}</td><td class="number">${partition}</td>
 <td class="number"><a href="${rooted(base)}/${partition}/${offset}">${offset}</a></td>
-<td class="key">${keyText}</td>${fields}<td class="value">${shown(value, { search })}${showReason(record) || headerLine(record)}</td></tr>`
+<td class="key">${keyText}</td>${fields}<td class="value">${outcomeTag(record)}${shown(value, { search })}${showReason(record) || headerLine(record)}</td></tr>`
 }

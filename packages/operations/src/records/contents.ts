@@ -38,6 +38,8 @@ export interface RecordView {
   readonly headers: readonly { readonly key: string; readonly value: Content | null }[]
   /** The number of headers that are omitted in a list. */
   readonly omittedHeaders?: number
+  /** Set for a record of a transaction. `pending`: its transaction, or an earlier one in the partition, is open. */
+  readonly transaction?: 'committed' | 'aborted' | 'pending' | 'unknown'
 }
 
 /** The size limit of keys, values and headers in a list. */
@@ -63,9 +65,6 @@ export type Decoder = (
 ) => Promise<Decoded | undefined>
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
-
-export const isPlain = ({ rawKey, rawValue }: Pick<AnyRecord, 'rawKey' | 'rawValue'>): boolean =>
-  (rawKey === null || isPlainText(rawKey)) && (rawValue === null || isPlainText(rawValue))
 
 /** Converts the records of a topic for the pages. Only records with a schema need a promise. */
 export function createViewer(
@@ -120,12 +119,12 @@ function readSchemaId(bytes: Buffer | null): number | undefined {
 }
 
 /** The bytes prefixed with their schema id, which may come from a header. Undefined without an id. */
-function withSchemaId(bytes: Buffer | null, header: Buffer | null | undefined): Buffer | undefined {
+export function withSchemaId(bytes: Buffer | null, header: Buffer | null | undefined): Buffer | undefined {
   if (bytes === null) return undefined
   return header ? Buffer.concat([header, bytes]) : readSchemaId(bytes) === undefined ? undefined : bytes
 }
 
-const NO_REGISTRY = 'the console runs without --schema-registry'
+export const NO_REGISTRY = 'the console runs without --schema-registry'
 
 function guessed(content: Content | null, bytes: Buffer | null, reason = NO_REGISTRY): Content | null {
   if (content === null || bytes === null || isPlainText(bytes)) return content

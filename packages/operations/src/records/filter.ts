@@ -5,6 +5,8 @@ import type { ConsumerRecord } from '@odradek/client'
 import { fieldsAt, parsePath } from '../json-paths.ts'
 import { Refusal } from '../refusal.ts'
 import { parseTime, withoutSeparators } from '../typed-values.ts'
+import { createFieldPrecheck } from './field-precheck.ts'
+import { CONDITION, parseAlternatives, WRONG_OPERATOR } from './search-syntax.ts'
 
 interface Found {
   /** The field's JSON value. */
@@ -25,19 +27,17 @@ type AnyRecord = Pick<
 type Test = (record: AnyRecord) => boolean
 /** Parses a key or value as JSON. All conditions of a search share the result. */
 type Parse = (bytes: Uint8Array) => unknown
+export type Part = 'key' | 'value'
+/** Returns the reason why a path cannot be read. The path is empty for the whole key or value. */
+type ExplainUnread = (part: Part, path: readonly string[]) => string | undefined
 
-const FIELD = String.raw`(key|value|partition|offset|timestamp|(?:headers?\.|(?:key|value|\$)[.[])[^\s=!<>~]+)`
-const OPERATOR = '(==|=|!=|<=|>=|<|>|~|!~)'
-const CONDITION = new RegExp(`^${FIELD}\\s*${OPERATOR}\\s*(.*)$`, 's')
-/** `=>` and `<>` would otherwise be read as `=` and `<` with a strange value. */
-const WRONG_OPERATOR = new RegExp(`^${FIELD}\\s*(?!${OPERATOR}\\s)([=!<>~]+)\\s`)
-/** The first two alternatives skip a quoted value, so that an `and` inside it is not treated as an operator. */
-const LOGICAL_OPERATOR = /[=<>~]\s*"[^"]*"|[=<>~]\s*'[^']*'|\s(and|or|&&|\|\|)\s/gi
 const NUMBER = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
 /** A double keeps 15 digits. */
 const LONG_NUMBER = /\d[\d.]{15}/
 const BACKSLASH = 92
 const SEARCH_LENGTH_MAX = 4096
+/** With more conditions, one parse is cheaper than a precheck for each. */
+const PRECHECKS_MAX = 8
 
 /**
  * An empty search matches every record. A search that does not begin with a condition matches as text in the key, the
@@ -51,8 +51,42 @@ export function compileFilter(search: string | undefined): Test {
   if (quoted !== undefined) return textFilter(quoted)
   if (!CONDITION.test(search.trim())) return textFilter(search)
   const parse = parserOfLast()
-  const choices = parseAlternatives(search).map((texts) => texts.map((text) => compileCondition(text, parse)))
+  const alternatives = parseAlternatives(search)
+  const hasPrecheck = alternatives.flat().length <= PRECHECKS_MAX
+  const choices = alternatives.map((texts) => texts.map((text) => compileCondition(text, parse, hasPrecheck)))
   return (record) => choices.some((tests) => tests.every((test) => test(record)))
+}
+
+/** Creates a function that returns a reason if the result of the search depends on something that cannot be read. */
+export function compileUndecidedTest(search = ''): (record: AnyRecord, explain: ExplainUnread) => string | undefined {
+  if (!CONDITION.test(search.trim())) {
+    const isFound = compileFilter(search)
+    return (record, explain) => {
+      const reason = explain('value', []) ?? explain('key', [])
+      return reason === undefined || isFound(record) ? undefined : reason
+    }
+  }
+
+  const parse = parserOfLast()
+  const choices = parseAlternatives(search).map((texts) =>
+    texts.map((text) => ({ test: compileCondition(text, parse), ...parseField(CONDITION.exec(text)?.[1] ?? '') }))
+  )
+  return (record, explain) => {
+    const reasons = choices.map((conditions) => conditions.map(({ part, path }) => part && explain(part, path)))
+    if (reasons.every((own) => own.every((reason) => reason === undefined))) return undefined
+
+    // An alternative is decided if one of its readable conditions fails, or if all of them are readable.
+    const possible = reasons
+      .filter((own, at) => choices[at].every(({ test }, index) => own[index] !== undefined || test(record)))
+      .map((own) => own.find((reason) => reason !== undefined))
+    return possible.includes(undefined) ? undefined : possible[0]
+  }
+}
+
+/** Headers, offsets and the like belong to no part. */
+function parseField(field: string): { readonly part: Part | undefined; readonly path: readonly string[] } {
+  const [kind, ...path] = parsePath(field)
+  return { part: kind === 'key' ? 'key' : kind === 'value' || kind === '$' ? 'value' : undefined, path }
 }
 
 /** A search that resembles a condition but is not one would silently find nothing. */
@@ -82,20 +116,6 @@ function parserOfLast(): Parse {
   }
 }
 
-/** Splits a search into alternatives, each a list of conditions: `and` binds more tightly than `or`. */
-function parseAlternatives(search: string): string[][] {
-  const choices: string[][] = [[]]
-  let start = 0
-  for (const { 0: whole, 1: joint, index } of search.matchAll(LOGICAL_OPERATOR)) {
-    if (joint === undefined) continue
-    choices.at(-1)?.push(search.slice(start, index).trim())
-    if (/or|\|/i.test(joint)) choices.push([])
-    start = index + whole.length
-  }
-  choices.at(-1)?.push(search.slice(start).trim())
-  return choices
-}
-
 const toBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
@@ -118,7 +138,7 @@ function textFilter(search: string): Test {
     has(rawValue) || has(rawKey) || headers.some(({ key, value }) => key.includes(search) || has(value))
 }
 
-function compileCondition(text: string, parse: Parse): Test {
+function compileCondition(text: string, parse: Parse, hasPrecheck = false): Test {
   const [, field, operator, given] = CONDITION.exec(text) ?? []
   if (field === undefined)
     throw new Refusal(
@@ -133,7 +153,17 @@ function compileCondition(text: string, parse: Parse): Test {
   // A missing field therefore differs from every value.
   const isNegated = operator.startsWith('!')
   const matches = createComparison(operator.slice(Number(isNegated)), wanted)
-  return (record) => read(record).some(matches) !== isNegated
+  const test: Test = (record) => read(record).some(matches) !== isNegated
+
+  const { part, path } = parseField(field)
+  const name = hasPrecheck && part !== undefined ? path.at(-1) : undefined
+  const mayMatch = name === undefined ? undefined : createFieldPrecheck(name, (shown) => matches({ shown }))
+  if (part === undefined || mayMatch === undefined) return test
+  return (record) => {
+    const bytes = part === 'key' ? record.rawKey : record.rawValue
+    const isJsonText = bytes !== null && record.find?.[part] === undefined
+    return isJsonText && !mayMatch(toBuffer(bytes).toString()) ? isNegated : test(record)
+  }
 }
 
 /** Offsets and times may be written as the pages print them. */

@@ -6,6 +6,7 @@ import { errorCode } from '../live/source.ts'
 import { Refusal } from '../refusal.ts'
 import type { RecordView } from './contents.ts'
 import { createFinder } from './finder.ts'
+import { addUndecoded, type Undecoded } from './undecoded.ts'
 import { encodeCursor, type LiveQuery, parseCursor } from './read.ts'
 
 const LIVE_EVENT_RECORDS = 200
@@ -22,6 +23,8 @@ export interface LiveEvent {
   readonly silent?: readonly number[]
   /** Set if records are missing before the position in `id`. */
   readonly gap?: Gap
+  /** The records since the previous event that the search could not check. */
+  readonly undecoded?: Undecoded
 }
 
 /** Each user has separate clients, and so a separate follower. */
@@ -32,7 +35,10 @@ const followers = new WeakMap<Clients, Follower>()
  * partition, so that a reconnecting client never misses records without being notified.
  */
 export async function* liveRecords(clients: Clients, query: LiveQuery, signal: AbortSignal): AsyncGenerator<LiveEvent> {
-  const find = createFinder(query, clients.decoder)
+  let unreported: Undecoded | undefined
+  const find = createFinder(query, clients.decoder, (reason) => {
+    unreported = addUndecoded(unreported, { count: 1, reason })
+  })
   using subscription = await subscribe(clients, query)
   if ((query.partition ?? 0) >= subscription.partitionCount)
     throw noPartition({ topic: query.topic, partition: query.partition ?? 0 }, subscription.partitionCount)
@@ -42,7 +48,9 @@ export async function* liveRecords(clients: Clients, query: LiveQuery, signal: A
     const { cursor, silent } = subscription
     const hasChanged = String(silent) !== String(reported)
     reported = silent
-    return { id: encodeId(cursor), records, silent: hasChanged ? silent : undefined, gap }
+    const undecoded = unreported
+    unreported = undefined
+    return { id: encodeId(cursor), records, silent: hasChanged ? silent : undefined, gap, ...(undecoded && { undecoded }) }
   }
   signal.addEventListener('abort', () => subscription.wake(), { once: true })
 

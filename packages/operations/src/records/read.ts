@@ -6,6 +6,7 @@ import type { Clients, Partition } from '../cluster/clients.ts'
 import { noPartition } from '../cluster/partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { createViewer, type RecordView } from './contents.ts'
+import { withOutcomes } from './outcomes.ts'
 
 export type StartPosition = 'newest' | 'oldest' | { readonly offset: number } | { readonly timestamp: number }
 
@@ -30,7 +31,7 @@ export const isolationSettings = ({ isCommittedOnly }: LiveQuery) =>
 
 /** A single complete record. */
 export async function readRecord(
-  { openConsumer, decoder }: Clients,
+  { openConsumer, decoder, world }: Clients,
   at: Partition & { offset: number },
   signal: AbortSignal
 ): Promise<RecordView> {
@@ -41,7 +42,11 @@ export async function readRecord(
   )
   if (at.offset >= start && at.offset < end) {
     for await (const [record] of readRanges(consumer, [{ one, start: at.offset, end: at.offset + 1 }], signal)) {
-      if (record?.offset === at.offset) return await createViewer(at.topic, decoder)(record)
+      if (record?.offset !== at.offset) continue
+      const view = await createViewer(at.topic, decoder)(record)
+      if (!record.isTransactional) return view
+      const records = [{ ...view, transaction: 'unknown' as const }]
+      return (await withOutcomes({ openConsumer, world }, { topic: at.topic, records }, signal))[0]
     }
   }
   throw new Refusal(

@@ -43,6 +43,9 @@ export interface InputRecord extends ProducerRecord<Uint8Array | string, Uint8Ar
 
 type Fields = Readonly<Record<string, unknown>>
 
+/** An export's last line has this field if the search could not check some records. */
+export const UNDECODED_FIELD = 'odradek.undecoded'
+
 const fieldNames = [
   'topic',
   'partition',
@@ -53,7 +56,8 @@ const fieldNames = [
   'value',
   'valueBase64',
   'headers',
-  'jsonForm'
+  'jsonForm',
+  UNDECODED_FIELD
 ]
 
 const contentNames = ['key', 'keyBase64', 'value', 'valueBase64', 'payload', 'headers']

@@ -3,7 +3,10 @@
 import type { Consumer } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
-import { createFinder, type Finder } from './finder.ts'
+import { compileFilter } from './filter.ts'
+import { createFinder } from './finder.ts'
+import { addUndecoded, type Undecoded } from './undecoded.ts'
+import { withOutcomes } from './outcomes.ts'
 import {
   encodeCursor,
   isolationSettings,
@@ -34,6 +37,8 @@ export interface FoundRecords {
   readonly endId: string
   /** Partitions without a leader, which are skipped. */
   readonly offline: readonly number[]
+  /** The records of this page's range that the search could not check. */
+  readonly undecoded?: Undecoded | undefined
 }
 
 /** The number of offsets that the first pass reads across all partitions. Later passes grow while they stay fast. */
@@ -52,19 +57,21 @@ interface Window extends Range {
   readonly last: number
   /** The records that match the search, in offset order. */
   readonly found: RecordView[]
+  /** The offsets of the records that the search could not check, by reason. */
+  readonly undecoded: Map<string, number[]>
 }
 
 interface ReadContext {
   readonly clients: Clients
   readonly consumer: Consumer
   readonly query: RecordQuery
-  readonly find: Finder
   readonly signal: AbortSignal
 }
 
 export async function readRecords(clients: Clients, query: RecordQuery, signal: AbortSignal): Promise<FoundRecords> {
   const { clock } = clients.world
-  const find = createFinder(query, clients.decoder)
+  // An invalid search is refused even if the topic is empty.
+  compileFilter(query.search)
   await using consumer = clients.openConsumer({ ...isolationSettings(query), 'max.poll.records': 5000 })
   const all = await listPartitions(consumer, query)
   const ranges = await offsetRanges(
@@ -81,6 +88,7 @@ export async function readRecords(clients: Clients, query: RecordQuery, signal: 
     )
   const records: RecordView[] = []
   let scanned = 0
+  let undecoded: Undecoded | undefined
   let depth = Math.max(
     1,
     Math.min(Math.floor(FIRST_PASS_OFFSETS / all.length), query.search === undefined ? query.limit : FIRST_PASS_OFFSETS)
@@ -95,23 +103,25 @@ export async function readRecords(clients: Clients, query: RecordQuery, signal: 
     const windows = ranges.map(({ one, first, last }): Window => {
       const at = next.get(one.partition) as number
       const [start, end] = isNewest ? [Math.max(first, at - depth), at] : [at, Math.min(last, at + depth)]
-      return { one, start, end, first, last, found: [] }
+      return { one, start, end, first, last, found: [], undecoded: new Map() }
     })
-    scanned += await fill({ clients, consumer, query, find, signal }, windows)
+    scanned += await fill({ clients, consumer, query, signal }, windows)
     records.push(...takeInOrder(windows, { ...query, limit: query.limit - records.length }))
     for (const window of windows) next.set(window.one.partition, nextOffset(window, isNewest))
+    undecoded = windows.flatMap((window) => listUndecoded(window, isNewest)).reduce(addUndecoded, undecoded)
     if (clock.monotonicMs() >= endMs) break
     if (clock.monotonicMs() - startMs < FAST_PASS_MS) depth *= 4
   }
   const remaining = left()
   return {
-    records,
+    records: await withOutcomes(clients, { topic: query.topic, records }, signal),
     scanned,
     remaining,
     hasMore: remaining > 0,
     nextId: remaining > 0 ? encodeCursor(next) : undefined,
     endId: encodeCursor(ranges.map(({ one, last }) => [one.partition, last])),
-    offline: all.filter(({ isOnline }) => !isOnline).map(({ partition }) => partition)
+    offline: all.filter(({ isOnline }) => !isOnline).map(({ partition }) => partition),
+    ...(undecoded && { undecoded })
   }
 }
 
@@ -121,13 +131,27 @@ function nextOffset({ start, end, found }: Window, isNewest: boolean): number {
   return found.length === 0 ? end : found[0].offset
 }
 
+/** Omits the offsets that the next pass reads again, so that each record is counted once. */
+function listUndecoded(window: Window, isNewest: boolean): Undecoded[] {
+  const next = nextOffset(window, isNewest)
+  return Array.from(window.undecoded, ([reason, offsets]) => ({
+    count: offsets.filter((offset) => offset >= next === isNewest).length,
+    reason
+  })).filter(({ count }) => count > 0)
+}
+
 /** Reads the windows, and returns the number of records in them. Each keeps one record more than a page can take. */
 async function fill(
-  { clients, consumer, query, find, signal }: ReadContext,
+  { clients, consumer, query, signal }: ReadContext,
   windows: readonly Window[]
 ): Promise<number> {
   const { clock, timers } = clients.world
   const byPartition = new Map(windows.map((window) => [window.one.partition, window]))
+  const find = createFinder(query, clients.decoder, (reason, { partition, offset }) => {
+    const { undecoded } = byPartition.get(partition) as Window
+    if (undecoded.get(reason)?.push(offset) === undefined) undecoded.set(reason, [offset])
+  })
+  const transaction = query.isCommittedOnly ? 'committed' : 'unknown'
   let scanned = 0
   let sliceEndMs = clock.monotonicMs() + SLICE_MS
   for await (const records of readRanges(consumer, windows, signal)) {
@@ -138,11 +162,11 @@ async function fill(
       const found = find(record)
       // Awaits only records that need it, because a promise for each record would be slow.
       const view = found instanceof Promise ? await found : found
-      if (view !== undefined && window.found.push(view) > query.limit) {
+      if (view !== undefined && window.found.push(record.isTransactional ? { ...view, transaction } : view) > query.limit) {
         if (query.from !== 'newest') window.end = record.offset + 1
         else if (window.found.length > query.limit + 1) window.found.shift()
       }
-      if ((scanned % 256 !== 0 && (record.rawValue?.length ?? 0) < 4096) || clock.monotonicMs() < sliceEndMs) continue
+      if ((scanned % 256 !== 0 && record.serializedValueSize < 4096) || clock.monotonicMs() < sliceEndMs) continue
       await new Promise<void>((resolve) => timers.defer(resolve))
       signal.throwIfAborted()
       sliceEndMs = clock.monotonicMs() + SLICE_MS

@@ -6,7 +6,8 @@ import { readPartitions } from '../cluster/partitions.ts'
 import { type Content, createViewer, type RecordView } from './contents.ts'
 import { createFinder } from './finder.ts'
 import { type LiveQuery, readAll } from './read.ts'
-import { toJson } from './record-json.ts'
+import { toJson, UNDECODED_FIELD } from './record-json.ts'
+import { addUndecoded, describeUndecoded, type Undecoded } from './undecoded.ts'
 import { type Row, WORKBOOK_TYPE, writeWorkbook } from './workbook.ts'
 
 /**
@@ -33,7 +34,11 @@ export async function* exportRecords(
   query: LiveQuery,
   { format, signal }: { format: string; signal: AbortSignal }
 ): AsyncGenerator<string | Uint8Array> {
-  const find = query.search === undefined ? undefined : createFinder(query, clients.decoder)
+  let undecoded: Undecoded | undefined
+  const countUndecoded = (reason: string) => {
+    undecoded = addUndecoded(undecoded, { count: 1, reason })
+  }
+  const find = query.search === undefined ? undefined : createFinder(query, clients.decoder, countUndecoded)
   const view = createViewer(query.topic, clients.decoder)
   const row = async (record: ConsumerRecord) => toRow(await view(record))
   await readPartitions(clients.admin, query.topic)
@@ -53,13 +58,29 @@ export async function* exportRecords(
     signal.throwIfAborted()
   }
 
-  if (format === 'xlsx') return yield* writeWorkbook(COLUMN_WIDTHS, selected(row))
+  async function* rows(): AsyncGenerator<Row> {
+    yield* selected(row)
+    if (undecoded !== undefined) yield ['', '', '', '', describeUndecoded(undecoded), '']
+  }
+
+  // The report is a field of the last line, so that a file with matches contains only records.
+  async function* jsonLines(): AsyncGenerator<string> {
+    let last: string | undefined
+    for await (const line of selected(async (record) => toJson(record))) {
+      if (last !== undefined) yield `${last}\n`
+      last = line
+    }
+    if (undecoded !== undefined) last = JSON.stringify({ ...JSON.parse(last ?? '{}'), [UNDECODED_FIELD]: undecoded })
+    if (last !== undefined) yield `${last}\n`
+  }
+
+  if (format === 'xlsx') return yield* writeWorkbook(COLUMN_WIDTHS, rows())
   const isCsv = format === 'csv'
   // Excel reads UTF-8 only after a byte order mark.
   yield isCsv ? `\ufeff${Object.keys(COLUMN_WIDTHS)}\r\n` : ''
   let chunk = ''
-  for await (const line of selected(async (record) => (isCsv ? csvLine(await row(record)) : `${toJson(record)}\n`))) {
-    chunk += line
+  for await (const line of isCsv ? rows() : jsonLines()) {
+    chunk += typeof line === 'string' ? line : csvLine(line)
     if (chunk.length < CHUNK_LENGTH) continue
     yield chunk
     chunk = ''
