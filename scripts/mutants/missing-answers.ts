@@ -1,10 +1,32 @@
 // Bugs that take a missing offset or topic for a fact, and so lose or repeat data.
 import type { Mutant } from './mutant.ts'
 
+const SEARCHES = 'packages/operations/test/console/searches.sim.ts'
 const TABLES = 'packages/streams/test/failures/source-tables.sim.ts'
 const THREAD = 'packages/streams/src/thread/stream-thread.ts'
 
 export const missingAnswerMutants: readonly Mutant[] = [
+  {
+    name: 'missing answers: a search omits undecoded records silently',
+    breaks: 'a search reports what it could not check',
+    file: 'packages/operations/src/records/finder.ts',
+    edits: [['if (reason !== undefined) onUndecoded(reason, record)', '']],
+    killedBy: { file: SEARCHES, title: 'a record counts as undecoded only if the result depends on it' }
+  },
+  {
+    name: 'missing answers: a search omits a topic silently',
+    breaks: 'a search reports what it could not check',
+    file: 'packages/operations/src/records/topics-search.ts',
+    edits: [['unsearched.push(...gaps.map((reason) => ({ topic, reason })))', '']],
+    killedBy: { file: SEARCHES, title: 'a search of several topics reports what it could not search' }
+  },
+  {
+    name: 'missing answers: a search overlooks an escaped field name',
+    breaks: 'the precheck only rejects records that do not match',
+    file: 'packages/operations/src/records/field-precheck.ts',
+    edits: [['escapeInName.test(text)', 'false']],
+    killedBy: { file: 'packages/operations/test/field-precheck.test.ts', title: 'the precheck changes no result' }
+  },
   {
     name: 'missing answers: a restarted source table is restored empty',
     breaks: 'G2',

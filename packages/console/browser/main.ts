@@ -8,6 +8,7 @@ import { LiveRecords } from './live.ts'
 import { openRowsInPlace, searchOn, showTrees } from './records.ts'
 import { prepareTables } from './tables.ts'
 import { acceptTimes, showTimes } from './times.ts'
+import { continueTrail } from './trail.ts'
 
 const REFRESH_MS = 7000
 
@@ -22,12 +23,14 @@ function prepare(root: ParentNode): void {
   const record = root.querySelector<HTMLElement>('[data-record]')
   // The plain text stays if the record cannot be loaded again.
   if (record !== null) showTrees(record).catch(() => {})
+  const progress = root.querySelector<HTMLElement>('#progress')
+  const trail = root.querySelector<HTMLTableElement>('#trail')
+  if (trail !== null && progress !== null) continueTrail(trail, progress)
   const table = root.querySelector<HTMLTableElement>('#records')
   if (table === null) return
   openRowsInPlace(table)
   const live = root.querySelector<HTMLElement>('[data-live]')
   if (live !== null) new LiveRecords(table, live)
-  const progress = root.querySelector<HTMLElement>('#progress')
   if (progress !== null) searchOn(table, progress)
 }
 

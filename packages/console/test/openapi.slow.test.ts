@@ -127,6 +127,7 @@ test('every operation responds as its description says', { timeout: 120_000 }, a
     '/cluster',
     '/brokers/1',
     '/checkup',
+    '/search?search=open&topics=ledger,absent',
     '/history?kind=latency',
     '/topics',
     '/transactions',

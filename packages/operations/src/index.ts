@@ -108,8 +108,15 @@ export { type LiveEvent, liveRecords } from './records/live.ts'
 export type { StartPosition } from './records/read.ts'
 export { readRecord } from './records/read.ts'
 export { type FoundRecords, readRecords } from './records/records.ts'
+export {
+  type FoundInTopics,
+  type SearchedTopic,
+  searchTopics,
+  type TopicRecord,
+  type Unsearched
+} from './records/topics-search.ts'
 export { EXPORT_TYPES, exportRecords } from './records/transfer.ts'
 export { Refusal, type RefusalCode } from './refusal.ts'
 export { COMPATIBILITY_LEVELS, differenceLines, type ShownSchema, schemaLines } from './schema-difference.ts'
 export { isSecret, withoutLogin, withoutSecrets } from './secrets.ts'
-export { parseSettingValue, wholeNumber } from './typed-values.ts'
+export { parseSettingValue, parseTime, wholeNumber } from './typed-values.ts'

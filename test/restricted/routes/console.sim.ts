@@ -32,6 +32,8 @@ const FIELDS: Readonly<Record<string, object>> = {
   [`POST /api${TOPIC}/replay`]: {},
   [`POST /api${TOPIC}/partitions`]: { count: 3 },
   [`DELETE /api${TOPIC}/transactions/{partition}/{offset}`]: {},
+  'GET /api/search': { search: 'salary' },
+  'GET /search': { search: 'salary' },
   'POST /api/groups/{group}/skip': SKIP,
   'POST /api/groups/{group}/reset': RESET,
   'DELETE /api/groups/{group}': {},

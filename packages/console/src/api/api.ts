@@ -67,6 +67,7 @@ import {
   recordAt
 } from './requests.ts'
 import { listOf, named, type Schema } from './schemas.ts'
+import { searchApiRoute } from './search-routes.ts'
 
 export interface ApiResult {
   readonly body?: unknown
@@ -641,6 +642,7 @@ export const apiRoutes: readonly ApiRoute[] = [
       return { body: isDryRun ? await planReset(clients, wanted) : await reset(clients, wanted) }
     }
   },
+  searchApiRoute,
   ...queueApiRoutes
 ]
 

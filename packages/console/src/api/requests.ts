@@ -1,5 +1,5 @@
 // Parses request parameters and fields, for the pages and the HTTP API.
-import { parseStartPosition, type RecordToSend, readRecord, type Skip, wholeNumber } from '@odradek/operations'
+import { parseStartPosition, parseTime, type RecordToSend, readRecord, type Skip, wholeNumber } from '@odradek/operations'
 import { HttpError, readFlag } from '../http.ts'
 import type { Call } from '../router.ts'
 import type { Fields } from './openapi.ts'
@@ -44,6 +44,15 @@ export const parseRecordQuery = (topic: string, query: URLSearchParams) => ({
   isCommittedOnly: readFlag(query, 'committed'),
   after: query.get('after') ?? undefined,
   limit: wholeNumber(query.get('limit'), 'limit', { least: 1, most: LIMIT_MAX }) ?? LIMIT
+})
+
+export const parseTopicsQuery = (query: URLSearchParams) => ({
+  search: query.get('search')?.trim() ?? '',
+  topics: query.getAll('topics').flatMap((names) => names.match(/[^\s,]+/g) ?? []),
+  since: query.get('since') ? parseTime(query.get('since') ?? '', 'since') : undefined,
+  isCommittedOnly: readFlag(query, 'committed'),
+  after: query.get('after') ?? undefined,
+  limit: wholeNumber(query.get('limit'), 'limit', { least: 1, most: LIMIT_MAX }) ?? LIMIT_MAX
 })
 
 export function readCount(value: unknown, name: string): number | undefined {

@@ -11,6 +11,9 @@ import type {
   Content,
   Decoded,
   Finding,
+  FoundInTopics,
+  SearchedTopic,
+  Unsearched,
   FoundRecords,
   Group,
   GroupMember,
@@ -238,6 +241,21 @@ const topicSchemas = {
     endId: text,
     offline: listOf(integer),
     undecoded: optional(named('Undecoded'))
+  }),
+  FoundInTopics: objectOf<FoundInTopics>({
+    records: listOf({ allOf: [named('Record'), objectOf<{ topic: string }>({ topic: text })] }),
+    searched: listOf(
+      objectOf<SearchedTopic>({
+        topic: text,
+        scanned: integer,
+        remaining: integer,
+        undecoded: optional(named('Undecoded'))
+      })
+    ),
+    unsearched: listOf(objectOf<Unsearched>({ topic: text, reason: text })),
+    topicCount: integer,
+    remainingTopics: integer,
+    nextId: optional(text)
   }),
   Loss: objectOf<Loss & { warning?: string }>({
     deleted: optional(integer),

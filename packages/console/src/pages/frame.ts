@@ -20,6 +20,7 @@ const menu = [
   ['/', 'Cluster'],
   ['/nodes', 'Nodes'],
   ['/topics', 'Topics'],
+  ['/search', 'Search'],
   ['/groups', 'Groups'],
   ['/queues', 'Queues'],
   ['/transactions', 'Transactions'],

@@ -15,6 +15,7 @@ import { recordListRoutes } from './record-list-page.ts'
 import { recordRoutes } from './record-pages.ts'
 import { remedyRoutes } from './remedy-pages.ts'
 import { schemaRoutes } from './schema-pages.ts'
+import { searchRoutes } from './search-page.ts'
 import { topicRoutes } from './topic-pages.ts'
 import { transactionRoutes } from './transaction-pages.ts'
 
@@ -23,6 +24,7 @@ export const pageRoutes: readonly Route<Page | Redirect>[] = [
   ...topicRoutes,
   ...recordListRoutes,
   ...recordRoutes,
+  ...searchRoutes,
   ...nodeRoutes,
   ...reassignmentRoutes,
   ...groupListRoutes,

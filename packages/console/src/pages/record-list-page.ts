@@ -171,6 +171,8 @@ function list(
   const progress =
     search !== undefined &&
     html`<p class="hint" id="progress" data-scanned="${scanned}" data-remaining="${remaining}"><span>${counted(scanned, 'record')} searched${rest}.</span></p>`
+  const related = `/search?${new URLSearchParams({ search: search ?? '', topics: topic })}`
+  const follow = search !== undefined && html`<a class="button" href="${rooted(related)}">Follow in retries and dead letters</a>`
   const head = html`<thead><tr><th class="time">Time</th><th class="number">Partition</th><th class="number">Offset</th><th class="key">Key</th>${titles}<th>Value</th></tr></thead>`
   const rows = records.map((record) => recordRow(record, { base, columns, search }))
   return html`${offline.length > 0 && html`<p class="note error">The records of ${offline.map((partition) => `${topic}-${partition}`).join(', ')} are omitted: no leader is running.</p>`}
@@ -178,7 +180,7 @@ ${undecodedNote(undecoded)}${problem !== undefined && undecoded === undefined &&
 ${progress}
 <div class="scroll"><table id="records" data-records="${rooted(base)}">${head}<tbody>${rows}</tbody></table></div>
 ${records.length === 0 && html`<p class="hint" id="empty">${none}</p>`}
-<div class="buttons">${nextId !== undefined && html`<a class="button" rel="next" href="${withQuery(query, { after: nextId })}">${further}</a>`}</div>`
+<div class="buttons">${nextId !== undefined && html`<a class="button" rel="next" href="${withQuery(query, { after: nextId })}">${further}</a>`}${follow}</div>`
 }
 
 async function replayPage({ clients, params: { topic }, request }: Call): Promise<Page> {

@@ -9,6 +9,7 @@ export const shopPages = {
   topics: '/topics',
   topic: '/topics/orders',
   records: '/topics/orders/records?limit=20',
+  search: '/search?search=o-10&topics=orders,nowhere',
   readers: '/topics/orders/groups',
   settings: '/topics/orders/settings',
   internal: '/topics/__consumer_offsets/records?limit=10',
