@@ -68,8 +68,7 @@ function mergePage(rows: HTMLTableSectionElement, page: Document): void {
   for (const list of ['#gaps ul', '#searched']) {
     for (const item of all(`${list} li`, page)) mergeItem(document.querySelector(list) as HTMLElement, item)
   }
-  if (document.querySelector('#gaps li') !== null)
-    document.getElementById('gaps')?.removeAttribute('hidden')
+  if (document.querySelector('#gaps li') !== null) document.getElementById('gaps')?.removeAttribute('hidden')
 }
 
 /** Several pages can report on one topic. Their counts add up, and other items are listed once. */

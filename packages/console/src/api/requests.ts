@@ -1,5 +1,12 @@
 // Parses request parameters and fields, for the pages and the HTTP API.
-import { parseStartPosition, parseTime, type RecordToSend, readRecord, type Skip, wholeNumber } from '@odradek/operations'
+import {
+  parseStartPosition,
+  parseTime,
+  type RecordToSend,
+  readRecord,
+  type Skip,
+  wholeNumber
+} from '@odradek/operations'
 import { HttpError, readFlag } from '../http.ts'
 import type { Call } from '../router.ts'
 import type { Fields } from './openapi.ts'

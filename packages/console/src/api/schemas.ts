@@ -12,8 +12,6 @@ import type {
   Decoded,
   Finding,
   FoundInTopics,
-  SearchedTopic,
-  Unsearched,
   FoundRecords,
   Group,
   GroupMember,
@@ -29,6 +27,7 @@ import type {
   RecordView,
   Replayed,
   ResetTarget,
+  SearchedTopic,
   SentRecord,
   Series,
   Setting,
@@ -39,6 +38,7 @@ import type {
   TopicView,
   TransactionList,
   TransactionRow,
+  Unsearched,
   User
 } from '@odradek/operations'
 import type { Cancellation, ErrorGroup, ErrorGroups, JobRow, QueueRow, ScheduleRow } from '@odradek/operations/queues'

@@ -162,17 +162,15 @@ function list(
   const hint = searchHint(search)
   const further = `${search === undefined ? 'Show' : 'Search'} ${parseStartPosition(query.get('from')) === 'newest' ? 'older' : 'newer'} records`
   const isWhole = nextId === undefined && offline.length === 0
-  const noMatch =
-    undecoded !== undefined
-      ? 'No match among the records that could be checked.'
-      : 'No record matches.'
+  const noMatch = undecoded !== undefined ? 'No match among the records that could be checked.' : 'No record matches.'
   const none = search === undefined ? whenEmpty : isWhole ? noMatch : 'No match so far.'
   const rest = nextId === undefined ? ', up to the end' : `, and ${number(remaining)} more offsets remain`
   const progress =
     search !== undefined &&
     html`<p class="hint" id="progress" data-scanned="${scanned}" data-remaining="${remaining}"><span>${counted(scanned, 'record')} searched${rest}.</span></p>`
   const related = `/search?${new URLSearchParams({ search: search ?? '', topics: topic })}`
-  const follow = search !== undefined && html`<a class="button" href="${rooted(related)}">Follow in retries and dead letters</a>`
+  const follow =
+    search !== undefined && html`<a class="button" href="${rooted(related)}">Follow in retries and dead letters</a>`
   const head = html`<thead><tr><th class="time">Time</th><th class="number">Partition</th><th class="number">Offset</th><th class="key">Key</th>${titles}<th>Value</th></tr></thead>`
   const rows = records.map((record) => recordRow(record, { base, columns, search }))
   return html`${offline.length > 0 && html`<p class="note error">The records of ${offline.map((partition) => `${topic}-${partition}`).join(', ')} are omitted: no leader is running.</p>`}

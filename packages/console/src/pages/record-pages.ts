@@ -21,7 +21,7 @@ import type { Call, Route } from '../router.ts'
 import { groupReplayButton } from './group-replay-page.ts'
 import { type Html, html, rooted } from './html.ts'
 import { action, address, counted, type Page, parseForm, type Redirect, table, timeAt } from './page-parts.ts'
-import { blankLabel, shown, showReason, outcomeTag } from './record-row.ts'
+import { blankLabel, outcomeTag, shown, showReason } from './record-row.ts'
 
 /** The page contains only the beginning of a longer key or value. The browser script shows the rest. */
 const SHOWN_BYTES_MAX = 64 * 1024

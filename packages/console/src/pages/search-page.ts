@@ -6,7 +6,7 @@ import { parseTopicsQuery } from '../api/requests.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, rooted } from './html.ts'
 import { address, counted, number, type Page, timeAt, withQuery } from './page-parts.ts'
-import { outcomeTag, showReason, shown } from './record-row.ts'
+import { outcomeTag, shown, showReason } from './record-row.ts'
 
 const TITLE = 'Follow an id'
 

@@ -6,8 +6,8 @@ import { errorCode } from '../live/source.ts'
 import { Refusal } from '../refusal.ts'
 import type { RecordView } from './contents.ts'
 import { createFinder } from './finder.ts'
-import { addUndecoded, type Undecoded } from './undecoded.ts'
 import { encodeCursor, type LiveQuery, parseCursor } from './read.ts'
+import { addUndecoded, type Undecoded } from './undecoded.ts'
 
 const LIVE_EVENT_RECORDS = 200
 /** The maximum number of records that a search examines for one event. */
@@ -50,7 +50,13 @@ export async function* liveRecords(clients: Clients, query: LiveQuery, signal: A
     reported = silent
     const undecoded = unreported
     unreported = undefined
-    return { id: encodeId(cursor), records, silent: hasChanged ? silent : undefined, gap, ...(undecoded && { undecoded }) }
+    return {
+      id: encodeId(cursor),
+      records,
+      silent: hasChanged ? silent : undefined,
+      gap,
+      ...(undecoded && { undecoded })
+    }
   }
   signal.addEventListener('abort', () => subscription.wake(), { once: true })
 

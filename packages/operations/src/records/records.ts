@@ -5,7 +5,6 @@ import type { Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
 import { compileFilter } from './filter.ts'
 import { createFinder } from './finder.ts'
-import { addUndecoded, type Undecoded } from './undecoded.ts'
 import { withOutcomes } from './outcomes.ts'
 import {
   encodeCursor,
@@ -17,6 +16,7 @@ import {
   type Range,
   readRanges
 } from './read.ts'
+import { addUndecoded, type Undecoded } from './undecoded.ts'
 
 export interface RecordQuery extends LiveQuery {
   readonly limit: number
@@ -141,10 +141,7 @@ function listUndecoded(window: Window, isNewest: boolean): Undecoded[] {
 }
 
 /** Reads the windows, and returns the number of records in them. Each keeps one record more than a page can take. */
-async function fill(
-  { clients, consumer, query, signal }: ReadContext,
-  windows: readonly Window[]
-): Promise<number> {
+async function fill({ clients, consumer, query, signal }: ReadContext, windows: readonly Window[]): Promise<number> {
   const { clock, timers } = clients.world
   const byPartition = new Map(windows.map((window) => [window.one.partition, window]))
   const find = createFinder(query, clients.decoder, (reason, { partition, offset }) => {
@@ -162,7 +159,10 @@ async function fill(
       const found = find(record)
       // Awaits only records that need it, because a promise for each record would be slow.
       const view = found instanceof Promise ? await found : found
-      if (view !== undefined && window.found.push(record.isTransactional ? { ...view, transaction } : view) > query.limit) {
+      if (
+        view !== undefined &&
+        window.found.push(record.isTransactional ? { ...view, transaction } : view) > query.limit
+      ) {
         if (query.from !== 'newest') window.end = record.offset + 1
         else if (window.found.length > query.limit + 1) window.found.shift()
       }

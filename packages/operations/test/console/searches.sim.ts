@@ -160,9 +160,14 @@ scenario('a search of several topics has each match once', [withTopics('pay.dlq'
 scenario('a search of several topics reports what it could not search', [OFFLINE], async (shop, clients) => {
   for (const topic of ['closed', 'hidden', 'later']) await shop.create(topic, [1])
   await shop.configure('later', { 'odradek.deliver.at.enable': 'true' })
-  await shop.cluster.kafka.producer().send('later', { value: 'o-17', deliverAt: clients.world.clock.now() + 86_400_000 })
+  await shop.cluster.sleep(1000)
+  const deliverAt = String(clients.world.clock.now() + 86_400_000)
+  await shop.send('later', [{ value: 'o-17', headers: { deliverAt } }])
   for (const topic of ['closed', 'hidden', 'dead']) await shop.send(topic, [{ value: 'o-17' }])
-  await withAcls('ALLOW User:ANONYMOUS * DESCRIBE TOPIC LITERAL closed', 'ALLOW User:ann * ALL TOPIC LITERAL hidden')(shop)
+  await withAcls(
+    'ALLOW User:ANONYMOUS * DESCRIBE TOPIC LITERAL closed',
+    'ALLOW User:ann * ALL TOPIC LITERAL hidden'
+  )(shop)
   await shop.cluster.sleep(1000)
 
   const { found, gaps } = await follow(clients)
