@@ -63,7 +63,7 @@ const toRecord = (rawValue: Buffer, rawKey: Buffer | null = null) => ({
 })
 
 test('the precheck changes no result, whatever the escapes, numbers and damage of a document', () => {
-  for (const seed of parseSeeds(process.env.SEEDS ?? '1-3')) {
+  for (const seed of parseSeeds(process.env.SEEDS) ?? [1, 2, 3]) {
     const { document, search } = createGenerator(seed)
     const records = Array.from({ length: 150 }, () => toRecord(document(), document()))
     const counts = { true: 0, false: 0 }
@@ -72,7 +72,7 @@ test('the precheck changes no result, whatever the escapes, numbers and damage o
       const [isFound, isExpected] = [compileFilter(text), compileFilter(text + WITHOUT_PRECHECK)]
       for (const record of records) {
         const expected = isExpected(record)
-        counts[`${expected}`]++
+        counts[expected ? 'true' : 'false']++
         if (isFound(record) !== expected) assert.fail(`seed ${seed}: ${text} in ${record.rawKey} ${record.rawValue}`)
       }
     }

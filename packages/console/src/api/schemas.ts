@@ -39,6 +39,7 @@ import type {
   TransactionList,
   TransactionRow,
   Unsearched,
+  TopicRecord,
   User
 } from '@odradek/operations'
 import type { Cancellation, ErrorGroup, ErrorGroups, JobRow, QueueRow, ScheduleRow } from '@odradek/operations/queues'
@@ -180,6 +181,16 @@ const clusterSchemas = {
   })
 }
 
+const recordFields = {
+    ...position,
+    timestamp: time,
+    key: orNull(named('Content')),
+    value: orNull(named('Content')),
+    headers: listOf(objectOf<RecordView['headers'][number]>({ key: text, value: orNull(named('Content')) })),
+    omittedHeaders: optional(integer),
+    transaction: optional(oneOf('committed', 'aborted', 'pending', 'unknown'))
+  }
+
 const topicSchemas = {
   TopicSummary: objectOf<TopicRow>({
     name: text,
@@ -222,15 +233,7 @@ const topicSchemas = {
     decoded: optional(objectOf<Omit<Decoded, 'find'>>({ format: text, text })),
     problem: optional(text)
   }),
-  Record: objectOf<RecordView>({
-    ...position,
-    timestamp: time,
-    key: orNull(named('Content')),
-    value: orNull(named('Content')),
-    headers: listOf(objectOf<RecordView['headers'][number]>({ key: text, value: orNull(named('Content')) })),
-    omittedHeaders: optional(integer),
-    transaction: optional(oneOf('committed', 'aborted', 'pending', 'unknown'))
-  }),
+  Record: objectOf<RecordView>(recordFields),
   Undecoded: objectOf<Undecoded>({ count: integer, reason: text }),
   RecordList: objectOf<FoundRecords>({
     records: listOf(named('Record')),
@@ -243,7 +246,7 @@ const topicSchemas = {
     undecoded: optional(named('Undecoded'))
   }),
   FoundInTopics: objectOf<FoundInTopics>({
-    records: listOf({ allOf: [named('Record'), objectOf<{ topic: string }>({ topic: text })] }),
+    records: listOf(objectOf<TopicRecord>({ topic: text, ...recordFields })),
     searched: listOf(
       objectOf<SearchedTopic>({
         topic: text,
