@@ -34,12 +34,12 @@ import type {
   Subtopology,
   TopicList,
   TopicPartitionRow,
+  TopicRecord,
   TopicRow,
   TopicView,
   TransactionList,
   TransactionRow,
   Unsearched,
-  TopicRecord,
   User
 } from '@odradek/operations'
 import type { Cancellation, ErrorGroup, ErrorGroups, JobRow, QueueRow, ScheduleRow } from '@odradek/operations/queues'
@@ -182,14 +182,14 @@ const clusterSchemas = {
 }
 
 const recordFields = {
-    ...position,
-    timestamp: time,
-    key: orNull(named('Content')),
-    value: orNull(named('Content')),
-    headers: listOf(objectOf<RecordView['headers'][number]>({ key: text, value: orNull(named('Content')) })),
-    omittedHeaders: optional(integer),
-    transaction: optional(oneOf('committed', 'aborted', 'pending', 'unknown'))
-  }
+  ...position,
+  timestamp: time,
+  key: orNull(named('Content')),
+  value: orNull(named('Content')),
+  headers: listOf(objectOf<RecordView['headers'][number]>({ key: text, value: orNull(named('Content')) })),
+  omittedHeaders: optional(integer),
+  transaction: optional(oneOf('committed', 'aborted', 'pending', 'unknown'))
+}
 
 const topicSchemas = {
   TopicSummary: objectOf<TopicRow>({
