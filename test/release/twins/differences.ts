@@ -97,6 +97,18 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
+    releases: ['0.10'],
+    kind: 'message',
+    reason: 'A consumer warns when it skips the first records of a recreated topic after a rebalance.',
+    names: /^warning of program: The group \S+ skips N offsets? of/,
+    applies: (scenario) => startsAtEnd(scenario) && hasStep(scenario, 'recreateTopic'),
+    example: {
+      program: { kind: 'consumer', style: 'poll', commit: 'never', settings: { metadataMaxAgeMs: 500 } },
+      topics: { a: { recordsPerStep: 4 } },
+      steps: [{ do: 'blockHandlers' }, { do: 'recreateTopic' }, { do: 'resume' }]
+    }
+  },
+  {
     releases: ['0.9'],
     kind: 'message',
     reason: 'A suspended loop of transactions reports that it has missed max.poll.interval.ms.',

@@ -346,6 +346,17 @@ scenario("neither a lookup nor a seek in the deleted topic admits that topic's l
   assert.equal(await app.committed(QUIET), undefined)
 })
 
+scenario('a consumer that gets a recreated topic back warns of the records that it skips', async (app) => {
+  const consumer = await join(app, { ...MANUAL, metadataMaxAgeMs: 500 })
+  await recreate(app)
+  await app.fill(QUIET, 3, 'new')
+  await consumer.partitionsFor('a')
+  await app.cluster.sleep(2000)
+  consumer.enforceRebalance()
+  assert.deepEqual(await read(app, consumer, 8000), [])
+  assert.deepEqual(skips(app), ['3 in a-1'])
+})
+
 scenario('a transaction does not renew an offset that was deleted while its body ran', async (app) => {
   await setOffsets(app, 0)
   await app.fill(BUSY, 1)

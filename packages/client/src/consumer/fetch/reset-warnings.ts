@@ -117,7 +117,9 @@ export class ResetWarnings {
 
   async #report(reset: Reset, offset: number, history: Promise<History> | undefined): Promise<void> {
     const cluster = this.#cluster
-    if (history !== undefined && isUnread(reset, await history)) return
+    // The group's offsets were deleted with the earlier topic, so they do not show that it has read this name.
+    const isRecreated = this.#firstSeen.get(reset.topic)?.partitionCount === 0
+    if (!isRecreated && history !== undefined && isUnread(reset, await history)) return
 
     const { topic, partition, strategy, previous } = reset
     const key = partitionKey(topic, partition)
