@@ -1,7 +1,9 @@
-// Finds the nearest tests of a source file: those that ran it when they were measured, those that import it by path, and
-// those that are named after it. A test that is not in the map also counts if its folder mirrors that of the file.
+// Finds the nearest tests of a source file: those that ran it when they were measured, those that import it by path, those
+// that are named after it, and those that kill its mutants. A test that is not in the map also counts if its folder
+// mirrors that of the file.
 import { globSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
+import { allMutants } from '../mutants/all.ts'
 import type { TestMap } from './measured/test-map.ts'
 import { root, withSlashes } from './test-files.ts'
 import { isInGate } from './tiers.ts'
@@ -23,6 +25,8 @@ export function findNearestTests(source: string, allFiles: readonly string[], ma
     for (const test of map.get(each) ?? []) reached.add(test)
     if (each === source || !map.has(each)) for (const { file } of byImported.get(each) ?? []) reached.add(file)
   }
+
+  for (const { file, killedBy } of allMutants) if (file === source) reached.add(killedBy.file)
 
   const mapped = new Set([...map.values()].flat())
   const folder = posix.dirname(source.replace('/src/', '/test/'))

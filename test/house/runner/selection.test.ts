@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { globSync } from 'node:fs'
 import { test } from 'node:test'
+import { allMutants } from '../../../scripts/mutants/all.ts'
 import { AREAS, findArea, isInArea } from '../../../scripts/test/areas.ts'
 import { planCheapestFirst, planSchedule } from '../../../scripts/test/schedule.ts'
 import { selectTests } from '../../../scripts/test/selection.ts'
@@ -71,6 +72,14 @@ test('a source file in the map selects its tests, those that import it, and new 
   assert.deepEqual(missingFrom(files, expected), [])
   assert.deepEqual(missingFrom(files, [measured, 'packages/broker/test/replica/leading.test.ts']).length, 2)
   assert.deepEqual(select('storage').nearest, [])
+})
+
+test('a source file selects the tests that kill its mutants, even if the map omits them', () => {
+  const source = 'packages/broker/src/handlers/44-incremental-alter-configs.ts'
+  const killers = allMutants.filter(({ file }) => file === source).map(({ killedBy }) => killedBy.file)
+  const { nearest } = selectTests([source], { allFiles, isCi: false, testMap: new Map([[source, []]]) })
+  assert.ok(killers.length > 0)
+  assert.deepEqual(missingFrom(nearest, killers), [])
 })
 
 test('a source file that is not in the map starts with the tests that import it, and those of its importers', () => {
