@@ -24,6 +24,7 @@ import {
   type ConsumeTransactionOptions,
   TransactionalWork
 } from './consumer/run/transactional-work.ts'
+import { worldOf } from './entries/world.ts'
 import { createDeadLetterSender, type DeadLetterSender } from './failures/copies.ts'
 import { type ReplayOptions, type ReplayResult, replayDeadLetters } from './failures/replay.ts'
 import { type Health, HealthMonitor, type HealthOptions } from './health/health-monitor.ts'
@@ -33,7 +34,6 @@ import { Cluster, type ClusterOptions, probeCluster } from './network/cluster.ts
 import { type ClusterIdentity, clusterOptions, type NetworkSettings } from './network/cluster-options.ts'
 import { KnownGeneration } from './network/generation.ts'
 import { SHUTDOWN_TIMEOUT_MS, workBudgetMs } from './network/shutdown-deadline.ts'
-import { worldOf } from './open-world.ts'
 import {
   type ClientOptions,
   type Definitions,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describeAmbiguity } from '../src/cron-dialects.ts'
+import { describeAmbiguity } from '../src/queues/cron-dialects.ts'
 
 test('an expression of AWS is translated, and its days keep their meaning', () => {
   const rows = [

@@ -1,7 +1,7 @@
 // The expected readings come from Quartz 2.5.0 and Spring 6.2.1.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describeOtherReadings } from '../src/cron-readings.ts'
+import { describeOtherReadings } from '../src/queues/cron-readings.ts'
 
 const describe = (cron: string) => describeOtherReadings({ cron, timeZone: 'UTC' })
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FailedJobIndex, RESOLUTION_HEADER } from '../src/failed-jobs.ts'
+import { FailedJobIndex, RESOLUTION_HEADER } from '../src/queues/failed-jobs.ts'
 
 /** A positive number is a dead letter of that job, and a negative one is its resolution record. */
 function indexLog(log: readonly number[]): FailedJobIndex {

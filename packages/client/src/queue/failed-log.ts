@@ -1,4 +1,4 @@
-// Reads the failed-jobs topic (its format is in protocol/src/failed-jobs.ts). A first pass indexes the ids, and a second
+// Reads the failed-jobs topic (its format is in protocol/src/queues/failed-jobs.ts). A first pass indexes the ids, and a second
 // one reads only the range with the wanted jobs.
 import {
   DELIVER_AT_HEADER,

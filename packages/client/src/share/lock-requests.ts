@@ -1,4 +1,4 @@
-// A worker's pending lock requests (protocol/src/share-locks.ts). Each request is routed to its partition's current
+// A worker's pending lock requests (protocol/src/queues/share-locks.ts). Each request is routed to its partition's current
 // leader, and is retried until it has a result or times out. The fetcher sends them as part of its fetches.
 import {
   decodeLockResults,

@@ -2,24 +2,24 @@
 import { type AdminSettings, adminConfigDefinitions } from '@odradek/config'
 import type { Logger, World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
-import { Admin } from './admin/admin.ts'
-import type { AdminOptions } from './kafka.ts'
-import { Cluster } from './network/cluster.ts'
-import { clusterOptions } from './network/cluster-options.ts'
-import { resolveOptions } from './options.ts'
+import { Admin } from '../admin/admin.ts'
+import type { AdminOptions } from '../kafka.ts'
+import { Cluster } from '../network/cluster.ts'
+import { clusterOptions } from '../network/cluster-options.ts'
+import { resolveOptions } from '../options.ts'
 
 export { QUEUE_SETTINGS } from '@odradek/protocol'
-export { aclKey } from './admin/acls.ts'
-export { configResourceKey } from './admin/configs.ts'
-export { findDifferences, findLackingAcls, ownSettings, toPresent } from './admin/differences.ts'
-export { quotaEntityKey } from './admin/quotas.ts'
-export { replicaKey } from './admin/replicas.ts'
-export { explainError } from './errors.ts'
-export { jobId } from './queue/jobs.ts'
-export { LINEAGE_REPORT_HEADER, type Lineage, parseLineage, readLineage } from './queue/lineage.ts'
-export { callerHeaders, countRetries, type JobOrigin, readRetryState, toRetryHeaders } from './queue/retry-header.ts'
-export { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS } from './queue/settings.ts'
-export { partitionKey } from './types.ts'
+export { aclKey } from '../admin/acls.ts'
+export { configResourceKey } from '../admin/configs.ts'
+export { findDifferences, findLackingAcls, ownSettings, toPresent } from '../admin/differences.ts'
+export { quotaEntityKey } from '../admin/quotas.ts'
+export { replicaKey } from '../admin/replicas.ts'
+export { explainError } from '../errors.ts'
+export { jobId } from '../queue/jobs.ts'
+export { LINEAGE_REPORT_HEADER, type Lineage, parseLineage, readLineage } from '../queue/lineage.ts'
+export { callerHeaders, countRetries, type JobOrigin, readRetryState, toRetryHeaders } from '../queue/retry-header.ts'
+export { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS } from '../queue/settings.ts'
+export { partitionKey } from '../types.ts'
 export { Admin, Cluster }
 
 /** The caller closes the admin client. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
@@ -33,4 +33,4 @@ export function openCluster(options: AdminOptions, logger: Logger, otherWorld?: 
   const world = otherWorld ? { ...otherWorld, logger } : createNodeWorld({ logger, onHalt: () => {} })
   return new Cluster(clusterOptions(world, settings, { given, kind: 'admin-client', clientId: 'adminclient-1' }))
 }
-export { toLimitSettings } from './queue/limits/options.ts'
+export { toLimitSettings } from '../queue/limits/options.ts'

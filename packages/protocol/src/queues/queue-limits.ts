@@ -1,6 +1,6 @@
 // The topic settings that pause and limit a queue, and a broker's report of them (docs/internals/queue-limits.md).
 // The controller, the leader and the client share this parser. It uses no clock.
-import { extensionCodec } from './codec.ts'
+import { extensionCodec } from '../codec.ts'
 
 export const QueueSetting = {
   CONCURRENCY: 'odradek.queue.concurrency',

@@ -1,6 +1,6 @@
 // Decides what a queue is. Topic names only select candidates, because any application may use `X.jobs` and
 // `X.jobs.failed`. The settings that a queue's setup writes identify it, and each caller supplies those that it knows.
-import { isRestoreMark } from './restore.ts'
+import { isRestoreMark } from '../restore.ts'
 
 const JOBS_SUFFIX = '.jobs'
 export const FAILED_JOBS_SUFFIX = '.jobs.failed'
